@@ -16,6 +16,7 @@ import { type BootTarget, readBootTarget } from "./boot-target.ts";
 import { askerOf, faultOf, hasBody, machineOf } from "./boot-request.ts";
 import type { FileCache } from "./file-cache.ts";
 import { memoryFile } from "./open-file.ts";
+import type { ScriptBatch } from "./script-batch.ts";
 import type { Transfers } from "./transfers.ts";
 
 export type BootHandlerParts = {
@@ -29,6 +30,7 @@ export type BootHandlerParts = {
   /** Directories of boot loaders; the first that has a file counts. */
   loaderPlaces: readonly string[];
   files: FileCache;
+  scripts: ScriptBatch;
   transfers: Transfers;
   /** True for a connection beyond those that are served. */
   isExcess: (request: IncomingMessage) => boolean;
@@ -92,10 +94,7 @@ function answer(parts: BootHandlerParts, exchange: Exchange, target: BootTarget)
   }
   switch (target.kind) {
     case "script": {
-      const machine = machineOf(target.machine);
-      const asker = askerOf(request, target.dialect);
-      const { desk } = parts;
-      sendText(response, 200, method === "HEAD" ? desk.peek(machine, asker) : desk.beginBoot(machine, asker));
+      sendScript(parts, exchange, target);
       return undefined;
     }
     case "grub-config": {
@@ -118,6 +117,22 @@ function answer(parts: BootHandlerParts, exchange: Exchange, target: BootTarget)
       throw new AppError("not-found", `there is no ${request.url}`);
     }
   }
+}
+
+function sendScript(
+  parts: BootHandlerParts,
+  exchange: Exchange,
+  target: Extract<BootTarget, { kind: "script" }>,
+): void {
+  const { request, response } = exchange;
+  const { desk, scripts } = parts;
+  const machine = machineOf(target.machine);
+  const asker = askerOf(request, target.dialect);
+  scripts.add({
+    response,
+    render: () => (request.method === "HEAD" ? desk.peek(machine, asker) : desk.beginBoot(machine, asker)),
+    onError: (error) => fail(parts, exchange, error),
+  });
 }
 
 /** A loader that is turned away by an error falls to a shell: one that asks for its script is told to wait instead. */

@@ -7,9 +7,11 @@ import { ConnectionGate } from "./connection-gate.ts";
 import { FileCache, type FileCacheLimits } from "./file-cache.ts";
 import { type NodeRouteParts, nodeRoutes } from "./node-routes.ts";
 import { problemHandler } from "./problem.ts";
+import { ScriptBatch } from "./script-batch.ts";
 import { Transfers } from "./transfers.ts";
 
-export type NodeFacingParts = Omit<BootHandlerParts, "files" | "transfers" | "isExcess"> & NodeRouteParts;
+export type NodeFacingParts = Omit<BootHandlerParts, "files" | "scripts" | "transfers" | "isExcess"> &
+  NodeRouteParts;
 
 export type NodeFacingLimits = FileCacheLimits & {
   /** A client that takes nothing for so long is cut off. 256 KiB in that time is the slowest that is served. */
@@ -38,13 +40,17 @@ export function nodeFacing(parts: NodeFacingParts, limits: NodeFacingLimits): No
   const files = new FileCache(limits, () => parts.clock.nowMs());
   const transfers = new Transfers(limits);
   const isExcess = ({ socket }: IncomingMessage): boolean => gate.isExcess(socket);
-  const boot = bootHandler({ ...parts, files, transfers, isExcess });
+  const boot = bootHandler({ ...parts, files, scripts: new ScriptBatch(), transfers, isExcess });
   const others = nodeApp(parts, isExcess);
   return {
     listener: (request, response) => {
       if (!boot(request, response)) others(request, response);
     },
-    watch: (server) => gate.watch(server),
+    watch: (server) => {
+      gate.watch(server);
+      // Else Node drops the answer to a client that has closed its sending half, as `nc -N` does; it documents no option for this.
+      Object.assign(server, { httpAllowHalfOpen: true });
+    },
     counters: () => {
       const { hits, misses, streamed, bytes } = files.counters();
       const { active, cut, broken, kernelBytes } = transfers.counters();

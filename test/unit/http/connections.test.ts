@@ -92,6 +92,33 @@ test("requests sent in one go are answered in turn, each with its exact length",
   assert.match(answers[1]?.head ?? "", new RegExp(`content-length: ${kernelBytes.length}`, "i"));
 });
 
+test("more scripts in one go than are answered together: each is its own machine's, in turn", async (t) => {
+  const { say } = await rackFor(t);
+  const macs = Array.from({ length: 200 }, (_, at) => `52-54-00-00-77-${at.toString(16).padStart(2, "0")}`);
+  const requests = macs.map((mac) => `GET /boot/${mac}/script.ipxe HTTP/1.1\r\n`);
+  const heard = await say(requests.join("host: head\r\n\r\n") + closing);
+  const answers = answersIn(
+    heard,
+    macs.map(() => "GET"),
+  );
+  assert.deepEqual(
+    answers.map(({ body }) => /52-54-00-00-77-../.exec(body)?.[0]),
+    macs,
+  );
+});
+
+for (const [path, body] of [
+  [script, /n1 boots/],
+  [loader, /^loader$/],
+] as const) {
+  test(`a client that closes its sending half behind the request is answered: ${path}`, async (t) => {
+    const { port } = await rackFor(t);
+    const socket = connect(port, "127.0.0.1").end(`GET ${path} HTTP/1.1\r\nhost: head\r\n\r\n`);
+    const [answer] = answersIn((await socket.toArray()).join(""), ["GET"]);
+    assert.match(answer?.body ?? "", body);
+  });
+}
+
 test("far more requests in one go than any loader sends: the connection ends, nothing is kept", async (t) => {
   const rack = await rackFor(t);
   writeFileSync(join(rack.files, "snponly.efi"), Buffer.alloc(20_000_000));
