@@ -4,7 +4,7 @@ import type { JobsReport } from "./contract.ts";
 import { bootClockMs } from "./gossip/clock.ts";
 import { type Roster, rosterOf } from "./gossip/membership.ts";
 import { LoadSampler } from "./gossip/sample.ts";
-import { type GossipServer, startGossip } from "./gossip/server.ts";
+import { GossipServer } from "./gossip/server.ts";
 import { BestSpeed, measuredAgainMs, measureSpeed } from "./gossip/speed.ts";
 import type { Placer } from "./jobs/home.ts";
 import type { HeldPlace, JobHost } from "./jobs/host.ts";
@@ -75,8 +75,8 @@ export class ClusterMember {
       own: own.id,
       members: () => members.current?.members ?? [],
       member: members.byId,
-      load: (id, nowMs) => this.#gossip?.server.table.get(id, nowMs),
-      some: (count, nowMs) => this.#gossip?.server.table.some(count, Math.random, nowMs) ?? [],
+      load: (id, nowMs) => this.#gossip?.server.table().get(id, nowMs),
+      some: (count, nowMs) => this.#gossip?.server.table().some(count, Math.random, nowMs) ?? [],
       ask: (member, ask) => asks.ask(member, ask),
       release: (member, reservation) => asks.release(member, reservation),
       knowsUser: (uid) => isClusterUser(uid, members.current),
@@ -118,7 +118,7 @@ export class ClusterMember {
             Date.now(),
             own.name,
             members.current?.members ?? [],
-            this.#gossip?.server.table.entries(bootClockMs()) ?? [],
+            this.#gossip?.server.table().entries(bootClockMs()) ?? [],
           ),
         (ms, step) => {
           const timer = setInterval(step, ms);
@@ -139,11 +139,11 @@ export class ClusterMember {
     return this.#placement.jobsReport();
   }
 
-  async stop({ leaving }: { leaving: boolean }): Promise<void> {
+  stop({ leaving }: { leaving: boolean }): void {
     this.#stopped = true;
     this.#unsubscribe();
     this.#placement.leave();
-    await this.#gossip?.server.stop({ leaving });
+    this.#gossip?.server.stop({ leaving });
   }
 
   async #keepMeasuring(): Promise<void> {
@@ -158,7 +158,7 @@ export class ClusterMember {
   #startGossip(): void {
     const { members, say } = this.#parts;
     const { id, boot } = members.own ?? this.#parts.own;
-    const server = startGossip({
+    const server = new GossipServer({
       membership: {
         own: { id, incarnation: boot },
         roster: () => rosterIn(members.current),
@@ -178,7 +178,7 @@ export class ClusterMember {
   #identityChanged(): void {
     const boot = this.#parts.members.own?.boot;
     if (boot === undefined || boot === this.#gossip?.boot) return;
-    void this.#gossip?.server.stop({ leaving: false });
+    this.#gossip?.server.stop({ leaving: false });
     this.#startGossip();
   }
 
@@ -191,7 +191,7 @@ export class ClusterMember {
   /** Those that have been heard of and may be there. */
   #alive(): Member[] {
     return (this.#parts.members.current?.members ?? []).filter(({ id }) => {
-      const state = this.#gossip?.server.table.state(id);
+      const state = this.#gossip?.server.table().state(id);
       return id === this.#parts.own.id || state === "alive" || state === "suspect";
     });
   }

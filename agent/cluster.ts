@@ -60,7 +60,7 @@ export function startCluster({ members, program, socket, shared, say }: ClusterP
     stop: async ({ leaving }) => {
       clearTimeout(settled);
       unsubscribe();
-      await member?.stop({ leaving });
+      member?.stop({ leaving });
       stop.abort();
       mesh.stop();
       await localEnded;

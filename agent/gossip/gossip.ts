@@ -113,7 +113,8 @@ export class Gossip {
     return [...this.#heads, ...others].map((peer) => this.#say(peer, this.#news(nowMs), nowMs));
   }
 
-  receive(bytes: Buffer, nowMs: number): Received {
+  /** `arrivedMs`: where it has waited since. */
+  receive(bytes: Buffer, nowMs: number, arrivedMs = nowMs): Received {
     const message = this.#read(bytes);
     if ("reason" in message) return { outgoing: [], refused: message };
     const { from } = message;
@@ -128,7 +129,7 @@ export class Gossip {
         ? { outgoing: greeting }
         : { ...refusal("earlier life", from), outgoing: greeting };
     }
-    const news = this.table.merge(message.entries, nowMs, this.#isMember);
+    const news = this.table.merge(message.entries, arrivedMs, this.#isMember);
     const outgoing = [...this.#tellAskers(news, nowMs), ...this.#hear(message, peer, nowMs)];
     // Who knows of nobody is told of all; others that they hear is all that was asked.
     if (unheard || (message.answer && message.entries.length > 0))

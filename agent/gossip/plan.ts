@@ -18,6 +18,9 @@ export type Plan = {
   deadAfterMs: { least: number; most: number };
 };
 
+/** What arrives waits so long at most until a member takes it in, and answers; every period is a multiple of it. */
+export const listenEveryMs = 250;
+
 /** As many as one message holds: all of them are told in every message. */
 const smallCluster = 48;
 /** As many as every member keeps in its table. */

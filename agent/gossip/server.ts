@@ -1,16 +1,16 @@
-import type { RemoteInfo, Socket } from "node:dgram";
 import { bootClockMs } from "./clock.ts";
 import { Gossip, type Outgoing, type OwnLoad } from "./gossip.ts";
 import type { MembershipSource } from "./membership.ts";
+import { listenEveryMs } from "./plan.ts";
 import { RefusalLog } from "./refusal-log.ts";
+import { GossipSocket } from "./socket.ts";
 import type { LoadTable } from "./table.ts";
 
 // Not by `import`, as in head-client.ts.
-const { createSocket } = process.getBuiltinModule("node:dgram");
 const { randomInt } = process.getBuiltinModule("node:crypto");
 
 /** UDP, at every member's address. */
-export const gossipPort = 7946;
+const gossipPort = 7946;
 
 export type GossipServerParts = {
   membership: MembershipSource;
@@ -18,35 +18,27 @@ export type GossipServerParts = {
   sample: (nowMs: number) => OwnLoad;
   /** One plain line per event, for the journal. */
   say: (line: string) => void;
-  port?: number;
-};
-
-export type GossipServer = {
-  /** Asked with `bootClockMs()`. */
-  table: LoadTable;
-  /** Tells the others that this member goes, when it does, and ends. */
-  stop: (options: { leaving: boolean }) => Promise<void>;
 };
 
 const rebindMs = 2000;
-/** Rounds of a thousand members may arrive at a head at once. */
-const receiveBufferBytes = 4 << 20;
+/** Datagrams taken in at a time; jobs have their turn before the next. */
+const batchDatagrams = 256;
+/** Where so many had gathered, as at the head of a large cluster, it is listened again so soon. */
+const busy = { datagrams: 16, everyMs: 10 } as const;
+/** One choice of a node asks for the table many times. */
+const freshForMs = 5;
 
 /** One member's socket and clock. Speaks once the membership is known and has this member in it. */
-export function startGossip(parts: GossipServerParts): GossipServer {
-  const server = new Server(parts);
-  return { table: server.table, stop: (options) => server.stop(options) };
-}
-
-class Server {
+export class GossipServer {
   readonly #parts: GossipServerParts;
   readonly #gossip: Gossip;
   readonly #refusals = new RefusalLog();
   readonly #endMembership: () => void;
-  #socket: { socket: Socket; address: string; ready: boolean } | undefined;
+  #socket: GossipSocket | undefined;
   #timer: NodeJS.Timeout | undefined;
+  #rebinding: NodeJS.Timeout | undefined;
+  #listenedAtMs = -Infinity;
   #failure = "";
-  #stopped = false;
 
   constructor(parts: GossipServerParts) {
     this.#parts = parts;
@@ -54,30 +46,26 @@ class Server {
     this.#gossip = new Gossip({ own, session: randomInt(1, 2 ** 32), chance: Math.random });
     this.#endMembership = parts.membership.onChange(() => this.#membershipChanged());
     this.#membershipChanged();
-    this.#tick(bootClockMs());
+    this.#wake(bootClockMs());
   }
 
-  get table(): LoadTable {
+  /** With all that has arrived by now. Asked with `bootClockMs()`; its own listeners are not to call this. */
+  table(): LoadTable {
+    if (bootClockMs() - this.#listenedAtMs > freshForMs) this.#listen();
     return this.#gossip.table;
   }
 
-  async stop({ leaving }: { leaving: boolean }): Promise<void> {
-    this.#stopped = true;
+  /** Tells the others that this member goes, when it does, and ends. */
+  stop({ leaving }: { leaving: boolean }): void {
     this.#endMembership();
     clearTimeout(this.#timer);
-    const nowMs = bootClockMs();
-    if (leaving && this.#speaks) {
-      const farewell = this.#gossip.leave(this.#parts.sample(nowMs), nowMs);
-      await Promise.all(
-        farewell.map((outgoing) => new Promise<void>((resolve) => this.#send(outgoing, resolve))),
-      );
+    if (leaving) {
+      // Who has started anew takes in only what names its session.
+      this.#listen();
+      const nowMs = bootClockMs();
+      this.#send(this.#gossip.leave(this.#parts.sample(nowMs), nowMs));
     }
-    this.#socket?.socket.close();
-    this.#socket = undefined;
-  }
-
-  get #speaks(): boolean {
-    return this.#socket?.ready === true;
+    this.#close();
   }
 
   #membershipChanged(): void {
@@ -86,77 +74,83 @@ class Server {
     this.#gossip.setRoster(roster);
     const address = roster.byId.get(this.#parts.membership.own.id)?.address;
     if (address === this.#socket?.address) return;
-    this.#socket?.socket.close();
-    this.#socket = undefined;
+    this.#close();
     if (address !== undefined) this.#open(address);
   }
 
   /** At the member's own address only: what arrives by another network is nobody's business here. */
   #open(address: string): void {
-    // Addresses need no looking up, which dgram would do for every datagram.
-    const socket = createSocket({
-      type: address.includes(":") ? "udp6" : "udp4",
-      lookup: (host, _options, done) => done(null, host, host.includes(":") ? 6 : 4),
-    });
-    const opened = { socket, address, ready: false };
-    this.#socket = opened;
-    socket.on("message", (bytes, sender) => this.#receive(bytes, sender));
-    socket.on("error", (error) => {
-      this.#failed(error.message);
-      if (this.#socket !== opened) return;
-      this.#socket = undefined;
-      socket.close();
-      // Its address may not be there yet.
-      setTimeout(() => this.#reopen(), rebindMs).unref();
-    });
-    socket.bind({ address, port: this.#port }, () => {
-      opened.ready = true;
-      socket.setRecvBufferSize(receiveBufferBytes);
+    try {
+      this.#socket = new GossipSocket(address, gossipPort);
       this.#failure = "";
-    });
+    } catch (error) {
+      this.#failed(error);
+      // Its address may not be there yet.
+      this.#rebinding = setTimeout(() => this.#membershipChanged(), rebindMs).unref();
+    }
   }
 
-  #reopen(): void {
-    if (!this.#stopped && this.#socket === undefined) this.#membershipChanged();
+  #close(): void {
+    clearTimeout(this.#rebinding);
+    this.#socket?.close();
+    this.#socket = undefined;
   }
 
-  get #port(): number {
-    return this.#parts.port ?? gossipPort;
+  /** Listens, and speaks if its round is due. Node's timers may come a millisecond early. */
+  #wake(roundMs: number): void {
+    const heard = this.#listen();
+    const nextMs = bootClockMs() > roundMs - freshForMs ? this.#round(roundMs) : roundMs;
+    const restMs = heard === batchDatagrams ? 1 : heard >= busy.datagrams ? busy.everyMs : listenEveryMs;
+    const waitMs = Math.max(1, Math.min(restMs, Math.ceil(nextMs - bootClockMs())));
+    this.#timer = setTimeout(() => this.#wake(nextMs), waitMs);
   }
 
-  /** The next is due a period after this one was, not after it was done. */
-  #tick(dueMs: number): void {
+  /** @returns when the next is due: a period after this one was, not after it was done */
+  #round(dueMs: number): number {
     const nowMs = bootClockMs();
-    const own = this.#parts.sample(nowMs);
-    const outgoing = this.#gossip.tick(own, nowMs);
-    if (this.#speaks) for (const each of outgoing) this.#send(each);
+    this.#send(this.#gossip.tick(this.#parts.sample(nowMs), nowMs));
     const { periodMs } = this.#gossip.plan;
-    const nextMs = Math.max(dueMs + periodMs, nowMs + periodMs / 2);
-    this.#timer = setTimeout(() => this.#tick(nextMs), Math.max(1, nextMs - bootClockMs()));
+    return Math.max(dueMs + periodMs, nowMs + periodMs / 2);
   }
 
-  #receive(bytes: Buffer, sender: RemoteInfo): void {
+  /** @returns how many datagrams it has taken in */
+  #listen(): number {
+    let heard = 0;
+    while (heard < batchDatagrams && this.#socket !== undefined && this.#receive(this.#socket)) heard += 1;
+    return heard;
+  }
+
+  /** False: nothing waits. */
+  #receive(socket: GossipSocket): boolean {
     const nowMs = bootClockMs();
-    const { outgoing, refused } = this.#gossip.receive(bytes, nowMs);
+    this.#listenedAtMs = nowMs;
+    const datagram = socket.receive(nowMs);
+    if (datagram === undefined) return false;
+    const { outgoing, refused } = this.#gossip.receive(datagram.bytes, nowMs, datagram.arrivedMs);
     if (refused !== undefined) {
       const member = this.#parts.membership.roster()?.byId.get(refused.from ?? -1);
-      const who = member === undefined ? sender.address : `${member.name} (by ${sender.address})`;
+      const who = member === undefined ? socket.sender() : `${member.name} (by ${socket.sender()})`;
       const line = this.#refusals.note(refused.reason, who, nowMs);
       if (line !== undefined) this.#parts.say(line);
     }
-    for (const each of outgoing) this.#send(each);
+    this.#send(outgoing);
+    return true;
   }
 
-  #send({ to, bytes }: Outgoing, sent?: () => void): void {
-    this.#socket?.socket.send(bytes, this.#port, to.address, (error) => {
-      // A full queue or a cable that is out: gossip does without, and says so once.
-      if (error !== null) this.#failed(`${error.message} (to ${to.name})`);
-      sent?.();
-    });
+  #send(outgoing: readonly Outgoing[]): void {
+    for (const { to, bytes } of outgoing) {
+      try {
+        this.#socket?.send(bytes, to.address);
+      } catch (error) {
+        this.#failed(error);
+      }
+    }
   }
 
-  #failed(failure: string): void {
-    if (this.#failure !== failure && !this.#stopped) this.#parts.say(`gossip: ${failure}`);
+  /** Gossip does without, and says so once. */
+  #failed(error: unknown): void {
+    const failure = error instanceof Error ? error.message : String(error);
+    if (this.#failure !== failure) this.#parts.say(`gossip: ${failure}`);
     this.#failure = failure;
   }
 }

@@ -1,5 +1,7 @@
+import type { MemberState } from "../../agent/contract.ts";
 import { Gossip, type Outgoing, type OwnLoad, type Refusal } from "../../agent/gossip/gossip.ts";
 import { type Peer, type Roster, rosterOf } from "../../agent/gossip/membership.ts";
+import { listenEveryMs } from "../../agent/gossip/plan.ts";
 import type { LoadTable } from "../../agent/gossip/table.ts";
 import { randomFrom } from "../../server/simulate/random.ts";
 import { EventQueue } from "./event-queue.ts";
@@ -25,6 +27,8 @@ type Machine = {
   life: number;
   /** Until then it does nothing, and what arrives waits. */
   asleepUntilMs: number;
+  /** What has arrived since it last listened, and when by its clock. */
+  waiting: { bytes: Buffer; arrivedMs: number }[];
 };
 
 export type Traffic = { messages: number; bytes: number };
@@ -103,7 +107,7 @@ export class SimulatedCluster {
       const gossip = new Gossip({ own, session: this.#lives, chance: this.#chance });
       gossip.setRoster(this.#roster);
       const clockMs = this.#chance() * 1e6 - this.#nowMs;
-      this.#machines.set(id, { gossip, clockMs, life: this.#lives, asleepUntilMs: 0 });
+      this.#machines.set(id, { gossip, clockMs, life: this.#lives, asleepUntilMs: 0, waiting: [] });
       this.#scheduleTick(id, this.#lives, this.#nowMs + this.#chance() * gossip.plan.periodMs);
     }
   }
@@ -143,8 +147,15 @@ export class SimulatedCluster {
     this.#nowMs = untilMs;
   }
 
+  /** Whoever asks for it has the member listen first, as in the agent. */
   table(id: number): LoadTable {
+    this.#listen(id);
     return this.#machine(id).gossip.table;
+  }
+
+  /** What one member holds of another, without having it listen or answer any sooner. */
+  state(id: number, of: number): MemberState | undefined {
+    return this.#machine(id).gossip.table.state(of);
   }
 
   /** The clock of a member: what its table is asked with. */
@@ -175,8 +186,12 @@ export class SimulatedCluster {
         this.#scheduleTick(id, life, machine.asleepUntilMs);
         return;
       }
+      this.#listen(id);
       this.#send(id, machine.gossip.tick(this.#load(id), this.nowOf(id)));
-      this.#scheduleTick(id, life, this.#nowMs + machine.gossip.plan.periodMs);
+      const { periodMs } = machine.gossip.plan;
+      for (let afterMs = listenEveryMs; afterMs < periodMs; afterMs += listenEveryMs)
+        this.#events.add(this.#nowMs + afterMs, () => this.#listen(id));
+      this.#scheduleTick(id, life, this.#nowMs + periodMs);
     });
   }
 
@@ -192,17 +207,17 @@ export class SimulatedCluster {
   }
 
   #deliver(to: number, bytes: Buffer, atMs: number): void {
-    this.#events.add(atMs, () => {
-      const machine = this.#machines.get(to);
-      if (machine === undefined) return;
-      if (machine.asleepUntilMs > this.#nowMs) {
-        this.#deliver(to, bytes, machine.asleepUntilMs);
-        return;
-      }
-      const { outgoing, refused } = machine.gossip.receive(bytes, this.nowOf(to));
+    this.#events.add(atMs, () => this.#machines.get(to)?.waiting.push({ bytes, arrivedMs: this.nowOf(to) }));
+  }
+
+  #listen(id: number): void {
+    const machine = this.#machines.get(id);
+    if (machine === undefined || machine.asleepUntilMs > this.#nowMs) return;
+    for (const { bytes, arrivedMs } of machine.waiting.splice(0)) {
+      const { outgoing, refused } = machine.gossip.receive(bytes, this.nowOf(id), arrivedMs);
       if (refused !== undefined)
         this.refusals.set(refused.reason, (this.refusals.get(refused.reason) ?? 0) + 1);
-      this.#send(to, outgoing);
-    });
+      this.#send(id, outgoing);
+    }
   }
 }

@@ -59,8 +59,7 @@ export function measureDeath(cluster: SimulatedCluster, id: number, limitMs: num
   cluster.kill(id);
   while (cluster.nowMs - startMs < limitMs) {
     cluster.runFor(50);
-    if (cluster.running.every((other) => cluster.table(other).state(id) === "dead"))
-      return cluster.nowMs - startMs;
+    if (cluster.running.every((other) => cluster.state(other, id) === "dead")) return cluster.nowMs - startMs;
   }
   return undefined;
 }
@@ -75,7 +74,7 @@ export function measureFalseDeaths(cluster: SimulatedCluster, forMs: number): nu
     for (const id of cluster.ids) cluster.sleep(id, Math.min(2000, -Math.log(1 - cluster.chance()) * 200));
     cluster.runFor(1000);
     for (const id of cluster.ids)
-      deaths += cluster.ids.filter((other) => cluster.table(id).state(other) === "dead").length;
+      deaths += cluster.ids.filter((other) => cluster.state(id, other) === "dead").length;
   }
   return deaths;
 }

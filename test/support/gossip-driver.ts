@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { bootClockMs } from "../../agent/gossip/clock.ts";
 import { type Peer, type Roster, rosterOf } from "../../agent/gossip/membership.ts";
 import { LoadSampler } from "../../agent/gossip/sample.ts";
-import { startGossip } from "../../agent/gossip/server.ts";
+import { GossipServer } from "../../agent/gossip/server.ts";
 import { OpenFiles } from "../../agent/open-files.ts";
 
 // gossip-driver.ts FILE ID INCARNATION: the gossip of one member, in a process of its own. FILE has the membership and is read again at
@@ -32,7 +32,7 @@ const say = (line: string): void => {
 const jobs = { jobsGuest: 0, jobsOwn: 0, freeSlots: 1, blocked: false, draining: false, memoryOwedMiB: 0 };
 const files = new OpenFiles(bootClockMs);
 const sampler = new LoadSampler({ read: (path) => files.read(`/${path}`), jobs: () => jobs });
-const server = startGossip({
+const server = new GossipServer({
   membership: {
     own: { id: Number(id), incarnation: Number(incarnation) },
     roster: () => roster,
@@ -46,10 +46,11 @@ const server = startGossip({
 });
 
 let states = "";
-server.table.onChange(() => {
+const table = server.table();
+table.onChange(() => {
   const now = roster.peers
     .flatMap(({ id: peer }) => {
-      const state = server.table.state(peer);
+      const state = table.state(peer);
       return state === undefined ? [] : [`${peer}:${state}`];
     })
     .join(" ");
@@ -63,14 +64,15 @@ process.on("SIGHUP", () => {
   say("membership read");
 });
 process.on("SIGUSR2", () => {
-  const others = server.table.entries(bootClockMs()).filter((entry) => entry.id !== Number(id));
+  const others = server
+    .table()
+    .entries(bootClockMs())
+    .filter((entry) => entry.id !== Number(id));
   const meanMs = others.reduce((sum, { ageMs }) => sum + ageMs, 0) / others.length;
   const { user, system } = process.cpuUsage();
   say(`ages ${meanMs} cpu ${(user + system) / 1e6}`);
 });
 process.on("SIGTERM", () => {
-  server.stop({ leaving: true }).then(
-    () => process.exit(0),
-    () => process.exit(1),
-  );
+  server.stop({ leaving: true });
+  process.exit(0);
 });

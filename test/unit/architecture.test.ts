@@ -116,7 +116,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
     "durable-writer.ts",
     "sqlite-dialect.ts",
   ],
-  "agent/gossip": ["server.ts"],
+  "agent/gossip": ["server.ts", "socket.ts"],
   "agent/local": ["native.ts"],
   "agent/jobs": ["machine.ts"],
   "agent/placement": [],

@@ -13,7 +13,7 @@ function fourteen(more: { loss?: number; seed?: number } = {}): SimulatedCluster
 
 function statesOf(cluster: SimulatedCluster, id: number): Set<string | undefined> {
   const others = cluster.running.filter((other) => other !== id);
-  return new Set(others.map((other) => cluster.table(other).state(id)));
+  return new Set(others.map((other) => cluster.state(other, id)));
 }
 
 test("fourteen nodes and their head know each other by loads of a third of a second, for less than 4 kB/s", () => {
@@ -84,7 +84,7 @@ test("a node kept from running for two seconds is not called dead, and one that 
   assert.deepEqual(statesOf(cluster, 3), new Set(["dead"]));
   for (let step = 0; step < 100; step += 1) {
     cluster.runFor(20);
-    const seen = cluster.ids.filter((id) => id !== 3 && cluster.table(3).state(id) === "dead");
+    const seen = cluster.ids.filter((id) => id !== 3 && cluster.state(3, id) === "dead");
     assert.deepEqual(seen, []);
   }
   assert.deepEqual(statesOf(cluster, 3), new Set(["alive"]));

@@ -49,6 +49,14 @@ test("two that know nothing of each other greet, and then tell", () => {
   assert.equal(second.table.state(1), "alive");
 });
 
+test("a load is older by the time that it has waited to be read", () => {
+  const { first, second } = acquainted();
+  const told = first.tick(idleLoad, 1250).find(({ to }) => to.id === 2);
+  assert.ok(told);
+  second.receive(told.bytes, 1450, 1250);
+  assert.equal(second.table.get(1, 1450)?.ageMs, 200);
+});
+
 test("a message that is sent again is refused, whoever sends it", () => {
   const { second, delivered } = acquainted();
   for (const bytes of delivered) {

@@ -1,0 +1,81 @@
+import assert from "node:assert/strict";
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import { test, type TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { bootClockMs } from "../../../../agent/gossip/clock.ts";
+import { messageLimitBytes } from "../../../../agent/gossip/message.ts";
+import { GossipSocket } from "../../../../agent/gossip/socket.ts";
+
+/** Ours at 127.0.0.2, and one of Node's with the same port at 127.0.0.3. */
+async function pair(t: TestContext) {
+  const other = createSocket("udp4").bind(0, "127.0.0.3");
+  await once(other, "listening");
+  const { port } = other.address();
+  const socket = new GossipSocket("127.0.0.2", port);
+  t.after(() => {
+    other.close();
+    socket.close();
+  });
+  const send = (bytes: string | Buffer) => new Promise((sent) => other.send(bytes, port, "127.0.0.2", sent));
+  const next = async () => {
+    for (let looks = 0; looks < 5000; looks += 1) {
+      const datagram = socket.receive(bootClockMs());
+      if (datagram !== undefined) return datagram;
+      await sleep(1);
+    }
+    throw new Error("nothing has arrived");
+  };
+  return { socket, other, port, send, next };
+}
+
+test("datagrams go both ways, an empty one too, and one that is too long is seen to be", async (t) => {
+  const { socket, other, send, next } = await pair(t);
+  assert.equal(socket.receive(bootClockMs()), undefined);
+  for (const [sent, length] of [
+    [0, 0],
+    [9000, messageLimitBytes + 1],
+    [5, 5],
+  ] as const) {
+    await send(Buffer.alloc(sent, "load"));
+    assert.deepEqual((await next()).bytes, Buffer.alloc(length, "load"));
+    assert.equal(socket.sender(), "127.0.0.3");
+  }
+  socket.send(Buffer.from("answer"), "127.0.0.3");
+  assert.equal(String((await once(other, "message"))[0]), "answer");
+});
+
+test("a datagram has the time of its arrival, not that of its being read", { timeout: 30_000 }, async (t) => {
+  const { send, next } = await pair(t);
+  // The kernel begins to stamp a moment after it is first asked to.
+  for (let waitedMs = 0; waitedMs < 50;) {
+    await sleep(100, undefined, { signal: t.signal });
+    const sentMs = bootClockMs();
+    await send("load");
+    await sleep(100);
+    const readMs = bootClockMs();
+    const { arrivedMs } = await next();
+    waitedMs = arrivedMs > sentMs - 50 ? readMs - arrivedMs : 0;
+  }
+});
+
+for (const hours of [-1, 1]) {
+  test(`a clock that is set by ${hours} h makes a datagram no older, or younger, than it can be`, async (t) => {
+    const openedMs = bootClockMs();
+    const { send, next } = await pair(t);
+    await send("load");
+    const setMs = Date.now() + hours * 3_600_000;
+    t.mock.method(Date, "now", () => setMs);
+    const { arrivedMs } = await next();
+    assert.ok(arrivedMs >= openedMs && arrivedMs <= bootClockMs(), `${arrivedMs - openedMs} ms`);
+  });
+}
+
+test("what the kernel refuses is told in words", async (t) => {
+  const { socket, port } = await pair(t);
+  assert.throws(
+    () => new GossipSocket("127.0.0.3", port),
+    /cannot listen on 127.0.0.3:\d+: address already in use/,
+  );
+  assert.throws(() => socket.send(Buffer.alloc(70_000), "127.0.0.3"), /cannot send: message too long/);
+});
