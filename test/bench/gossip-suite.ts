@@ -115,8 +115,9 @@ async function measureProcesses(bench: Bench, measurements: Measurements): Promi
     const members = ids.map((id) => new GossipProcess(rack, { file, id }));
     const allAlive = ids.map((id) => `${id}:alive`).join(" ");
     await Promise.all(members.map(async (member) => await member.knows(allAlive)));
-    await pause(3000);
-    await measureIdle(members, bench.quick ? 8 : 20, measurements);
+    // V8 compiles for a minute or so what runs four times a second.
+    await pause(bench.quick ? 3000 : 90_000);
+    await measureIdle(members, bench.quick ? 8 : 30, measurements);
     await measureBusy(members, busySeconds(bench.quick), measurements);
     const startMs = performance.now();
     await members[0]?.killed();
@@ -139,12 +140,14 @@ async function measureIdle(
   const name = `${realMembers} processes, idle`;
   const look = async () => await Promise.all(members.map(async (member) => await member.figures()));
   const before = await look();
+  // Left alone: to answer a look costs as much as a round of gossip.
+  await pause(seconds * 1000);
+  const after = await look();
   const looks = [];
   for (let second = 0; second < seconds; second += 1) {
     await pause(1000);
     looks.push(...(await look()));
   }
-  const after = looks.slice(-members.length);
   const cpuSeconds = sum(after.map((each) => each.cpuSeconds)) - sum(before.map((each) => each.cpuSeconds));
   measurements.addWithGoal(
     `${name}, mean age`,

@@ -9,6 +9,7 @@ import { compileLoads } from "./loads.ts";
 import type { Bench } from "./measuring.ts";
 import { mexecSuite } from "./mexec-suite.ts";
 import { mpmakeSuite } from "./mpmake-suite.ts";
+import { nfsSuite } from "./nfs-suite.ts";
 import { placementSuite } from "./placement-suite.ts";
 import { ours, type Row, type Suite } from "./report.ts";
 import { Rivals } from "./rivals.ts";
@@ -28,6 +29,7 @@ const runners: Record<Suite, (bench: Bench) => Promise<Row[]>> = {
   placement: placementSuite,
   mpmake: mpmakeSuite,
   mexec: mexecSuite,
+  nfs: nfsSuite,
 };
 
 const say = (text: string): void => {

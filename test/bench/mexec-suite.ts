@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
 import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
+import { startFarm } from "./compile-farms.ts";
 import { type Bench, Measurements } from "./measuring.ts";
 import { goal, ours, type Row } from "./report.ts";
 import { type SshNode, startSsh } from "./ssh-node.ts";
@@ -37,6 +38,9 @@ export async function mexecSuite(bench: Bench): Promise<Row[]> {
       }
     }
     await ssh?.stop();
+    await measureCompile(bench, nodes, measurements).catch((error: unknown) =>
+      measurements.fail("icecream", error),
+    );
     await measureExactness(bench, nodes, measurements);
     return measurements.rows("mexec");
   } finally {
@@ -101,6 +105,35 @@ async function measureTimes(
   measurements.addWithGoal("start of the client, p50", "ms", quantile(started, 0.5), 3);
   const shell = await times(nodes, turns, "/bin/true");
   measurements.add("true by the shell itself, p50", ours, "ms", quantile(shell, 0.5));
+}
+
+/** icecream runs nothing but compilers: its least job is a file of one line. */
+async function measureCompile(bench: Bench, nodes: ClusterRack, measurements: Measurements): Promise<void> {
+  bench.workplace.say("mexec, beside icecream");
+  const farmMachines = nodes.membership.members.map(({ id, address }) => ({
+    address,
+    enter: ["nsenter", networkOf(nodes, id)],
+  }));
+  const farm = await startFarm.icecream(bench, farmMachines, nodes.place);
+  const variables = Object.entries({ ...farm.environment, ICECC_PREFERRED_HOST: "m1" }).map((pair) =>
+    pair.join("="),
+  );
+  const icecc = `${variables.join(" ")} ${farm.command}`;
+  const compile = "gcc -c one.c -o one.o";
+  try {
+    // The first brings the compiler there. It compiles at home, without a word, when something is amiss.
+    const { stderr } = await script(nodes, `echo 'int one;' >one.c; ICECC_DEBUG=debug ${icecc} ${compile}`);
+    if (!stderr.includes("Have to use host 10.77.0.12") || stderr.includes("building_local"))
+      throw new Error("it does not compile on the other machine");
+    for (let round = 0; round < (bench.quick ? 2 : 5); round += 1) {
+      for (const [name, prefix] of Object.entries({ [ours]: `"$mexec" -N -n n002`, icecream: icecc })) {
+        const p50 = quantile(await times(nodes, 40, `${prefix} ${compile}`), 0.5);
+        measurements.add("a file of one line compiled on another node, p50", name, "ms", p50);
+      }
+    }
+  } finally {
+    await farm.stop();
+  }
 }
 
 /** To one node, as many clients at once as its ssh server takes in one connection. */
@@ -187,6 +220,8 @@ async function measureIdle(bench: Bench, nodes: ClusterRack, measurements: Measu
   const agents = (await processesOf(nodes, home)).filter((pid) => commandOf(pid).includes("cluster-driver"));
   const spent = (): number => agents.reduce((sum, pid) => sum + cpuSecondsOf(pid), 0);
   const seconds = bench.quick ? 10 : 60;
+  // In its first minute it measures the processor's speed and gives back the memory of its start, and V8 compiles.
+  await sleep(bench.quick ? 30_000 : 90_000);
   const before = spent();
   await sleep(seconds * 1000);
   measurements.addWithGoal("an idle agent", "% of a core", ((spent() - before) * 100) / seconds, 0.5);

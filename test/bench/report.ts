@@ -10,6 +10,7 @@ export const suites = [
   "placement",
   "mpmake",
   "mexec",
+  "nfs",
 ] as const;
 export type Suite = (typeof suites)[number];
 
@@ -34,6 +35,7 @@ const largerIsBetter = {
   "% older": false,
   "false deaths": false,
   orphans: false,
+  failures: false,
   "x the least time": false,
   "x its time alone": false,
   "nodes overcommitted": false,

@@ -5,7 +5,7 @@ import { sourceOf } from "./sources.ts";
 import { cacheDirectory } from "./workplace.ts";
 
 /** What mpmake is measured with: real trees as Debian has their sources. */
-export const treeNames = ["lua", "sed", "linux"] as const;
+export const treeNames = ["lua", "sed", "redis", "linux"] as const;
 export type TreeName = (typeof treeNames)[number];
 
 export type Tree = {
@@ -36,11 +36,18 @@ export const trees: Readonly<Record<TreeName, Tree>> = {
     arguments: [],
     configure: "FORCE_UNSAFE_CONFIGURE=1 ./configure --quiet --disable-nls",
   },
+  redis: {
+    name: "Redis",
+    package: "redis",
+    share: 0.36,
+    arguments: ["MALLOC=libc"],
+    environment: { SOURCE_DATE_EPOCH: "1767225600" },
+  },
   linux: {
-    name: "Linux 6.1 tinyconfig, lib/",
+    name: "Linux 6.1 tinyconfig",
     package: "linux",
     share: 0.36,
-    arguments: ["O=build", "lib/"],
+    arguments: ["O=build"],
     environment: {
       KBUILD_BUILD_TIMESTAMP: "2026-01-01",
       KBUILD_BUILD_USER: "bench",

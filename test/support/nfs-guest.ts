@@ -16,6 +16,7 @@ mount -t tmpfs -o mode=0755 run /run
 mount -t tmpfs tmp /tmp
 ip link set lo up
 insmod /veth.ko.xz
+echo # SeaBIOS leaves its last line open
 ${script}
 poweroff -f
 `;
