@@ -139,6 +139,10 @@ export class ClusterMember {
     return this.#placement.jobsReport();
   }
 
+  ownJobs(): number {
+    return this.#placement.inFlight.running;
+  }
+
   stop({ leaving }: { leaving: boolean }): void {
     this.#stopped = true;
     this.#unsubscribe();

@@ -21,6 +21,8 @@ export type ClusterParts = Pick<MemberParts, "shared" | "say"> & {
 export type Cluster = {
   /** For the head; undefined until this machine has joined. */
   jobs: () => JobsReport | undefined;
+  /** How many jobs of this machine's users run, here or elsewhere. */
+  ownJobs: () => number;
   /** `leaving`: the machine goes down, and the others are told. Every job ends. */
   stop: (options: { leaving: boolean }) => Promise<void>;
 };
@@ -57,6 +59,7 @@ export function startCluster({ members, program, socket, shared, say }: ClusterP
   }, settledMs).unref();
   return {
     jobs: () => member?.jobs(),
+    ownJobs: () => member?.ownJobs() ?? 0,
     stop: async ({ leaving }) => {
       clearTimeout(settled);
       unsubscribe();

@@ -52,7 +52,14 @@ export type NodeReport = {
 };
 
 /** `guests`: jobs of others that run here or have been promised a place; `drained`: it knows that it takes no more. */
-export type JobsReport = { guests: number; drained: boolean };
+export type JobsReport = { guests: number; drained: boolean; reboot?: RebootReport };
+
+/** In the head's answer to every report, for as long as the node is to reboot: when its jobs have ended, or without waiting for them. */
+export const rebootHeader = "Provision-Reboot";
+export type RebootWhen = "drained" | "now";
+
+/** Of a node that has heard so: the jobs that it waits for, and why its init has refused. */
+export type RebootReport = { jobsLeft: number; fault?: string };
 
 /** A bond as the kernel's driver has it (/proc/net/bonding). */
 export type BondReport = {

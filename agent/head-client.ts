@@ -1,4 +1,5 @@
 import type { Agent as HttpAgent, ClientRequest, IncomingMessage } from "node:http";
+import { rebootHeader, type RebootWhen } from "./contract.ts";
 import { membersHeader } from "./membership.ts";
 
 // Not by `import`, which reads every export of node:http and with WebSocket loads all of undici: 57 ms in place of 5 on a
@@ -20,9 +21,15 @@ export type HeadClient = {
 
 /**
  * `newConnection`: this was the first request of its connection, so the head may be another than that of the request before. `members`: the version of the
- * list of members that the head told with it.
+ * list of members that the head told with it; `reboot`: its order.
  */
-export type Answer = { status: number; newConnection: boolean; body: string; members?: string };
+export type Answer = {
+  status: number;
+  newConnection: boolean;
+  body: string;
+  members?: string;
+  reboot?: RebootWhen;
+};
 
 type PostOptions = { limitMs?: number; signal?: AbortSignal };
 
@@ -95,11 +102,13 @@ function askOnce(
     });
     answer.on("end", () => {
       const members = answer.headers[membersHeader.toLowerCase()];
+      const reboot = answer.headers[rebootHeader.toLowerCase()];
       resolve({
         status: answer.statusCode ?? 0,
         newConnection: !outgoing.reusedSocket,
         body: Buffer.concat(chunks).toString(),
         ...(typeof members === "string" ? { members } : {}),
+        ...(reboot === "drained" || reboot === "now" ? { reboot } : {}),
       });
     });
   });

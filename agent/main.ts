@@ -9,8 +9,9 @@ import { connectHead } from "./head-client.ts";
 import { Joining } from "./joining.ts";
 import { Members } from "./members.ts";
 import { missingMounts } from "./mounts.ts";
+import { RebootOrder } from "./reboot-order.ts";
 import { Session } from "./session.ts";
-import { machineStops, startStorage } from "./systemd.ts";
+import { machineStops, reboot, startStorage } from "./systemd.ts";
 import { currentReport, diskOutline, readStatus } from "./storage/status.ts";
 import { runWanted, storageConfigFile, unfinishedReport } from "./storage/watch.ts";
 import { readText, System } from "./system.ts";
@@ -48,21 +49,23 @@ async function run(): Promise<void> {
     shared: ["/shared"],
     say,
   });
-  const machine = new NodeMachine(config.ports ?? []);
-  machine.jobs = () => cluster.jobs();
+  const order = new RebootOrder({ members, jobs: cluster.jobs, ownJobs: cluster.ownJobs, reboot });
   const session = new Session(
     {
       config,
       credentialFile: join(stateDirectory, "credential"),
       head,
-      machine,
+      machine: new NodeMachine(config.ports ?? [], order.report),
       clock: {
         nowMs: () => performance.now(),
         uptimeSeconds: uptime,
         sleep: (ms, signal) => sleep(ms, undefined, { signal }),
         chance: Math.random,
       },
-      reported: (secret, version) => void joining.reported(secret, version),
+      reported: (secret, answer) => {
+        void joining.reported(secret, answer.members);
+        void order.heard(answer.reboot);
+      },
       say,
     },
     stop.signal,
@@ -84,18 +87,17 @@ async function run(): Promise<void> {
 /** The machine with its disks, as far as somebody minds them, beside its description. */
 class NodeMachine extends System {
   readonly #ports: readonly string[];
+  readonly jobs: () => JobsReport | undefined;
 
-  constructor(ports: readonly string[]) {
+  constructor(ports: readonly string[], jobs: () => JobsReport | undefined) {
     super();
+    this.jobs = jobs;
     this.#ports = ports;
   }
 
   missingPorts(): readonly string[] {
     return this.#ports.filter((name) => !this.hasPort(name));
   }
-
-  /** Replaced once jobs can be run. */
-  jobs: () => JobsReport | undefined = () => undefined;
 
   storage(): StorageReport | undefined {
     const status = readStatus();

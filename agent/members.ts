@@ -15,6 +15,7 @@ export class Members {
   #own: OwnIdentity | undefined;
   #current: Membership | undefined;
   #byId: ReadonlyMap<number, CertifiedMember> = new Map();
+  #drain: { evicts: boolean } | undefined;
   /** The newest boots that members have shown since the list came. */
   readonly #boots = new Map<number, number>();
   readonly #listeners = new Set<() => void>();
@@ -28,7 +29,11 @@ export class Members {
     return this.#current;
   }
 
-  byId = (id: number): CertifiedMember | undefined => this.#byId.get(id);
+  byId = (id: number): CertifiedMember | undefined => {
+    const member = this.#byId.get(id);
+    if (member === undefined || this.#drain === undefined || id !== this.#own?.id) return member;
+    return { ...member, drained: true, evicts: member.evicts === true || this.#drain.evicts };
+  };
 
   /** 0: none is known. */
   newestBoot = (id: number): number => Math.max(this.#byId.get(id)?.boot ?? 0, this.#boots.get(id) ?? 0);
@@ -40,6 +45,12 @@ export class Members {
 
   identify(own: OwnIdentity): void {
     this.#own = own;
+    this.#tell();
+  }
+
+  /** This member is drained to `byId`, whatever the list says; undefined: as the list says again. Others hear of it by gossip. */
+  drainOwn(drain: { evicts: boolean } | undefined): void {
+    this.#drain = drain;
     this.#tell();
   }
 

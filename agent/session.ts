@@ -1,6 +1,6 @@
 import { type AgentConfig, bondCheckMs, type PhaseReport, reportIntervalMs } from "./contract.ts";
 import { type Credential, credentialRequest, openCredential, saveCredential } from "./credential.ts";
-import type { HeadClient } from "./head-client.ts";
+import type { Answer, HeadClient } from "./head-client.ts";
 import { type Backoff, refusedBackoff, retryDelayMs, unansweredBackoff } from "./retry.ts";
 import { type Machine, Sampler } from "./sampler.ts";
 
@@ -10,8 +10,8 @@ export type SessionParts = {
   head: HeadClient;
   machine: Machine;
   clock: SessionClock;
-  /** Called after every report that the head took, with what proves this node, and the version of the members' list that it told. */
-  reported?: (secret: string, members: string | undefined) => void;
+  /** Called after every report that the head took, with what proves this node. */
+  reported?: (secret: string, answer: Answer) => void;
   /** One plain line per event, for the journal. */
   say: (line: string) => void;
 };
@@ -147,12 +147,11 @@ export class Session {
   async #post(path: string, body: object): Promise<"accepted" | "refused" | { failure: string }> {
     const { head } = this.#parts;
     try {
-      const { status, newConnection, members } = await head.post(path, this.#secret, body, {
-        signal: this.#signal,
-      });
+      const answer = await head.post(path, this.#secret, body, { signal: this.#signal });
+      const { status, newConnection } = answer;
       this.#newConnection = newConnection;
       if (status >= 200 && status < 300) {
-        if (path === "/report") this.#parts.reported?.(this.#secret, members);
+        if (path === "/report") this.#parts.reported?.(this.#secret, answer);
         return "accepted";
       }
       // 404: the node is not in the inventory any more. It may be added again.

@@ -51,3 +51,10 @@ export async function startStorage(say: (line: string) => void): Promise<void> {
   });
   await promise;
 }
+
+/** Asks init, whichever it is, to take the machine down in order and start it again. Rejects with what the command said. */
+export async function reboot(): Promise<void> {
+  const { promise, resolve, reject } = Promise.withResolvers<void>();
+  execFile("/sbin/reboot", { timeout: limitMs }, (error) => (error ? reject(error) : resolve()));
+  await promise;
+}

@@ -92,21 +92,7 @@ export async function createHead(
     });
   const tftps = tftpAddresses.map(tftpAt);
   const nodes = nodeFacing(
-    {
-      directory,
-      desk,
-      tracker,
-      storage: core.storage,
-      wipeOrders: core.wipeOrders,
-      registry: core.registry,
-      clock,
-      log,
-      credentials: core.credentials,
-      catalog: core.catalog,
-      record: tracker.record,
-      loaderPlaces,
-      overlay,
-    },
+    { ...core, clock, log, record: tracker.record, loaderPlaces, overlay },
     { ...defaultNodeFacingLimits, cacheBytes: config.boot.cacheMebibytes * 1024 * 1024 },
   );
   const { interface: device, address, ports } = config;

@@ -15,14 +15,18 @@ import { nodesOfRange } from "./model/node-lookup.ts";
 
 type Parts = Pick<OpenCore, "directory" | "tracker" | "jobRules">;
 
-/** Drains, blocks and limits nodes, and takes that back. On the disk when it resolves. @throws AppError, and nothing is changed */
+/** Drains, reboots, blocks and limits nodes, and takes that back. On the disk when it resolves. @throws AppError, and nothing is changed */
 export async function setJobRules(
   { directory, tracker, jobRules }: Parts,
   { range, change, dryRun = false }: JobRulesRequest,
   by: string,
 ): Promise<ChangeAnswer> {
   checkChange(change);
-  const nodes = nodesOfRange(range, directory);
+  // An order for a node that is away would lie in wait for it.
+  const { nodes = [], away = [] } = Object.groupBy(nodesOfRange(range, directory), (node) => {
+    const isOrdered = jobRules.of(node.id).rebooting !== undefined;
+    return change.kind !== "reboot" || isOrdered || tracker.stateOf(node).phase === "up" ? "nodes" : "away";
+  });
   const said = { atMs: systemClock.nowMs(), by };
   const ids = nodes.map(({ id }) => id);
   const changed = await jobRules.change(ids, (rules) => changedRules(rules, change, said), { dryRun });
@@ -34,7 +38,7 @@ export async function setJobRules(
     dryRun,
     changed: names(true),
     unchanged: names(false),
-    failed: [],
+    failed: away.map(({ name }) => ({ name, message: "not up, so it cannot be told: switch it off and on" })),
     lines: names(true).map((name) => `${name}: ${text}`),
   };
 }
@@ -44,8 +48,13 @@ export function jobStandings(core: Parts, running: boolean, range: string): JobS
   return {
     running,
     nodes: nodes.map((node) => {
-      const { phase } = core.tracker.stateOf(node);
-      return { name: node.name, phase, ...jobsOfNode(core, node) };
+      const { phase, bootId } = core.tracker.stateOf(node);
+      return {
+        name: node.name,
+        phase,
+        ...(bootId === undefined ? {} : { bootId }),
+        ...jobsOfNode(core, node),
+      };
     }),
   };
 }

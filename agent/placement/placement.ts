@@ -31,7 +31,7 @@ const mostOfNode = 0.75;
 /** The placement of an agent: sends its own jobs away, and answers for the others'. */
 export class Placement {
   readonly #parts: PlacementParts;
-  readonly #inFlight = new InFlight();
+  readonly inFlight = new InFlight();
   readonly #reservations = new Reservations();
   readonly #memory = new CommandMemory();
   readonly #view: ClusterView;
@@ -125,7 +125,7 @@ export class Placement {
   /** In a large cluster among some; among all when nobody else of those takes the job, as one that only few nodes have the memory for. */
   #choose(request: PlacementRequest, amongAll: boolean): Choice {
     const { own, chance, nowMs } = this.#parts;
-    const chooser = { home: own, inFlight: this.#inFlight, nowMs: nowMs(), chance };
+    const chooser = { home: own, inFlight: this.inFlight, nowMs: nowMs(), chance };
     const some = amongAll ? [] : this.#view.some(chooser.nowMs, request.nodes);
     const choice = choose(request, some, chooser);
     if (choice.ranked.some(({ home }) => !home))
@@ -162,7 +162,7 @@ export class Placement {
     const answers = new Map<number, NodeAnswer>();
     if (decision.kind === "home") {
       const job = this.startOwn(needs);
-      const end = this.#inFlight.start(this.#parts.own, { ...needs, startedAtMs: this.#parts.nowMs() });
+      const end = this.inFlight.start(this.#parts.own, { ...needs, startedAtMs: this.#parts.nowMs() });
       return this.#atHome(choice, answers, homeReason[decision.reason], { job, end });
     }
     // It costs no question, and those who looked idle may turn out to be busier.
@@ -241,14 +241,14 @@ export class Placement {
     const { memoryMiB, cores } = ask;
     // Counted in this very moment, or others that are placed in it would see a home that is still idle.
     const job = candidate.id === own ? this.startOwn({ memoryMiB, cores }) : undefined;
-    const end = this.#inFlight.start(candidate.id, { memoryMiB, cores, startedAtMs: nowMs() });
+    const end = this.inFlight.start(candidate.id, { memoryMiB, cores, startedAtMs: nowMs() });
     return { candidate, reservation: answer.reservation, job, end };
   }
 
   /** Counts a job that may come to run there. */
   #count(id: number, needs: JobNeeds): (nowMs: number) => void {
     if (id === this.#parts.own) return this.startOwn(needs).end;
-    return this.#inFlight.start(id, { ...needs, startedAtMs: this.#parts.nowMs() });
+    return this.inFlight.start(id, { ...needs, startedAtMs: this.#parts.nowMs() });
   }
 
   /** Home is looked at once more: others may have been placed there while answers were waited for. */

@@ -27,6 +27,7 @@ import { addListImages } from "./commands/list-images.ts";
 import { addListLeases } from "./commands/list-leases.ts";
 import { addListNodes } from "./commands/list-nodes.ts";
 import { addPromoteImage } from "./commands/promote-image.ts";
+import { addReboot } from "./commands/reboot.ts";
 import { addRemoveGroup } from "./commands/remove-group.ts";
 import { addRemoveImage } from "./commands/remove-image.ts";
 import { addRemoveNode } from "./commands/remove-node.ts";
@@ -60,6 +61,7 @@ const commandGroups: readonly { heading: string; commands: readonly AddCommand[]
       addRemoveNode,
       addListNodes,
       addShowNode,
+      addReboot,
       addWipeDisks,
       addAddGroup,
       addSetGroup,

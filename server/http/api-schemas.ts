@@ -45,8 +45,8 @@ export const wipeDisksSchema: z.ZodType<WipeDisksRequest> = z.strictObject({
 export const jobRulesSchema: z.ZodType<JobRulesRequest> = z.strictObject({
   range: text,
   change: z.discriminatedUnion("kind", [
-    z.strictObject({ kind: z.literal("drain"), now: z.boolean() }),
-    z.strictObject({ kind: z.literal("undrain") }),
+    z.strictObject({ kind: z.literal(["drain", "reboot"]), now: z.boolean() }),
+    z.strictObject({ kind: z.literal(["undrain", "cancel-reboot"]) }),
     z.strictObject({ kind: z.literal("block") }),
     z.strictObject({ kind: z.literal("unblock") }),
     z.strictObject({ kind: z.literal("limit"), limit: z.int().min(0).nullable() }),

@@ -1,7 +1,8 @@
 import { createHash } from "node:crypto";
 import { json, Router, type Request } from "express";
-import type { PhaseReport } from "../../agent/contract.ts";
+import { type PhaseReport, rebootHeader } from "../../agent/contract.ts";
 import { membersHeader } from "../../agent/membership.ts";
+import type { JobRulesTable } from "../inventory/job-rules-table.ts";
 import type { WipeOrders } from "../inventory/wipe-orders.ts";
 import type { Credentials, Proof } from "../boot/credentials.ts";
 import type { Clock } from "../lib/clock.ts";
@@ -28,6 +29,7 @@ export type NodeRouteParts = {
   tracker: Tracker;
   storage: StorageWatch;
   wipeOrders: WipeOrders;
+  jobRules: JobRulesTable;
   registry: Registry;
   clock: Clock;
   log: Log;
@@ -48,8 +50,10 @@ export function nodeRoutes(parts: NodeRouteParts): Router {
   });
 
   router.post("/node/:id/credential", body, async (request, response) => {
-    const { node, bearer } = senderOf(parts, request);
+    const { node, bearer, proof } = senderOf(parts, request);
     const { credentialDigest } = checked(credentialRequestSchema, request.body);
+    // Before it has a credential, by which it would hear of the order again.
+    if (proof === "boot-token") await parts.jobRules.booted(node.id);
     if (!(await parts.credentials.exchange(node, bearer, credentialDigest))) {
       throw refusal(parts, node, "a boot token that is wrong or has been used");
     }
@@ -64,6 +68,8 @@ export function nodeRoutes(parts: NodeRouteParts): Router {
     if (report.storage !== undefined) parts.storage.heard(node, report.storage);
     parts.registry.heardFrom(node, request.ip);
     response.set(membersHeader, await parts.registry.version(parts.clock.nowMs()));
+    const { rebooting } = parts.jobRules.of(node.id);
+    if (rebooting !== undefined) response.set(rebootHeader, rebooting.evicts ? "now" : "drained");
     response.status(204).end();
   });
 

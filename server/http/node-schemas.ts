@@ -132,5 +132,11 @@ export const nodeReportSchema: z.ZodType<NodeReport> = z.strictObject({
   bonds: z.array(bond).max(64).exactOptional(),
   missingPorts: z.array(word).max(256).exactOptional(),
   storage: storageReportSchema.exactOptional(),
-  jobs: z.strictObject({ guests: count, drained: z.boolean() }).exactOptional(),
+  jobs: z
+    .strictObject({
+      guests: count,
+      drained: z.boolean(),
+      reboot: z.strictObject({ jobsLeft: count, fault: word.exactOptional() }).exactOptional(),
+    })
+    .exactOptional(),
 });

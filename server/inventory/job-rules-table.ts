@@ -1,4 +1,5 @@
-import type { JobRules } from "../model/job-rules.ts";
+import { isDeepStrictEqual } from "node:util";
+import { type JobRules, without } from "../model/job-rules.ts";
 
 export type JobRulesStore = {
   /** All or none; undefined takes a node's away. On the disk when it resolves. */
@@ -7,6 +8,7 @@ export type JobRulesStore = {
 };
 
 const none: JobRules = {};
+const listed = (rules: JobRules): JobRules => without(rules, "rebooting");
 
 /** What is said of others' jobs on every node: in memory, changed only after the database has been. */
 export class JobRulesTable {
@@ -24,8 +26,13 @@ export class JobRulesTable {
   }
 
   of = (nodeId: number): JobRules => this.#rules.get(nodeId) ?? none;
-  /** Another number after every change. */
+  /** Another number after every change that the list of members tells of: it is long, and each node of a rack that reboots would have it made anew. */
   revision = (): number => this.#revision;
+
+  /** The node runs another boot: an order to reboot is spent, on the disk when this resolves. */
+  async booted(nodeId: number): Promise<void> {
+    await this.change([nodeId], (rules) => without(rules, "rebooting"));
+  }
 
   /**
    * Changes those nodes' rules for which `change` returns others than it was given, one request after the other.
@@ -46,8 +53,9 @@ export class JobRulesTable {
         await this.#store.saveAll(
           changed.map(([id, rules]) => [id, Object.keys(rules).length === 0 ? undefined : rules]),
         );
+        if (changed.some(([id, rules]) => !isDeepStrictEqual(listed(rules), listed(this.of(id)))))
+          this.#revision += 1;
         for (const [id, rules] of changed) this.#rules.set(id, rules);
-        this.#revision += 1;
       }
       return new Set(changed.map(([id]) => id));
     });

@@ -1,11 +1,16 @@
 import { AppError } from "../lib/errors.ts";
-import type { JobsReport } from "../../agent/contract.ts";
+import type { JobsReport, RebootReport } from "../../agent/contract.ts";
 import type { Phase } from "./phase.ts";
+
+/** No new jobs of others, and with `evicts` those that run there are ended; since when, and by whose word. */
+type Drain = { atMs: number; by: string; evicts: boolean };
 
 /** What an administrator says of others' jobs on a node. Nothing said: it runs as many as it finds room for. */
 export type JobRules = {
-  /** It goes away: no new jobs, and with `evicts` those that run there are ended. */
-  drained?: { atMs: number; by: string; evicts: boolean };
+  /** It goes away. */
+  drained?: Drain;
+  /** It is drained for the rest of this boot, and reboots when no job is left that runs on it or was started from it. */
+  rebooting?: Drain;
   /** It runs its own users' jobs only. */
   blocked?: true;
   /** So many jobs of others at most. */
@@ -14,6 +19,8 @@ export type JobRules = {
 
 export type JobRulesChange =
   | { kind: "drain"; now: boolean }
+  | { kind: "reboot"; now: boolean }
+  | { kind: "cancel-reboot" }
   | { kind: "undrain" }
   | { kind: "block" }
   | { kind: "unblock" }
@@ -29,20 +36,19 @@ export const mostGuestJobs = 1023;
 export type HeardJobs = { jobs?: JobsReport };
 
 /** How a node stands to others' jobs, as the API shows it. */
-export type NodeJobsAnswer = {
-  drained?: { atMs: number; by: string; evicts: boolean };
-  blocked?: true;
-  limit?: number;
+export type NodeJobsAnswer = JobRules & {
   /** Jobs of others that run there, as it said last. Absent: it has not said. */
   guests?: number;
   /** Of a drained node: no job of others runs there, and none can come. */
   settled?: boolean;
+  /** Of one that is to reboot, once it has said that it knows. */
+  reboot?: RebootReport;
 };
 
-/** `running`: a head runs, to tell the nodes. */
+/** `running`: a head runs, to tell the nodes. `bootId`: of the node's last boot on record. */
 export type JobStandingsAnswer = {
   running: boolean;
-  nodes: readonly (NodeJobsAnswer & { name: string; phase: Phase })[];
+  nodes: readonly (NodeJobsAnswer & { name: string; phase: Phase; bootId?: number })[];
 };
 
 /** The rules after a change; the very same object when it changes nothing. */
@@ -51,32 +57,34 @@ export function changedRules(
   change: JobRulesChange,
   { atMs, by }: { atMs: number; by: string },
 ): JobRules {
-  const { drained, blocked, limit } = rules;
   switch (change.kind) {
-    case "drain": {
-      if (drained !== undefined && (drained.evicts || !change.now)) return rules;
+    case "drain":
+    case "reboot": {
+      const rule = change.kind === "drain" ? "drained" : "rebooting";
+      const before = rules[rule];
+      if (before !== undefined && (before.evicts || !change.now)) return rules;
       // Whoever is told to end the rest of a node that is drained already has drained it since then.
-      return {
-        ...rules,
-        drained: { atMs: drained?.atMs ?? atMs, by: drained?.by ?? by, evicts: change.now },
-      };
+      return { ...rules, [rule]: { atMs, by, ...before, evicts: change.now } };
     }
-    case "undrain": {
-      if (drained === undefined) return rules;
-      return { ...(blocked ? { blocked } : {}), ...(limit === undefined ? {} : { limit }) };
-    }
+    case "undrain":
+      return without(rules, "drained");
+    case "cancel-reboot":
+      return without(rules, "rebooting");
     case "block":
-      return blocked ? rules : { ...rules, blocked: true };
-    case "unblock": {
-      if (!blocked) return rules;
-      return { ...(drained ? { drained } : {}), ...(limit === undefined ? {} : { limit }) };
-    }
+      return rules.blocked ? rules : { ...rules, blocked: true };
+    case "unblock":
+      return without(rules, "blocked");
     case "limit": {
-      if ((change.limit ?? undefined) === limit) return rules;
-      const others = { ...(drained ? { drained } : {}), ...(blocked ? { blocked } : {}) };
-      return change.limit === null ? others : { ...others, limit: change.limit };
+      if (change.limit === null) return without(rules, "limit");
+      return change.limit === rules.limit ? rules : { ...rules, limit: change.limit };
     }
   }
+}
+
+/** The very same object when it has no such rule. */
+export function without(rules: JobRules, rule: keyof JobRules): JobRules {
+  const { [rule]: taken, ...others } = rules;
+  return taken === undefined ? rules : others;
 }
 
 /** One line for people. */
@@ -86,6 +94,12 @@ export function changeText(change: JobRulesChange): string {
       return change.now
         ? "drained: no new jobs, those of others are ended"
         : "drained: no new jobs, those of others end by themselves";
+    case "reboot":
+      return change.now
+        ? "reboots, and its jobs are ended"
+        : "reboots when its jobs have ended; takes no new ones";
+    case "cancel-reboot":
+      return "does not reboot, unless it has begun to";
     case "undrain":
       return "takes jobs of others again";
     case "block":
@@ -115,22 +129,31 @@ export function nodeJobs(rules: JobRules, phase: Phase, heard: HeardJobs | undef
   const isUp = phase === "up";
   const jobs = heard?.jobs;
   const guests = isUp && jobs !== undefined ? { guests: jobs.guests } : {};
-  if (drained === undefined) return { ...rules, ...guests };
+  const reboot = isUp && jobs?.reboot !== undefined ? { reboot: jobs.reboot } : {};
+  if (drained === undefined) return { ...rules, ...guests, ...reboot };
   const isEmpty = jobs === undefined || (jobs.drained && jobs.guests === 0);
-  return { ...rules, ...guests, settled: !isUp || (heard !== undefined && isEmpty) };
+  return { ...rules, ...guests, ...reboot, settled: !isUp || (heard !== undefined && isEmpty) };
 }
 
 /** In a few words, for lists: undefined where there is nothing to say. */
 export function jobsWord({
   drained,
+  rebooting,
+  reboot,
   blocked,
   limit,
   guests = 0,
   settled,
 }: NodeJobsAnswer): string | undefined {
+  if (rebooting !== undefined) return reboot === undefined ? "rebooting" : `rebooting, ${rebootText(reboot)}`;
   if (drained !== undefined) return settled === true ? "drained" : `draining, ${jobsOf(guests)} left`;
   if (blocked === true) return "blocked";
   return limit === undefined ? undefined : `at most ${limit}`;
+}
+
+export function rebootText({ jobsLeft, fault }: RebootReport): string {
+  if (jobsLeft > 0) return `${jobsOf(jobsLeft)} left`;
+  return fault === undefined ? "about to stop" : `cannot stop (${fault})`;
 }
 
 export function jobsOf(count: number): string {

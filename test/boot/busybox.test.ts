@@ -44,7 +44,7 @@ async function reaches(node: string, phase: string, seconds: number): Promise<vo
 }
 
 test(
-  "nodes whose system is busybox come up, by NFS and in memory, with their own files, SSH and /shared, and say when they stop",
+  "nodes whose system is busybox come up, by NFS and in memory, with their own files, SSH and /shared, say when they stop, and reboot when told",
   { timeout: 300_000 },
   async (t) => {
     await reaches("n001", "up", 200);
@@ -82,5 +82,13 @@ test(
     assert.equal(await phaseOf("n001"), "up");
     await on("n002", "(sleep 1; poweroff) >/dev/null 2>&1 &");
     await reaches("n002", "down", 60);
+    expectSuccess(await provision("reboot", "n001", "--no-wait"), ["reboot"]);
+    await eventually(
+      "n001 boots anew",
+      120,
+      async () =>
+        ["kernel", "initrd", "overlay", "starting", "root"].includes((await phaseOf("n001")) ?? "") ||
+        undefined,
+    );
   },
 );

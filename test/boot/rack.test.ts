@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -274,6 +274,25 @@ test("a node whose clock jumps loses no job, and stays a member", async () => {
   for (const node of names) await waitForState(node, names, 1, "alive");
   await on("n002", `date -s @${Math.round(Date.now() / 1000)}`);
   assert.equal(await asUser("n002", "mexec -n n001 hostname"), "n001");
+});
+
+test("a node that is rebooted lets its guest finish, takes no other meanwhile, and works again when it is back", async (t) => {
+  const bootId = "cat /proc/sys/kernel/random/boot_id";
+  const former = await on("n001", bootId);
+  const job = asUser(
+    "n002",
+    "mexec -n n001 sh -c 'touch begun; until [ -e /tmp/enough ]; do sleep 1; done; echo done'",
+  );
+  await eventually("the job runs", 60, async () => existsSync(join(paths.shared, "begun")) || undefined);
+  const early = await provision("reboot", "n001", "--timeout", "12");
+  assert.match(early.stderr, /^not back yet: n001 1 job left$/m);
+  await assert.rejects(asUser("n002", "mexec -n n001 true"), /drain/);
+  const rebooted = provision("reboot", "n001", "--timeout", "300");
+  await on("n001", "touch /tmp/enough");
+  assert.equal(await job, "done");
+  t.diagnostic(expectSuccess(await rebooted, ["reboot"]).stderr);
+  await waitForState("n002", ["n001"], 60, "alive");
+  assert.notEqual(await asUser("n002", `mexec -n n001 ${bootId}`), former);
 });
 
 test("list-nodes shows processor, memory, ports and the last heartbeat", async () => {

@@ -16,6 +16,8 @@ import {
 import { BootStore } from "../../server/inventory/boot-store.ts";
 import { StorageStore } from "../../server/inventory/storage-store.ts";
 import { TrustStore } from "../../server/inventory/trust-store.ts";
+import { JobRulesTable } from "../../server/inventory/job-rules-table.ts";
+import { NodeValuesStore } from "../../server/inventory/node-values-store.ts";
 import { WipeOrders } from "../../server/inventory/wipe-orders.ts";
 import { SecretStore } from "../../server/inventory/secret-store.ts";
 import type { Ipv4 } from "../../server/lib/ipv4.ts";
@@ -129,11 +131,13 @@ export async function openBootRack(
     clock,
     log: silentLog,
   });
+  const jobRules = new JobRulesTable(new NodeValuesStore(database, "job_rules"));
+  await jobRules.load();
   const registry = new Registry({
     store: new TrustStore(database),
     nodes: directory.nodes,
-    jobRules: () => ({}),
-    revision: directory.revision,
+    jobRules: jobRules.of,
+    revision: () => directory.revision() + jobRules.revision(),
     groupsOf: ({ groups }) => groups,
     head: { name: "head", address: "10.0.1.1" as Ipv4 },
     users: { uidMin: 1000, uidMax: 60_000 },
@@ -145,6 +149,7 @@ export async function openBootRack(
       registry,
       storage,
       wipeOrders,
+      jobRules,
       directory,
       credentials,
       catalog,
@@ -193,6 +198,7 @@ export async function openBootRack(
     counters: nodes.counters,
     storage,
     wipeOrders,
+    jobRules,
     templates,
     close,
     kill,

@@ -11,7 +11,7 @@ const text: CommandText = {
   description: `Lists nodes, one on a line.
 
 PHASE is where the node stands: new (never seen to boot), then the steps of a boot in order: offered, loader, script, kernel, initrd, overlay, starting, root, up; or lost (no heartbeat for more than 8 s), down (shut down in order), failed (it said why: provision why). "up, degraded": a port of one of its bonds has no link, or a described port is not there (provision show-node says which).
-JOBS, where it is said of nodes (provision drain, block, limit): how they stand to others' jobs.
+JOBS, where it is said of nodes (provision drain, reboot, block, limit): how they stand to others' jobs.
 DISKS, where nodes have described disks: ok, or what is worst of them (provision show-node).
 NICS are the ports that the node's system has; "-" after one means that it has no link.`,
   examples: [

@@ -127,7 +127,8 @@ function storageFields({
 }
 
 function jobFields(jobs: NodeJobsAnswer, nowMs: number): (readonly [string, string])[] {
-  const { drained, blocked, limit, guests } = jobs;
+  const { blocked, limit, guests } = jobs;
+  const drained = jobs.rebooting ?? jobs.drained;
   const words = [
     ...(guests === undefined ? [] : [`${jobsOf(guests)} of others`]),
     ...(drained === undefined

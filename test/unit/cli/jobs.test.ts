@@ -84,12 +84,73 @@ describe("drain", () => {
   });
 });
 
+describe("reboot", () => {
+  type Standing = Partial<JobStandingsAnswer["nodes"][number]>;
+  const rack = (...nodes: readonly Standing[]): JobStandingsAnswer => ({
+    running: true,
+    nodes: nodes.map((node, index) => ({ name: `n00${index + 1}`, phase: "up", bootId: 1, ...node })),
+  });
+  const [working, back] = [{ rebooting: drained, reboot: { jobsLeft: 2 } }, { bootId: 2 }];
+  const reboot = async (context: TestContext, answers: readonly JobStandingsAnswer[], ...words: string[]) => {
+    const head = await draining(context, answers);
+    const result = await provision(["reboot", "n[1-2]", ...words, "--config", head.config]);
+    return {
+      ...result,
+      orders: head.requests.filter(({ method }) => method === "POST").map(({ body }) => body),
+    };
+  };
+
+  it("follows each node from its last jobs until it is up again", async (context) => {
+    const steps = [
+      rack({}, {}),
+      rack(working, { rebooting: drained }),
+      rack({ ...back, phase: "root" }, back),
+      rack(back, back),
+    ];
+    const { status, stdout, stderr, orders } = await reboot(context, steps, "--now");
+    assert.equal(stderr, "n001 2 jobs left, n002 no word yet\nn001 root\n");
+    assert.match(stdout, /^rebooted: n\[001-002\]$/m);
+    assert.deepEqual(orders, [{ range: "n[1-2]", change: { kind: "reboot", now: true }, dryRun: false }]);
+    assert.equal(status, 0);
+  });
+
+  it("says who is not back in time, and what to try", async (context) => {
+    const { status, stdout, stderr } = await reboot(
+      context,
+      [rack({}, {}), rack(working, back)],
+      "--timeout",
+      "0",
+      "--json",
+    );
+    assert.equal(stderr, "not back yet: n001 2 jobs left\ntry: provision reboot 'n001' --now\n");
+    assert.deepEqual(JSON.parse(stdout), { ...changed, ...rack(working, back), rebooted: ["n002"] });
+    assert.equal(status, 1);
+  });
+
+  it("an order that somebody took back is no reboot", async (context) => {
+    const { status, stderr } = await reboot(context, [rack({}, {}), rack({}, back)]);
+    assert.equal(stderr, "not rebooted, the order was taken back: n001\n");
+    assert.equal(status, 1);
+  });
+
+  it("without a head nothing is ordered", async (context) => {
+    const { status, stderr, orders } = await reboot(context, [{ ...rack({}, {}), running: false }]);
+    assert.match(stderr, /no head is running/);
+    assert.deepEqual([status, orders], [1, []]);
+  });
+});
+
 const requests: readonly { words: string; body: object; says: string }[] = [
   { words: "drain n1 --now --no-wait", body: { change: { kind: "drain", now: true } }, says: "draining" },
   {
     words: "drain n1 --dry-run",
     body: { change: { kind: "drain", now: false }, dryRun: true },
     says: "draining",
+  },
+  {
+    words: "reboot n1 --cancel",
+    body: { change: { kind: "cancel-reboot" }, dryRun: false },
+    says: "cancelled",
   },
   { words: "undrain n1", body: { change: { kind: "undrain" } }, says: "undrained" },
   { words: "block n1", body: { change: { kind: "block" } }, says: "blocked" },

@@ -95,3 +95,19 @@ test("a drain waits for what a node says after it, also where the head's clock h
   says();
   assert.equal(settled(), true);
 });
+
+test("only nodes that are up are ordered to reboot; a drain outlasts the reboot, and its being cancelled", async (t) => {
+  const { core } = await openHead(t, temporaryDirectory(t));
+  await core.inventory.addNodes({ range: "n[1-3]", macs: ["52:54:00:00:00:01+"], groups: [] });
+  const nodes = core.directory.nodes();
+  const rules = (): string[] => nodes.map(({ id }) => Object.keys(core.jobRules.of(id)).join());
+  for (const node of nodes.slice(0, 2)) core.tracker.heartbeat(node, { uptimeSeconds: 1, load });
+  await setJobRules(core, { range: "n1", change: { kind: "drain", now: false } }, "anna");
+  const answer = await setJobRules(core, { range: "all", change: { kind: "reboot", now: false } }, "anna");
+  assert.deepEqual([answer.changed, answer.failed.map(({ name }) => name)], [["n1", "n2"], ["n3"]]);
+  assert.deepEqual(rules(), ["drained,rebooting", "rebooting", ""]);
+  await core.jobRules.booted(nodes[0]?.id ?? 0);
+  assert.deepEqual(rules(), ["drained", "rebooting", ""]);
+  await setJobRules(core, { range: "all", change: { kind: "cancel-reboot" } }, "anna");
+  assert.deepEqual(rules(), ["drained", "", ""]);
+});

@@ -98,3 +98,21 @@ test("authority, keys and what was certified outlive the head", async (t) => {
   assert.equal((await ask(restarted, "certificate", "mine", { publicKey: freshKey() })).status, 403);
   assert.deepEqual(await (await ask(restarted, "members", "mine")).json(), list);
 });
+
+test("an order to reboot is for the boot that runs: the next one never hears of it", async (t) => {
+  const rack = await rackFor(t);
+  const told = async (credential: string) =>
+    (await ask(rack, "report", credential, report)).headers.get("Provision-Reboot");
+  const token = await boot(rack, "first");
+  await rack.jobRules.change([rack.node.id], () => ({
+    rebooting: { atMs: 1, by: "anna", evicts: true },
+  }));
+  // An exchange that is repeated, and one by a stranger, are no boots.
+  const credentialDigest = createHash("sha256").update("first").digest("hex");
+  assert.equal((await ask(rack, "credential", token, { credentialDigest })).status, 204);
+  assert.equal((await ask(rack, "credential", "guess", { credentialDigest })).status, 403);
+  assert.deepEqual(await told("first"), "now");
+  await boot(rack, "second");
+  assert.deepEqual(await told("second"), null);
+  assert.equal(rack.jobRules.revision(), 0, "the list of members is as it was");
+});
