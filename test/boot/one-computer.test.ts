@@ -1,15 +1,25 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
-import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
+import { sourceOf } from "../bench/sources.ts";
+import { cacheDirectory } from "../bench/workplace.ts";
+import { bootLab, checkout, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
 import { layCompiler } from "../support/compiler-tree.ts";
 
-/** Four diskless nodes with one processor each; as many as can be emulated side by side. Booted once. */
+/**
+ * Diskless nodes with one processor each, booted once: four, and a program that is made up. By hand, `ONE_COMPUTER=14` has so many of them build
+ * Lua, and keeps mon's pictures in `recordings/`.
+ */
+const replayed = process.env["ONE_COMPUTER"];
+const names = Array.from(
+  { length: Number(replayed ?? 4) },
+  (_, index) => `n${String(index + 1).padStart(3, "0")}`,
+);
+const patience = replayed === undefined ? 1 : 4;
 const { lab, on, paths } = bootLab(`one-computer-${process.pid}`);
-const names = ["n001", "n002", "n003", "n004"];
 const files = 24;
 const functions = 40;
 const tree = join(paths.shared, "tree");
@@ -18,14 +28,25 @@ const startedMs = (): number => Number(readFileSync(started, "utf8"));
 
 before(
   async () => {
-    const rack = ["--nodes", "4", "--firmware", "bios", "--image", "busybox", "--image-store", imageStore];
-    expectSuccess(await lab("up", ...rack, "--timeout", "300"), ["lab up"]);
+    const rack = [
+      "--nodes",
+      `${names.length}`,
+      "--firmware",
+      "bios",
+      "--image",
+      "busybox",
+      "--image-store",
+      imageStore,
+    ];
+    expectSuccess(await lab("up", ...rack, "--timeout", `${300 * patience}`), ["lab up"]);
     layCompiler(join(paths.shared, "tools"), "/shared/tools");
-    layTree();
+    if (replayed === undefined) layTree();
+    else await layLua();
+    layMakefile();
     await execa("chmod", ["-R", "a+rwX", tree]);
     writeFileSync(join(paths.shared, "as-builder.cjs"), asBuilder);
   },
-  { timeout: 400_000 },
+  { timeout: 400_000 * patience },
 );
 
 /** The image has no other program that gives up root's rights. Says when it began, by the node's clock, as the recording is. */
@@ -68,10 +89,22 @@ function layTree(): void {
     join(tree, "main.c"),
     `#include <stdio.h>\n${declared.join("")}int main(void) { unsigned a = 1; ${calls.join(" ")} printf("%u\\n", a); return 0; }\n`,
   );
-  const objects = ["main.o", ...range(files).map((file) => `f${file}.o`)].join(" ");
+}
+
+/** The interpreter alone: luac.c has a `main` of its own. */
+async function layLua(): Promise<void> {
+  const source = await sourceOf(cacheDirectory(process.env), "lua5.4", () => undefined);
+  cpSync(join(source, "src"), tree, { recursive: true, filter: (path) => !path.endsWith("luac.c") });
+}
+
+function layMakefile(): void {
+  const objects = globSync("*.c", { cwd: tree })
+    .toSorted()
+    .map((name) => name.replace(/c$/, "o"))
+    .join(" ");
   writeFileSync(
     join(tree, "Makefile"),
-    `prog: ${objects}\n\t$(CC) -o $@ ${objects}\n%.o: %.c\n\t$(CC) -O2 -c -o $@ $<\n`,
+    `prog: ${objects}\n\t$(CC) -o $@ ${objects} -lm\n%.o: %.c\n\t$(CC) -O2 -c -o $@ $<\n`,
   );
 }
 
@@ -116,12 +149,35 @@ function loads(): string {
   return lines.join("\n");
 }
 
+/** From before the start until the row is even, and when the node without power is known to be dead. */
+async function keepPictures(even: Seen): Promise<void> {
+  const samples = recording();
+  const rising = samples.filter(({ atMs }) => atMs > startedMs() && atMs < even.atMs);
+  const chosen = [
+    samples.findLast(({ atMs }) => atMs <= startedMs()),
+    ...rising.filter((_, index) => index % Math.ceil(rising.length / 4) === 0),
+    even,
+    samples.find(({ members }) => members.some(({ state }) => state === "dead")),
+  ];
+  const pictures = [`ONE_COMPUTER=${replayed} node --test test/boot/one-computer.test.ts\n`];
+  const file = join(paths.shared, "sample.jsonl");
+  for (const seen of chosen.filter((each) => each !== undefined)) {
+    writeFileSync(file, `${JSON.stringify(seen)}\n`);
+    const env = { LC_ALL: "C", COLUMNS: "100", LINES: "16" };
+    const { stdout } = await execa(join(checkout, "scripts/mon"), ["-dt", "--once", "--from", file], { env });
+    pictures.push(
+      `--- ${((seen.atMs - startedMs()) / 1000).toFixed(1)} s after mpmake began on n001\n${stdout}\n`,
+    );
+  }
+  writeFileSync(join(import.meta.dirname, `recordings/lua-on-${replayed}-nodes.txt`), pictures.join("\n"));
+}
+
 const knows = async (node: string): Promise<Seen> =>
   JSON.parse(await on(node, "mon --once --json || echo '{\"members\":[]}'")) as Seen;
 
 test(
   "a build that one node starts is everybody's within ten seconds, and comes to its end when a node's power is cut",
-  { timeout: 600_000 },
+  { timeout: 600_000 * patience },
   async (t) => {
     const expected = await builtHere();
     for (const name of names) {
@@ -146,13 +202,12 @@ test(
     );
     const seconds = (even.atMs - startedMs()) / 1000;
     t.diagnostic(`even after ${seconds} s: ${JSON.stringify(aliveIn(even).map(({ runnable }) => runnable))}`);
-    assert.ok(seconds <= 10, `${seconds} s\n${loads()}`);
     t.diagnostic(`\n${await on("n001", "mon --once")}`);
     t.diagnostic(`\n${loads()}`);
     expectSuccess(await lab("power", "n004", "off"), ["power"]);
     const status = await eventually(
       "the build ends",
-      300,
+      300 * patience,
       async () => {
         const told = await on("n001", "cat /shared/tree/status 2>/dev/null || true");
         return told === "" ? undefined : told;
@@ -167,5 +222,7 @@ test(
         : undefined,
     );
     t.diagnostic(readFileSync(join(tree, "log"), "utf8").split("\n").slice(-4).join("\n"));
+    if (replayed !== undefined) await keepPictures(even);
+    assert.ok(seconds <= 10, `${seconds} s\n${loads()}`);
   },
 );
