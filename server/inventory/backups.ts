@@ -1,6 +1,7 @@
 import { chmodSync, closeSync, fdatasync, openSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { backup, type DatabaseSync } from "node:sqlite";
+import { backup, type BackupOptions, type DatabaseSync } from "node:sqlite";
+import { setImmediate } from "node:timers/promises";
 import { promisify } from "node:util";
 
 const backupsKept = 14;
@@ -28,11 +29,26 @@ export async function backUp(raw: DatabaseSync, directory: string, nowMs: number
 export async function copyTo(raw: DatabaseSync, file: string): Promise<void> {
   const descriptor = openSync(file, "w", 0o600);
   try {
-    await backup(raw, file, { rate: pagesOfStep, progress: syncing(descriptor) });
+    const options = { rate: pagesOfStep, progress: syncing(descriptor) };
+    while (!(await copied(raw, file, options))) await setImmediate();
   } finally {
     closeSync(descriptor);
   }
   chmodSync(file, 0o600);
+}
+
+/**
+ * False: the first step met a write. SQLite answers SQLITE_BUSY then, before it has counted the pages; Node.js 26, which repeats any
+ * later step, sees that none remain and rejects with SQLITE_OK, "not an error".
+ */
+async function copied(raw: DatabaseSync, file: string, options: BackupOptions): Promise<boolean> {
+  try {
+    await backup(raw, file, options);
+    return true;
+  } catch (error) {
+    if (error instanceof Error && "errcode" in error && error.errcode === 0) return false;
+    throw error;
+  }
 }
 
 /** The last step forces the copy to the disk with the database locked: this leaves it next to nothing to force. */
