@@ -14,6 +14,15 @@ import { fromSmallFloat, toSmallFloat } from "./small-float.ts";
  */
 export const entryBytes = 28;
 
+/** The fields above, line by line. */
+export const fieldBits: readonly number[] = [
+  [16, 32, 32, 16],
+  [12, 12, 8],
+  [12, 12, 7, 1],
+  [12, 12, 6, 1, 1],
+  [10, 9, 6, 6, 1],
+].flat();
+
 const ageUnitMs = 10;
 
 /** An entry this old or older is told as this old. */

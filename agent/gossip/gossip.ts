@@ -6,8 +6,8 @@ import {
   type DecodeCode,
   decodeMessage,
   encodeMessage,
+  fittingEntries,
   type GossipMessage,
-  roomForEntries,
   type Verdict,
 } from "./message.ts";
 import { type Plan, planFor } from "./plan.ts";
@@ -161,7 +161,7 @@ export class Gossip {
       .map(({ kind, id, version }) => ({ kind, id, ...version }));
     // A member that knows of nobody wants to.
     return {
-      entries: this.table.freshest(roomForEntries(verdicts.length), nowMs),
+      entries: fittingEntries(this.table.freshest(this.#plan.window, nowMs), verdicts.length),
       verdicts,
       answer: this.table.size < 2,
     };

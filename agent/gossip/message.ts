@@ -1,5 +1,6 @@
 import { entryBytes, isEntry } from "./entry.ts";
 import { hmacSha256 } from "./mac.ts";
+import { countPacked, packEntries, unpackEntries } from "./packing.ts";
 
 // Not by `import`, as in head-client.ts.
 const { timingSafeEqual } = process.getBuiltinModule("node:crypto");
@@ -23,7 +24,7 @@ export type GossipMessage = {
   toSession: number;
   /** The receiver is to send a message at once. */
   answer: boolean;
-  /** As they go over the wire, `entryBytes` each; all have passed `isEntry`. */
+  /** `entryBytes` each; all have passed `isEntry`. */
   entries: Buffer;
   verdicts: readonly Verdict[];
 };
@@ -75,19 +76,34 @@ const decodeTexts: Readonly<Record<DecodeCode, string>> = {
   verdict: "a verdict in it is of a kind that nobody knows",
 };
 
-/** Entries that still fit beside so many verdicts. */
+/** Entries that fit beside so many verdicts as they are; more are packed. */
 export function roomForEntries(verdicts: number): number {
-  return Math.floor((messageLimitBytes - headerBytes - tagBytes - verdicts * verdictBytes) / entryBytes);
+  return Math.floor(roomBytes(verdicts) / entryBytes);
+}
+
+/** Those of 255 entries at most, from the first on, that fit into a message beside so many verdicts. */
+export function fittingEntries(entries: Buffer, verdicts: number): Buffer {
+  const plain = roomForEntries(verdicts);
+  if (entries.length <= plain * entryBytes) return entries;
+  return entries.subarray(0, Math.max(plain, countPacked(entries, roomBytes(verdicts))) * entryBytes);
+}
+
+function roomBytes(verdicts: number): number {
+  return messageLimitBytes - headerBytes - tagBytes - verdicts * verdictBytes;
 }
 
 /**
  *      0  version 8 · flags 8 · key 32 · from 16 · its incarnation 32 · its session 32 · counter 48
  *     22  to 16 · its session 32 · number of entries 8 · of verdicts 8
  *     30  entries, verdicts (kind 8 · id 16 · incarnation 32 · sequence 32), tag 128
+ *
+ * More entries than `roomForEntries` are packed (packing.ts); they must have passed `fittingEntries`.
  */
 export function encodeMessage(message: GossipMessage, key: GossipKey): Buffer {
   const entries = message.entries.length / entryBytes;
-  const verdictsAt = headerBytes + message.entries.length;
+  const isPacked = entries > roomForEntries(message.verdicts.length);
+  const body = isPacked ? packEntries(message.entries) : message.entries;
+  const verdictsAt = headerBytes + body.length;
   const tagAt = verdictsAt + message.verdicts.length * verdictBytes;
   const bytes = Buffer.allocUnsafe(tagAt + tagBytes);
   bytes.writeUInt8(version, 0);
@@ -101,14 +117,14 @@ export function encodeMessage(message: GossipMessage, key: GossipKey): Buffer {
   bytes.writeUInt32BE(message.toSession, 24);
   bytes.writeUInt8(entries, 28);
   bytes.writeUInt8(message.verdicts.length, 29);
-  bytes.set(message.entries, headerBytes);
+  bytes.set(body, headerBytes);
   for (const [index, verdict] of message.verdicts.entries())
     writeVerdict(bytes, verdictsAt + index * verdictBytes, verdict);
   bytes.write(hmacSha256(key.secret, bytes.subarray(0, tagAt)), tagAt, tagBytes, "latin1");
   return bytes;
 }
 
-/** Throws `DecodeError` for whatever no member has sent. `entries` of the message are a part of `bytes`. */
+/** Throws `DecodeError` for whatever no member has sent. `entries` of the message may be a part of `bytes`. */
 export function decodeMessage(bytes: Buffer, keys: readonly GossipKey[]): GossipMessage {
   const tagAt = bytes.length - tagBytes;
   if (tagAt < headerBytes || bytes.length > messageLimitBytes) throw new DecodeError("size", bytes.length);
@@ -120,9 +136,9 @@ export function decodeMessage(bytes: Buffer, keys: readonly GossipKey[]): Gossip
   if (!timingSafeEqual(tag, bytes.subarray(tagAt))) throw new DecodeError("forged", tagAt);
   const flags = bytes.readUInt8(1);
   if (flags > answerFlag) throw new DecodeError("flags", 1);
-  const verdictsAt = headerBytes + bytes.readUInt8(28) * entryBytes;
   const verdicts = bytes.readUInt8(29);
-  if (verdictsAt + verdicts * verdictBytes !== tagAt) throw new DecodeError("size", bytes.length);
+  const verdictsAt = tagAt - verdicts * verdictBytes;
+  if (verdictsAt < headerBytes) throw new DecodeError("size", bytes.length);
   return {
     from: bytes.readUInt16BE(6),
     fromIncarnation: bytes.readUInt32BE(8),
@@ -131,17 +147,20 @@ export function decodeMessage(bytes: Buffer, keys: readonly GossipKey[]): Gossip
     to: bytes.readUInt16BE(22),
     toSession: bytes.readUInt32BE(24),
     answer: flags === answerFlag,
-    entries: checkedEntries(bytes, verdictsAt),
+    entries: checkedEntries(bytes.subarray(headerBytes, verdictsAt), bytes.readUInt8(28), verdicts),
     verdicts: Array.from({ length: verdicts }, (_each, index) =>
       readVerdict(bytes, verdictsAt + index * verdictBytes),
     ),
   };
 }
 
-function checkedEntries(bytes: Buffer, end: number): Buffer {
-  for (let offset = headerBytes; offset < end; offset += entryBytes)
-    if (!isEntry(bytes, offset)) throw new DecodeError("entry", offset);
-  return bytes.subarray(headerBytes, end);
+function checkedEntries(body: Buffer, count: number, verdicts: number): Buffer {
+  const isPacked = count > roomForEntries(verdicts);
+  const entries = isPacked ? unpackEntries(body, count) : body;
+  if (entries?.length !== count * entryBytes) throw new DecodeError("size", headerBytes);
+  for (let offset = 0; offset < entries.length; offset += entryBytes)
+    if (!isEntry(entries, offset)) throw new DecodeError("entry", headerBytes + (isPacked ? 0 : offset));
+  return entries;
 }
 
 function writeVerdict(bytes: Buffer, offset: number, verdict: Verdict): void {

@@ -1,11 +1,13 @@
 import type { Peer } from "./membership.ts";
 
-/** How gossip goes in a cluster of some size: what the simulator was asked for (test/simulate). */
+/** How gossip goes in a cluster of some size: what the simulator was asked for (test/simulate-cluster). */
 export type Plan = {
   /** Between two rounds of messages. */
   periodMs: number;
   /** Members that are told in a round. */
   fanout: number;
+  /** The freshest so many entries are told, as far as they fit into a message. */
+  window: number;
   /** Entries of other members that a table keeps; of more, the oldest go. */
   tableLimit: number;
   /** Every member is told to every head directly, this often; 0: heads hear as all do. */
@@ -32,6 +34,7 @@ export function planFor(members: number, role: Peer["role"]): Plan {
     return {
       periodMs: 250,
       fanout: 2,
+      window: smallCluster,
       tableLimit: Infinity,
       headEveryMs: 0,
       watches: true,
@@ -42,6 +45,7 @@ export function planFor(members: number, role: Peer["role"]): Plan {
   return {
     periodMs: members <= largeCluster ? 500 : 1000,
     fanout: 4,
+    window: members <= largeCluster ? 128 : smallCluster,
     tableLimit: members <= largeCluster || role === "head" ? Infinity : 256,
     headEveryMs: 1000,
     watches: role === "head",

@@ -129,7 +129,7 @@ export class LoadTable {
   }
 
   /**
-   * The freshest, the own one first, as they go over the wire now. Entries of the dead are nobody's news.
+   * The own one, then the freshest by their age, as they go over the wire now. Entries of the dead are nobody's news.
    */
   freshest(limit: number, nowMs: number): Buffer {
     const chosen = this.#freshest(limit, nowMs);
@@ -172,8 +172,8 @@ export class LoadTable {
 
   /** Members in one of these states whose newest entry came to be before `bornMs`. */
   bornBefore(bornMs: number, states: readonly MemberState[]): readonly number[] {
-    return [...this.#slots.values()]
-      .filter((slot) => slot.bornMs < bornMs && slot.id !== this.own && states.includes(slot.state))
+    return this.#others
+      .filter((slot) => slot.bornMs < bornMs && states.includes(slot.state))
       .map(({ id }) => id);
   }
 
@@ -202,11 +202,12 @@ export class LoadTable {
 
   #freshest(limit: number, nowMs: number): readonly Slot[] {
     const own = this.#slots.get(this.own);
-    const others = [...this.#slots.values()].filter(
-      (slot) => slot !== own && slot.state !== "dead" && nowMs - slot.bornMs < passedOnForMs,
+    const others = this.#others.filter(
+      (slot) => slot.state !== "dead" && nowMs - slot.bornMs < passedOnForMs,
     );
     const room = Math.max(0, limit - (own === undefined ? 0 : 1));
     const chosen = others.length <= room ? others : freshestOf(others, room, nowMs);
+    chosen.sort((one, other) => other.bornMs - one.bornMs);
     return own === undefined ? chosen : [own, ...chosen];
   }
 
@@ -256,8 +257,8 @@ function known(slot: Slot, nowMs: number): KnownLoad {
   return { ...slot.entry, ageMs: Math.max(0, nowMs - slot.bornMs), state: slot.state };
 }
 
-/** The `count` born last, in no order: those of one `ageStepMs` count as equally old. Sorts nothing, as it is done for every round of messages. */
-function freshestOf(slots: readonly Slot[], count: number, nowMs: number): readonly Slot[] {
+/** The `count` born last, in no order: those of one `ageStepMs` count as equally old. Sorts nothing: there may be thousands, in every round. */
+function freshestOf(slots: readonly Slot[], count: number, nowMs: number): Slot[] {
   if (count <= 0) return [];
   const stepsOf = ({ bornMs }: Slot): number =>
     Math.min(Math.max(0, Math.floor((nowMs - bornMs) / ageStepMs)), ageSteps - 1);

@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { rmSync } from "node:fs";
 import { cpus } from "node:os";
 import { join } from "node:path";
-import { SimulatedCluster } from "../simulate-cluster/cluster.ts";
+import { type ClusterOptions, mixedLoad, SimulatedCluster } from "../simulate-cluster/cluster.ts";
 import {
   measureAges,
   measureDeath,
@@ -18,6 +18,8 @@ import { pause } from "./workplace.ts";
 /** What a cluster of some size is to reach; simulated with the agent's own code, traffic with the headers of IPv4 and UDP. */
 type Goals = {
   nodes: number;
+  /** Of several kinds and at work; else alike and idle. */
+  mixed?: true;
   /** Simulated before it is measured: until the first entries have been everywhere. */
   warmUpMs: number;
   meanMs?: number;
@@ -39,6 +41,7 @@ const sizes: readonly Goals[] = [
     lossPercentOlder: 25,
   },
   { nodes: 1000, warmUpMs: 15_000, meanMs: 2500, p99Ms: 7000, kilobytes: 12, deathMs: 15_000 },
+  { nodes: 1000, mixed: true, warmUpMs: 15_000, meanMs: 2500, p99Ms: 7000, kilobytes: 12 },
   { nodes: 10_000, warmUpMs: 8000, freshestMs: 3000, kilobytes: 7 },
 ];
 
@@ -72,15 +75,15 @@ export async function gossipSuite(bench: Bench): Promise<Row[]> {
   return measurements.rows("gossip");
 }
 
-function started(nodes: number, warmUpMs: number, loss = 0): SimulatedCluster {
-  const cluster = new SimulatedCluster({ nodes, loss });
+function started(nodes: number, warmUpMs: number, options: Partial<ClusterOptions> = {}): SimulatedCluster {
+  const cluster = new SimulatedCluster({ nodes, ...options });
   cluster.start();
   cluster.runFor(warmUpMs);
   return cluster;
 }
 
 function simulate(goals: Goals, measurements: Measurements): void {
-  const { nodes, warmUpMs } = goals;
+  const { nodes, warmUpMs, mixed = false } = goals;
   const add = (
     what: string,
     unit: "ms" | "kB/s" | "% older",
@@ -88,10 +91,15 @@ function simulate(goals: Goals, measurements: Measurements): void {
     wanted: number | undefined,
   ): void => {
     if (wanted !== undefined)
-      measurements.addWithGoal(`${nodes.toLocaleString("en")} nodes, ${what}`, unit, value, wanted);
+      measurements.addWithGoal(
+        `${nodes.toLocaleString("en")} nodes${mixed ? " of three kinds, at work" : ""}, ${what}`,
+        unit,
+        value,
+        wanted,
+      );
   };
   const look = { rounds: nodes < 100 ? 200 : 8, apartMs: 70, observers: 200 };
-  const cluster = started(nodes, warmUpMs);
+  const cluster = started(nodes, warmUpMs, mixed ? { load: mixedLoad } : {});
   const traffic = measureTraffic(cluster, cluster.ids, nodes < 100 ? 20_000 : 3000);
   const ages = measureAges(cluster, look);
   add("mean age", "ms", ages.meanMs, goals.meanMs);
@@ -101,7 +109,7 @@ function simulate(goals: Goals, measurements: Measurements): void {
   if (goals.deathMs !== undefined)
     add("a death known to all", "ms", measureDeath(cluster, 3, 60_000) ?? Infinity, goals.deathMs);
   if (goals.lossPercentOlder !== undefined) {
-    const { meanMs } = measureAges(started(nodes, warmUpMs, 0.1), look);
+    const { meanMs } = measureAges(started(nodes, warmUpMs, { loss: 0.1 }), look);
     add("one datagram in ten lost", "% older", (meanMs / ages.meanMs - 1) * 100, goals.lossPercentOlder);
   }
 }

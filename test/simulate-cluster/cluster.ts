@@ -16,7 +16,7 @@ export type ClusterOptions = {
   delayMs?: number;
   seed?: number;
   /** What a member says of itself. Default: an idle node of one core. */
-  load?: (id: number, nowMs: number) => OwnLoad;
+  load?: (id: number, nowMs: number, chance: () => number) => OwnLoad;
 };
 
 type Machine = {
@@ -52,6 +52,27 @@ export const idleLoad: OwnLoad = {
   draining: false,
   leaving: false,
 };
+
+/** Machines of three kinds, each anywhere between idle and overloaded: entries that have little in common, and so pack badly. */
+export function mixedLoad(id: number, _nowMs: number, chance: () => number): OwnLoad {
+  const upTo = (most: number): number => Math.round(chance() * most);
+  const cores = 8 << (id % 3);
+  return {
+    ...idleLoad,
+    cores,
+    speed: 100 + (id % 60),
+    memoryTotalMiB: cores * 4096,
+    memoryAvailableMiB: upTo(cores * 4096),
+    runnable: upTo(cores * 150),
+    cpuBusy: upTo(100),
+    psiCpu: upTo(60),
+    psiMemory: upTo(6),
+    psiIo: upTo(14),
+    jobsGuest: upTo(cores),
+    jobsOwn: upTo(3),
+    freeSlots: upTo(cores),
+  };
+}
 
 /** IPv4 and UDP. */
 const datagramHeaderBytes = 28;
@@ -175,7 +196,7 @@ export class SimulatedCluster {
   }
 
   #load(id: number): OwnLoad {
-    return this.#options.load(id, this.#nowMs);
+    return this.#options.load(id, this.#nowMs, this.#chance);
   }
 
   #scheduleTick(id: number, life: number, atMs: number): void {

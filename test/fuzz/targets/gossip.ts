@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
+import { entryBytes } from "../../../agent/gossip/entry.ts";
 import { Gossip } from "../../../agent/gossip/gossip.ts";
 import { rosterOf } from "../../../agent/gossip/membership.ts";
 import {
@@ -7,6 +8,7 @@ import {
   decodeMessage,
   encodeMessage,
   type GossipMessage,
+  roomForEntries,
   tagBytes,
 } from "../../../agent/gossip/message.ts";
 import { idleLoad } from "../../simulate-cluster/cluster.ts";
@@ -28,6 +30,10 @@ const message: GossipMessage = {
 const verdict = { kind: "dead" as const, id: 3, incarnation: 1, sequence: 1 };
 const seeds = [
   message,
+  {
+    ...message,
+    entries: wireEntries(Array.from({ length: 60 }, (_each, id) => ({ ...someEntry, id, cpuBusy: id }))),
+  },
   { ...message, entries: Buffer.alloc(0), answer: true },
   { ...message, verdicts: [verdict, { ...verdict, kind: "suspect" as const }] },
   { ...message, toSession: 0, verdicts: [{ ...verdict, kind: "ask" as const }] },
@@ -60,7 +66,11 @@ export const gossipMessage: FuzzTarget = (() => {
       const datagram = signed(bytes);
       try {
         const read = decodeMessage(datagram, [key]);
-        assert.deepEqual(encodeMessage(read, key), datagram);
+        const again = encodeMessage(read, key);
+        // Packed entries may have come in more bits than they need.
+        if (read.entries.length > roomForEntries(read.verdicts.length) * entryBytes)
+          assert.deepEqual(decodeMessage(again, [key]), read);
+        else assert.deepEqual(again, datagram);
       } catch (error) {
         if (!(error instanceof DecodeError)) throw error;
       }

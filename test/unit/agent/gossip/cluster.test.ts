@@ -111,7 +111,7 @@ test("sixty nodes: less than 12 kB/s each, the head hears of all within a second
     .map(({ ageMs }) => ageMs);
   assert.ok(Math.max(...ages) <= 1100, `${Math.max(...ages)} ms`);
   const traffic = measureTraffic(cluster, cluster.ids, 2000);
-  assert.ok(traffic <= 12_500, `${traffic} B/s`);
+  assert.ok(traffic <= 5000, `${traffic} B/s`);
   const knownMs = measureDeath(cluster, 7, 20_000);
   assert.ok(knownMs !== undefined && knownMs <= 15_000, `${knownMs} ms`);
 });

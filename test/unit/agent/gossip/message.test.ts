@@ -14,6 +14,7 @@ import {
   DecodeError,
   decodeMessage,
   encodeMessage,
+  fittingEntries,
   type GossipMessage,
   messageLimitBytes,
   roomForEntries,
@@ -116,6 +117,19 @@ test("a message is at most what never is cut into fragments", () => {
     assert.ok(bytes.length <= messageLimitBytes && bytes.length > messageLimitBytes - entryBytes);
     assert.deepEqual(decodeMessage(bytes, [key]), full);
   }
+});
+
+test("entries that are alike fit by the hundred; of others no fewer than unpacked", () => {
+  const alike = wireEntries(Array.from({ length: 128 }, (_each, id) => ({ ...someEntry, id, runnable: id })));
+  assert.deepEqual(fittingEntries(alike, 1), alike);
+  fc.assert(
+    fc.property(fc.nat(128), fc.array(anyEntry, { minLength: 50, maxLength: 60 }), (count, others) => {
+      const all = Buffer.concat([alike.subarray(0, count * entryBytes), wireEntries(others)]);
+      const sent = { ...message, entries: fittingEntries(all, 1) };
+      assert.ok(sent.entries.length >= Math.max(count, roomForEntries(1)) * entryBytes);
+      assert.deepEqual(decodeMessage(encodeMessage(sent, key), [key]), sent);
+    }),
+  );
 });
 
 test("messages survive the wire", () => {

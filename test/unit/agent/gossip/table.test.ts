@@ -101,11 +101,9 @@ test("the freshest go out, the own one first and the dead not at all", () => {
     all,
   );
   assert.deepEqual(idsOf(table.freshest(1, 10_000)), [1]);
-  const four = idsOf(table.freshest(4, 10_000));
-  assert.equal(four[0], 1);
-  assert.deepEqual(new Set(four), new Set([1, 3, 4, 5]));
+  assert.deepEqual(idsOf(table.freshest(4, 10_000)), [1, 3, 5, 4]);
   assert.ok(table.mark(5, { incarnation: someEntry.incarnation, sequence: 1 }, "dead"));
-  assert.deepEqual(idsOf(table.freshest(9, 10_000)), [1, 2, 3, 4, 6]);
+  assert.deepEqual(idsOf(table.freshest(9, 10_000)), [1, 3, 4, 6, 2]);
   // A day later nobody has anything to say of them.
   assert.deepEqual(idsOf(table.freshest(9, 86_400_000)), [1]);
 });
