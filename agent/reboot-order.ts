@@ -6,7 +6,7 @@ export type RebootOrderParts = {
   members: Members;
   /** Undefined until this node has joined. */
   jobs: () => JobsReport | undefined;
-  /** Jobs of this node's users, wherever they run: they end with their home. */
+  /** Jobs of this node's users, wherever they run: all but the detached end with their home. */
   ownJobs: () => number;
   reboot: () => Promise<void>;
 };

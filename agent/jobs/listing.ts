@@ -76,7 +76,7 @@ export class JobListing {
     const member = members().find(({ name }) => name === parts?.["name"]);
     const number = Number(parts?.["number"]);
     let refusal: string | undefined;
-    if (member === undefined) refusal = `there is no job ${job}`;
+    if (member === undefined) refusal = `there is no job ${job} on a node that is heard from`;
     else if (!Number.isInteger(signal) || signal < 1 || signal > 64) refusal = `there is no signal ${signal}`;
     else if (member.name === node) refusal = host.signal(number, signal, uid);
     else

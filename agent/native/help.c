@@ -31,6 +31,7 @@ const char mexec_help[] =
     "\n"
     "Signals that mexec gets go to the command: Ctrl-C, Ctrl-Z, SIGTERM and others. When mexec is killed, or the way to the node is lost,\n"
     "the command is ended with all it has started. In the background mexec does not touch the terminal's input.\n"
+    "A node is lost after 5 seconds without a word; after a minute where the machine answers and only its agent does not.\n"
     "\n"
     "Exit status: the command's own, and where a signal ended it mexec ends by that signal.\n"
     "  2    wrong usage\n"

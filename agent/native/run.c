@@ -49,6 +49,7 @@ static void take_signals(struct run *run) {
       raise(number);
     } else {
       if (number == SIGCONT) send_window(run);
+      if (number == SIGINT || number == SIGQUIT || number == SIGTERM) run->interrupted_by = number;
       send_signal(run, number);
     }
   }
@@ -155,6 +156,8 @@ int run_command(const struct run_options *options) {
     drain_outputs(&run);
     close(run.socket);
     terminal_restore();
+    /* What was asked to end is not begun anew, neither here nor by mpmake. */
+    if (run.outcome == OUTCOME_LOST && run.interrupted_by != 0) signals_die_by(run.interrupted_by);
   } while (may_retry(&run, &retries));
   if (run.outcome == OUTCOME_HOME) {
     signals_put_back(ignored);

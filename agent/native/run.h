@@ -28,6 +28,7 @@ struct run {
   /* the job */
   bool started, attached_tty, write_failed;
   char job[128], node[128];
+  int interrupted_by; /* the last signal by which it was asked to end, or 0 */
   struct run_loss *loss;
   enum outcome outcome;
   bool signalled;

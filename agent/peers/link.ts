@@ -1,5 +1,6 @@
 import type { TLSSocket } from "node:tls";
 import type { Member } from "../membership.ts";
+import { acknowledgedAgoMs } from "./acknowledged.ts";
 import type { Channel } from "./channel.ts";
 import { type Frame, frameType, PeerFrameError } from "./frames.ts";
 import { KeepAlive } from "./keep-alive.ts";
@@ -43,7 +44,7 @@ export class Link {
     this.member = member;
     this.boot = parts.boot;
     this.#usedMs = nowMs();
-    this.#keepAlive = new KeepAlive(nowMs());
+    this.#keepAlive = new KeepAlive(nowMs(), () => acknowledgedAgoMs(socket));
     this.welcomed = this.#welcome.promise;
     this.welcomed.catch(() => {}); // of an accepted connection nobody waits for it
     this.#mux = new Mux({

@@ -24,6 +24,7 @@ const files = 24;
 const functions = 40;
 const tree = join(paths.shared, "tree");
 const started = join(paths.shared, "started");
+const ended = join(tree, "status");
 const startedMs = (): number => Number(readFileSync(started, "utf8"));
 
 before(
@@ -209,7 +210,8 @@ test(
       "the build ends",
       300 * patience,
       async () => {
-        const told = await on("n001", "cat /shared/tree/status 2>/dev/null || true");
+        // Not by SSH, whose handshakes would take half of the home's processor.
+        const told = existsSync(ended) ? readFileSync(ended, "utf8").trim() : "";
         return told === "" ? undefined : told;
       },
       async () => readFileSync(join(tree, "log"), "utf8"),
@@ -221,7 +223,8 @@ test(
         ? true
         : undefined,
     );
-    t.diagnostic(readFileSync(join(tree, "log"), "utf8").split("\n").slice(-4).join("\n"));
+    const log = readFileSync(join(tree, "log"), "utf8").split("\n");
+    t.diagnostic(log.filter((line) => /^(?:mexec|mpmake): /.test(line)).join("\n"));
     if (replayed !== undefined) await keepPictures(even);
     assert.ok(seconds <= 10, `${seconds} s\n${loads()}`);
   },

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { mkdirSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -54,7 +54,7 @@ function atTerminal(script: string) {
   return { job, seen: () => text };
 }
 
-describe("a job", { timeout: 120_000 }, () => {
+describe("a job", { timeout: 180_000 }, () => {
   it("whose mexecd is killed ends, is begun anew elsewhere where that is asked for, and the node takes jobs again", async () => {
     const { command, isGone } = endless();
     const script = `echo up; [ -e begun ] || { touch begun; ${command}; }`;
@@ -71,9 +71,7 @@ describe("a job", { timeout: 120_000 }, () => {
     assert.equal(stdout, "up\nup");
     assert.match(String(stderr), /mexecd ended there[^]*trying again/);
     await eventually("the orphan is gone", () => isGone(there));
-    await eventually("the next mexecd is there", async () => {
-      return (await cluster.run(1, "mexec", ["-n", `n00${there}`, "true"])).exitCode === 0;
-    });
+    await takesJobs(there);
   });
 
   it("ends with the terminal that it was started at, with one of its own or without", async () => {
@@ -153,21 +151,50 @@ describe("a job", { timeout: 120_000 }, () => {
     }
   });
 
-  it("goes on when an agent is stopped for a while", async () => {
+  it("goes on when an agent is stopped for longer than an unplugged node is waited for", async () => {
     const job = cluster.run(1, "mexec", [
       "-n",
       "n002",
       "sh",
       "-c",
-      "sleep 1; echo out; echo err >&2; exit 7",
+      "touch before-stop; sleep 1; echo out; echo err >&2; exit 7",
     ]);
-    await sleep(300);
-    const agents = cluster.processes(process.execPath, 2);
-    for (const pid of agents) process.kill(pid, "SIGSTOP");
-    await sleep(1500);
-    for (const pid of agents) process.kill(pid, "SIGCONT");
+    await eventually("it runs", () => existsSync(join(cluster.shared, "before-stop")));
+    signalAgent(2, "SIGSTOP");
+    await sleep(9000);
+    signalAgent(2, "SIGCONT");
     assert.deepEqual(await job, { stdout: "out", stderr: "err", exitCode: 7 });
     await cluster.knows(1, everyone);
+  });
+
+  it("goes on when its home's agent is stopped while more output comes than TCP holds", async () => {
+    const script = "touch before-output; until [ -e stopped ]; do sleep 0.1; done; yes | head -c 4000001";
+    await cluster.knows(3, everyone);
+    // A connection that has carried little, so that its buffers are small.
+    const job = cluster.run(3, "mexec", ["-n", "n002", "sh", "-c", script]);
+    await eventually("it runs", () => existsSync(join(cluster.shared, "before-output")));
+    signalAgent(3, "SIGSTOP");
+    mkdirSync(join(cluster.shared, "stopped"));
+    await sleep(20_000);
+    signalAgent(3, "SIGCONT");
+    const { stdout, stderr, exitCode } = await job;
+    assert.deepEqual([stderr, exitCode, stdout.length], ["", 0, 4_000_001]);
+    await cluster.knows(1, everyone);
+  });
+
+  it("that was interrupted is not begun anew when its node is lost", async () => {
+    const { command, isGone } = endless();
+    const script = `[ -e interrupted ] && exit; trap "touch interrupted" INT; ${command} & wait; wait`;
+    const job = execa(mexec(), ["--retry", "1", "-n", "n[002-003]", "sh", "-c", script], optionsOf());
+    await eventually("it runs", () => !isGone(2) || !isGone(3));
+    const there = isGone(2) ? 3 : 2;
+    job.kill("SIGINT");
+    await eventually("it has the signal", () => existsSync(join(cluster.shared, "interrupted")));
+    for (const pid of cluster.processes("mexecd", there)) process.kill(pid, "SIGKILL");
+    const { signal, stderr } = await job;
+    assert.equal(signal, "SIGINT", String(stderr));
+    await eventually("the orphan is gone", () => isGone(there));
+    await takesJobs(there);
   });
 });
 
@@ -199,6 +226,16 @@ describe("two users", { timeout: 60_000 }, () => {
     await eventually("it is gone", () => isGone(2));
   });
 });
+
+function signalAgent(id: number, signal: NodeJS.Signals): void {
+  for (const pid of cluster.processes(process.execPath, id)) process.kill(pid, signal);
+}
+
+async function takesJobs(id: number): Promise<void> {
+  await eventually("the next mexecd is there", async () => {
+    return (await cluster.run(1, "mexec", ["-n", `n00${id}`, "true"])).exitCode === 0;
+  });
+}
 
 /** Every mexec of this rack. */
 function clients(): number[] {

@@ -120,7 +120,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
   "agent/local": ["native.ts"],
   "agent/jobs": ["machine.ts"],
   "agent/placement": [],
-  "agent/peers": ["link.ts", "mesh.ts"],
+  "agent/peers": ["acknowledged.ts", "link.ts", "mesh.ts"],
   "agent/storage": [
     "command.ts",
     "device.ts",
