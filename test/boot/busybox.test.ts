@@ -69,6 +69,7 @@ test(
         "1\n644",
       );
     }
+    assert.match(await on("n001", "cat /proc/$(cat /run/provision/agent.pid)/autogroup"), / nice -10$/);
     await on("n001", "echo of n001 >/shared/note");
     assert.equal(await on("n002", "cat /shared/note"), "of n001");
     t.diagnostic(await on("n002", "free -m | sed -n 2p; df -m /run/provision-image | tail -1"));
