@@ -1,4 +1,4 @@
-import { accessSync, constants, rmSync, writeFileSync } from "node:fs";
+import { accessSync, constants, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { execa } from "execa";
 import type { Accelerator } from "./qemu.ts";
 
@@ -21,8 +21,10 @@ export async function probeAcceleration(qemu: readonly string[], file: string): 
   } catch {
     return { accelerator: "tcg", reason: "there is no /dev/kvm" };
   }
+  if (!hasVirtualization(readFileSync("/proc/cpuinfo", "utf8")))
+    return { accelerator: "tcg", reason: "the processor has neither VT-x nor AMD-V" };
   writeFileSync(file, bootSector());
-  const [program = "", ...args] = [...qemu, ...probeArguments(file)];
+  const [program = "", ...args] = [...qemu, "-accel", "kvm", "-cpu", "host", ...probeArguments(file)];
   const result = await execa(program, args, {
     timeout: probeMs,
     killSignal: "SIGKILL",
@@ -31,6 +33,11 @@ export async function probeAcceleration(qemu: readonly string[], file: string): 
   });
   rmSync(file);
   return verdict(result);
+}
+
+/** Some virtual machines have a /dev/kvm without it, which runs no firmware. */
+export function hasVirtualization(cpuinfo: string): boolean {
+  return /^flags\s*:.* (?:vmx|svm)(?: |$)/m.test(cpuinfo);
 }
 
 export function verdict(result: {
@@ -51,12 +58,13 @@ function lastLine(stderr: string): string {
   return line.replace(/^qemu-system-\S+: /, "").slice(0, 120);
 }
 
-function probeArguments(image: string): string[] {
+/** A machine that boots `image` and can end QEMU. Its disk is writable: QEMU has no other on IDE. */
+export function probeArguments(image: string): string[] {
   return [
-    ["-accel", "kvm", "-cpu", "host", "-m", "32", "-machine", "pc"],
+    ["-m", "32", "-machine", "pc"],
     ["-no-user-config", "-nodefaults", "-display", "none"],
     ["-device", "isa-debug-exit,iobase=0xf4,iosize=1"],
-    ["-drive", `if=ide,format=raw,readonly=on,file=${image}`],
+    ["-drive", `if=ide,format=raw,file=${image}`],
   ].flat();
 }
 

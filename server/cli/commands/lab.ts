@@ -97,6 +97,7 @@ function addUp(lab: Command, surroundings: Surroundings): void {
     .addOption(
       new Option("--accelerator <kind>", "kvm, tcg (emulation), or auto (default: auto)")
         .choices(["auto", "kvm", "tcg"])
+        .env("PROVISION_LAB_ACCELERATOR")
         .default("auto"),
     )
     .option(

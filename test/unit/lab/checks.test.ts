@@ -8,7 +8,7 @@ import {
   parseAvailableMiB,
 } from "../../../server/lab/checks.ts";
 import { firmwareOf, missingFirmware } from "../../../server/lab/firmware.ts";
-import { bootSector, verdict } from "../../../server/lab/kvm-probe.ts";
+import { bootSector, hasVirtualization, verdict } from "../../../server/lab/kvm-probe.ts";
 import { hasGivenUp } from "../../../server/lab/minder.ts";
 import { AppError } from "../../../server/lib/errors.ts";
 import type { ImageVersion } from "../../../server/model/image.ts";
@@ -140,4 +140,12 @@ test("firmware that waits for somebody at its keyboard has given up", () => {
   assert.equal(hasGivenUp(">>Start PXE over IPv4."), false);
   assert.equal(hasGivenUp("Shell> reset\r\nBdsDxe: loading Boot0001"), false);
   assert.equal(hasGivenUp(""), false);
+});
+
+test("KVM is tried only on a processor with VT-x or AMD-V", () => {
+  const flags = ["fpu vmx sse", "fpu svm", "fpu svm_lock vmmcall hypervisor"];
+  assert.deepEqual(
+    flags.map((each) => hasVirtualization(`processor\t: 0\nflags\t\t: ${each}\nbugs\t\t:\n`)),
+    [true, true, false],
+  );
 });
