@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { EventAnswer } from "../../server/model/answers.ts";
-import { eventsUntil, startFirmwareMachine } from "../support/firmware-machine.ts";
-import { foreignServer, startDnsmasq } from "../support/foreign-dhcp.ts";
-import { createHeadProcess } from "../support/head-process.ts";
-import { createRack } from "../support/netns.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import type { EventAnswer } from "../../../server/model/answers.ts";
+import { eventsUntil, startFirmwareMachine } from "../../support/firmware-machine.ts";
+import { foreignServer, startDnsmasq } from "../../support/foreign-dhcp.ts";
+import { createHeadProcess } from "../../support/head-process.ts";
+import { createRack } from "../../support/netns.ts";
+import { temporaryDirectory } from "../../support/temporary.ts";
 
 const mac = "52:54:00:77:00:42";
 

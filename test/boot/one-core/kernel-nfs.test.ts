@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import { before, describe, it } from "node:test";
-import { bundleDriver, compileNfsPairs, jsonAfter, runInGuest } from "../support/nfs-guest.ts";
+import { bundleDriver, compileNfsPairs, jsonAfter, runInGuest } from "../../support/nfs-guest.ts";
 
 /**
  * The kernel's NFS server, with a real kernel: the node image as a guest without network, which serves, mounts and asks

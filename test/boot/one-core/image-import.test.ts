@@ -3,9 +3,9 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSyn
 import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
-import type { ImageVersion } from "../../server/model/image.ts";
-import { command, expectSuccess, imageStore, type CommandResult } from "../support/boot-lab.ts";
-import { removeOldStores } from "../support/broken-images.ts";
+import type { ImageVersion } from "../../../server/model/image.ts";
+import { command, expectSuccess, imageStore, type CommandResult } from "../../support/boot-lab.ts";
+import { removeOldStores } from "../../support/broken-images.ts";
 
 /** The image that was built here, as somebody else's: by way of an OCI layout that umoci has made. */
 const place = join(dirname(imageStore), `images-of-test-${process.pid}`);

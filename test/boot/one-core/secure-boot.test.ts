@@ -3,11 +3,11 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import type { EventAnswer } from "../../server/model/answers.ts";
-import { eventsUntil, startFirmwareMachine } from "../support/firmware-machine.ts";
-import { createHeadProcess } from "../support/head-process.ts";
-import { createRack } from "../support/netns.ts";
-import { temporaryDirectory } from "../support/temporary.ts";
+import type { EventAnswer } from "../../../server/model/answers.ts";
+import { eventsUntil, startFirmwareMachine } from "../../support/firmware-machine.ts";
+import { createHeadProcess } from "../../support/head-process.ts";
+import { createRack } from "../../support/netns.ts";
+import { temporaryDirectory } from "../../support/temporary.ts";
 
 const mac = "52:54:00:77:00:42";
 
