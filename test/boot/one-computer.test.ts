@@ -10,7 +10,7 @@ import { bootLab, checkout, eventually, expectSuccess, imageStore } from "../sup
 import { layCompiler } from "../support/compiler-tree.ts";
 
 /**
- * Diskless nodes with one processor each, booted once: four, and a program that is made up. By hand, `ONE_COMPUTER=4` has so many of them build
+ * Diskless nodes with one processor each, booted once: four, and a program that is made up. By hand, `ONE_COMPUTER=6` has so many of them build
  * Lua, and keeps mon's pictures in `recordings/`.
  */
 const replayed = process.env["ONE_COMPUTER"];
