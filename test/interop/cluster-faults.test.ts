@@ -61,8 +61,7 @@ describe("a job", { timeout: 180_000 }, () => {
     const job = execa(mexec(), ["-v", "--retry", "1", "-n", "n[002-003]", "sh", "-c", script], optionsOf());
     assert.ok(job.stdout);
     await once(job.stdout, "data");
-    const there = isGone(2) ? 3 : 2;
-    await eventually("the job is there", () => !isGone(there));
+    const there = await whereRuns(isGone);
     const [mexecd] = cluster.processes("mexecd", there);
     assert.ok(mexecd !== undefined);
     process.kill(mexecd, "SIGKILL");
@@ -186,8 +185,7 @@ describe("a job", { timeout: 180_000 }, () => {
     const { command, isGone } = endless();
     const script = `[ -e interrupted ] && exit; trap "touch interrupted" INT; ${command} & wait; wait`;
     const job = execa(mexec(), ["--retry", "1", "-n", "n[002-003]", "sh", "-c", script], optionsOf());
-    await eventually("it runs", () => !isGone(2) || !isGone(3));
-    const there = isGone(2) ? 3 : 2;
+    const there = await whereRuns(isGone);
     job.kill("SIGINT");
     await eventually("it has the signal", () => existsSync(join(cluster.shared, "interrupted")));
     for (const pid of cluster.processes("mexecd", there)) process.kill(pid, "SIGKILL");
@@ -226,6 +224,12 @@ describe("two users", { timeout: 60_000 }, () => {
     await eventually("it is gone", () => isGone(2));
   });
 });
+
+/** Which of n002 and n003 has been given an endless process, once it has begun. */
+async function whereRuns(isGone: (id: number) => boolean): Promise<number> {
+  await eventually("it runs", () => !isGone(2) || !isGone(3));
+  return isGone(2) ? 3 : 2;
+}
 
 function signalAgent(id: number, signal: NodeJS.Signals): void {
   for (const pid of cluster.processes(process.execPath, id)) process.kill(pid, signal);
