@@ -51,7 +51,7 @@ export class Rivals {
   /** @throws when it cannot be had, with apt's own words. */
   async get(name: RivalName): Promise<RivalProgram> {
     const { package: debianPackage, file } = packages[name];
-    const found = this.#unpacked(debianPackage) ?? (await this.#fetch(debianPackage));
+    const found = fileOf(debianPackage, this.#directory) ?? (await this.#fetch(debianPackage));
     const root = join(this.#directory, found);
     const version = found.slice(debianPackage.length + 1);
     this.#versions.set(name, version);
@@ -66,10 +66,6 @@ export class Rivals {
         join(root, file),
       ],
     };
-  }
-
-  #unpacked(debianPackage: string): string | undefined {
-    return readdirSync(this.#directory).find((name) => name.startsWith(`${debianPackage}_`));
   }
 
   async #fetch(debianPackage: string): Promise<string> {
@@ -96,7 +92,8 @@ export class Rivals {
       const tried = await execa("apt-get", [...install, ...options(...into), debianPackage], {
         reject: false,
       });
-      if (tried.exitCode === 0) return;
+      // Of a package that is installed and in no list apt says "Reinstallation is not possible", and succeeds.
+      if (tried.exitCode === 0 && fileOf(debianPackage, archives) !== undefined) return;
       this.#say("fetching the package lists");
       mkdirSync(join(lists, "partial"), { recursive: true });
       await execa("apt-get", ["update", "-q", ...options(...own)]);
@@ -107,7 +104,7 @@ export class Rivals {
 
   async #unpack(debianPackage: string, archives: string): Promise<string> {
     const files = readdirSync(archives).filter((name) => name.endsWith(".deb"));
-    const main = files.find((name) => name.startsWith(`${debianPackage}_`));
+    const main = fileOf(debianPackage, archives);
     if (main === undefined) throw new Error(`apt has not fetched ${debianPackage}`);
     const { stdout: version } = await execa("dpkg-deb", ["-f", join(archives, main), "Version"]);
     const name = `${debianPackage}_${version}`;
@@ -117,4 +114,9 @@ export class Rivals {
     if (!existsSync(join(this.#directory, name))) renameSync(unfinished, join(this.#directory, name));
     return name;
   }
+}
+
+/** Its archive or its unpacked tree: `PACKAGE_VERSION…`. */
+function fileOf(debianPackage: string, directory: string): string | undefined {
+  return readdirSync(directory).find((name) => name.startsWith(`${debianPackage}_`));
 }

@@ -32,7 +32,7 @@ export async function stormSuite(bench: Bench): Promise<Row[]> {
   const material = await prepare(bench, nodes);
   for (let round = 1; round <= rounds; round += 1) {
     bench.workplace.say(`storm, ${nodes} machines, round ${round} of ${rounds}`);
-    for (const site of [oursAlone(material), await dnsmasqAndNginx(bench, material)]) {
+    for (const site of [oursAlone(material), dnsmasqAndNginx(bench, material)]) {
       try {
         await walk(bench, material, site, measurements);
       } catch (error) {
@@ -71,12 +71,11 @@ function oursAlone({ head }: Material): Site {
   return { name: ours, port: headPort, start: async () => [await head.start()] };
 }
 
-async function dnsmasqAndNginx(
-  { workplace, rivals }: Bench,
-  { head, directory, nodes }: Material,
-): Promise<Site> {
-  const dnsmasq = await rivals.get("dnsmasq");
+function dnsmasqAndNginx({ workplace, rivals }: Bench, { head, directory, nodes }: Material): Site {
   const start = async (): Promise<RunningServer[]> => {
+    // Both before either runs: one left behind would keep its ports.
+    const dnsmasq = await rivals.get("dnsmasq");
+    await rivals.get("nginx");
     const own = workplace.scratch("dnsmasq");
     const hosts = join(own, "hosts");
     writeFileSync(

@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { execa } from "execa";
 import { firstNodeMac, prepareHead } from "../bench/head.ts";
 import { compileLoads, loadDhcp, loadHttp, loadTftp } from "../bench/loads.ts";
+import { Rivals } from "../bench/rivals.ts";
 import { openWorkplace } from "../bench/workplace.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
 
@@ -50,6 +51,18 @@ test("the bench's loads find the head doing its work: leases, boot scripts, and 
   assert.ok((await running.cpuSeconds()) > 0);
   await running.stop();
   assert.equal(running.ended(), true);
+});
+
+test("a rival that is installed is fetched all the same on a machine without package lists", async (t) => {
+  const config = join(temporaryDirectory(t), "apt.conf");
+  writeFileSync(
+    config,
+    `Dir::State::lists "${temporaryDirectory(t)}";\nDir::Cache "${temporaryDirectory(t)}";\n`,
+  );
+  process.env["APT_CONFIG"] = config;
+  t.after(() => delete process.env["APT_CONFIG"]);
+  const { command } = await new Rivals(temporaryDirectory(t), () => undefined).get("dnsmasq");
+  assert.match((await execa("env", [...command, "--version"])).stdout, /^Dnsmasq version/);
 });
 
 test("Ctrl-C in the middle of a bench leaves nothing behind", async (t) => {
