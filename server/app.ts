@@ -13,6 +13,7 @@ import { systemClock } from "./lib/clock.ts";
 import { messageOf } from "./lib/errors.ts";
 import type { Log } from "./lib/log.ts";
 import { HeadAgent } from "./head-agent.ts";
+import type { Rope } from "./lib/rope.ts";
 import { headName } from "./node-files.ts";
 import type { HeadFault } from "./model/head-fault.ts";
 import { buildByCommand, createImageSchedules } from "./image-schedule.ts";
@@ -62,7 +63,7 @@ export async function createHead(
   const made = join(config.stateDirectory, "loaders");
   const loaderPlaces = [config.loaderDirectory, made, ...debianLoaderDirectories];
   const tftpPlaces = [...loaderPlaces, config.raspberryPiDirectory ?? []].flat();
-  const overlay = async (node: ClusterNode, token: string): Promise<Uint8Array> =>
+  const overlay = async (node: ClusterNode, token: string): Promise<Rope> =>
     overlayArchive(await core.overlay(node, token));
   const tftpFiles = createTftpFiles({
     desk,

@@ -1,4 +1,5 @@
 import { AppError } from "../lib/errors.ts";
+import type { Rope } from "../lib/rope.ts";
 import type { Subject } from "../model/boot-event.ts";
 import { type BootIdentity, nodeOfIdentity, subjectOf } from "../model/boot-identity.ts";
 import type { Directory } from "../model/directory.ts";
@@ -50,10 +51,10 @@ export function imageOf(catalog: Pick<ImageCatalog, "find">, reference: string):
 
 /** The node's own files in this boot. @throws AppError "forbidden" when their token has been spent. */
 export async function overlayOf(
-  parts: BootOfParts & { overlay: (node: ClusterNode, token: string) => Promise<Uint8Array> },
+  parts: BootOfParts & { overlay: (node: ClusterNode, token: string) => Promise<Rope> },
   node: ClusterNode,
   nonce: string,
-): Promise<Uint8Array> {
+): Promise<Rope> {
   if (parts.credentials.stateOfBoot(node, nonce) === "spent") {
     throw new AppError("forbidden", "this boot's settings have been used: boot the machine again");
   }

@@ -1,3 +1,4 @@
+import type { Rope } from "../lib/rope.ts";
 import { loaderFiles } from "../model/arch.ts";
 import type { Clock } from "../lib/clock.ts";
 import { messageOf } from "../lib/errors.ts";
@@ -30,9 +31,9 @@ export type TftpFilesParts<File> = {
   openLoader: (path: string) => Promise<File | undefined>;
   /** Opens a file of an image, by its whole path. `onProgress` is to be called as its client takes it. */
   openImageFile: (path: string, onProgress: () => void) => Promise<File | undefined>;
-  fromBytes: (bytes: Uint8Array) => File;
+  fromBytes: (bytes: Uint8Array | Rope) => File;
   /** A node's own files, with its boot token among them. */
-  overlay: (node: ClusterNode, token: string) => Promise<Uint8Array>;
+  overlay: (node: ClusterNode, token: string) => Promise<Rope>;
 };
 
 export type TftpFiles<File> = {

@@ -5,6 +5,7 @@ import type { Credentials } from "../boot/credentials.ts";
 import type { Clock } from "../lib/clock.ts";
 import { AppError, errnoOf, httpStatusOf, messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
+import type { Rope } from "../lib/rope.ts";
 import { loaderFiles, placesOfLoader } from "../model/arch.ts";
 import type { Record as RecordEvent, Subject } from "../model/boot-event.ts";
 import { nodeOfIdentity, subjectOf } from "../model/boot-identity.ts";
@@ -35,7 +36,7 @@ export type BootHandlerParts = {
   /** True for a connection beyond those that are served. */
   isExcess: (request: IncomingMessage) => boolean;
   /** A node's own files, with its boot token among them. */
-  overlay: (node: ClusterNode, token: string) => Promise<Uint8Array>;
+  overlay: (node: ClusterNode, token: string) => Promise<Rope>;
 };
 
 /** Takes a request below `/boot/`; false: it is another's. */
@@ -239,8 +240,7 @@ async function sendOverlay(
     sending.onSent(bytes);
     desk.loaded(node, "overlay");
   };
-  const file = { ...memoryFile(archive), sizeBytes: archive.length };
-  sendBytes(request, response, file, { ...sending, onProgress, onSent });
+  sendBytes(request, response, memoryFile(archive), { ...sending, onProgress, onSent });
 }
 
 /** Records a transfer once all of it has gone out. A HEAD, a part and a broken connection are none. */

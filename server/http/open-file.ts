@@ -2,6 +2,7 @@ import type { BigIntStats } from "node:fs";
 import { constants } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { AppError } from "../lib/errors.ts";
+import type { Rope } from "../lib/rope.ts";
 import type { BufferPool } from "./buffer-pool.ts";
 import type { Representation } from "./selection.ts";
 
@@ -91,9 +92,13 @@ export async function readFully(
 
 const nothing = (): void => undefined;
 
-/** A text or an archive that is in memory. */
-export function memoryFile(bytes: Uint8Array): Pick<OpenFile, "take" | "close"> {
-  return { take: (offset, length) => memoryChunk(bytes, offset, length), close: nothing };
+/** An archive that is in memory. */
+export function memoryFile(bytes: Rope): Pick<OpenFile, "take" | "close" | "sizeBytes"> {
+  return {
+    sizeBytes: bytes.length,
+    take: (offset, length) => memoryChunk(bytes.pieceFrom(offset), 0, length),
+    close: nothing,
+  };
 }
 
 /** Given to the socket at a time: the grain in which progress is seen. */

@@ -1,4 +1,5 @@
 import { AppError } from "../lib/errors.ts";
+import { Rope } from "../lib/rope.ts";
 
 /** One entry of an archive. Paths are absolute in the archive's tree (`/provision/boot.env`). All belong to root. */
 export type CpioEntry =
@@ -19,15 +20,15 @@ const headerBytes = 110;
 /**
  * A "newc" cpio archive, as the kernel unpacks an initramfs (Documentation/driver-api/early-userspace/buffer-format.rst).
  * Directories that hold an entry and are not listed are made with mode 0755: the kernel makes none by itself. The root
- * directory is never an entry, because unpacking it would change the initramfs' own.
+ * directory is never an entry, because unpacking it would change the initramfs' own. Long contents are not copied.
  */
-export function newcArchive(entries: readonly CpioEntry[]): Uint8Array {
+export function newcArchive(entries: readonly CpioEntry[]): Rope {
   const chunks: Uint8Array[] = [];
   let inode = 0;
   for (const entry of withParents(entries)) chunks.push(...encodeEntry(entry, ++inode));
   chunks.push(header("TRAILER!!!", { inode: 0, mode: 0, links: 1, bytes: 0, timeSeconds: 0 }));
   const length = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
-  return Buffer.concat([...chunks, new Uint8Array(-length & (blockBytes - 1))]);
+  return new Rope([...chunks, new Uint8Array(-length & (blockBytes - 1))]);
 }
 
 /** The entries in the order given, each behind the directories it lies in. */

@@ -1,3 +1,4 @@
+import type { Rope } from "../lib/rope.ts";
 import type { Templates } from "../template/engine.ts";
 import { ClusterFiles } from "./cluster-files.ts";
 import { type CpioEntry, newcArchive } from "./cpio.ts";
@@ -161,7 +162,7 @@ function command(path: string, program: string): OverlayFile {
 }
 
 /** The files as a further initrd: the kernel unpacks it over the image's own. */
-export function overlayArchive(files: readonly OverlayFile[]): Uint8Array {
+export function overlayArchive(files: readonly OverlayFile[]): Rope {
   const entries: CpioEntry[] = files.map(({ place, path: name, mode, content, link }) => {
     const path = place === "root" ? rootInArchive + name : name;
     return link === undefined

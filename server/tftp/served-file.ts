@@ -1,4 +1,5 @@
 import type { Ip } from "../lib/ipv6.ts";
+import type { Rope } from "../lib/rope.ts";
 
 /** A file as TFTP needs it, opened for one transfer. */
 export type ServedFile = {
@@ -26,7 +27,7 @@ export type ServedFile = {
 export type OpenFile = (path: string, peer: Ip) => Promise<ServedFile | undefined>;
 
 /** A rendered text or anything else that is in memory. */
-export function fileInMemory(bytes: Uint8Array): ServedFile {
+export function fileInMemory(bytes: Uint8Array | Rope): ServedFile {
   return {
     sizeBytes: bytes.length,
     read: (offset, length) => bytes.subarray(offset, offset + length),

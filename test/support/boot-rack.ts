@@ -22,6 +22,7 @@ import { WipeOrders } from "../../server/inventory/wipe-orders.ts";
 import { SecretStore } from "../../server/inventory/secret-store.ts";
 import type { Ipv4 } from "../../server/lib/ipv4.ts";
 import { silentLog } from "../../server/lib/log.ts";
+import { Rope } from "../../server/lib/rope.ts";
 import type { ImageCatalog, ImageVersion } from "../../server/model/image.ts";
 import { createTemplates } from "../../server/template/engine.ts";
 import { StorageWatch } from "../../server/tracker/storage-watch.ts";
@@ -159,7 +160,7 @@ export async function openBootRack(
       record: tracker.record,
       log: silentLog,
       loaderPlaces: [files],
-      overlay: (_, token) => Promise.resolve(options.overlay ?? Buffer.from(`token=${token}`)),
+      overlay: (_, token) => Promise.resolve(new Rope([options.overlay ?? Buffer.from(`token=${token}`)])),
     },
     { ...defaultNodeFacingLimits, cacheBytes: 1024 * 1024, ...options.limits },
   );

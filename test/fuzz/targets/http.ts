@@ -73,7 +73,9 @@ export const simulatedNode: FuzzTarget = {
     bytesOf(
       "#!ipxe\n:start\nkernel --name vmlinuz http://h/k initrd=i || goto failed\nsleep 5\nchain --replace http://h/s || goto start\n",
     ),
-    newcArchive([{ kind: "file", path: "/etc/hostname", mode: 0o644, content: bytesOf("n001\n") }]),
+    newcArchive([
+      { kind: "file", path: "/etc/hostname", mode: 0o644, content: bytesOf("n001\n") },
+    ]).subarray(),
   ],
   words: ["#!ipxe\n", " || ", " && ", "goto ", "sleep ", ":", "${", "070701", "TRAILER!!!\0", "ffffffff"].map(
     bytesOf,

@@ -1,6 +1,7 @@
 import type { TestContext } from "node:test";
 import type { IpFamily } from "../../../server/boot/boot-urls.ts";
 import { createTftpFiles } from "../../../server/boot/tftp-files.ts";
+import { Rope } from "../../../server/lib/rope.ts";
 import type { BootEvent } from "../../../server/model/boot-event.ts";
 import { openBootRack } from "../../support/boot-rack.ts";
 
@@ -23,8 +24,8 @@ export async function openTftp(t: TestContext, options: Parameters<typeof openBo
       progresses.push(onProgress);
       return rack.files === path.slice(0, rack.files.length) ? `file ${path}` : undefined;
     },
-    fromBytes: (bytes) => Buffer.from(bytes).toString(),
-    overlay: async (_node, token) => Buffer.from(`token ${token}`),
+    fromBytes: (bytes) => Buffer.from(bytes.subarray()).toString(),
+    overlay: async (_node, token) => new Rope([Buffer.from(`token ${token}`)]),
   });
   const open = (path: string, family: IpFamily = "ipv4"): Promise<string | undefined> =>
     files.open(path, family);

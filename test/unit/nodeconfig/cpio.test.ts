@@ -21,9 +21,17 @@ const sample: readonly CpioEntry[] = [
 ];
 
 describe("newc archive", () => {
+  it("of a hundred nodes has their program in memory once", () => {
+    const program = { kind: "file", path: "/agent", mode: 0o644, content: new Uint8Array(1 << 20) } as const;
+    const before = process.memoryUsage().arrayBuffers;
+    const archives = Array.from({ length: 100 }, () => newcArchive([...sample, program]));
+    assert.ok(process.memoryUsage().arrayBuffers - before < 10 << 20);
+    assert.ok(archives.every(({ length }) => length > 1 << 20));
+  });
+
   it("is what cpio lists", () => {
     const listing = execFileSync("cpio", ["-tv", "--numeric-uid-gid", "--quiet"], {
-      input: newcArchive(sample),
+      input: newcArchive(sample).subarray(),
       encoding: "utf8",
       env: { ...process.env, TZ: "UTC", LC_ALL: "C" },
     });
@@ -46,7 +54,10 @@ describe("newc archive", () => {
 
   it("is what cpio extracts, with modes", () => {
     const cwd = mkdtempSync(join(directory, "out-"));
-    execFileSync("cpio", ["-i", "--quiet", "--no-absolute-filenames"], { input: newcArchive(sample), cwd });
+    execFileSync("cpio", ["-i", "--quiet", "--no-absolute-filenames"], {
+      input: newcArchive(sample).subarray(),
+      cwd,
+    });
     assert.equal(lstatSync(join(cwd, "secret")).mode & 0o7777, 0o700);
     assert.equal(lstatSync(join(cwd, "secret/key")).mode & 0o7777, 0o600);
     assert.equal(readFileSync(join(cwd, "secret/key"), "utf8"), "k");
@@ -58,7 +69,7 @@ describe("newc archive", () => {
 
   it("has the header that the kernel's documentation gives", () => {
     const bytes = Buffer.from(
-      newcArchive([{ kind: "file", path: "/a", mode: 0o640, content: Buffer.from("xyz") }]),
+      newcArchive([{ kind: "file", path: "/a", mode: 0o640, content: Buffer.from("xyz") }]).subarray(),
     );
     assert.equal(
       bytes.subarray(0, 110).toString(),
@@ -104,9 +115,9 @@ describe("newc archive", () => {
       );
     fc.assert(
       fc.property(entries, (list) => {
-        const archive = newcArchive(list);
+        const archive = newcArchive(list).subarray();
         assert.equal(archive.length % 512, 0);
-        assert.deepEqual(Buffer.from(newcArchive(list)), Buffer.from(archive));
+        assert.deepEqual(Buffer.from(newcArchive(list).subarray()), Buffer.from(archive));
         const read = readArchive(archive);
         const byPath = new Map(read.map((one) => [one.path, one]));
         assert.equal(byPath.size, read.length);

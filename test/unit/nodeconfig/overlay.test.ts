@@ -257,7 +257,7 @@ describe("files of a node", () => {
 describe("overlay archive", () => {
   it("has every file in its place, in a directory closed to others", () => {
     const files = overlayFiles(templates, inputOf());
-    const entries = readArchive(overlayArchive(files));
+    const entries = readArchive(overlayArchive(files).subarray());
     const directories = entries.flatMap((entry) =>
       entry.kind === "directory" && entry.mode !== 0o755 ? [`${entry.mode.toString(8)} ${entry.path}`] : [],
     );
@@ -284,14 +284,16 @@ describe("overlay archive", () => {
   });
 
   it("is the same bytes for the same files", () => {
-    const [one, other] = [1, 2].map(() => Buffer.from(overlayArchive(overlayFiles(templates, inputOf()))));
+    const [one, other] = [1, 2].map(() =>
+      Buffer.from(overlayArchive(overlayFiles(templates, inputOf())).subarray()),
+    );
     assert.ok(one && other && one.equals(other));
   });
 
   it("is extracted by cpio with modes", () => {
     const cwd = mkdtempSync(join(scratch, "out-"));
     execFileSync("cpio", ["-i", "--quiet", "--no-absolute-filenames"], {
-      input: overlayArchive(overlayFiles(templates, inputOf())),
+      input: overlayArchive(overlayFiles(templates, inputOf())).subarray(),
       cwd,
     });
     const modeOf = (path: string): string => (statSync(join(cwd, path)).mode & 0o7777).toString(8);

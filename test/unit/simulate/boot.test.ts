@@ -17,7 +17,7 @@ const archive = newcArchive([
     content: Buffer.from("PROVISION_URL='http://10.77.0.1:8080/node/n001'\nPROVISION_TOKEN=t0ken\n"),
   },
   { kind: "file", path: "/provision/root/etc/hostname", mode: 0o644, content: Buffer.from("n001\n") },
-]);
+]).subarray();
 
 const script = `#!ipxe
 kernel --name vmlinuz http://10.77.0.1:8080/k initrd=initrd.img quiet || goto failed
