@@ -37,6 +37,7 @@ export type SimulatedHead = {
   nodes: (range?: string) => Promise<{ nodes: readonly NodeAnswer[] }>;
   addNodes: (request: AddNodesRequest) => Promise<unknown>;
   events: (range: string | undefined, limit: number) => Promise<{ events: readonly EventAnswer[] }>;
+  render: (node: string) => Promise<unknown>;
   why: (subject: string) => Promise<WhyAnswer>;
 };
 
@@ -111,6 +112,9 @@ async function simulateTwin(options: SimulateOptions, context: SimulateContext):
   });
   const head = connectHead(twin.socket);
   const { machines: walked, notes: selected } = await select(options, head, twin.config.networks);
+  const names = walked.filter(({ name }) => parseMac(name) === undefined).map(({ name }) => name);
+  await makePrograms(head, names);
+  signal.throwIfAborted();
   const { dhcp, tftp } = twin.config.ports;
   const spec: WalkSpec = { ...options.walk, device: machinesDevice, machines: walked, ports: { dhcp, tftp } };
   context.say(
@@ -121,7 +125,6 @@ async function simulateTwin(options: SimulateOptions, context: SimulateContext):
   const { outcomes, durationMs, cpuMs } = await runWalker(inNamespace(twin.machines, []), spec, context);
   checkAlive(twin);
   const after = readProcessUse(twin.process.pid);
-  const names = walked.filter(({ name }) => parseMac(name) === undefined).map(({ name }) => name);
   const cost: NonNullable<ReportInput["head"]> = {
     cpuMs: after.cpuMs - before.cpuMs,
     residentBeforeBytes: before.residentBytes,
@@ -133,6 +136,14 @@ async function simulateTwin(options: SimulateOptions, context: SimulateContext):
   const [only] = walked;
   if (report.failed !== 1 || only === undefined || walked.length !== 1) return { report };
   return { report, why: await head.why(only.name) };
+}
+
+/**
+ * A new head compiles the nodes' programs for the first files that it renders, which takes seconds and is no part of a boot.
+ * What cannot be rendered is for the walk to tell.
+ */
+async function makePrograms(head: SimulatedHead, [node]: readonly string[]): Promise<void> {
+  if (node !== undefined) await head.render(node).catch(() => undefined);
 }
 
 function notesOf(spec: WalkSpec): string[] {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { appendFileSync, existsSync, readdirSync, rmSync } from "node:fs";
+import { appendFileSync, existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { execa } from "execa";
@@ -103,6 +103,19 @@ test("a machine that is in no inventory is told what its console would say", asy
   );
   assert.equal(exitCode, 1);
   assert.match(stdout, /52:54:00:00:00:99 is not in the inventory.*add-node NAME --from-discovered/);
+});
+
+test("the twin has made the nodes' programs before machines are switched on and timed", async (t) => {
+  const head = await headWithNodes(t);
+  const tools = temporaryDirectory(t);
+  writeFileSync(join(tools, "cc"), `#!/bin/sh\ntouch ${tools}/called\nexit 1\n`, { mode: 0o755 });
+  const run = execa(command, ["--config", head.config, "simulate", "--inventory", "--pace", "0"], {
+    env: { PATH: `${tools}:${process.env["PATH"]}` },
+  });
+  const called: boolean[] = [];
+  for await (const line of run.iterable({ from: "stderr" }))
+    if (line.includes("switched on")) called.push(existsSync(join(tools, "called")));
+  assert.deepEqual(called, [true]);
 });
 
 test("a storm of fifty machines of every firmware: all up, and on the head's record", async (t) => {
