@@ -6,13 +6,13 @@ import { writeImage } from "./image.ts";
 import { type HttpResult, loadHttp } from "./loads.ts";
 import { type Bench, Measurements } from "./measuring.ts";
 import { startNginx } from "./nginx.ts";
-import { ours, type Row } from "./report.ts";
+import { goal, ours, type Row } from "./report.ts";
 import { network, type RunningServer, type Workplace } from "./workplace.ts";
 
 const nodes = 1000;
 const fileMiB = 64;
-/** Before anything is measured, for every server: code is compiled, files are in memory, windows are open. */
-const warmSeconds = 2;
+/** The goal, in requests a second. */
+const wantedScripts = 40_000;
 const headPort = 8080;
 const nginxPort = 8081;
 
@@ -25,7 +25,7 @@ type Material = { head: Head; directory: string; initrd: string };
 export async function httpSuite(bench: Bench): Promise<Row[]> {
   const measurements = new Measurements();
   const material = await prepare(bench);
-  const rounds = bench.quick ? 1 : 3;
+  const rounds = bench.quick ? 1 : 7;
   for (let round = 1; round <= rounds; round += 1) {
     bench.workplace.say(`http, scripts, round ${round} of ${rounds}`);
     for (const site of scriptSites(bench, material)) {
@@ -105,6 +105,13 @@ async function measureScripts(
   const name = `2 KiB scripts of ${nodes} nodes, 100 connections`;
   const result = await measure(bench, material, site, { paths: "scripts", connections: 100 });
   measurements.add(name, site.name, "requests/s", result.requests / result.seconds);
+  if (site.name === ours) measurements.add(name, goal, "requests/s", wantedScripts);
+  measurements.add(
+    `${name}, just started`,
+    site.name,
+    "requests/s",
+    result.first.requests / result.first.seconds,
+  );
   measurements.add(`${name}, p99`, site.name, "ms", result.p99Ms);
   measurements.add(`${name}, a request`, site.name, "µs CPU", (result.cpuSeconds * 1e6) / result.requests);
 }
@@ -120,23 +127,30 @@ async function measureFiles(
   const name = `${fileMiB} MiB files, ${connections} connections`;
   measurements.add(name, site.name, "MB/s", result.bytes / result.seconds / 1e6);
   measurements.add(name, site.name, "s CPU/GB", result.cpuSeconds / (result.bytes / 1e9));
+  measurements.add(
+    `${name}, just started`,
+    site.name,
+    "MB/s",
+    result.first.bytes / result.first.seconds / 1e6,
+  );
 }
 
+/** `first`: of the seconds before, in which code is compiled on the server's one core and files come into memory. */
 async function measure(
   { workplace, loads, quick }: Bench,
   { directory, initrd }: Material,
   { name, port, start }: Site,
   { paths, connections }: { paths: "scripts" | "initrds"; connections: number },
-): Promise<HttpResult & { cpuSeconds: number }> {
+): Promise<HttpResult & { cpuSeconds: number; first: HttpResult }> {
   const running = await start();
   try {
     if (name === ours) await fetchScripts(workplace, directory, initrd);
     const file = paths === "initrds" ? { file: initrd } : {};
     const load = { port, paths: join(directory, paths), connections, ...file };
-    await loadHttp(workplace, running, loads, { ...load, seconds: warmSeconds });
+    const first = await loadHttp(workplace, running, loads, { ...load, seconds: quick ? 2 : 5 });
     const before = await running.cpuSeconds();
     const result = await loadHttp(workplace, running, loads, { ...load, seconds: quick ? 1 : 3 });
-    return { ...result, cpuSeconds: (await running.cpuSeconds()) - before };
+    return { ...result, first, cpuSeconds: (await running.cpuSeconds()) - before };
   } finally {
     await running.stop();
   }

@@ -24,15 +24,16 @@ type Case = {
 };
 
 const steady = { lossPercent: 0, seconds: 2, fileKiB: 1024, rounds: 3, deadlineSeconds: 10 };
-const crowd = { lossPercent: 0, seconds: 0, fileKiB: 1024, rounds: 2, deadlineSeconds: 30 };
+const crowd = { lossPercent: 0, seconds: 0, fileKiB: 1024, rounds: 3, deadlineSeconds: 30 };
 /** As slow as the slowest server, and its hundred clients are a hundred samples. */
-const lossy = { clients: 100, seconds: 0, fileKiB: 1024, rounds: 1, deadlineSeconds: 30 };
+const lossy = { clients: 100, seconds: 0, fileKiB: 1024, rounds: 2, deadlineSeconds: 30 };
 
 const fullCases: readonly Case[] = [
   { clients: 1, window: 1, ...steady },
   { clients: 1, window: 16, ...steady },
   { clients: 1, window: 64, ...steady },
-  { clients: 100, window: 1, ...steady },
+  // The head and dnsmasq differ less here than one round does from the next.
+  { clients: 100, window: 1, ...steady, seconds: 4, rounds: 7 },
   { clients: 100, window: 16, ...steady },
   { clients: 1000, window: 1, ...crowd },
   { clients: 1000, window: 16, ...crowd },
@@ -46,9 +47,9 @@ const quickCases: readonly Case[] = [
   { clients: 100, window: 1, ...steady, seconds: 0.7, rounds: 2, deadlineSeconds: 5 },
   { clients: 100, window: 16, ...steady, seconds: 0.7, rounds: 2, deadlineSeconds: 5 },
   { clients: 1000, window: 1, ...crowd, fileKiB: 128, rounds: 1, deadlineSeconds: 5 },
-  { window: 1, lossPercent: 1, ...lossy, fileKiB: 128, deadlineSeconds: 4 },
+  { window: 1, lossPercent: 1, ...lossy, fileKiB: 128, rounds: 1, deadlineSeconds: 4 },
   // A client whose request is lost asks again after 1, 3 and 7 s.
-  { window: 1, lossPercent: 5, ...lossy, fileKiB: 128, deadlineSeconds: 10 },
+  { window: 1, lossPercent: 5, ...lossy, fileKiB: 128, rounds: 1, deadlineSeconds: 10 },
 ];
 
 /**
