@@ -5,6 +5,7 @@ import type { Ipv4 } from "../lib/ipv4.ts";
 import type { Log } from "../lib/log.ts";
 import type { Record as RecordEvent } from "../model/boot-event.ts";
 import type { Directory } from "../model/directory.ts";
+import { UuidSightings } from "../model/uuid-sightings.ts";
 import { type DeviceAddress, deviceUdpSocket } from "../net/device-socket.ts";
 import { type DhcpRequest, readRequest } from "./client.ts";
 import { decode } from "./decode.ts";
@@ -66,7 +67,11 @@ class Server {
 
   constructor(options: ProxyServerOptions) {
     this.#options = options;
-    this.#view = { directory: options.directory, site: { ...options.config, urls: options.urls } };
+    this.#view = {
+      directory: options.directory,
+      sightings: new UuidSightings(),
+      site: { ...options.config, urls: options.urls },
+    };
   }
 
   async start(): Promise<void> {
@@ -107,6 +112,7 @@ class Server {
       const { request } = reading;
       this.#count(`received.${request.type}`);
       const nowMs = this.#options.clock.nowMs();
+      this.#view.sightings.note(request, nowMs);
       const decision =
         service === "dhcp"
           ? decideProxy(request, this.#view, nowMs)

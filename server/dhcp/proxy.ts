@@ -3,6 +3,7 @@ import type { BootEvent } from "../model/boot-event.ts";
 import { conflictEvents, identify } from "../model/identify.ts";
 import type { Directory } from "../model/directory.ts";
 import type { ClusterNode } from "../model/node.ts";
+import type { UuidSightings } from "../model/uuid-sightings.ts";
 import { type BootAnswer, bootAnswer, proxyFields } from "./boot-answer.ts";
 import type { BootingClient, DhcpRequest } from "./client.ts";
 import { type Destination, destinationOf } from "./destination.ts";
@@ -17,11 +18,16 @@ import type { BootSite } from "./site.ts";
  * What to boot, and nothing else (PXE 2.1 section 2): a server beside the one that gives out addresses. It decides
  * without leases and writes into no reply an address for the client.
  */
-export type ProxyView = { directory: Directory; site: BootSite & Pick<Config, "networks"> };
+export type ProxyView = {
+  directory: Directory;
+  sightings: UuidSightings;
+  site: BootSite & Pick<Config, "networks">;
+};
 
 /** Why a request gets no answer; these are counter names too. */
 export type ProxySilence =
   | "foreign-relay" // forwarded from a network that is not ours
+  | "foreign-network" // has an address of such a network, or asks for one
   | "other-server" // meant for another server
   | "not-booting" // a running system: addresses are not our business
   | "nothing-to-boot" // no loader for it, or not in the inventory and the configuration gives such machines none
@@ -41,7 +47,7 @@ const bootItem = 71;
 export function decideProxy(request: DhcpRequest, view: ProxyView, nowMs: number): ProxyDecision {
   const { client } = request;
   const link = linkOf(request, view.site.networks);
-  if (link.kind === "foreign" && link.reason === "foreign-relay") return ignore("foreign-relay");
+  if (link.kind === "foreign") return ignore(link.reason);
   if (request.type === "REQUEST") return ignore("other-server", takenAddress(request, view, nowMs));
   if (client.kind === "system") return ignore("not-booting");
   if (request.type !== "DISCOVER") return ignore("not-asked");
@@ -83,10 +89,12 @@ export function proxyOffer(
 
 /**
  * Port 4011, where PXE firmware asks the server of a proxy's offer for its boot file, with the address it has by then
- * (PXE 2.1 section 2.2.5; EDK2 does so for every proxy's offer). Never throws.
+ * (PXE 2.1 section 2.2.5; EDK2 does so for every proxy's offer). @throws DecodeError for a malformed option 43
  */
 export function decideBootServer(request: DhcpRequest, view: ProxyView, nowMs: number): ProxyDecision {
   const { packet, client, serverId } = request;
+  const link = linkOf(request, view.site.networks);
+  if (link.kind === "foreign") return ignore(link.reason);
   if (request.type !== "REQUEST" && request.type !== "INFORM") return ignore("not-asked");
   if (serverId !== undefined && serverId !== view.site.address) return ignore("other-server");
   if (client.kind === "system") return ignore("not-booting");

@@ -203,6 +203,17 @@ describe("beside dnsmasq", () => {
     );
   });
 
+  it("is silent for machines of other networks", async () => {
+    const host = rack.client("noise");
+    await rack.exec(host, ["ip", "address", "replace", "10.77.0.99/24", "dev", "eth0"]);
+    const stopCapture = await captureReplies(rack);
+    await rack.exec(host, [process.execPath, join(support, "dhcp-noise-driver.ts"), "50", "foreign"]);
+    const status = JSON.parse((await provision("status", "--json")).stdout) as StatusAnswer;
+    assert.deepEqual(await stopCapture(), []);
+    const counters = status.parts.find(({ name }) => name === "proxy-dhcp")?.counters ?? {};
+    assert.deepEqual([counters["dropped.foreign-relay"], counters["dropped.foreign-network"]], [700, 100]);
+  });
+
   it("never a rogue: 500 clients send every message there is, and no answer has an address in it", async () => {
     const host = rack.client("noise");
     await rack.exec(host, ["ip", "address", "replace", "10.77.0.99/24", "dev", "eth0"]);

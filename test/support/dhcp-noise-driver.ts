@@ -53,7 +53,7 @@ for (let client = 0; client < clients; client += 1) {
   for (const packet of packetsOf(client)) {
     const { bytes } = encode(packet);
     socket.send(bytes, 67, everybody);
-    if (!isForeign) socket.send(bytes, 4011, head);
+    socket.send(bytes, 4011, head);
     sent += 1;
   }
   // The kernel's receive buffer of the other end is not to be tested here.

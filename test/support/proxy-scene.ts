@@ -9,6 +9,7 @@ import {
   decideProxy,
 } from "../../server/dhcp/proxy.ts";
 import type { ClusterNode } from "../../server/model/node.ts";
+import { UuidSightings } from "../../server/model/uuid-sightings.ts";
 import { directoryOf, siteOf } from "./dhcp-scene.ts";
 
 /** A decision with the reply as a client would read it off the wire. */
@@ -20,7 +21,11 @@ export class ProxyScene {
   readonly view: ProxyView;
 
   constructor(site: Partial<ProxyView["site"]> = {}) {
-    this.view = { site: { ...siteOf(), ...site }, directory: directoryOf(this.nodes) };
+    this.view = {
+      site: { ...siteOf(), ...site },
+      sightings: new UuidSightings(),
+      directory: directoryOf(this.nodes),
+    };
   }
 
   /** To port 67. */

@@ -25,7 +25,7 @@ function answersTo(bytes: Uint8Array): string {
   const scene = new Scene({ raspberryPiDirectory, networks: [{ ...ownNetwork, pools }, far] });
   const served = scene.send(bytes);
   const server = `server: ${brief(served)}\n${served.wire === undefined ? "" : printPacket(served.wire)}`;
-  const beside = new ProxyScene({ raspberryPiDirectory });
+  const beside = new ProxyScene(scene.view.site);
   return [server, proxied("proxy", beside.send(bytes)), proxied("port 4011", beside.ask(bytes))].join("\n");
 }
 

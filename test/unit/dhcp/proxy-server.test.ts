@@ -7,7 +7,8 @@ import type { DhcpPacket } from "../../../server/dhcp/packet.ts";
 import { type ProxySocket, type Sender, createProxyServer } from "../../../server/dhcp/proxy-server.ts";
 import { type Log, silentLog } from "../../../server/lib/log.ts";
 import type { BootEvent } from "../../../server/model/boot-event.ts";
-import { ask, directoryOf, goldenPacket, ip, siteOf } from "../../support/dhcp-scene.ts";
+import type { ClusterNode } from "../../../server/model/node.ts";
+import { ask, directoryOf, goldenPacket, ip, nodeOf, siteOf } from "../../support/dhcp-scene.ts";
 
 type Receive = (bytes: Uint8Array, from: Sender) => void;
 type Sent = { packet: DhcpPacket; port: number; address: string };
@@ -38,9 +39,9 @@ class Wire implements ProxySocket {
   }
 }
 
-type Options = { mode: "server" | "proxy"; dhcp?: number; failing?: number };
+type Options = { mode: "server" | "proxy"; dhcp?: number; failing?: number; nodes?: ClusterNode[] };
 
-function makeServer({ mode, dhcp = 67, failing }: Options) {
+function makeServer({ mode, dhcp = 67, failing, nodes = [] }: Options) {
   const wires = new Map<number, Wire>();
   const events: BootEvent[] = [];
   const errors: string[] = [];
@@ -54,7 +55,7 @@ function makeServer({ mode, dhcp = 67, failing }: Options) {
       ports: { dhcp, bootServer: 4011, tftp: 69, http: 8080, nfs: 2049 },
     },
     urls,
-    directory: directoryOf([]),
+    directory: directoryOf(nodes),
     record: (event) => events.push(event),
     log,
     clock: { nowMs: () => 7 },
@@ -144,4 +145,43 @@ test("a server of which one port was taken gives the other back when it is stopp
   await assert.rejects(server.start(), /taken/);
   await server.stop();
   assert.equal(wires.get(4011)?.closed, true);
+});
+
+test("two machines with one node's MAC are reported, and neither is told what to boot from then on", async () => {
+  const mac = "52:54:00:00:00:0a";
+  const { server, wires, events } = makeServer({
+    mode: "proxy",
+    nodes: [nodeOf("n001", "10.77.0.11", [mac])],
+  });
+  await server.start();
+  const machine = (board: number) => ({
+    mac,
+    options: [
+      ...pxe,
+      optionOf(
+        option.machineUuid,
+        Uint8Array.from({ length: 17 }, (_, at) => at * board),
+      ),
+    ],
+  });
+  for (const board of [1, 2, 1]) wires.get(67)?.receive(ask("DISCOVER", machine(board)));
+  wires.get(4011)?.receive(ask("REQUEST", machine(1)));
+  assert.deepEqual([wires.get(67)?.sent.length, wires.get(4011)?.sent.length], [1, 0]);
+  assert.match(events.find((event) => event.kind === "refused")?.message ?? "", /two machines have the MAC/);
+});
+
+test("a machine of another network is answered on neither port, however it says where it is", async () => {
+  const { server, wires } = makeServer({ mode: "proxy" });
+  await server.start();
+  const [own, elsewhere] = [{ mac: "52:54:00:00:00:0a", options: pxe }, ip("10.99.0.9")];
+  for (const where of [
+    { giaddr: elsewhere },
+    { options: [...pxe, optionOf(option.subnetSelection, elsewhere)] },
+  ]) {
+    wires.get(67)?.receive(ask("DISCOVER", { ...own, ...where }));
+    wires.get(4011)?.receive(ask("REQUEST", { ...own, ...where }));
+  }
+  wires.get(4011)?.receive(ask("REQUEST", { ...own, ciaddr: elsewhere }));
+  assert.deepEqual([wires.get(67)?.sent, wires.get(4011)?.sent], [[], []]);
+  assert.equal(server.counters()["dropped.foreign-network"], 3);
 });

@@ -130,7 +130,8 @@ test("a running system, and everything on port 67 that is no DISCOVER, is met wi
     assert.equal(said(scene.send(ask(type, bios))), "ignore not-asked", type);
   }
   assert.equal(said(scene.send(select(bios, "10.77.0.83"))), "ignore other-server", "even if it chose us");
-  assert.equal(said(scene.send(renew(bios, "10.9.9.9"))), "ignore other-server");
+  assert.equal(said(scene.send(renew(bios, "10.77.0.83"))), "ignore other-server");
+  assert.equal(said(scene.send(renew(bios, "10.9.9.9"))), "ignore foreign-network");
 });
 
 test("what a machine takes up of the other server is noted, as its address", () => {
