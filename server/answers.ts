@@ -1,3 +1,4 @@
+import { isUtf8 } from "node:buffer";
 import type { StorageReport } from "../agent/contract.ts";
 import { planBoot } from "./boot/boot-plan.ts";
 import { debianLoaderDirectories, type LoaderKind, loaderKinds } from "./model/arch.ts";
@@ -197,7 +198,7 @@ export async function render(core: OpenCore, name: string): Promise<RenderAnswer
       mode: file.mode.toString(8).padStart(4, "0"),
       bytes: file.content.length,
       secret: file.secret,
-      ...(file.secret || file.path.endsWith(".mjs")
+      ...(file.secret || file.path.endsWith(".mjs") || !isUtf8(file.content)
         ? {}
         : { text: Buffer.from(file.content).toString("utf8") }),
     })),

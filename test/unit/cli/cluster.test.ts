@@ -224,7 +224,9 @@ describe("without a head", () => {
     assert.equal((await run("plan", file)).status, 2);
     writeFileSync(template, "{{node.name}}\n");
     assert.equal((await run("apply", file)).status, 0);
-    assert.match((await run("render", "n7")).stdout, /\/etc\/motd[^]*n7\n/);
+    const { stdout: rendered } = await run("render", "n7");
+    assert.match(rendered, /\/etc\/motd[^]*n7\n/);
+    assert.ok(/provision\/mexec .*\n\(not text\)/.test(rendered), "a program is not printed");
     const exported = join(directory, "out.yaml");
     assert.equal((await run("export", exported, "--secrets")).status, 0);
     assert.equal(statSync(exported).mode & 0o777, 0o600);
