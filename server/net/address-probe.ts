@@ -43,6 +43,7 @@ const arpBytes = 28;
 const echoRequest = 8;
 const echoReply = 0;
 const echoBytes = 16;
+const leastIpHeaderBytes = 20;
 
 /** @throws AppError("environment") without CAP_NET_RAW, or when there is no such device. */
 export function openAddressProbe(device: string): AddressProbe {
@@ -87,15 +88,13 @@ class Probe implements AddressProbe {
 
   answers(): ProbeAnswer[] {
     const found: ProbeAnswer[] = [];
-    for (let bytes = this.#receive(this.#arp); bytes !== undefined; bytes = this.#receive(this.#arp)) {
-      if (bytes.length < arpBytes || bytes.readUInt16BE(6) !== arpReply) continue;
-      const mac = macFromBytes(bytes.subarray(8, 14));
-      found.push({ address: bytes.readUInt32BE(14), ...(mac === undefined ? {} : { mac }) });
-    }
-    for (let bytes = this.#receive(this.#echo); bytes !== undefined; bytes = this.#receive(this.#echo)) {
-      const headerBytes = ((bytes[0] ?? 0) & 15) * 4; // a raw socket has the IP header before it
-      if (bytes.length >= headerBytes + 8 && bytes[headerBytes] === echoReply) {
-        found.push({ address: bytes.readUInt32BE(12) });
+    for (const [fd, read] of [
+      [this.#arp, readArpReply],
+      [this.#echo, readEchoReply],
+    ] as const) {
+      for (let bytes = this.#receive(fd); bytes !== undefined; bytes = this.#receive(fd)) {
+        const answer = read(bytes);
+        if (answer !== undefined) found.push(answer);
       }
     }
     return found;
@@ -127,6 +126,20 @@ class Probe implements AddressProbe {
       hint: "run as root, or grant CAP_NET_RAW",
     });
   }
+}
+
+/** RFC 826; undefined for anything else. */
+export function readArpReply(bytes: Buffer): ProbeAnswer | undefined {
+  if (bytes.length < arpBytes || bytes.readUInt16BE(6) !== arpReply) return undefined;
+  const mac = macFromBytes(bytes.subarray(8, 14));
+  return { address: bytes.readUInt32BE(14), ...(mac === undefined ? {} : { mac }) };
+}
+
+/** RFC 792, behind its IP header, as a raw socket has it; undefined for anything else. */
+export function readEchoReply(bytes: Buffer): ProbeAnswer | undefined {
+  const headerBytes = ((bytes[0] ?? 0) & 15) * 4;
+  if (headerBytes < leastIpHeaderBytes || bytes.length < headerBytes + 8) return undefined;
+  return bytes[headerBytes] === echoReply ? { address: bytes.readUInt32BE(12) } : undefined;
 }
 
 /** From 0.0.0.0, so that nobody puts a wrong entry into his table by it (RFC 5227 section 1.1). */

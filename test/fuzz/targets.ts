@@ -1,8 +1,9 @@
 import type { FuzzTarget } from "./fuzzer.ts";
-import { dhcpCodec, dhcpDecisions, dhcpOptions } from "./targets/dhcp.ts";
+import { dhcpCodec, dhcpDecisions, dhcpOptions, proxyDecisions } from "./targets/dhcp.ts";
 import { dhcp6Decisions, routerSolicitation } from "./targets/dhcp6.ts";
 import { gossipMessage } from "./targets/gossip.ts";
 import { httpRequest, simulatedNode } from "./targets/http.ts";
+import { probeAnswer } from "./targets/probe.ts";
 import { bootPath, configuration, nodeRange, nodeSettings, rpcReply } from "./targets/text.ts";
 import { tftpCodec, tftpTransfer } from "./targets/tftp.ts";
 
@@ -11,6 +12,8 @@ export const fuzzTargets: readonly FuzzTarget[] = [
   dhcpCodec,
   dhcpOptions,
   dhcpDecisions,
+  proxyDecisions,
+  probeAnswer,
   dhcp6Decisions,
   routerSolicitation,
   tftpCodec,

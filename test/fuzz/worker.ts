@@ -32,8 +32,11 @@ setFlagsFromString("--expose-gc");
 const collectGarbage = runInNewContext("gc") as () => void;
 
 function settledHeapBytes(): number {
+  // Twice: what Buffers hold is given back behind a collection, at the latest when the next begins.
   collectGarbage();
-  return process.memoryUsage().heapUsed;
+  collectGarbage();
+  const { heapUsed, arrayBuffers } = process.memoryUsage();
+  return heapUsed + arrayBuffers;
 }
 
 async function main({ target: name, seed, seconds, corpus, current }: FuzzTask): Promise<void> {

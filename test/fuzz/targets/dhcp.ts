@@ -7,6 +7,7 @@ import { option, type OptionRow, readOption } from "../../../server/dhcp/option-
 import { printPacket } from "../../../server/dhcp/print.ts";
 import { DecodeError } from "../../../server/lib/errors.ts";
 import { goldenPacket, nodeOf, Scene } from "../../support/dhcp-scene.ts";
+import { ProxyScene } from "../../support/proxy-scene.ts";
 import type { FuzzTarget } from "../fuzzer.ts";
 
 const goldenDirectory = new URL("../../unit/dhcp/golden/", import.meta.url);
@@ -102,6 +103,23 @@ export const dhcpDecisions: FuzzTarget = (() => {
     },
   };
 })();
+
+const proxy = new ProxyScene({ raspberryPiDirectory: "/srv/pi" });
+proxy.nodes.push(nodeOf("n001", "10.77.0.11", ["52:54:00:12:34:56"]));
+
+/** Beside another server, on ports 67 and 4011: whatever is asked, no address is given. */
+export const proxyDecisions: FuzzTarget = {
+  ...dhcpDecisions,
+  name: "proxy-decisions",
+  run: (bytes) => {
+    if (decoded(() => readRequest(decode(bytes)))?.kind !== "request") return;
+    for (const outcome of [proxy.send(bytes), decoded(() => proxy.ask(bytes))]) {
+      if (outcome?.kind !== "reply") continue;
+      assert.equal(outcome.wire?.yiaddr, "0.0.0.0");
+      assert.equal(outcome.wire?.options.has(51), false, "a lease time");
+    }
+  },
+};
 
 function decoded<T>(read: () => T): T | undefined {
   try {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readOwnPath } from "../../../server/boot/boot-urls.ts";
+import { readGrubConfig, readOwnPath, readPxelinuxConfig } from "../../../server/boot/boot-urls.ts";
 import { checkConfig } from "../../../server/config/schema.ts";
 import { AppError, DecodeError } from "../../../server/lib/errors.ts";
 import { optionText, readOptionText } from "../../../server/dhcp/option-text.ts";
@@ -51,6 +51,9 @@ export const bootPath: FuzzTarget = {
   name: "boot-path",
   seeds: [
     "boot/52-54-00-12-34-56/script.ipxe",
+    "pxelinux.cfg/01-52-54-00-12-34-56",
+    "boot/52-54-00-12-34-56/loader/pxelinux.cfg/default",
+    "grub/grub.cfg-01-52-54-00-12-34-56",
     "//boot/52:54:00:12:34:56/loader/snponly.efi",
     "boot/52-54-00-12-34-56/0123456789abcdef/debian-13/20261122-3f9a1c04/kernel",
   ].map(bytesOf),
@@ -58,6 +61,8 @@ export const bootPath: FuzzTarget = {
   longest: 200,
   rooms: ["/server/boot/", "/server/lib/"],
   run: (bytes) => {
+    const config = readPxelinuxConfig(textOf(bytes)) ?? readGrubConfig(textOf(bytes));
+    if (config?.machine !== undefined) assert.match(config.machine.mac, /^[0-9a-f]{2}(?::[0-9a-f]{2}){5}$/);
     const own = readOwnPath(textOf(bytes));
     if (own?.file.kind === "loader")
       assert.ok(!own.file.name.includes("/") && !own.file.name.startsWith(".."));
