@@ -11,6 +11,7 @@ import type { Acknowledged, DhcpLoadReport } from "../support/dhcp-load.ts";
 import type { DhcpLoadArguments, DhcpLoadLine } from "../support/dhcp-load-driver.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
 import { createRack, type Rack } from "../support/netns.ts";
+import { double, filter, lose, reorder } from "../support/packet-filters.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
 
 const kills = 20;
@@ -19,6 +20,7 @@ const exchangesPerSecond = 5000;
 const clients = 20_000;
 /** A reply that the head sent before it was killed still has to be read by its client. */
 const lateMs = 100;
+const way = { device: "eth0", relay: "10.77.0.2" as Ipv4, server: "10.77.0.1" as Ipv4 };
 
 /** What the clients were told, over all lives of the head. */
 class Acknowledgements {
@@ -98,13 +100,7 @@ function lost(acknowledged: Iterable<Acknowledged>, disk: ReadonlyMap<string, Le
 test(`killed ${kills} times under ${exchangesPerSecond} exchanges a second, the head keeps every lease it acknowledged`, async (t) => {
   const { rack, head } = await rackWithHead(t);
   await head.start();
-  const seen = new Acknowledgements(rack, {
-    device: "eth0",
-    relay: "10.77.0.2" as Ipv4,
-    server: "10.77.0.1" as Ipv4,
-    exchangesPerSecond,
-    clients,
-  });
+  const seen = new Acknowledgements(rack, { ...way, exchangesPerSecond, clients });
   await seen.ready;
   for (let kill = 1; kill <= kills; kill += 1) {
     const before = seen.count;
@@ -126,3 +122,25 @@ test(`killed ${kills} times under ${exchangesPerSecond} exchanges a second, the 
     `${seen.count} ACKs for ${seen.byIp.size} addresses over ${kills} kills; ${JSON.stringify(report)}`,
   );
 });
+
+test(
+  "where datagrams are lost, doubled and overtaken, every client comes to one address of its own",
+  { timeout: 60_000 },
+  async (t) => {
+    const { rack, head } = await rackWithHead(t);
+    await head.start();
+    const relay = rack.client("relay");
+    await filter(rack, rack.head, { arrive: lose(50), leave: double(200, way.relay, rack.head.device) });
+    await filter(rack, relay, { arrive: lose(50), leave: double(200, way.server, relay.device) });
+    const end = await reorder(rack, relay);
+    const seen = new Acknowledgements(rack, { ...way, exchangesPerSecond: 300, clients: 200 });
+    const served = (): number => new Set(seen.byIp.values().map(({ mac }) => mac)).size;
+    while (served() < 200 || seen.count < 1000) await delay(50, undefined, { signal: t.signal });
+    seen.stop();
+    await seen.report;
+    assert.ok((await end()) > 0, "none was held back");
+    await head.stop();
+    assert.equal(seen.byIp.size, 200);
+    assert.deepEqual(lost(seen.byIp.values(), await leasesOnDisk(head)), []);
+  },
+);

@@ -5,7 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, before, beforeEach, describe, it } from "node:test";
-import { type Rack, type RackHost, createRack } from "../support/netns.ts";
+import { type Rack, createRack } from "../support/netns.ts";
+import { double, filter, lose, reorder } from "../support/packet-filters.ts";
 
 /**
  * Files over networks that lose, double and reorder datagrams, made by packet filters in both namespaces. Needs root and
@@ -49,19 +50,8 @@ after(async () => {
   rmSync(place, { recursive: true });
 });
 
-/** Rules for what comes in (a sender whose own output drops would see an error) and for what goes out. */
-async function filter(host: RackHost, rules: { arrive?: string; leave?: string }): Promise<void> {
-  const chains = Object.entries(rules).flatMap(([name, rule]) => [
-    `add chain ip loss ${name} { type filter hook ${name === "arrive" ? "input" : "output"} priority 0; }`,
-    `add rule ip loss ${name} ${rule}`,
-  ]);
-  await rack.exec(host, ["nft", ["flush ruleset", "add table ip loss", ...chains].join("; ")]);
-}
-
-const lose = (perMille: number) => `meta l4proto udp numgen random mod 1000 < ${perMille} drop`;
 /** Blocks and acknowledgements: atftp ends with an error when an OACK comes twice. */
-const double = (perMille: number, to: string, device: string) =>
-  `udp length != 14-100 numgen random mod 1000 < ${perMille} dup to ${to} device "${device}"`;
+const doubleBlocks = (to: string, device: string) => `udp length != 14-100 ${double(200, to, device)}`;
 
 async function fetchWhole(command: readonly string[]): Promise<void> {
   rmSync(fetched, { force: true });
@@ -81,7 +71,8 @@ async function fetchWhole(command: readonly string[]): Promise<void> {
 for (const perMille of [10, 50]) {
   describe(`${perMille / 10} % of the datagrams lost each way`, () => {
     before(async () => {
-      for (const host of [rack.head, rack.client("client")]) await filter(host, { arrive: lose(perMille) });
+      for (const host of [rack.head, rack.client("client")])
+        await filter(rack, host, { arrive: lose(perMille) });
     });
     for (const [name, command] of Object.entries(clients)) {
       it(`a mebibyte arrives by ${name}`, () => fetchWhole(command));
@@ -92,11 +83,27 @@ for (const perMille of [10, 50]) {
 describe("20 % of the datagrams doubled and 1 % lost each way", () => {
   before(async () => {
     const client = rack.client("client");
-    await filter(rack.head, { arrive: lose(10), leave: double(200, address, rack.head.device) });
-    await filter(client, { arrive: lose(10), leave: double(200, head, client.device) });
+    await filter(rack, rack.head, { arrive: lose(10), leave: doubleBlocks(address, rack.head.device) });
+    await filter(rack, client, { arrive: lose(10), leave: doubleBlocks(head, client.device) });
   });
   for (const [name, command] of Object.entries(clients)) {
     it(`a mebibyte arrives by ${name}`, () => fetchWhole(command));
+  }
+});
+
+describe("datagrams that are overtaken each way", () => {
+  before(async () => {
+    for (const host of [rack.head, rack.client("client")]) await filter(rack, host, {});
+  });
+  for (const [name, command] of Object.entries(clients)) {
+    it(`a mebibyte arrives by ${name}`, async () => {
+      const end = await reorder(rack, rack.client("client"));
+      try {
+        await fetchWhole(command);
+      } finally {
+        assert.ok((await end()) > 0, "none was held back");
+      }
+    });
   }
 });
 
