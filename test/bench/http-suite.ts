@@ -25,7 +25,7 @@ type Material = { head: Head; directory: string; initrd: string };
 export async function httpSuite(bench: Bench): Promise<Row[]> {
   const measurements = new Measurements();
   const material = await prepare(bench);
-  const rounds = bench.quick ? 1 : 7;
+  const rounds = bench.quick ? 1 : 5;
   for (let round = 1; round <= rounds; round += 1) {
     bench.workplace.say(`http, scripts, round ${round} of ${rounds}`);
     for (const site of scriptSites(bench, material)) {
@@ -144,7 +144,8 @@ async function measure(
 ): Promise<HttpResult & { cpuSeconds: number; first: HttpResult }> {
   const running = await start();
   try {
-    if (name === ours) await fetchScripts(workplace, directory, initrd);
+    if (name === ours) await fetchScripts(workplace, directory);
+    else linkInitrds(directory, initrd);
     const file = paths === "initrds" ? { file: initrd } : {};
     const load = { port, paths: join(directory, paths), connections, ...file };
     const first = await loadHttp(workplace, running, loads, { ...load, seconds: quick ? 2 : 5 });
@@ -157,10 +158,14 @@ async function measure(
 }
 
 /** Begins a boot for every node: from then on the head knows the paths of their files. */
-async function fetchScripts({ rack }: Workplace, directory: string, initrd: string): Promise<void> {
+async function fetchScripts({ rack }: Workplace, directory: string): Promise<void> {
   const driver = join(import.meta.dirname, "boot-paths-driver.ts");
   const base = `http://${network.head}:${headPort}`;
   await rack.exec(rack.client("load"), [process.execPath, driver, base, String(nodes), directory]);
+}
+
+/** For nginx, and never just before the head's turn: a link changes the file's ctime, and the head keeps no file that was changed just now. */
+function linkInitrds(directory: string, initrd: string): void {
   for (const path of linesOf(join(directory, "initrds"))) {
     const link = join(directory, "www", path);
     if (existsSync(link)) continue;

@@ -73,9 +73,7 @@ function oursAlone({ head }: Material): Site {
 
 function dnsmasqAndNginx({ workplace, rivals }: Bench, { head, directory, nodes }: Material): Site {
   const start = async (): Promise<RunningServer[]> => {
-    // Both before either runs: one left behind would keep its ports.
     const dnsmasq = await rivals.get("dnsmasq");
-    await rivals.get("nginx");
     const own = workplace.scratch("dnsmasq");
     const hosts = join(own, "hosts");
     writeFileSync(
@@ -92,9 +90,13 @@ function dnsmasqAndNginx({ workplace, rivals }: Bench, { head, directory, nodes 
       "--tftp-max=5000", // 50 by default
     ];
     const first = workplace.serve([...dnsmasq.command, ...words], { logFile: join(own, "log") });
-    await first.bound("udp", 67);
-    const second = await startNginx(workplace, rivals, { directory, sendfile: true, port: nginxPort });
-    return [first, second];
+    try {
+      await first.bound("udp", 67);
+      return [first, await startNginx(workplace, rivals, { directory, sendfile: true, port: nginxPort })];
+    } catch (error) {
+      await first.stop(); // it would keep its ports from the head
+      throw error;
+    }
   };
   return { name: "dnsmasq and nginx", port: nginxPort, start };
 }
