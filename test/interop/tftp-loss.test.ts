@@ -53,6 +53,9 @@ after(async () => {
 /** Blocks and acknowledgements: atftp ends with an error when an OACK comes twice. */
 const doubleBlocks = (to: string, device: string) => `udp length != 14-100 ${double(200, to, device)}`;
 
+/** For the same reason: the head repeats an OACK whose acknowledgement is lost, as it must. */
+const loseButAck0 = (perMille: number) => `meta l4proto udp @th,64,32 != 0x00040000 ${lose(perMille)}`;
+
 async function fetchWhole(command: readonly string[]): Promise<void> {
   rmSync(fetched, { force: true });
   const { exitCode, stderr } = await rack.exec(rack.client("client"), command, {
@@ -72,7 +75,7 @@ for (const perMille of [10, 50]) {
   describe(`${perMille / 10} % of the datagrams lost each way`, () => {
     before(async () => {
       for (const host of [rack.head, rack.client("client")])
-        await filter(rack, host, { arrive: lose(perMille) });
+        await filter(rack, host, { arrive: loseButAck0(perMille) });
     });
     for (const [name, command] of Object.entries(clients)) {
       it(`a mebibyte arrives by ${name}`, () => fetchWhole(command));
@@ -83,8 +86,11 @@ for (const perMille of [10, 50]) {
 describe("20 % of the datagrams doubled and 1 % lost each way", () => {
   before(async () => {
     const client = rack.client("client");
-    await filter(rack, rack.head, { arrive: lose(10), leave: doubleBlocks(address, rack.head.device) });
-    await filter(rack, client, { arrive: lose(10), leave: doubleBlocks(head, client.device) });
+    await filter(rack, rack.head, {
+      arrive: loseButAck0(10),
+      leave: doubleBlocks(address, rack.head.device),
+    });
+    await filter(rack, client, { arrive: loseButAck0(10), leave: doubleBlocks(head, client.device) });
   });
   for (const [name, command] of Object.entries(clients)) {
     it(`a mebibyte arrives by ${name}`, () => fetchWhole(command));
