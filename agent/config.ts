@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import type { AgentConfig } from "./contract.ts";
+import type { AgentConfig } from "../common/contract.ts";
 
 /** Reads and checks /etc/provision/agent.json. Throws an Error that names every fault. */
 export function loadConfig(file: string): AgentConfig {

@@ -1,6 +1,6 @@
-import { startCluster } from "./cluster.ts";
-import { followHead } from "./head-role.ts";
-import { Members } from "./members.ts";
+import { startCluster } from "./membership/cluster.ts";
+import { followHead } from "./membership/head-role.ts";
+import { Members } from "./membership/members.ts";
 
 // head.mjs SOCKET PROGRAM: the head's own part in its cluster, started by the head, which says by standard input who it is and who the others are.
 const [socket = "/run/provision/agent.sock", program = ""] = process.argv.slice(2);

@@ -1,4 +1,4 @@
-import type { LoadEntry } from "../contract.ts";
+import type { LoadEntry } from "../../common/contract.ts";
 import { fromSmallFloat, toSmallFloat } from "./small-float.ts";
 
 /**

@@ -1,4 +1,4 @@
-import type { LoadEntry } from "../contract.ts";
+import type { LoadEntry } from "../../common/contract.ts";
 import { Acquaintances } from "./acquaintances.ts";
 import { type Peer, type Roster, rosterOf } from "./membership.ts";
 import {

@@ -1,5 +1,5 @@
-import { runnableSmoothingMs } from "../contract.ts";
-import { busyShare, type CpuTimes, parseCpuTimes, parseLoadAverage, parseMemory } from "../load.ts";
+import { runnableSmoothingMs } from "../../common/contract.ts";
+import { busyShare, type CpuTimes, parseCpuTimes, parseLoadAverage, parseMemory } from "../probes/load.ts";
 import type { OwnLoad } from "./gossip.ts";
 
 /** What only the part that minds jobs knows; asked for every sample. */

@@ -1,4 +1,4 @@
-import type { KnownLoad, LoadEntry, MemberState } from "../contract.ts";
+import type { KnownLoad, LoadEntry, MemberState } from "../../common/contract.ts";
 import {
   entryAgeMs,
   entryBytes,

@@ -1,4 +1,4 @@
-import type { Member } from "../membership.ts";
+import type { Member } from "../../common/membership.ts";
 import { frame, FrameError } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
 import { type LocalRequest, refuse } from "../local/server.ts";

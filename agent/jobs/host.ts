@@ -1,4 +1,4 @@
-import type { Member } from "../membership.ts";
+import type { Member } from "../../common/membership.ts";
 import type { JobRecord } from "./job-record.ts";
 import { type Caller, decodeExit, decodeUsage, frame, FrameError, twoTexts } from "../local/frames.ts";
 import type { Native, NativeJob } from "../local/native.ts";

@@ -1,4 +1,4 @@
-import type { Member } from "../membership.ts";
+import type { Member } from "../../common/membership.ts";
 import type { JobRecord } from "./job-record.ts";
 import { frame } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";

@@ -1,4 +1,4 @@
-import type { Member } from "../membership.ts";
+import type { Member } from "../../common/membership.ts";
 
 /** A range names somebody who is not there, or is none. */
 export class UnknownMembers extends Error {

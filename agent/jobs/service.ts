@@ -1,6 +1,6 @@
 import { normalize } from "node:path";
 import type { LocalServer } from "../local/server.ts";
-import type { Member } from "../membership.ts";
+import type { Member } from "../../common/membership.ts";
 import type { Peers } from "../peers/channel.ts";
 import { runEverywhere } from "./everywhere.ts";
 import { JobHome, type Placer } from "./home.ts";

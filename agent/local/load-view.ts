@@ -1,4 +1,4 @@
-import type { KnownLoad } from "../contract.ts";
+import type { KnownLoad } from "../../common/contract.ts";
 import { frame } from "./frames.ts";
 import type { LocalConnection } from "./native.ts";
 

@@ -1,4 +1,4 @@
-import type { Member } from "../membership.ts";
+import type { Member } from "../../common/membership.ts";
 
 /**
  * A conversation with one member, one of many over the same connection. Messages arrive whole, in order, once. A handler that is

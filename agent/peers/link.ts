@@ -1,5 +1,5 @@
 import type { TLSSocket } from "node:tls";
-import type { Member } from "../membership.ts";
+import type { Member } from "../../common/membership.ts";
 import { acknowledgedAgoMs } from "./acknowledged.ts";
 import type { Channel } from "./channel.ts";
 import { type Frame, frameType, PeerFrameError } from "./frames.ts";

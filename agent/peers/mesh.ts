@@ -1,6 +1,6 @@
 import { connect, createServer, type Server, type TLSSocket } from "node:tls";
 import type { Socket } from "node:net";
-import type { Member } from "../membership.ts";
+import type { Member } from "../../common/membership.ts";
 import { type Channel, type ChannelHandler, helloBytes, type Peers } from "./channel.ts";
 import { frameHeader, frameType } from "./frames.ts";
 import { checkIntervalMs } from "./keep-alive.ts";

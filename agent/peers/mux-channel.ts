@@ -1,4 +1,4 @@
-import type { Member } from "../membership.ts";
+import type { Member } from "../../common/membership.ts";
 import type { Channel } from "./channel.ts";
 import { frameHeader, frameType, partBytes, PeerFrameError } from "./frames.ts";
 

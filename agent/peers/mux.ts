@@ -1,4 +1,4 @@
-import type { Member } from "../membership.ts";
+import type { Member } from "../../common/membership.ts";
 import type { Channel, Transport } from "./channel.ts";
 import { type Frame, FrameReader, frameHeader, frameType, PeerFrameError } from "./frames.ts";
 import { MuxChannel } from "./mux-channel.ts";

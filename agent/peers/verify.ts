@@ -1,4 +1,4 @@
-import type { Member } from "../membership.ts";
+import type { Member } from "../../common/membership.ts";
 
 /** Who a certificate of the cluster's authority says its holder is. */
 export type ClaimedIdentity = { id: number; name: string; boot: number };

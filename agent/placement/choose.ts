@@ -1,4 +1,4 @@
-import type { MemberState } from "../contract.ts";
+import type { MemberState } from "../../common/contract.ts";
 import { type Estimate, estimateOf, fits, type NodeLoad, strained } from "./estimate.ts";
 import type { InFlight } from "./in-flight.ts";
 import { type JobNeeds, needsOf, passingRefusals, type PlacementRequest, type Refusal } from "./request.ts";

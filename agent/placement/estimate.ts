@@ -1,4 +1,4 @@
-import { type KnownLoad, runnableSmoothingMs } from "../contract.ts";
+import { type KnownLoad, runnableSmoothingMs } from "../../common/contract.ts";
 import type { JobNeeds } from "./request.ts";
 
 /** The part of a load entry that placement looks at. What is available is less what jobs that run have been promised and not yet taken. */

@@ -1,4 +1,4 @@
-import type { KnownLoad } from "../contract.ts";
+import type { KnownLoad } from "../../common/contract.ts";
 import type { NodeView } from "./choose.ts";
 import type { Answer, JobAsk, RunningJob } from "./reserve.ts";
 

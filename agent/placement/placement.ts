@@ -1,4 +1,4 @@
-import type { JobsReport } from "../contract.ts";
+import type { JobsReport } from "../../common/contract.ts";
 import type { OwnJobsTold, Placed, PlacementParts, PlaceOptions } from "./parts.ts";
 import { askedAtOnce, type Candidate, choose, type Choice, scoreOf, withoutBusyHome } from "./choose.ts";
 import { CommandMemory } from "./command-memory.ts";

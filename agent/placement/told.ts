@@ -1,4 +1,4 @@
-import type { KnownLoad } from "../contract.ts";
+import type { KnownLoad } from "../../common/contract.ts";
 import { guestLimit } from "./choose.ts";
 import type { OwnJobsTold, PlacementMember } from "./parts.ts";
 

@@ -1,4 +1,4 @@
-import type { KnownLoad } from "../contract.ts";
+import type { KnownLoad } from "../../common/contract.ts";
 import type { NodeView } from "./choose.ts";
 import { type Estimate, headroomMiB } from "./estimate.ts";
 import type { PlacementMember, PlacementParts } from "./parts.ts";

@@ -1,4 +1,4 @@
-import type { StorageConfig, StorageRefusal } from "../contract.ts";
+import type { StorageConfig, StorageRefusal } from "../../common/contract.ts";
 import type { ObservedDisk } from "./observed.ts";
 import { diskText, type Selection, selectDisks } from "./selection.ts";
 

@@ -1,4 +1,4 @@
-import type { FileSystemWanted } from "../contract.ts";
+import type { FileSystemWanted } from "../../common/contract.ts";
 import { arrayUuid, contentUuid, isPartitionOf, partitionPrefix } from "./marks.ts";
 import { isUsable } from "./members.ts";
 import type { ObservedDisk, Signature } from "./observed.ts";

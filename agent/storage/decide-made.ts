@@ -1,4 +1,4 @@
-import type { StorageRefusal } from "../contract.ts";
+import type { StorageRefusal } from "../../common/contract.ts";
 import { refOf } from "./blank.ts";
 import type { Chosen } from "./chosen.ts";
 import { decideAdded, settleSteps } from "./decide-added.ts";

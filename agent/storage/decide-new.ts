@@ -1,4 +1,4 @@
-import type { StorageRefusal } from "../contract.ts";
+import type { StorageRefusal } from "../../common/contract.ts";
 import type { Chosen } from "./chosen.ts";
 import { wantedContent } from "./decide-files.ts";
 import { refOf } from "./blank.ts";

@@ -1,4 +1,4 @@
-import type { FileSystemWanted, StorageConfig, StorageRefusal } from "../contract.ts";
+import type { FileSystemWanted, StorageConfig, StorageRefusal } from "../../common/contract.ts";
 import { refOf } from "./blank.ts";
 import type { ObservedDisk } from "./observed.ts";
 import { emptyPlan, joinPlans, type Plan, refuse, type Scene } from "./plan.ts";

@@ -1,5 +1,5 @@
 import { chmodSync, existsSync, mkdirSync, realpathSync } from "node:fs";
-import { readText } from "../system.ts";
+import { readText } from "../probes/system.ts";
 import { signatureAreas } from "./areas.ts";
 import { notBlank } from "./blank.ts";
 import { claimBytes, claimOffset, encodeClaim, madeOffset } from "./claim.ts";

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, realpathSync } from "node:fs";
 import { basename, join } from "node:path";
-import { readText, System } from "../system.ts";
+import { readText, System } from "../probes/system.ts";
 import type { FoundClaim } from "./claim.ts";
 import { runProgram } from "./command.ts";
 import { claimInForce } from "./claim-in-force.ts";

@@ -1,4 +1,4 @@
-import type { StorageConfig, StorageRefusal } from "../contract.ts";
+import type { StorageConfig, StorageRefusal } from "../../common/contract.ts";
 import type { Observed } from "./observed.ts";
 import type { Step } from "./steps.ts";
 

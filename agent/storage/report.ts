@@ -4,7 +4,7 @@ import {
   type StorageRefusal,
   type StorageReport,
   storageTextLimit,
-} from "../contract.ts";
+} from "../../common/contract.ts";
 import { contentText } from "./blank.ts";
 import { chosenDisks } from "./chosen.ts";
 import { makingsOf, newGeneration } from "./generation.ts";

@@ -1,4 +1,4 @@
-import type { StorageRefusal } from "../contract.ts";
+import type { StorageRefusal } from "../../common/contract.ts";
 import { decide } from "./decide.ts";
 import type { Observed } from "./observed.ts";
 import type { Scene } from "./plan.ts";

@@ -1,4 +1,4 @@
-import type { DiskWanted, StorageRefusal } from "../contract.ts";
+import type { DiskWanted, StorageRefusal } from "../../common/contract.ts";
 import { notBlank } from "./blank.ts";
 import type { ObservedDisk } from "./observed.ts";
 import { bytesText, sizeRange } from "./sizes.ts";

@@ -1,4 +1,4 @@
-import type { ArrayWanted, StorageConfig } from "../contract.ts";
+import type { ArrayWanted, StorageConfig } from "../../common/contract.ts";
 
 /** What takes a partition on each of some disks: an array, or a file system on a single disk (`name` is its mount point then). */
 export type Unit = {

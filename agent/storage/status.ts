@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import type { ArrayReport, StorageReport } from "../contract.ts";
-import { readText } from "../system.ts";
+import type { ArrayReport, StorageReport } from "../../common/contract.ts";
+import { readText } from "../probes/system.ts";
 import { parseRaidDisks } from "./parse.ts";
 
 /** What the runner leaves for the agent: the report as it was then, and where to look on. */

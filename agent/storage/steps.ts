@@ -1,4 +1,4 @@
-import type { DiskIdentity } from "../contract.ts";
+import type { DiskIdentity } from "../../common/contract.ts";
 
 /** One disk as it was seen when a step was decided: the runner makes sure that it is that disk still. */
 export type DiskRef = { name: string; sequence: number; bytes: number };

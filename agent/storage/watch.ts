@@ -1,4 +1,4 @@
-import type { StorageReport } from "../contract.ts";
+import type { StorageReport } from "../../common/contract.ts";
 
 /** Where the overlay brings what is described of a node's disks. */
 export const storageConfigFile = "/etc/provision/storage.json";

@@ -1,5 +1,5 @@
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
-import type { StorageConfig } from "../contract.ts";
+import type { StorageConfig } from "../../common/contract.ts";
 
 const stateDirectory = "/run/provision";
 

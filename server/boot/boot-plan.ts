@@ -1,4 +1,4 @@
-import { effectiveSettings } from "../model/effective-settings.ts";
+import { effectiveSettings } from "../model/settings/effective.ts";
 import type { Directory } from "../model/directory.ts";
 import type { ImageCatalog, ImageVersion } from "../model/image.ts";
 import { inherited } from "../model/inherited.ts";

@@ -9,7 +9,7 @@ import type * as changes from "../model/change-requests.ts";
 import type { JobRulesRequest, JobStandingsAnswer } from "../model/job-rules.ts";
 import type { RenderAnswer } from "../model/render-answer.ts";
 import type { WipeDisksAnswer, WipeDisksRequest } from "../model/wipe-orders.ts";
-import { socketProblem } from "./problem.ts";
+import { socketProblem } from "./output/problem.ts";
 
 type Method = "GET" | "POST" | "PATCH" | "DELETE";
 

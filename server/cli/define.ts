@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { Run, type SharedOptions, type Surroundings } from "./run.ts";
-import { type ColorChoice, colorChoices } from "./terminal.ts";
+import { type ColorChoice, colorChoices } from "./output/terminal.ts";
 
 /** What a command's help says, besides its arguments and flags. */
 export type CommandText = {

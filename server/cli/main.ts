@@ -1,7 +1,7 @@
 import { dirname } from "node:path";
 import { CommanderError } from "commander";
 import { AppError, errnoOf } from "../lib/errors.ts";
-import { describeError, exitStatusOfError, interruptedStatus } from "./problem.ts";
+import { describeError, exitStatusOfError, interruptedStatus } from "./output/problem.ts";
 import { createProgram } from "./program.ts";
 import type { Surroundings } from "./run.ts";
 

@@ -5,7 +5,7 @@ import type { Log } from "../lib/log.ts";
 import type { HeadClient } from "./client.ts";
 import { chooseConfigFile, labDirectory } from "./config-file.ts";
 import { withHead } from "./head.ts";
-import { type ColorChoice, createTerminal, type Streams, type Terminal } from "./terminal.ts";
+import { type ColorChoice, createTerminal, type Streams, type Terminal } from "./output/terminal.ts";
 
 /** What the process gives a command; only main.ts takes it from the process. */
 export type Surroundings = {

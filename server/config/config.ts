@@ -1,4 +1,4 @@
-import type { UserRule } from "../../agent/membership.ts";
+import type { UserRule } from "../../common/membership.ts";
 import type { Ipv4, Subnet } from "../lib/ipv4.ts";
 import type { Ipv6 } from "../lib/ipv6.ts";
 import type { LoaderKind } from "../model/arch.ts";

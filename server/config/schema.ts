@@ -6,7 +6,7 @@ import { readOptionValue } from "../dhcp/option-text.ts";
 import type { DhcpOption } from "../model/node.ts";
 import { loaderKinds } from "../model/arch.ts";
 import { currentTag, isImageName, isTagName, parseReference } from "../model/image-reference.ts";
-import type { UserRule } from "../../agent/membership.ts";
+import type { UserRule } from "../../common/membership.ts";
 import type { Config } from "./config.ts";
 import type { Issue } from "./issue.ts";
 import { networkClashes, type NetworkFields, networksOf } from "./networks.ts";

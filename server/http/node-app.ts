@@ -2,13 +2,13 @@ import type { IncomingMessage, RequestListener, Server } from "node:http";
 import express, { type Express } from "express";
 import { AppError } from "../lib/errors.ts";
 import type { PartStatus } from "../model/answers.ts";
-import { bootHandler, type BootHandlerParts } from "./boot-handler.ts";
+import { bootHandler, type BootHandlerParts } from "./boot/boot-handler.ts";
 import { ConnectionGate } from "./connection-gate.ts";
-import { FileCache, type FileCacheLimits } from "./file-cache.ts";
-import { type NodeRouteParts, nodeRoutes } from "./node-routes.ts";
+import { FileCache, type FileCacheLimits } from "./boot/file-cache.ts";
+import { type NodeRouteParts, nodeRoutes } from "./agent/node-routes.ts";
 import { problemHandler } from "./problem.ts";
-import { ScriptBatch } from "./script-batch.ts";
-import { Transfers } from "./transfers.ts";
+import { ScriptBatch } from "./boot/script-batch.ts";
+import { Transfers } from "./boot/transfers.ts";
 
 export type NodeFacingParts = Omit<BootHandlerParts, "files" | "scripts" | "transfers" | "isExcess"> &
   NodeRouteParts;

@@ -2,12 +2,12 @@ import { isDeepStrictEqual } from "node:util";
 import { optionText } from "../dhcp/option-text.ts";
 import { clientIdText, relayPortText } from "../model/machine-identity.ts";
 import type { ClusterNode, Group } from "../model/node.ts";
-import { type OwnSetting, ownSettings } from "../model/own-settings.ts";
-import { shapeAt } from "../model/settings-path.ts";
-import { settingText } from "../model/setting-text.ts";
-import type { Settings } from "../model/settings.ts";
+import { type OwnSetting, ownSettings } from "../model/settings/own.ts";
+import { shapeAt } from "../model/settings/path.ts";
+import { settingText } from "../model/settings/text.ts";
+import type { Settings } from "../model/settings/settings.ts";
 import { identifiersOf } from "./identity-values.ts";
-import type { NodeValues } from "./node-store.ts";
+import type { NodeValues } from "../store/node-store.ts";
 
 /** What a change says of a node that comes or goes. */
 export function nodeText(node: NodeValues): string {

@@ -2,7 +2,7 @@ import { AppError } from "../lib/errors.ts";
 import type { DescribedNode, Description, DescriptionFault } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
 import type { Group } from "../model/node.ts";
-import type { FormerNode, HistoryStore } from "./history-store.ts";
+import type { FormerNode, HistoryStore } from "../store/history-store.ts";
 
 /** A whole inventory that is told from outside. */
 export type Described = {

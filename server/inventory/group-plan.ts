@@ -1,4 +1,4 @@
-import { checkInventory, faultTexts } from "../check/inventory.ts";
+import { checkInventory, faultTexts } from "./validate/inventory.ts";
 import { AppError, type Fault } from "../lib/errors.ts";
 import type { SetGroupRequest } from "../model/change-requests.ts";
 import { lineagesOf } from "../model/lineage.ts";

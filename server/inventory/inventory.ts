@@ -16,9 +16,9 @@ import { differences, groupText, nodeText } from "./change-text.ts";
 import { checkUnused, newGroup, planGroup } from "./group-plan.ts";
 import type { LiveDirectory } from "./live-directory.ts";
 import { checkIps, Faults } from "./node-values.ts";
-import type { NodeStore } from "./node-store.ts";
+import type { NodeStore } from "../store/node-store.ts";
 import { type Described, describeFormer } from "./former.ts";
-import type { Author, HistoryStore } from "./history-store.ts";
+import type { Author, HistoryStore } from "../store/history-store.ts";
 import { planAdd, planSet, type PlanView } from "./plan.ts";
 import {
   beforeOf,

@@ -1,4 +1,4 @@
-import { saidAddresses } from "../check/addresses.ts";
+import { saidAddresses } from "./validate/addresses.ts";
 import { AppError, type Fault } from "../lib/errors.ts";
 import {
   type Ipv4,
@@ -11,7 +11,7 @@ import {
 import { type Mac, nextMac, parseMac } from "../lib/mac.ts";
 import { mapInSteps, type Steps } from "../lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
-import { effectiveSettings } from "../model/effective-settings.ts";
+import { effectiveSettings } from "../model/settings/effective.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { type Network, networkOf, onWireOf, poolOf, subnetsText } from "../model/network.ts";
 

@@ -3,12 +3,12 @@ import { AppError } from "../lib/errors.ts";
 import { mapInSteps, type Steps } from "../lib/steps.ts";
 import type { PlanAnswer, PlannedChange } from "../model/plan-answers.ts";
 import type { Directory } from "../model/directory.ts";
-import { effectiveSettings } from "../model/effective-settings.ts";
+import { effectiveSettings } from "../model/settings/effective.ts";
 import { inherited } from "../model/inherited.ts";
 import { naturalOrder } from "../model/natural-order.ts";
 import { foldNames } from "../model/node-range.ts";
 import type { ClusterNode } from "../model/node.ts";
-import type { Before, FormerNode } from "./history-store.ts";
+import type { Before, FormerNode } from "../store/history-store.ts";
 import type { Target } from "./target.ts";
 import { groupValues, nodeValues, settingValues, type Values, valueChanges } from "./value-changes.ts";
 

@@ -1,4 +1,4 @@
-import { type CheckedNode, checkInventory, faultTexts } from "../check/inventory.ts";
+import { type CheckedNode, checkInventory, faultTexts } from "./validate/inventory.ts";
 import { AppError, type Fault } from "../lib/errors.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import { type Mac, parseMac } from "../lib/mac.ts";
@@ -8,7 +8,7 @@ import type { Directory } from "../model/directory.ts";
 import { nodesOfRange } from "../model/node-lookup.ts";
 import { expandNewNames } from "../model/node-range.ts";
 import { type ClusterNode, type DiscoveredMachine, isNodeName, type SshHostKey } from "../model/node.ts";
-import type { NewNode } from "./node-store.ts";
+import type { NewNode } from "../store/node-store.ts";
 import { spreadIdentities } from "./identity-values.ts";
 import { readInherited } from "./inherited-values.ts";
 import { readSettingEdits } from "./setting-values.ts";

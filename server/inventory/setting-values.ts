@@ -1,7 +1,7 @@
-import { parsePath, shapeAt } from "../model/settings-path.ts";
-import { readSettings } from "../model/settings-schema.ts";
-import { readSettingText } from "../model/setting-text.ts";
-import type { Settings } from "../model/settings.ts";
+import { parsePath, shapeAt } from "../model/settings/path.ts";
+import { readSettings } from "../model/settings/schema.ts";
+import { readSettingText } from "../model/settings/text.ts";
+import type { Settings } from "../model/settings/settings.ts";
 import type { Faults } from "./node-values.ts";
 
 /** `value` undefined: no longer said. */

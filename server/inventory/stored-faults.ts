@@ -1,10 +1,10 @@
-import { faultTexts, inventoryFaults } from "../check/inventory.ts";
+import { faultTexts, inventoryFaults } from "./validate/inventory.ts";
 import { AppError, type Fault } from "../lib/errors.ts";
 import { inSlices } from "../lib/steps.ts";
 import type { DescriptionFault } from "../model/description.ts";
-import { effectiveSettings } from "../model/effective-settings.ts";
+import { effectiveSettings } from "../model/settings/effective.ts";
 import type { ClusterNode, Group } from "../model/node.ts";
-import type { Settings } from "../model/settings.ts";
+import type { Settings } from "../model/settings/settings.ts";
 import type { InventoryParts } from "./inventory.ts";
 import { LiveDirectory } from "./live-directory.ts";
 

@@ -1,12 +1,12 @@
-import { inventoryFaults } from "../check/inventory.ts";
+import { inventoryFaults } from "./validate/inventory.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import { mapInSteps, type Steps } from "../lib/steps.ts";
 import type { DescribedNode, Description, DescriptionFault } from "../model/description.ts";
 import { lineagesOf } from "../model/lineage.ts";
 import type { ClusterNode, Group } from "../model/node.ts";
-import { secretPathsOf, withKeptSecrets } from "../model/secret-files.ts";
+import { secretPathsOf, withKeptSecrets } from "../model/settings/secret-files.ts";
 import { LiveDirectory } from "./live-directory.ts";
-import type { NewNode } from "./node-store.ts";
+import type { NewNode } from "../store/node-store.ts";
 import { checkIps, checkKernelArguments, Faults, freeIps, saidIps } from "./node-values.ts";
 import type { PlanView } from "./plan.ts";
 import { sharedFaults } from "./shared-faults.ts";

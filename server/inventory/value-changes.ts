@@ -3,9 +3,9 @@ import type { ValueChange } from "../model/plan-answers.ts";
 
 import { clientIdText, relayPortText } from "../model/machine-identity.ts";
 import type { DhcpOption, Group } from "../model/node.ts";
-import { pathText, shapeAt } from "../model/settings-path.ts";
-import type { Settings } from "../model/settings.ts";
-import type { NodeValues } from "./node-store.ts";
+import { pathText, shapeAt } from "../model/settings/path.ts";
+import type { Settings } from "../model/settings/settings.ts";
+import type { NodeValues } from "../store/node-store.ts";
 
 /** Values by their places, as a cluster file has them: `ip`, `options.ntp-servers`, `settings.bonds.bond0.mode`. */
 export type Values = ReadonlyMap<string, unknown>;

@@ -1,5 +1,5 @@
 import type { Mac } from "../lib/mac.ts";
-import type { EffectiveSettings } from "../model/settings.ts";
+import type { EffectiveSettings } from "../model/settings/settings.ts";
 import type { Firmware } from "./firmware.ts";
 import { portName, type SwitchNumber } from "./hardware.ts";
 import {

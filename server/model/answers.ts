@@ -1,4 +1,4 @@
-import type { BondReport, Hardware, Load, StorageReport } from "../../agent/contract.ts";
+import type { BondReport, Hardware, Load, StorageReport } from "../../common/contract.ts";
 import type { Fault } from "../lib/errors.ts";
 import type { LoaderKind } from "./arch.ts";
 import type { BootEvent } from "./boot-event.ts";
@@ -6,7 +6,7 @@ import type { ImageUsers, ImageVersion } from "./image.ts";
 import type { NodeJobsAnswer } from "./job-rules.ts";
 import type { DiscoveredMachine, Group, Lease } from "./node.ts";
 import type { Phase } from "./phase.ts";
-import type { Settings } from "./settings.ts";
+import type { Settings } from "./settings/settings.ts";
 
 /**
  * What the head's API takes and gives, as JSON. The command line is its only client so far; `--json` prints these very

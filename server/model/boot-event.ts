@@ -60,7 +60,7 @@ export type BootEvent = Subject & { atMs: number } & (
     | ({ kind: "overlay" } & Transfer)
     /** The root, into a node's memory. */
     | ({ kind: "image" } & Transfer)
-    /** Phases the node reports of itself (agent/contract.ts). */
+    /** Phases the node reports of itself (common/contract.ts). */
     | { kind: "starting"; uptimeSeconds?: number; message?: string }
     | { kind: "root"; uptimeSeconds?: number }
     | { kind: "up"; uptimeSeconds?: number }

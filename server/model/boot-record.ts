@@ -1,4 +1,4 @@
-import type { Hardware } from "../../agent/contract.ts";
+import type { Hardware } from "../../common/contract.ts";
 import type { Mac } from "../lib/mac.ts";
 import type { BootEvent } from "./boot-event.ts";
 import type { DiscoveredMachine } from "./node.ts";

@@ -1,5 +1,5 @@
 import { AppError } from "../lib/errors.ts";
-import type { JobsReport, RebootReport } from "../../agent/contract.ts";
+import type { JobsReport, RebootReport } from "../../common/contract.ts";
 import type { Phase } from "./phase.ts";
 
 /** No new jobs of others, and with `evicts` those that run there are ended; since when, and by whose word. */

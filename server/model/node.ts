@@ -2,7 +2,7 @@ import type { Ipv4 } from "../lib/ipv4.ts";
 import type { Mac } from "../lib/mac.ts";
 import type { LoaderKind } from "./arch.ts";
 import type { ClientId, Identifier, RelayPort, Uuid } from "./machine-identity.ts";
-import type { Settings } from "./settings.ts";
+import type { Settings } from "./settings/settings.ts";
 
 /** One machine of the rack, as the inventory has it. */
 export type ClusterNode = {

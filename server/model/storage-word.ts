@@ -1,4 +1,4 @@
-import type { ArrayReport, StorageRefusal } from "../../agent/contract.ts";
+import type { ArrayReport, StorageRefusal } from "../../common/contract.ts";
 
 type Standing = { arrays: readonly ArrayReport[]; refusals: readonly StorageRefusal[] };
 

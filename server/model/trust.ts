@@ -1,4 +1,4 @@
-import type { ClusterKey } from "../../agent/membership.ts";
+import type { ClusterKey } from "../../common/membership.ts";
 import type { ClusterNode } from "./node.ts";
 
 /** PEM: the authority's own certificate, and its key (PKCS #8). */

@@ -1,4 +1,4 @@
-import type { DiskContent, WipeOrder } from "../../agent/contract.ts";
+import type { DiskContent, WipeOrder } from "../../common/contract.ts";
 
 /** An order to empty disks of a node, from the administrator's word to the node's. */
 export type WipeState = WipeOrder & {

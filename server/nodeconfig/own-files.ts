@@ -1,5 +1,5 @@
 import { AppError, type Fault } from "../lib/errors.ts";
-import type { EffectiveSettings, NodeFile } from "../model/settings.ts";
+import type { EffectiveSettings, NodeFile } from "../model/settings/settings.ts";
 import type { Templates } from "../template/engine.ts";
 import type { OverlayFile } from "./overlay.ts";
 import type { NodeView } from "./view.ts";

@@ -1,5 +1,5 @@
-import type { ArrayWanted, FileSystemWanted, StorageConfig, WipeOrder } from "../../agent/contract.ts";
-import type { EffectiveSettings } from "../model/settings.ts";
+import type { ArrayWanted, FileSystemWanted, StorageConfig, WipeOrder } from "../../common/contract.ts";
+import type { EffectiveSettings } from "../model/settings/settings.ts";
 
 /**
  * What a node is told of its disks; undefined where there is nothing to be done with them. What is described by halves is left out: nothing is

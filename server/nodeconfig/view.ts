@@ -1,8 +1,8 @@
-import type { StorageConfig } from "../../agent/contract.ts";
+import type { StorageConfig } from "../../common/contract.ts";
 import { AppError, type Fault } from "../lib/errors.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import { type ClusterNode, isNodeName, type SshHostKey } from "../model/node.ts";
-import type { EffectiveSettings } from "../model/settings.ts";
+import type { EffectiveSettings } from "../model/settings/settings.ts";
 import type { NodePrograms } from "./agent-bundle.ts";
 import type { Templates } from "../template/engine.ts";
 import type { ClusterFiles } from "./cluster-files.ts";
@@ -26,7 +26,7 @@ export type OverlayInput = {
   };
   /** One public key a line of authorized_keys(5). */
   authorizedKeys: readonly string[];
-  /** This boot's token (agent/contract.ts). */
+  /** This boot's token (common/contract.ts). */
   token: string;
   /** agent-bundle.ts */
   programs: NodePrograms;
@@ -45,7 +45,7 @@ export type OverlayInput = {
 /** What a node's templates may say: `templates/node/*.hbs` can use these names and no others. */
 export type NodeView = {
   node: { name: string; ip: string; macs: readonly string[]; machineId: string; groups: readonly string[] };
-  /** Where the node speaks to the head (agent/contract.ts). */
+  /** Where the node speaks to the head (common/contract.ts). */
   url: string;
   token: string;
   /** Names of the ports that are described. */

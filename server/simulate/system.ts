@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import type { CredentialRequest, NodeReport, PhaseReport } from "../../agent/contract.ts";
+import type { CredentialRequest, NodeReport, PhaseReport } from "../../common/contract.ts";
 import { acquire } from "./dhcp-client.ts";
 import { dhcpProfiles } from "./dhcp-profiles.ts";
 import { BootFailure, http, type Machine, note, phase, type Walk, type WalkPhase } from "./effects.ts";

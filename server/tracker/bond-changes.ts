@@ -1,4 +1,4 @@
-import type { BondReport } from "../../agent/contract.ts";
+import type { BondReport } from "../../common/contract.ts";
 import type { BondChange } from "../model/boot-event.ts";
 
 /** What is to be told of a node's bonds. */

@@ -1,4 +1,4 @@
-import type { Hardware } from "../../agent/contract.ts";
+import type { Hardware } from "../../common/contract.ts";
 import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import type { Mac } from "../lib/mac.ts";

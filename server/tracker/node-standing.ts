@@ -1,4 +1,4 @@
-import type { BondReport, Load } from "../../agent/contract.ts";
+import type { BondReport, Load } from "../../common/contract.ts";
 import type { HeardJobs } from "../model/job-rules.ts";
 import { newStanding, type Standing } from "./standing.ts";
 

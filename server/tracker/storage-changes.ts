@@ -1,4 +1,4 @@
-import type { ArrayReport, StorageRefusal } from "../../agent/contract.ts";
+import type { ArrayReport, StorageRefusal } from "../../common/contract.ts";
 import type { StorageChange } from "../model/boot-event.ts";
 
 type Standing = {

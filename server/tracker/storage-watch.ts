@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import type { ArrayReport, StorageRefusal, StorageReport } from "../../agent/contract.ts";
+import type { ArrayReport, StorageRefusal, StorageReport } from "../../common/contract.ts";
 import type { Clock } from "../lib/clock.ts";
 import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";

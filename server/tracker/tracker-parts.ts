@@ -1,4 +1,4 @@
-import type { Hardware } from "../../agent/contract.ts";
+import type { Hardware } from "../../common/contract.ts";
 import type { Clock } from "../lib/clock.ts";
 import type { Log } from "../lib/log.ts";
 import type { Boot, NodeState, TrackerBatch } from "../model/boot-record.ts";

@@ -4,7 +4,7 @@ import {
   lostAfterMs,
   type Load,
   type NodeReport,
-} from "../../agent/contract.ts";
+} from "../../common/contract.ts";
 import type { Mac } from "../lib/mac.ts";
 import type { BootEvent, Subject } from "../model/boot-event.ts";
 import type { Boot, NodeState, RecordedEvent } from "../model/boot-record.ts";

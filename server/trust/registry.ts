@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from "node:crypto";
-import type { CertificateAnswer, Member, Membership, UserRule } from "../../agent/membership.ts";
+import type { CertificateAnswer, Member, Membership, UserRule } from "../../common/membership.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import type { JobRules } from "../model/job-rules.ts";
 import type { ClusterNode } from "../model/node.ts";

@@ -1,9 +1,9 @@
-import type { Hardware } from "../../agent/contract.ts";
-import { BootStore } from "../../server/inventory/boot-store.ts";
-import { openDatabase } from "../../server/inventory/database.ts";
-import { LeaseLog } from "../../server/inventory/lease-log.ts";
-import { NodeStore } from "../../server/inventory/node-store.ts";
-import { SecretStore } from "../../server/inventory/secret-store.ts";
+import type { Hardware } from "../../common/contract.ts";
+import { BootStore } from "../../server/store/boot-store.ts";
+import { openDatabase } from "../../server/store/database.ts";
+import { LeaseLog } from "../../server/store/leases/lease-log.ts";
+import { NodeStore } from "../../server/store/node-store.ts";
+import { SecretStore } from "../../server/store/secret-store.ts";
 import { silentLog } from "../../server/lib/log.ts";
 import type { Mac } from "../../server/lib/mac.ts";
 import type { BootEvent } from "../../server/model/boot-event.ts";

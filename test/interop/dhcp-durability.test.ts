@@ -3,7 +3,7 @@ import { createInterface } from "node:readline";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import { LeaseLog } from "../../server/inventory/lease-log.ts";
+import { LeaseLog } from "../../server/store/leases/lease-log.ts";
 import { silentLog } from "../../server/lib/log.ts";
 import type { Ipv4 } from "../../server/lib/ipv4.ts";
 import type { Lease } from "../../server/model/node.ts";

@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
-import type { CertificateAnswer, Membership } from "../../agent/membership.ts";
+import type { CertificateAnswer, Membership } from "../../common/membership.ts";
 import { readIdentity } from "../../agent/peers/verify.ts";
 import type { StatusAnswer } from "../../server/model/answers.ts";
 import { writeSyntheticImage } from "../../server/simulate/synthetic-image.ts";

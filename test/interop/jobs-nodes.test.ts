@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, before, describe, it } from "node:test";
 import { execa } from "execa";
-import type { Member } from "../../agent/membership.ts";
+import type { Member } from "../../common/membership.ts";
 import type { JobRecord } from "../../agent/jobs/job-record.ts";
 import { nativeProgram } from "../../server/nodeconfig/native-program.ts";
 import { createRack, type Rack } from "../support/netns.ts";

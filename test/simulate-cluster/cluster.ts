@@ -1,4 +1,4 @@
-import type { MemberState } from "../../agent/contract.ts";
+import type { MemberState } from "../../common/contract.ts";
 import { Gossip, type Outgoing, type OwnLoad, type Refusal } from "../../agent/gossip/gossip.ts";
 import { type Peer, type Roster, rosterOf } from "../../agent/gossip/membership.ts";
 import { listenEveryMs } from "../../agent/gossip/plan.ts";

@@ -13,13 +13,13 @@ import {
   createBoundedServer,
   defaultConnectionLimits,
 } from "../../server/http/server.ts";
-import { BootStore } from "../../server/inventory/boot-store.ts";
-import { StorageStore } from "../../server/inventory/storage-store.ts";
-import { TrustStore } from "../../server/inventory/trust-store.ts";
-import { JobRulesTable } from "../../server/inventory/job-rules-table.ts";
-import { NodeValuesStore } from "../../server/inventory/node-values-store.ts";
-import { WipeOrders } from "../../server/inventory/wipe-orders.ts";
-import { SecretStore } from "../../server/inventory/secret-store.ts";
+import { BootStore } from "../../server/store/boot-store.ts";
+import { StorageStore } from "../../server/store/storage-store.ts";
+import { TrustStore } from "../../server/store/trust-store.ts";
+import { JobRulesTable } from "../../server/store/job-rules-table.ts";
+import { NodeValuesStore } from "../../server/store/node-values-store.ts";
+import { WipeOrders } from "../../server/store/wipe-orders.ts";
+import { SecretStore } from "../../server/store/secret-store.ts";
 import type { Ipv4 } from "../../server/lib/ipv4.ts";
 import { silentLog } from "../../server/lib/log.ts";
 import { Rope } from "../../server/lib/rope.ts";

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
-import { startCluster } from "../../agent/cluster.ts";
-import { Members, type OwnIdentity } from "../../agent/members.ts";
-import type { Membership } from "../../agent/membership.ts";
+import { startCluster } from "../../agent/membership/cluster.ts";
+import { Members, type OwnIdentity } from "../../agent/membership/members.ts";
+import type { Membership } from "../../common/membership.ts";
 
 /** One member, as `cluster-driver.ts FILE` reads it: what a head would have told it. */
 export type ClusterFile = {

@@ -5,7 +5,7 @@ import { parseMac } from "../../server/lib/mac.ts";
 import type { DescribedNode, Description } from "../../server/model/description.ts";
 import { parseClientId, parseRelayPort, parseUuid } from "../../server/model/machine-identity.ts";
 import type { Group } from "../../server/model/node.ts";
-import type { Settings } from "../../server/model/settings.ts";
+import type { Settings } from "../../server/model/settings/settings.ts";
 
 /** Texts that trip up who writes YAML by hand. */
 const awkwardText = fc.oneof(

@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import type { LoadEntry } from "../../agent/contract.ts";
+import type { LoadEntry } from "../../common/contract.ts";
 import { entryBytes, writeEntry } from "../../agent/gossip/entry.ts";
 import { fromSmallFloat } from "../../agent/gossip/small-float.ts";
 

@@ -1,11 +1,11 @@
 import type { Ipv4 } from "../../server/lib/ipv4.ts";
 import type { Mac } from "../../server/lib/mac.ts";
-import { type HistoryLimits, HistoryStore } from "../../server/inventory/history-store.ts";
+import { type HistoryLimits, HistoryStore } from "../../server/store/history-store.ts";
 import { Inventory, type InventoryParts } from "../../server/inventory/inventory.ts";
-import { type Database, openDatabase } from "../../server/inventory/database.ts";
+import { type Database, openDatabase } from "../../server/store/database.ts";
 import { LiveDirectory } from "../../server/inventory/live-directory.ts";
 import type { Site } from "../../server/inventory/node-values.ts";
-import { NodeStore } from "../../server/inventory/node-store.ts";
+import { NodeStore } from "../../server/store/node-store.ts";
 import type { DiscoveredMachine, SshHostKey } from "../../server/model/node.ts";
 
 export const testSite: Site = {

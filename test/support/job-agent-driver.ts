@@ -5,7 +5,7 @@ import type { Place } from "../../agent/jobs/sending.ts";
 import { ProcessWatch, UserNames } from "../../agent/jobs/machine.ts";
 import { serveJobs } from "../../agent/jobs/service.ts";
 import { LocalServer } from "../../agent/local/server.ts";
-import type { Member, Membership } from "../../agent/membership.ts";
+import type { Member, Membership } from "../../common/membership.ts";
 import { type Channel, type ChannelHandler, helloBytes, type Peers } from "../../agent/peers/channel.ts";
 import { frameType } from "../../agent/peers/frames.ts";
 import { Mux } from "../../agent/peers/mux.ts";

@@ -1,8 +1,8 @@
 import { generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { Members } from "../../agent/members.ts";
-import type { CertifiedMember } from "../../agent/membership.ts";
+import { Members } from "../../agent/membership/members.ts";
+import type { CertifiedMember } from "../../common/membership.ts";
 import { Mesh } from "../../agent/peers/mesh.ts";
 import type { Authority } from "../../server/model/trust.ts";
 import { certify } from "../../server/trust/authority.ts";

@@ -1,4 +1,4 @@
-import type { Member } from "../../agent/membership.ts";
+import type { Member } from "../../common/membership.ts";
 import { type Channel, type ChannelHandler, helloBytes, type Peers } from "../../agent/peers/channel.ts";
 import { Mux } from "../../agent/peers/mux.ts";
 

@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import type { Settings } from "../../server/model/settings.ts";
+import type { Settings } from "../../server/model/settings/settings.ts";
 
 const some = <T>(value: fc.Arbitrary<T>): fc.Arbitrary<T | undefined> => fc.option(value, { nil: undefined });
 

@@ -162,8 +162,8 @@ const sources: Source[] = ["server", "agent"].flatMap((top) =>
  */
 function placeOf(source: Source, specifier: string): string {
   const target = relative(root, join(root, source.room, specifier));
-  if (target === "agent/contract.ts" || target === "agent/membership.ts") return "agent/contract";
-  if (target === "agent/storage/calendar.ts") return "agent/storage/calendar";
+  if (target === "common/contract.ts" || target === "common/membership.ts") return "agent/contract";
+  if (target === "common/calendar.ts") return "agent/storage/calendar";
   return target === "server/dhcp/option-text.ts" ? "server/dhcp/option-text" : dirname(target);
 }
 

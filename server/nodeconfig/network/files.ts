@@ -1,7 +1,7 @@
 import { assertNever } from "../../lib/assert.ts";
 import type { Ipv4 } from "../../lib/ipv4.ts";
 import type { Mac } from "../../lib/mac.ts";
-import type { EffectiveSettings } from "../../model/settings.ts";
+import type { EffectiveSettings } from "../../model/settings/settings.ts";
 import type { Templates } from "../../template/engine.ts";
 import { ifupdownFiles } from "./ifupdown.ts";
 import { networkdFiles } from "./networkd.ts";

@@ -1,4 +1,4 @@
-import type { BondSetting } from "../../model/bond-options.ts";
+import type { BondSetting } from "../../model/settings/bond-options.ts";
 import type { Templates } from "../../template/engine.ts";
 import type { NetworkFile } from "./networkd.ts";
 import type { Link, ResolvedNetwork } from "./resolved.ts";

@@ -1,7 +1,7 @@
 import { parseIpv4 } from "../../lib/ipv4.ts";
 import { parseIpv6 } from "../../lib/ipv6.ts";
 import { parseMac } from "../../lib/mac.ts";
-import { defaultBondMode, readBondOptions, withDefaults } from "../../model/bond-options.ts";
+import { defaultBondMode, readBondOptions, withDefaults } from "../../model/settings/bond-options.ts";
 import type {
   Bond,
   Bridge,
@@ -10,7 +10,7 @@ import type {
   LinkAddressing,
   Route,
   Vlan,
-} from "../../model/settings.ts";
+} from "../../model/settings/settings.ts";
 import type { Link, NetworkInput, PortWhere, ResolvedNetwork } from "./resolved.ts";
 
 /**

@@ -1,7 +1,7 @@
 import type { Ipv4 } from "../../lib/ipv4.ts";
 import type { Mac } from "../../lib/mac.ts";
-import type { BondSetting } from "../../model/bond-options.ts";
-import type { BondMode, Route } from "../../model/settings.ts";
+import type { BondSetting } from "../../model/settings/bond-options.ts";
+import type { BondMode, Route } from "../../model/settings/settings.ts";
 
 /** A node's network with every reference followed, in the order in which files list it: what all renderings are made of. */
 export type ResolvedNetwork = {

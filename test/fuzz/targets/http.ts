@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { BootFailure } from "../../../server/simulate/effects.ts";
 import { parseScript } from "../../../server/simulate/ipxe-script.ts";
 import { readArchive } from "../../../server/simulate/overlay-archive.ts";
-import { readBootTarget } from "../../../server/http/boot-target.ts";
-import { select } from "../../../server/http/selection.ts";
+import { readBootTarget } from "../../../server/http/boot/boot-target.ts";
+import { select } from "../../../server/http/boot/selection.ts";
 import { newcArchive } from "../../../server/nodeconfig/cpio.ts";
 import type { FuzzTarget } from "../fuzzer.ts";
 

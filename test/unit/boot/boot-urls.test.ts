@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { bootUrls, readGrubConfig, readIdentity, readOwnPath } from "../../../server/boot/boot-urls.ts";
-import { readBootTarget } from "../../../server/http/boot-target.ts";
+import { readBootTarget } from "../../../server/http/boot/boot-target.ts";
 import { parseMac } from "../../../server/lib/mac.ts";
 import { isNodeName } from "../../../server/model/node.ts";
 

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { DatabaseSync } from "node:sqlite";
 import { chooseConfigFile } from "../../../server/cli/config-file.ts";
-import { briefNodeAnswer } from "../../../server/http/answers.ts";
+import { briefNodeAnswer } from "../../../server/services/node-answers.ts";
 import { fakeHead, headDirectory, provision } from "./fake-head.ts";
 import { event, upNode } from "./fixtures.ts";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import dgram from "node:dgram";
 import { once } from "node:events";
 import { describe, it, type TestContext } from "node:test";
-import { dhcpQuestion } from "../../../server/cli/dhcp-question.ts";
+import { dhcpQuestion } from "../../../server/cli/commands/setup/dhcp-question.ts";
 import { decode } from "../../../server/dhcp/decode.ts";
 import { encode } from "../../../server/dhcp/encode.ts";
 import { option } from "../../../server/dhcp/option-table.ts";

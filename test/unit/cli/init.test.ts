@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { loadConfig } from "../../../server/config/load.ts";
 import type { MachineNetwork } from "../../../server/config/machine.ts";
-import { flagOfKey, valuesOf } from "../../../server/cli/init-values.ts";
-import { flagsOf, proposals, proposalsOf } from "../../../server/cli/proposal.ts";
-import { openDatabase } from "../../../server/inventory/database.ts";
+import { flagOfKey, valuesOf } from "../../../server/cli/commands/setup/init-values.ts";
+import { flagsOf, proposals, proposalsOf } from "../../../server/cli/commands/setup/proposal.ts";
+import { openDatabase } from "../../../server/store/database.ts";
 import { AppError } from "../../../server/lib/errors.ts";
 import { headDirectory, provision } from "./fake-head.ts";
 

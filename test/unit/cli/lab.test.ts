@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { createLabReport, describeLab } from "../../../server/cli/lab-report.ts";
-import type { Terminal } from "../../../server/cli/terminal.ts";
+import { createLabReport, describeLab } from "../../../server/cli/commands/lab/lab-report.ts";
+import type { Terminal } from "../../../server/cli/output/terminal.ts";
 import { portName } from "../../../server/lab/hardware.ts";
 import { buildHardware } from "../../../server/lab/wanted-hardware.ts";
 import { cabinetHardware } from "../../support/lab-hardware.ts";

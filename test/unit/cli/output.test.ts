@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { AppError } from "../../../server/lib/errors.ts";
-import { formatAge, formatBytes, formatDuration } from "../../../server/cli/format.ts";
-import { describeError, exitStatusOfError } from "../../../server/cli/problem.ts";
-import { createProgressReport } from "../../../server/cli/progress.ts";
-import { renderFields, renderTable } from "../../../server/cli/table.ts";
-import { createTerminal, type Streams } from "../../../server/cli/terminal.ts";
+import { formatAge, formatBytes, formatDuration } from "../../../server/cli/output/format.ts";
+import { describeError, exitStatusOfError } from "../../../server/cli/output/problem.ts";
+import { createProgressReport } from "../../../server/cli/output/progress.ts";
+import { renderFields, renderTable } from "../../../server/cli/output/table.ts";
+import { createTerminal, type Streams } from "../../../server/cli/output/terminal.ts";
 
 const plain = (_: string, text: string): string => text;
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { briefNodeAnswer } from "../../../server/http/answers.ts";
+import { briefNodeAnswer } from "../../../server/services/node-answers.ts";
 import { fakeHead, provision } from "./fake-head.ts";
 import { event, image, lease, newNode, render, status, upNode, why } from "./fixtures.ts";
 

@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { createSimulationDisplay, describeSimulation } from "../../../server/cli/simulate-report.ts";
-import { createTerminal } from "../../../server/cli/terminal.ts";
+import {
+  createSimulationDisplay,
+  describeSimulation,
+} from "../../../server/cli/commands/simulate/simulate-report.ts";
+import { createTerminal } from "../../../server/cli/output/terminal.ts";
 import { reportOf } from "../../../server/simulate/report.ts";
 import type { WalkOutcome } from "../../../server/simulate/spec.ts";
 import { headDirectory, provision } from "./fake-head.ts";

@@ -3,10 +3,10 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, describe, it } from "node:test";
 import fc from "fast-check";
-import { importWarewulf } from "../../../server/cluster/import-warewulf.ts";
-import { checkFaults, readCluster } from "../../../server/cluster/read-cluster.ts";
-import { writeCluster } from "../../../server/cluster/write-cluster.ts";
-import { HistoryStore } from "../../../server/inventory/history-store.ts";
+import { importWarewulf } from "../../../server/inventory/file/import/warewulf.ts";
+import { checkFaults, readCluster } from "../../../server/inventory/file/read-cluster.ts";
+import { writeCluster } from "../../../server/inventory/file/write-cluster.ts";
+import { HistoryStore } from "../../../server/store/history-store.ts";
 import type { Described } from "../../../server/inventory/former.ts";
 import type { Inventory } from "../../../server/inventory/inventory.ts";
 import type { Site } from "../../../server/inventory/node-values.ts";
@@ -86,7 +86,7 @@ describe("a whole inventory", () => {
   });
 
   it("of Warewulf's, nodes with several network devices among them, is accepted as it is imported", async (t) => {
-    const file = join(import.meta.dirname, "../cluster/fixtures/nodes.conf");
+    const file = join(import.meta.dirname, "./file/fixtures/nodes.conf");
     const { description } = importWarewulf(readFileSync(file, "utf8"), file);
     const address = parseIpv4("10.0.0.1") ?? assert.fail();
     const subnet = parseSubnet("10.0.0.0/22") ?? assert.fail();

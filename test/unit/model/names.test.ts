@@ -12,8 +12,8 @@ import {
   parseReference,
 } from "../../../server/model/image-reference.ts";
 import { isNodeName } from "../../../server/model/node.ts";
-import { linkNameFault } from "../../../server/model/settings-words.ts";
-import { readSettings } from "../../../server/model/settings-schema.ts";
+import { linkNameFault } from "../../../server/model/settings/words.ts";
+import { readSettings } from "../../../server/model/settings/schema.ts";
 import { createTemplates } from "../../../server/template/engine.ts";
 
 /** What would lead elsewhere, mixed with what names are made of. */

@@ -52,7 +52,7 @@ describe("agent bundle", { timeout: 60_000 }, () => {
   it("is one legible file that imports nothing but Node's own modules", () => {
     const imports = [...text.matchAll(/^import .* from "(.*)";$/gm)].map((match) => match[1] ?? "");
     assert.ok(imports.length > 0 && imports.every((name) => name.startsWith("node:")), imports.join(" "));
-    // Importing this one loads undici too; see agent/head-client.ts.
+    // Importing this one loads undici too; see agent/session/head-client.ts.
     assert.ok(!imports.includes("node:http"));
     assert.ok(!text.includes("import(") && !text.includes("require("));
     assert.match(text, /^function parseConfig\(text, file\) \{$/m);

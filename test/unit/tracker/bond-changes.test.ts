@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { BondReport } from "../../../agent/contract.ts";
+import type { BondReport } from "../../../common/contract.ts";
 import { bondChanges, bondTrouble, linkTroubles } from "../../../server/tracker/bond-changes.ts";
 
 function bond(active: string | undefined, down: readonly string[] = [], failovers = 0): BondReport {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { BootStore } from "../../../server/inventory/boot-store.ts";
+import { BootStore } from "../../../server/store/boot-store.ts";
 import { silentLog } from "../../../server/lib/log.ts";
 import type { Mac } from "../../../server/lib/mac.ts";
 import type { BootEvent } from "../../../server/model/boot-event.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { lostAfterMs } from "../../../agent/contract.ts";
+import { lostAfterMs } from "../../../common/contract.ts";
 import type { Mac } from "../../../server/lib/mac.ts";
 import { silentLog } from "../../../server/lib/log.ts";
 import { LiveDirectory } from "../../../server/inventory/live-directory.ts";

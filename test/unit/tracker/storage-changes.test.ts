@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ArrayReport } from "../../../agent/contract.ts";
+import type { ArrayReport } from "../../../common/contract.ts";
 import { storageFindings, storageWord } from "../../../server/model/storage-word.ts";
 import { storageChanges } from "../../../server/tracker/storage-changes.ts";
 

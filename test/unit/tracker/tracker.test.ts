@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { lostAfterMs, type NodeReport } from "../../../agent/contract.ts";
-import { BootStore } from "../../../server/inventory/boot-store.ts";
+import { lostAfterMs, type NodeReport } from "../../../common/contract.ts";
+import { BootStore } from "../../../server/store/boot-store.ts";
 import { silentLog } from "../../../server/lib/log.ts";
 import type { Mac } from "../../../server/lib/mac.ts";
 import type { BootEvent } from "../../../server/model/boot-event.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import type { LoadEntry } from "../../../../agent/contract.ts";
+import type { LoadEntry } from "../../../../common/contract.ts";
 import { entryAgeMs, entryBytes, entryId } from "../../../../agent/gossip/entry.ts";
 import { compareVersions, LoadTable } from "../../../../agent/gossip/table.ts";
 import { randomFrom } from "../../../../server/simulate/random.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { KnownLoad } from "../../../../agent/contract.ts";
+import type { KnownLoad } from "../../../../common/contract.ts";
 import { followLoad, loadView } from "../../../../agent/local/load-view.ts";
 import type { LocalConnection } from "../../../../agent/local/native.ts";
 import { decodeSample } from "../../../../agent/mon/sample.ts";

@@ -1,5 +1,5 @@
 import { setImmediate as turn } from "node:timers/promises";
-import type { KnownLoad } from "../../../../agent/contract.ts";
+import type { KnownLoad } from "../../../../common/contract.ts";
 import type { Placed, PlacementMember, PlaceOptions } from "../../../../agent/placement/parts.ts";
 import { Placement } from "../../../../agent/placement/placement.ts";
 import type { PlacementRequest } from "../../../../agent/placement/request.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import fc from "fast-check";
-import type { StorageConfig } from "../../../../agent/contract.ts";
+import type { StorageConfig } from "../../../../common/contract.ts";
 import { mark, PowerCut, run, simDisk, type SimDisk, World } from "./world.ts";
 
 /** The original cabinet: RAID 0 and RAID 5 on three disks. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import type { StorageConfig } from "../../../../agent/contract.ts";
+import type { StorageConfig } from "../../../../common/contract.ts";
 import { chosenDisks } from "../../../../agent/storage/chosen.ts";
 import { decideNew } from "../../../../agent/storage/decide-new.ts";
 import type { Scene } from "../../../../agent/storage/plan.ts";

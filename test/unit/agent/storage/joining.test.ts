@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { StorageConfig } from "../../../../agent/contract.ts";
+import type { StorageConfig } from "../../../../common/contract.ts";
 import { mark, PowerCut, run, simDisk, World } from "./world.ts";
 
 const files = (array: string) => ({ on: { array }, type: "ext4", options: [], scratch: false }) as const;

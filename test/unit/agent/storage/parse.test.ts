@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { calendarOf } from "../../../../agent/storage/calendar.ts";
+import { calendarOf } from "../../../../common/calendar.ts";
 import { must } from "../../../../agent/storage/command.ts";
 import {
   busOf,

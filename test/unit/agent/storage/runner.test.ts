@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { StorageConfig } from "../../../../agent/contract.ts";
+import type { StorageConfig } from "../../../../common/contract.ts";
 import { statusOf } from "../../../../agent/storage/report.ts";
 import { runStorage } from "../../../../agent/storage/runner.ts";
 import type { Step } from "../../../../agent/storage/steps.ts";

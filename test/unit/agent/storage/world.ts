@@ -1,4 +1,4 @@
-import type { StorageConfig } from "../../../../agent/contract.ts";
+import type { StorageConfig } from "../../../../common/contract.ts";
 import type { Claim } from "../../../../agent/storage/claim.ts";
 import type { Observed, ObservedDisk, RaidMember, Signature } from "../../../../agent/storage/observed.ts";
 import { notBlank } from "../../../../agent/storage/blank.ts";

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import type { Ipv4 } from "../../../../server/lib/ipv4.ts";
 import type { Mac } from "../../../../server/lib/mac.ts";
-import type { EffectiveSettings } from "../../../../server/model/settings.ts";
+import type { EffectiveSettings } from "../../../../server/model/settings/settings.ts";
 import { networkFiles, type PlacedFile } from "../../../../server/nodeconfig/network/files.ts";
 import { createTemplates } from "../../../../server/template/engine.ts";
 

@@ -1,0 +1,161 @@
+import type { Channel, Peers } from "../peers/channel.ts";
+import {
+  decodeAnswer,
+  decodeAsk,
+  decodeRelease,
+  encodeAnswer,
+  encodeAsk,
+  encodeRelease,
+} from "../placement/ask-codec.ts";
+import type { Answer, JobAsk } from "../placement/reserve.ts";
+
+/** Kinds of message on a channel `ask` (placement/ask-codec.ts). */
+const kinds = { ask: 1, answer: 2, release: 3 } as const;
+
+/** So long a question waits for its connection, or what others have promised meanwhile would run out (reservationMs). The next may find it there. */
+const connectionLimitMs = 3000;
+
+/** A node that takes longer is busy, or dead and not yet known to be: the job goes elsewhere. */
+const answerLimitMs = 1000;
+
+/** So long a conversation without questions goes on where there are too many members to be connected to all. */
+const idleLimitMs = 60_000;
+
+export type AskParts = {
+  peers: Peers;
+  /** What this node answers; undefined: it knows its own load not yet. */
+  answer: (ask: JobAsk, from: number) => Answer | undefined;
+  release: (reservation: number, from: number) => void;
+  /** Calls back after so long, and not at all once what it returns has been called. */
+  later: (ms: number, callback: () => void) => () => void;
+  nowMs: () => number;
+};
+
+type Asked = { resolve: (answer: Answer) => void; reject: (error: Error) => void };
+
+/** One channel to a member, for all questions to it. */
+type Conversation = { channel: Promise<Channel>; asked: Map<number, Asked>; usedMs: number };
+
+/** Questions to other members whether they take a job, and the answers to theirs. */
+export class Asks {
+  readonly #parts: AskParts;
+  readonly #conversations = new Map<number, Conversation>();
+  #last = 0;
+
+  constructor(parts: AskParts) {
+    this.#parts = parts;
+    parts.peers.handle("ask", (channel, _hello, from) => {
+      channel.awaited = false;
+      channel.onMessage = (kind, bytes) => this.#heard(channel, from.id, kind, bytes);
+    });
+  }
+
+  /** Rejects when the member cannot be reached or does not answer in time. */
+  async ask(member: number, ask: JobAsk): Promise<Answer> {
+    const conversation = this.#conversation(member);
+    const { channel, asked } = conversation;
+    conversation.usedMs = this.#parts.nowMs();
+    this.#last = (this.#last + 1) >>> 0;
+    const number = this.#last;
+    const question = encodeAsk(number, ask);
+    const { promise, resolve, reject } = Promise.withResolvers<Answer>();
+    asked.set(number, { resolve, reject });
+    const within = (ms: number, what: string): (() => void) =>
+      this.#parts.later(ms, () => reject(new Error(`no ${what} in time`)));
+    let cancel = within(connectionLimitMs, "connection");
+    const send = (opened: Channel): void => {
+      if (!asked.has(number)) return;
+      cancel();
+      opened.awaited = true;
+      opened.send(kinds.ask, question);
+      cancel = within(answerLimitMs, "answer");
+    };
+    channel.then(send, reject);
+    try {
+      return await promise;
+    } finally {
+      cancel();
+      asked.delete(number);
+    }
+  }
+
+  /** Whether there is a connection for questions to a member, or will be. */
+  knows(member: number): boolean {
+    return this.#conversations.has(member);
+  }
+
+  /** Opens it before there is anything to ask. */
+  meet(member: number): void {
+    this.#conversation(member);
+  }
+
+  /** A connection is given up only when nothing is open on it. */
+  endIdle(): void {
+    const sinceMs = this.#parts.nowMs() - idleLimitMs;
+    for (const [member, { channel, asked, usedMs }] of this.#conversations) {
+      if (asked.size > 0 || usedMs > sinceMs) continue;
+      // At once, as the next question needs another channel.
+      this.#conversations.delete(member);
+      channel.then(
+        (opened) => opened.destroy("there are no more questions"),
+        () => undefined,
+      );
+    }
+  }
+
+  release(member: number, reservation: number): void {
+    const sent = this.#conversations
+      .get(member)
+      ?.channel.then((channel) => void channel.send(kinds.release, encodeRelease(reservation)));
+    // Who cannot be reached any more forgets the reservation by itself.
+    sent?.catch(() => undefined);
+  }
+
+  #conversation(member: number): Conversation {
+    const known = this.#conversations.get(member);
+    if (known !== undefined) return known;
+    const asked: Conversation["asked"] = new Map();
+    const over = (error: Error): void => {
+      if (this.#conversations.get(member) === conversation) this.#conversations.delete(member);
+      for (const { reject } of asked.values()) reject(error);
+    };
+    const opened = this.#parts.peers.open(member, "ask", {}).then((channel) => {
+      channel.awaited = false;
+      channel.onMessage = (kind, bytes) => {
+        this.#answered(member, asked, kind, bytes);
+        // Who has left a question without an answer is waited for until the next.
+        channel.awaited = asked.size > 0;
+      };
+      channel.onClose = (error) => over(error ?? new Error("it has closed the channel"));
+      return channel;
+    });
+    opened.catch(over);
+    const conversation: Conversation = { channel: opened, asked, usedMs: this.#parts.nowMs() };
+    this.#conversations.set(member, conversation);
+    return conversation;
+  }
+
+  #answered(member: number, asked: Conversation["asked"], kind: number, bytes: Uint8Array): void {
+    const told = kind === kinds.answer ? decodeAnswer(bytes) : undefined;
+    if (told === undefined) return;
+    const waiting = asked.get(told.number);
+    asked.delete(told.number);
+    if (waiting !== undefined) waiting.resolve(told.answer);
+    // Too late for whoever asked, so that nobody will come.
+    else if (told.answer.kind === "accepted") this.release(member, told.answer.reservation);
+  }
+
+  #heard(channel: Channel, from: number, kind: number, bytes: Uint8Array): void {
+    if (kind === kinds.release) {
+      const reservation = decodeRelease(bytes);
+      if (reservation !== undefined) this.#parts.release(reservation, from);
+      return;
+    }
+    const asked = kind === kinds.ask ? decodeAsk(bytes) : undefined;
+    if (asked === undefined) return;
+    const answer = this.#parts.answer(asked.ask, from);
+    // Silence would cost whoever asks its time limit.
+    if (answer === undefined) channel.destroy("it does not know its own load yet");
+    else channel.send(kinds.answer, encodeAnswer(asked.number, answer));
+  }
+}

@@ -1,0 +1,269 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { Asks } from "./asks.ts";
+import type { JobsReport } from "../../common/contract.ts";
+import { bootClockMs } from "../gossip/clock.ts";
+import { type Roster, rosterOf } from "../gossip/membership.ts";
+import { LoadSampler } from "../gossip/sample.ts";
+import { GossipServer } from "../gossip/server.ts";
+import { BestSpeed, measuredAgainMs, measureSpeed } from "../gossip/speed.ts";
+import type { Placer } from "../jobs/home.ts";
+import type { HeldPlace, JobHost } from "../jobs/host.ts";
+import type { Place } from "../jobs/sending.ts";
+import { ProcessWatch, UserNames } from "../jobs/machine.ts";
+import { serveJobs } from "../jobs/service.ts";
+import { followLoad, loadView } from "../local/load-view.ts";
+import type { LocalServer } from "../local/server.ts";
+import type { Member, Membership } from "../../common/membership.ts";
+import type { Members, OwnIdentity } from "./members.ts";
+import { OpenFiles } from "./open-files.ts";
+import type { Peers } from "../peers/channel.ts";
+import { Placement } from "../placement/placement.ts";
+import type { RunningJob } from "../placement/reserve.ts";
+
+export type MemberParts = {
+  members: Members;
+  own: OwnIdentity;
+  local: LocalServer;
+  peers: Peers;
+  /** Directories that are the same on every node, with all below them. */
+  shared: readonly string[];
+  say: (line: string) => void;
+};
+
+/** How often it is looked at what running jobs have taken, while there are any. */
+const usageMs = 1000;
+
+/**
+ * In clusters as small as those where everybody watches everybody, members connect before they have work for each other: the first jobs of a build
+ * do not wait for handshakes, which machines that compile already take seconds for. One at a time.
+ */
+const meetMost = 48;
+
+/** Others get the processor between the turns of the speed's measurement. */
+const speedPauseMs = 20;
+
+/** Load, placement and jobs of one member, by its number: what is heard feeds what is decided. */
+export class ClusterMember {
+  readonly #parts: MemberParts;
+  readonly #asks: Asks;
+  readonly #placement: Placement;
+  readonly #sampler: LoadSampler;
+  readonly #host: JobHost;
+  /** Jobs that run at home. */
+  readonly #watch = new ProcessWatch();
+  readonly #unsubscribe: () => void;
+  #gossip: { server: GossipServer; boot: number } | undefined;
+  #usageAtMs = -Infinity;
+  #lastMet = 0;
+  #stopped = false;
+
+  constructor(parts: MemberParts) {
+    this.#parts = parts;
+    const { own, members, peers, local, shared, say } = parts;
+    const asks = new Asks({
+      peers,
+      answer: (ask, from) => this.#placement.answer(ask, from),
+      release: (reservation, from) => this.#placement.release(reservation, from),
+      later: (ms, callback) => {
+        const timer = setTimeout(callback, ms);
+        return () => clearTimeout(timer);
+      },
+      nowMs: bootClockMs,
+    });
+    this.#asks = asks;
+    this.#placement = new Placement({
+      own: own.id,
+      members: () => members.current?.members ?? [],
+      member: members.byId,
+      load: (id, nowMs) => this.#gossip?.server.table().get(id, nowMs),
+      some: (count, nowMs) => this.#gossip?.server.table().some(count, Math.random, nowMs) ?? [],
+      ask: (member, ask) => asks.ask(member, ask),
+      release: (member, reservation) => asks.release(member, reservation),
+      knowsUser: (uid) => isClusterUser(uid, members.current),
+      nowMs: bootClockMs,
+      chance: Math.random,
+      sleep: (ms, signal) => sleep(ms, undefined, { signal }),
+    });
+    this.#placement.onTold = () => this.#askUsage();
+    const files = new OpenFiles(bootClockMs);
+    this.#sampler = new LoadSampler({
+      read: (path) => files.read(`/${path}`),
+      jobs: () => this.#placement.ownJobs(),
+    });
+    const users = new UserNames();
+    this.#host = serveJobs({
+      node: own.name,
+      local,
+      peers,
+      members: () => this.#alive(),
+      place: placerOf(this.#placement),
+      learn: (uid, command, peakMiB) => this.#placement.remember(uid, command, peakMiB),
+      claim: (reservation, from) => {
+        const job = this.#placement.claim(reservation, from);
+        return job && heldPlace(job);
+      },
+      refusal: (uid) => this.#refusal(uid),
+      shared,
+      userName: (uid) => users.name(uid),
+      watchProcess: (pid, place) => this.#watch.watch(pid, place),
+      sleep: (ms) => sleep(ms, undefined, { ref: false }),
+      nowMs: Date.now,
+      say,
+    });
+    local.handle("load", (connection) =>
+      followLoad(
+        connection,
+        () =>
+          loadView(
+            Date.now(),
+            own.name,
+            members.current?.members ?? [],
+            this.#gossip?.server.table().entries(bootClockMs()) ?? [],
+          ),
+        (ms, step) => {
+          const timer = setInterval(step, ms);
+          return () => clearInterval(timer);
+        },
+      ),
+    );
+    this.#startGossip();
+    this.#unsubscribe = members.onChange(() => {
+      this.#identityChanged();
+      this.#endUnwanted();
+    });
+    this.#endUnwanted();
+    void this.#keepMeasuring();
+  }
+
+  jobs(): JobsReport {
+    return this.#placement.jobsReport();
+  }
+
+  ownJobs(): number {
+    return this.#placement.inFlight.running;
+  }
+
+  stop({ leaving }: { leaving: boolean }): void {
+    this.#stopped = true;
+    this.#unsubscribe();
+    this.#placement.leave();
+    this.#gossip?.server.stop({ leaving });
+  }
+
+  async #keepMeasuring(): Promise<void> {
+    const best = new BestSpeed();
+    for (let time = 0; !this.#stopped; time += 1) {
+      const pause = () => sleep(speedPauseMs);
+      this.#sampler.setSpeed(best.add(await measureSpeed(() => performance.now(), pause)));
+      await sleep(measuredAgainMs[time] ?? measuredAgainMs.at(-1), undefined, { ref: false });
+    }
+  }
+
+  #startGossip(): void {
+    const { members, say } = this.#parts;
+    const { id, boot } = members.own ?? this.#parts.own;
+    const server = new GossipServer({
+      membership: {
+        own: { id, incarnation: boot },
+        roster: () => rosterIn(members.current),
+        onChange: (listener) => members.onChange(listener),
+      },
+      sample: (nowMs) => {
+        // In gossip's turn: that a timer of its own wakes the process costs more than the look.
+        this.#meet();
+        return this.#sampler.sample(nowMs);
+      },
+      say,
+    });
+    this.#gossip = { server, boot };
+  }
+
+  /** Another certificate is of another boot, as the head counts them: what was said before is not to be mistaken for it. */
+  #identityChanged(): void {
+    const boot = this.#parts.members.own?.boot;
+    if (boot === undefined || boot === this.#gossip?.boot) return;
+    this.#gossip?.server.stop({ leaving: false });
+    this.#startGossip();
+  }
+
+  /** A node that is drained at once does not wait for the jobs of others. */
+  #endUnwanted(): void {
+    const own = this.#parts.members.byId(this.#parts.own.id);
+    if (own?.evicts === true) this.#host.endGuests(`${own.name} is drained`);
+  }
+
+  /** Those that have been heard of and may be there. */
+  #alive(): Member[] {
+    return (this.#parts.members.current?.members ?? []).filter(({ id }) => {
+      const state = this.#gossip?.server.table().state(id);
+      return id === this.#parts.own.id || state === "alive" || state === "suspect";
+    });
+  }
+
+  /** In turn, so that one that refuses keeps nobody from the others. In a large cluster only those stay connected who have work for each other. */
+  #meet(): void {
+    if (this.#stopped) return;
+    const asks = this.#asks;
+    const { members, own } = this.#parts;
+    if ((members.current?.members.length ?? 0) > meetMost) {
+      asks.endIdle();
+      return;
+    }
+    const others = this.#alive().filter(({ id, role }) => id !== own.id && role === "node");
+    const strangers = others.filter(({ id }) => !asks.knows(id));
+    const next = strangers.find(({ id }) => id > this.#lastMet) ?? strangers[0];
+    if (next === undefined) return;
+    this.#lastMet = next.id;
+    asks.meet(next.id);
+  }
+
+  #refusal(uid: number): string | undefined {
+    const { members, own } = this.#parts;
+    const rule = members.current?.users;
+    if (!isClusterUser(uid, members.current))
+      return `user ${uid} is none of the cluster's (${rule?.uidMin}-${rule?.uidMax})`;
+    return uid === 0 && members.byId(own.id)?.rootJobs !== true ? "jobs of root are not run here" : undefined;
+  }
+
+  /** The answers go to the places that the jobs hold. */
+  #askUsage(): void {
+    const nowMs = bootClockMs();
+    if (nowMs - this.#usageAtMs < usageMs) return;
+    this.#usageAtMs = nowMs;
+    this.#watch.measure();
+    if (this.#host.count > 0) void this.#host.list();
+  }
+}
+
+function isClusterUser(uid: number, membership: Membership | undefined): boolean {
+  if (membership === undefined) return false;
+  const { uidMin, uidMax } = membership.users;
+  // Whether root's jobs are taken is each node's own.
+  return uid === 0 || (uid >= uidMin && uid <= uidMax);
+}
+
+function rosterIn(membership: Membership | undefined): Roster | undefined {
+  if (membership === undefined) return undefined;
+  const keys = membership.keys.map(({ id, key }) => ({ id, secret: Buffer.from(key, "hex") }));
+  return rosterOf(keys, membership.members);
+}
+
+function placerOf(placement: Placement): Placer {
+  return async (request, options): Promise<Place> => {
+    const placed = await placement.place(request, options);
+    if (placed.kind !== "home") return placed;
+    return { kind: "home", place: heldPlace(placed.job), why: placed.why };
+  };
+}
+
+function heldPlace(job: RunningJob): HeldPlace {
+  return {
+    get usedMiB() {
+      return job.usedMiB;
+    },
+    set usedMiB(value) {
+      job.usedMiB = value;
+    },
+    end: () => job.end(bootClockMs()),
+  };
+}

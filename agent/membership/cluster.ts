@@ -1,0 +1,72 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { JobsReport } from "../../common/contract.ts";
+import { bootClockMs } from "../gossip/clock.ts";
+import { ClusterMember, type MemberParts } from "./cluster-member.ts";
+import { LocalServer } from "../local/server.ts";
+import type { Members } from "./members.ts";
+import { Mesh } from "../peers/mesh.ts";
+import { releaseStartPages } from "../start-pages.ts";
+
+/** By then the process has joined, and does what it will do for days. */
+const settledMs = 30_000;
+
+export type ClusterParts = Pick<MemberParts, "shared" | "say"> & {
+  members: Members;
+  /** The native program, which is mexecd by another name. */
+  program: string;
+  /** Where mexec finds the agent. */
+  socket: string;
+};
+
+export type Cluster = {
+  /** For the head; undefined until this machine has joined. */
+  jobs: () => JobsReport | undefined;
+  /** How many jobs of this machine's users run, here or elsewhere. */
+  ownJobs: () => number;
+  /** `leaving`: the machine goes down, and the others are told. Every job ends. */
+  stop: (options: { leaving: boolean }) => Promise<void>;
+};
+
+/**
+ * This machine's part in the cluster: it tells its load and hears the others', takes their jobs and gives away its own. Begins when the members are known
+ * and this one has its certificate; what is in the way of one part is said, and keeps no other from its work.
+ */
+export function startCluster({ members, program, socket, shared, say }: ClusterParts): Cluster {
+  const mesh = new Mesh({ members, say, nowMs: bootClockMs });
+  const stop = new AbortController();
+  const local = new LocalServer({
+    program,
+    socket,
+    say,
+    sleep: (ms, signal) => sleep(ms, undefined, { signal }),
+  });
+  let member: ClusterMember | undefined;
+  let localEnded = Promise.resolve();
+  const begin = (): void => {
+    if (member !== undefined || members.own === undefined || members.current === undefined) return;
+    member = new ClusterMember({ members, own: members.own, local, peers: mesh, shared, say });
+    mesh.start();
+    localEnded = local.run(stop.signal);
+  };
+  const unsubscribe = members.onChange(begin);
+  begin();
+  const settled = setTimeout(() => {
+    try {
+      releaseStartPages();
+    } catch (error) {
+      say(`memory of the start is kept: ${String(error)}`);
+    }
+  }, settledMs).unref();
+  return {
+    jobs: () => member?.jobs(),
+    ownJobs: () => member?.ownJobs() ?? 0,
+    stop: async ({ leaving }) => {
+      clearTimeout(settled);
+      unsubscribe();
+      member?.stop({ leaving });
+      stop.abort();
+      mesh.stop();
+      await localEnded;
+    },
+  };
+}

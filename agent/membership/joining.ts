@@ -1,0 +1,101 @@
+import { createHash, generateKeyPairSync, X509Certificate } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { savePrivate } from "../session/credential.ts";
+import type { Answer, HeadClient } from "../session/head-client.ts";
+import type { Members, OwnIdentity } from "./members.ts";
+import type { CertificateAnswer, Membership } from "../../common/membership.ts";
+import { readIdentity } from "../peers/verify.ts";
+
+export type JoiningParts = {
+  head: HeadClient;
+  members: Members;
+  /** Where the key of this boot is kept, for an agent that is started again: the head certifies one key for a credential. */
+  keyFile: string;
+  say: (line: string) => void;
+};
+
+/** PEM. */
+type KeyPair = { privateKey: string; publicKey: string };
+
+/** Gets this node's certificate and the list of members from the head, and both again when they have changed. */
+export class Joining {
+  readonly #parts: JoiningParts;
+  #secret: string | undefined;
+  #busy = false;
+  #failure = "";
+
+  constructor(parts: JoiningParts) {
+    this.#parts = parts;
+  }
+
+  /** Whatever could not be had now is asked for after the next report. `version`: undefined from a head that knows of no cluster. */
+  async reported(secret: string, version: string | undefined): Promise<void> {
+    const { members, say } = this.#parts;
+    const isCurrent = secret === this.#secret && version === members.current?.version;
+    if (version === undefined || isCurrent || this.#busy) return;
+    this.#busy = true;
+    try {
+      if (secret !== this.#secret) await this.#identify(secret);
+      if (version !== members.current?.version) await this.#learnMembers(secret);
+      this.#failure = "";
+    } catch (error) {
+      const failure = error instanceof Error ? error.message : String(error);
+      if (failure !== this.#failure) say(`not in the cluster yet, or not up to date with it: ${failure}`);
+      this.#failure = failure;
+    } finally {
+      this.#busy = false;
+    }
+  }
+
+  async #identify(secret: string): Promise<void> {
+    const { head, members, say } = this.#parts;
+    const { privateKey, publicKey } = this.#openKey(secret);
+    const answer = await head.post("/certificate", secret, { publicKey });
+    const { certificate, authority } = parsed(answer, "/certificate") as CertificateAnswer;
+    const identity = readIdentity(new X509Certificate(certificate).subjectAltName);
+    if (identity === undefined) throw new Error("the head's certificate names no member");
+    const own: OwnIdentity = { ...identity, certificate, key: privateKey, authority };
+    members.identify(own);
+    this.#secret = secret;
+    say(`the head has certified this node as member ${own.id}`);
+  }
+
+  async #learnMembers(secret: string): Promise<void> {
+    const { head, members, say } = this.#parts;
+    const membership = parsed(await head.get("/members", secret), "/members") as Membership;
+    const before = members.current?.members.length;
+    members.update(membership);
+    if (before !== membership.members.length) say(`the cluster has ${membership.members.length} members`);
+  }
+
+  #openKey(secret: string): KeyPair {
+    const { keyFile, say } = this.#parts;
+    const credential = createHash("sha256").update(secret).digest("hex");
+    const kept = readKept(keyFile);
+    if (kept?.credential === credential) return kept;
+    const made = generateKeyPairSync("ec", {
+      namedCurve: "prime256v1",
+      publicKeyEncoding: { type: "spki", format: "pem" },
+      privateKeyEncoding: { type: "pkcs8", format: "pem" },
+    });
+    try {
+      savePrivate(keyFile, { credential, ...made });
+    } catch (error) {
+      say(`cannot keep this boot's key in ${keyFile}: ${String(error)}`);
+    }
+    return made;
+  }
+}
+
+function parsed({ status, body }: Answer, path: string): unknown {
+  if (status !== 200) throw new Error(`the head answers ${path} with HTTP status ${status}`);
+  return JSON.parse(body);
+}
+
+function readKept(file: string): (KeyPair & { credential: string }) | undefined {
+  try {
+    return JSON.parse(readFileSync(file, "utf8")) as KeyPair & { credential: string };
+  } catch {
+    return undefined; // not there, or cut short: a new one is made
+  }
+}

@@ -1,0 +1,121 @@
+import type { Agent as HttpAgent, ClientRequest, IncomingMessage } from "node:http";
+import { rebootHeader, type RebootWhen } from "../../common/contract.ts";
+import { membersHeader } from "../../common/membership.ts";
+
+// Not by `import`, which reads every export of node:http and with WebSocket loads all of undici: 57 ms in place of 5 on a
+// desktop processor, and ten times that on an emulated one. For the same reason this is no fetch.
+const { Agent, request } = process.getBuiltinModule("node:http");
+
+/** The head as an agent reaches it: one kept connection, no redirects. */
+export type HeadClient = {
+  /**
+   * Posts JSON below the node's URL. Rejects when there is no answer within `limitMs`, the connection fails or `signal`
+   * aborts. Sent a second time when a kept connection turns out to be closed:
+   * every request of the contract may be repeated.
+   */
+  post: (path: string, secret: string, body: object, options?: PostOptions) => Promise<Answer>;
+  /** The same without a body to send. */
+  get: (path: string, secret: string, options?: PostOptions) => Promise<Answer>;
+  close: () => void;
+};
+
+/**
+ * `newConnection`: this was the first request of its connection, so the head may be another than that of the request before. `members`: the version of the
+ * list of members that the head told with it; `reboot`: its order.
+ */
+export type Answer = {
+  status: number;
+  newConnection: boolean;
+  body: string;
+  members?: string;
+  reboot?: RebootWhen;
+};
+
+type PostOptions = { limitMs?: number; signal?: AbortSignal };
+
+/** Well under the time after which a silent node counts as lost, so that a stalled request leaves room for another. */
+const defaultLimitMs = 3000;
+
+/** The list of the largest cluster is a quarter of this, in bytes. */
+const bodyLimit = 64 << 20;
+
+export function connectHead(url: string): HeadClient {
+  const agent = new Agent({ keepAlive: true, maxFreeSockets: 1 });
+  const base = url.replace(/\/+$/, "");
+  const ask = async (path: string, secret: string, sent: Sent, options: PostOptions): Promise<Answer> => {
+    const send = (): Promise<Answer> => askOnce(agent, `${base}${path}`, secret, sent, options);
+    try {
+      return await send();
+    } catch (error) {
+      if (error instanceof StaleConnection) return await send();
+      throw error;
+    }
+  };
+  return {
+    post: (path, secret, body, options = {}) =>
+      ask(path, secret, { method: "POST", body: JSON.stringify(body) }, options),
+    get: (path, secret, options = {}) => ask(path, secret, { method: "GET" }, options),
+    close: () => agent.destroy(),
+  };
+}
+
+/** The head closed a kept connection, by its idle limit or because it was restarted, before it saw the request. */
+class StaleConnection extends Error {}
+
+type Sent = { method: "GET" } | { method: "POST"; body: string };
+
+function askOnce(
+  agent: HttpAgent,
+  url: string,
+  secret: string,
+  sent: Sent,
+  { limitMs = defaultLimitMs, signal }: PostOptions,
+): Promise<Answer> {
+  const { promise, resolve, reject } = Promise.withResolvers<Answer>();
+  const outgoing = request(url, {
+    agent,
+    method: sent.method,
+    headers: {
+      Authorization: `Bearer ${secret}`,
+      ...(sent.method === "GET"
+        ? {}
+        : { "Content-Type": "application/json", "Content-Length": Buffer.byteLength(sent.body) }),
+    },
+    ...(signal === undefined ? {} : { signal }),
+  });
+  const limit = setTimeout(() => outgoing.destroy(new Error(`no answer within ${limitMs} ms`)), limitMs);
+  outgoing.on("error", (error) =>
+    reject(wasStale(outgoing, error) ? new StaleConnection(error.message) : error),
+  );
+  outgoing.on("close", () => {
+    clearTimeout(limit);
+    reject(new Error("the head closed the connection without an answer"));
+  });
+  outgoing.on("response", (answer: IncomingMessage) => {
+    const chunks: Buffer[] = [];
+    let bytes = 0;
+    answer.on("error", reject);
+    answer.on("data", (chunk: Buffer) => {
+      bytes += chunk.length;
+      if (bytes > bodyLimit) outgoing.destroy(new Error(`an answer of more than ${bodyLimit} bytes`));
+      chunks.push(chunk);
+    });
+    answer.on("end", () => {
+      const members = answer.headers[membersHeader.toLowerCase()];
+      const reboot = answer.headers[rebootHeader.toLowerCase()];
+      resolve({
+        status: answer.statusCode ?? 0,
+        newConnection: !outgoing.reusedSocket,
+        body: Buffer.concat(chunks).toString(),
+        ...(typeof members === "string" ? { members } : {}),
+        ...(reboot === "drained" || reboot === "now" ? { reboot } : {}),
+      });
+    });
+  });
+  outgoing.end(sent.method === "GET" ? undefined : sent.body);
+  return promise;
+}
+
+function wasStale(outgoing: ClientRequest, error: NodeJS.ErrnoException): boolean {
+  return outgoing.reusedSocket && (error.code === "ECONNRESET" || error.code === "EPIPE");
+}

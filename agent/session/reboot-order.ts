@@ -1,0 +1,61 @@
+import type { JobsReport, RebootWhen } from "../../common/contract.ts";
+import type { Members } from "../membership/members.ts";
+import { shortText } from "../probes/short-text.ts";
+
+export type RebootOrderParts = {
+  members: Members;
+  /** Undefined until this node has joined. */
+  jobs: () => JobsReport | undefined;
+  /** Jobs of this node's users, wherever they run: all but the detached end with their home. */
+  ownJobs: () => number;
+  reboot: () => Promise<void>;
+};
+
+/** Drains this node for as long as the head orders a reboot, and reboots it when no job is left that would end by it. */
+export class RebootOrder {
+  readonly #parts: RebootOrderParts;
+  #when: RebootWhen | undefined;
+  #wasDue = false;
+  #begun = false;
+  #fault: string | undefined;
+
+  constructor(parts: RebootOrderParts) {
+    this.#parts = parts;
+  }
+
+  /** For the head: the node's jobs, and what an order waits for. */
+  report = (): JobsReport | undefined => {
+    const jobs = this.#parts.jobs();
+    if (jobs === undefined || this.#when === undefined) return jobs;
+    const fault = this.#fault === undefined ? {} : { fault: this.#fault };
+    return { ...jobs, reboot: { jobsLeft: this.#jobsLeft(), ...fault } };
+  };
+
+  /**
+   * What the head answered to a report; only then is the node rebooted, as without its head it would not come back. It has to be due twice in a
+   * row, so that the end of the last job is on its way for the time between. Never rejects.
+   */
+  async heard(when: RebootWhen | undefined): Promise<void> {
+    if (when !== this.#when) {
+      this.#when = when;
+      this.#parts.members.drainOwn(when && { evicts: when === "now" });
+    }
+    const wasDue = this.#wasDue;
+    this.#wasDue = when !== undefined && this.#jobsLeft() === 0;
+    if (!wasDue || !this.#wasDue || this.#begun) return;
+    this.#begun = true;
+    try {
+      await this.#parts.reboot();
+      this.#fault = undefined;
+    } catch (error) {
+      this.#fault = shortText(error instanceof Error ? error.message : String(error));
+      this.#begun = false;
+    }
+  }
+
+  /** `now` waits for none: one that hangs in the kernel may be the very reason. */
+  #jobsLeft(): number {
+    const { jobs, ownJobs } = this.#parts;
+    return this.#when === "now" ? 0 : (jobs()?.guests ?? 0) + ownJobs();
+  }
+}

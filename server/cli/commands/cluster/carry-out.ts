@@ -1,0 +1,52 @@
+import { createInterface } from "node:readline/promises";
+import type { PlanAnswer } from "../../../model/plan-answers.ts";
+import type { HeadClient } from "../../client.ts";
+import { reportPlan } from "./plan-report.ts";
+import { usageError } from "../../output/problem.ts";
+import type { Run } from "../../run.ts";
+
+export type CarryOutFlags = { plan?: string; yes?: boolean; force?: boolean };
+
+/** Plans, shows, asks where something would go, and carries out that very plan. */
+export async function carryOut(
+  run: Run<CarryOutFlags>,
+  plan: (head: HeadClient) => Promise<PlanAnswer>,
+  apply: (head: HeadClient, confirmed: { plan: string; force?: boolean }) => Promise<PlanAnswer>,
+): Promise<void> {
+  const { json = false, dryRun = false, force = false } = run.options;
+  await run.head(async (head) => {
+    const planned = await plan(head);
+    if (!json) reportPlan(run, planned);
+    if (dryRun) {
+      if (json) run.json(planned);
+      else run.terminal.out(`plan ${planned.hash}`);
+      return;
+    }
+    await confirm(run, planned);
+    // What is carried out is what was shown: the head refuses if anything has been changed since.
+    const done = await apply(head, { plan: run.options.plan ?? planned.hash, ...(force ? { force } : {}) });
+    if (json) run.json(done);
+    else if (done.number !== undefined)
+      run.terminal.out(`applied as change ${done.number}; back again: provision rollback ${done.number - 1}`);
+  });
+}
+
+async function confirm(run: Run<CarryOutFlags>, { nodes, groups }: PlanAnswer): Promise<void> {
+  const going = [...nodes, ...groups].filter(({ change }) => change === "removed").length;
+  if (going === 0 || run.options.yes === true) return;
+  const what = `${going} ${going === 1 ? "is" : "are"} not in what is to be, and would be removed`;
+  if (run.terminal.interactive && run.options.json !== true) {
+    if (await isYes(`${what}. Go on? [y/N] `, run.surroundings.interrupt())) return;
+    throw usageError("", "nothing was changed");
+  }
+  throw usageError("--yes", `is needed: ${what}`);
+}
+
+async function isYes(text: string, signal: AbortSignal): Promise<boolean> {
+  const question = createInterface({ input: process.stdin, output: process.stdout });
+  try {
+    return /^y(?:es)?$/i.test((await question.question(text, { signal })).trim());
+  } finally {
+    question.close();
+  }
+}

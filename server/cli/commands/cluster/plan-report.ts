@@ -1,0 +1,96 @@
+import { foldNames } from "../../../model/node-range.ts";
+import type { PlanAnswer, PlannedChange, ValueChange } from "../../../model/plan-answers.ts";
+import type { Run } from "../../run.ts";
+import type { Style } from "../../output/terminal.ts";
+
+const signs: Readonly<Record<PlannedChange["change"], { sign: string; style: Style }>> = {
+  added: { sign: "+", style: "green" },
+  removed: { sign: "-", style: "red" },
+  changed: { sign: "~", style: "yellow" },
+};
+
+/** What would change, or was changed: nodes that change alike are told once. */
+export function reportPlan({ terminal }: Run, answer: PlanAnswer): void {
+  const { groups, nodes, reboots } = answer;
+  for (const group of groups) {
+    for (const line of changeLines(`group ${group.name}`, group, [group]))
+      terminal.out(terminal.paint(signs[group.change].style, line));
+  }
+  for (const alike of Map.groupBy(nodes, likeness).values()) {
+    const [first] = alike;
+    if (first === undefined) continue;
+    const names = foldNames(alike.map(({ name }) => name));
+    for (const line of changeLines(names, first, alike))
+      terminal.out(terminal.paint(signs[first.change].style, line));
+  }
+  if (groups.length + nodes.length === 0) terminal.out("no difference");
+  else terminal.out(countsText(nodes, groups));
+  for (const line of rebootLines(reboots)) terminal.out(line);
+  if (answer.protected.length > 0 && !answer.applied)
+    terminal.out(terminal.paint("red", `would be removed and is up: ${foldNames(answer.protected)}`));
+}
+
+/** Values that differ from node to node are told as such; the rest has to be the same to be told together. */
+function likeness({ change, renamedFrom, values }: PlannedChange): string {
+  const alike = values.map(({ path, before, after }) =>
+    ownPaths.has(path) && change !== "changed" ? [path] : [path, before, after],
+  );
+  return JSON.stringify([change, renamedFrom, alike]);
+}
+
+/** What every node has another of. */
+const ownPaths = new Set(["ip", "macs", "uuid", "clientIds", "relayPort"]);
+
+function changeLines(
+  name: string,
+  { change, renamedFrom, values }: PlannedChange,
+  alike: readonly PlannedChange[],
+): string[] {
+  const { sign } = signs[change];
+  const was = renamedFrom === undefined ? "" : `, until now ${renamedFrom}`;
+  // Of what goes its name says enough.
+  const told = change === "removed" ? [] : values;
+  return [`${sign} ${name}${was}`, ...told.map((value) => `    ${valueText(value, change, alike)}`)];
+}
+
+function valueText(
+  { path, before, after }: ValueChange,
+  change: PlannedChange["change"],
+  alike: readonly PlannedChange[],
+): string {
+  if (change === "changed") return `${path}: ${shown(before)} -> ${shown(after)}`;
+  const last = alike.at(-1)?.values.find((value) => value.path === path)?.after;
+  const isRow = alike.length > 1 && JSON.stringify(last) !== JSON.stringify(after);
+  return `${path}: ${shown(after)}${isRow ? ` to ${shown(last)}` : ""}`;
+}
+
+function shown(value: unknown): string {
+  if (value === undefined) return "none";
+  if (Array.isArray(value) && value.every((item) => typeof item === "string")) return value.join(" ");
+  const text = typeof value === "string" ? value : JSON.stringify(value);
+  return /\p{Cc}/u.test(text) || text.length > 120 ? `(${text.length} characters)` : text;
+}
+
+function countsText(nodes: readonly PlannedChange[], groups: readonly PlannedChange[]): string {
+  const count = (list: readonly PlannedChange[], change: PlannedChange["change"]): number =>
+    list.filter((each) => each.change === change).length;
+  const part = (list: readonly PlannedChange[], what: string): string =>
+    `${what}: ${count(list, "added")} added, ${count(list, "changed")} changed, ${count(list, "removed")} removed`;
+  return [part(nodes, "nodes"), ...(groups.length === 0 ? [] : [part(groups, "groups")])].join("; ");
+}
+
+/** Only what runs now has to be booted; the others take it with their next boot. */
+function rebootLines(reboots: PlanAnswer["reboots"]): string[] {
+  const alike = Map.groupBy(reboots, ({ up, because }) => JSON.stringify([up, because]));
+  return [...alike.values()].flatMap((some) => {
+    const [first] = some;
+    if (first === undefined) return [];
+    const names = foldNames(some.map(({ node }) => node));
+    const because =
+      first.because.length > 6
+        ? [...first.because.slice(0, 5), `${first.because.length - 5} more`]
+        : first.because;
+    const what = first.up ? "to be rebooted" : "at its next boot";
+    return [`${what}: ${names} (${because.join(", ")})`];
+  });
+}

@@ -1,0 +1,21 @@
+import type { ImageChangeAnswer } from "../../../model/answers.ts";
+import { formatBytes } from "../../output/format.ts";
+import type { Run } from "../../run.ts";
+
+/** Prints what was done to the image store, or would be: a line each, and what it has freed. */
+export function reportImageChange(run: Run, heading: string, answer: ImageChangeAnswer): void {
+  const { terminal } = run;
+  if (run.options.json === true) {
+    run.json(answer);
+    return;
+  }
+  const { lines, changed, freedBytes, dryRun } = answer;
+  const prefix = dryRun && changed.length > 0 ? `would ${heading}: ` : "";
+  for (const line of lines) terminal.out(`${prefix}${line}`);
+  if (freedBytes > 0) terminal.out(`${dryRun ? "would free" : "freed"} ${formatBytes(freedBytes)}`);
+  if (lines.length === 0) terminal.out("nothing to remove");
+}
+
+export function dryRunOf(run: Run): { dryRun?: true } {
+  return run.options.dryRun === true ? { dryRun: true } : {};
+}

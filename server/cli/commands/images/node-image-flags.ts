@@ -1,0 +1,76 @@
+import { existsSync, globSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { type Command, InvalidArgumentError } from "commander";
+import type { ImageArchitecture } from "../../../image/definition.ts";
+import { AppError } from "../../../lib/errors.ts";
+import { currentTag, isTagName } from "../../../model/image-reference.ts";
+import { nearestName } from "../../../model/nearest-name.ts";
+import { imageStoreOf } from "./image-store.ts";
+import type { Run } from "../../run.ts";
+
+/** Flags of the commands that make a version of an image. */
+export type NodeImageFlags = {
+  tag?: string;
+  architecture?: ImageArchitecture;
+  nodeBinary?: string;
+  imageStore?: string;
+};
+
+export function addNodeImageFlags(command: Command): Command {
+  return command
+    .option("--tag <name>", "tag of the version (default: current)", tagOf)
+    .option("--architecture <name>", "amd64 or arm64 (default: this machine's)", architectureOf)
+    .option(
+      "--node-binary <file>",
+      "the Node that nodes of that architecture run their agent with (default: the one that runs this command)",
+    )
+    .option("--image-store <directory>", "image store (default: imageStore of the configuration)");
+}
+
+function tagOf(value: string): string {
+  if (isTagName(value)) return value;
+  throw new InvalidArgumentError("a tag has lower-case letters, digits and inner hyphens: canary.");
+}
+
+function architectureOf(value: string): ImageArchitecture {
+  if (value === "amd64" || value === "arm64") return value;
+  throw new InvalidArgumentError("it takes amd64 or arm64.");
+}
+
+export type NodeImageSettings = {
+  definitionDirectory: string;
+  store: string;
+  nodeBinary: string;
+  architecture: ImageArchitecture;
+  tag: string;
+  environment: Readonly<Record<string, string | undefined>>;
+};
+
+/** `definition`: name of a directory below images/. @throws AppError "not-found" when it has none of that name */
+export function nodeImageSettings(run: Run<NodeImageFlags>, definition: string): NodeImageSettings {
+  const { options, surroundings } = run;
+  const definitionDirectory = join(surroundings.checkout, "images", definition);
+  if (!/^[a-z0-9][a-z0-9._-]*$/.test(definition) || !existsSync(join(definitionDirectory, "image.yaml"))) {
+    throw noSuchImage(surroundings.checkout, definition);
+  }
+  return {
+    definitionDirectory,
+    store: options.imageStore ?? imageStoreOf(run),
+    nodeBinary: options.nodeBinary ?? process.execPath,
+    architecture: options.architecture ?? (process.arch === "arm64" ? "arm64" : "amd64"),
+    tag: options.tag ?? currentTag,
+    environment: surroundings.env,
+  };
+}
+
+function noSuchImage(checkout: string, name: string): AppError {
+  const names = globSync("images/*/image.yaml", { cwd: checkout }).map((file) =>
+    dirname(file).slice("images/".length),
+  );
+  const near = nearestName(name, names);
+  return new AppError(
+    "not-found",
+    `there is no image ${name} in ${join(checkout, "images")}; it has ${names.sort().join(", ")}`,
+    near === undefined ? {} : { hint: `provision build-image ${near}` },
+  );
+}

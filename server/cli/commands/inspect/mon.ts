@@ -1,0 +1,40 @@
+import { join } from "node:path";
+import type { Command } from "commander";
+import { AppError, messageOf } from "../../../lib/errors.ts";
+import { act, type CommandText, define } from "../../define.ts";
+import type { Surroundings } from "../../run.ts";
+
+const text: CommandText = {
+  summary: "draw the load of every node as bars, as they change",
+  description: `Runs the command mon: one vertical bar for each node, its load, memory, use or speed, as the agent of this machine has heard of it. Words after \`mon\` are its own; it runs on every node too, and \`mon --help\` explains all of it.
+
+Keys: l load, m memory, u utilisation, s speed, d dead nodes, t totals, arrows and Enter for the jobs of a node, h help, q quit.`,
+  examples: [
+    ["provision mon", "the picture, until q"],
+    ["provision mon -t", "with the totals of the cluster below"],
+    ["provision mon --once", "one picture as text"],
+    ["provision mon --json --interval 5 > load.jsonl", "a sample every five seconds, for a program"],
+    ["provision mon --from load.jsonl", "the same once more as a picture"],
+  ],
+  exitStatus: ["0  ended by q, or all was printed", "1  no agent answers", "2  wrong usage"],
+};
+
+/** `provision mon`: in this process's place, since it is a program of the agent and a terminal should have one owner. */
+export function addMon(program: Command, surroundings: Surroundings): void {
+  const command = define(program, "mon", text)
+    .argument("[options...]", "of mon: mon --help")
+    .allowUnknownOption()
+    .passThroughOptions();
+  act(command, text, "other", surroundings, (_run, ...words) => {
+    const { checkout, env } = surroundings;
+    try {
+      process.execve?.(
+        process.execPath,
+        [process.execPath, join(checkout, "agent/mon/main.ts"), ...words],
+        env,
+      );
+    } catch (error) {
+      throw new AppError("environment", `cannot start mon: ${messageOf(error)}`, { cause: error });
+    }
+  });
+}

@@ -1,0 +1,20 @@
+import type { Command } from "commander";
+import type { JobRulesChange } from "../../../model/job-rules.ts";
+import { reportChange } from "../../output/changes.ts";
+import { act, type CommandText } from "../../define.ts";
+import type { Surroundings } from "../../run.ts";
+
+/** What a command does that changes the rules for others' jobs on a range of nodes, its first argument. */
+export function actOnJobRules(
+  command: Command,
+  text: CommandText,
+  surroundings: Surroundings,
+  words: { done: string; wouldBe: string; change: (argument: string) => JobRulesChange },
+): void {
+  act(command, text, "changes", surroundings, async (run, range = "", argument = "") => {
+    const change = words.change(argument);
+    const request = { range, change, ...(run.options.dryRun === true ? { dryRun: true } : {}) };
+    const answer = await run.head((head) => head.setJobRules(request));
+    return reportChange(run, words, answer);
+  });
+}

@@ -1,0 +1,88 @@
+import { type Command, InvalidArgumentError } from "commander";
+import type { Firmware } from "../../../lab/firmware.ts";
+import { type OnboardModel, onboardModels } from "../../../lab/hardware.ts";
+import {
+  parseDisks,
+  parseOnboard,
+  type WantedDisk,
+  type WantedHardware,
+} from "../../../lab/wanted-hardware.ts";
+
+/** What `lab up` and `lab add` are told of a machine's hardware. */
+export type HardwareOptions = {
+  memory: number;
+  cpus: number;
+  onboard?: readonly OnboardModel[];
+  znyx?: number;
+  disks?: readonly WantedDisk[];
+  bootPort?: readonly string[];
+};
+
+/** Flags of hardware that a cluster file says by itself. */
+export const describedFlags = {
+  onboard: "--onboard",
+  znyx: "--znyx",
+  disks: "--disks",
+  bootPort: "--boot-port",
+} as const;
+
+export function addHardwareFlags(command: Command): Command {
+  return command
+    .option("--memory <MiB>", "memory of each machine (default: 512)", wholeNumber(320, 1_048_576), 512)
+    .option("--cpus <count>", "processors of each machine (default: 1)", wholeNumber(1, 64), 1)
+    .option(
+      "--onboard <ports>",
+      "on-board network ports: virtio, e1000, or a list such as 2xe1000 (default: virtio)",
+      onboardPorts,
+    )
+    .option(
+      "--znyx <count>",
+      "four-port ZNYX network cards, each with its bridge (default: 0)",
+      wholeNumber(0, 4),
+    )
+    .option("--disks <sizes>", "SCSI disks, such as 3x18GB or 18GB,256MiB (default: none)", disks)
+    .option(
+      "--boot-port <ports>",
+      "which ports the firmware tries, in their order, such as znyx/3 or onboard/2,onboard/1 (default: onboard/1)",
+      (value: string) => value.split(",").map((word) => word.trim()),
+    );
+}
+
+export function wantedHardware(options: HardwareOptions, firmware: Firmware): WantedHardware {
+  return {
+    firmware,
+    memoryMiB: options.memory,
+    cpus: options.cpus,
+    onboard: options.onboard ?? ["virtio"],
+    znyxCards: options.znyx ?? 0,
+    disks: options.disks ?? [],
+    ...(options.bootPort === undefined ? {} : { bootPorts: options.bootPort }),
+  };
+}
+
+/** A flag's value from `least` to `most`. */
+export function wholeNumber(least: number, most: number): (value: string) => number {
+  return (value) => {
+    const number = Number(value);
+    if (/^\d+$/.test(value) && number >= least && number <= most) return number;
+    throw new InvalidArgumentError(`it takes a whole number from ${least} to ${most}.`);
+  };
+}
+
+function onboardPorts(value: string): readonly OnboardModel[] {
+  const ports = parseOnboard(value, onboardModels);
+  if (ports === undefined || ports.length > 9) {
+    throw new InvalidArgumentError(`it takes up to nine of ${onboardModels.join(" and ")}, with commas.`);
+  }
+  return ports;
+}
+
+function disks(value: string): readonly WantedDisk[] {
+  const wanted = parseDisks(value);
+  if (wanted === undefined || wanted.length > 24) {
+    throw new InvalidArgumentError(
+      "it takes up to 24 sizes from 1 MiB, such as 18GB or 3x256MiB, with commas.",
+    );
+  }
+  return wanted;
+}

@@ -1,0 +1,124 @@
+import { checkFaults, readCluster } from "../../../inventory/file/read-cluster.ts";
+import { maxMachines } from "../../../lab/addresses.ts";
+import { chooseMachines } from "../../../lab/chosen-machines.ts";
+import { describedHardware } from "../../../lab/described-hardware.ts";
+import { type Firmware, firmwareOf } from "../../../lab/firmware.ts";
+import { type LabAddresses, labAddresses } from "../../../lab/lab-subnet.ts";
+import type { WantedMachine } from "../../../lab/machines.ts";
+import type { DescribedNode, Description } from "../../../model/description.ts";
+import { mergedSettings } from "../../../model/settings/effective.ts";
+import { type Lineage, lineagesOf } from "../../../model/lineage.ts";
+import { expandRange, foldNames } from "../../../model/node-range.ts";
+
+/** What the command line says beside the file. */
+export type ClusterLabOptions = {
+  /** `2`, or a range of the file's nodes; absent: as many as fit. */
+  nodes?: string;
+  /** Absent: what each node's loader needs, else BIOS, by which every port boots. */
+  firmware?: readonly Firmware[];
+  memoryMiB: number;
+  cpus: number;
+  /** Free memory of this machine. */
+  availableMiB: number;
+};
+
+/** The part of a described rack that this machine carries. */
+export type ClusterLab = {
+  machines: readonly WantedMachine[];
+  addresses: LabAddresses;
+  /** What people should know: nodes that are left out, things no machine here has. */
+  notes: readonly string[];
+};
+
+/** Which machines of a cluster file are made here, and of what. @throws AppError with every fault of the file */
+export function planClusterLab(text: string, file: string, options: ClusterLabOptions): ClusterLab {
+  const { description, faults } = readCluster(text, file);
+  checkFaults(file, faults);
+  const candidates = candidatesOf(description, options);
+  const wanted = options.nodes ?? "";
+  const isCount = /^\d*$/.test(wanted);
+  const named = isCount ? undefined : new Set(expandRange(wanted, lookupOf(description)));
+  const most = isCount && wanted !== "" ? Number(wanted) : maxMachines;
+  // Who names nodes is told if they do not fit, and gets all of them or none.
+  const { chosen, leftOut } =
+    named === undefined
+      ? chooseMachines(candidates, options.availableMiB, most)
+      : {
+          chosen: candidates.filter(({ name }) => named.has(name)),
+          leftOut: candidates.filter(({ name }) => !named.has(name)),
+        };
+  const ips = description.nodes.flatMap(({ ip }) => ip ?? []);
+  return {
+    machines: chosen.map(({ machine }) => machine),
+    addresses: labAddresses(ips),
+    notes: [...notesOf(chosen), ...leftOutNote(leftOut)],
+  };
+}
+
+type MachineCandidate = {
+  name: string;
+  kind: string;
+  memoryMiB: number;
+  machine: WantedMachine;
+  notes: readonly string[];
+};
+
+function candidatesOf({ groups, nodes }: Description, options: ClusterLabOptions): MachineCandidate[] {
+  const byName = new Map(groups.map((group) => [group.name, group]));
+  const lineage = lineagesOf((name) => byName.get(name));
+  return nodes.map((node, at): MachineCandidate => {
+    const ancestors = lineage(node.groups);
+    const own = node.settings === undefined ? [] : [{ settings: node.settings, from: "node" }];
+    const settings = mergedSettings([
+      ...own,
+      ...ancestors.flatMap(({ group, from }) =>
+        group.settings === undefined ? [] : [{ settings: group.settings, from }],
+      ),
+    ]);
+    const firmware =
+      options.firmware === undefined ? firmwareFor(node, ancestors) : firmwareOf(options.firmware, at);
+    const { name, macs, ip } = node;
+    const { hardware, notes } = describedHardware({ macs, settings }, { ...options, firmware });
+    return {
+      name,
+      kind: node.groups.join(","),
+      memoryMiB: hardware.memoryMiB,
+      machine: { name, hardware, ...(ip === undefined ? {} : { ip }) },
+      notes,
+    };
+  });
+}
+
+/** GRUB and shim are loaders of UEFI machines. */
+function firmwareFor({ loader }: DescribedNode, ancestors: Lineage): Firmware {
+  const inForce = loader ?? ancestors.find(({ group }) => group.loader !== undefined)?.group.loader;
+  return inForce === "grub" || inForce === "shim" ? "uefi" : "bios";
+}
+
+function lookupOf({ groups, nodes }: Description) {
+  const names = new Set(nodes.map(({ name }) => name));
+  return {
+    hasNode: (name: string) => names.has(name),
+    group: (name: string) =>
+      groups.some((group) => group.name === name)
+        ? nodes.filter((node) => node.groups.includes(name)).map((node) => node.name)
+        : undefined,
+    all: () => [...names],
+    groupNames: () => groups.map(({ name }) => name),
+  };
+}
+
+/** The same note of several nodes is one. */
+function notesOf(chosen: readonly MachineCandidate[]): string[] {
+  const nodesOf = new Map<string, string[]>();
+  for (const { name, notes } of chosen) {
+    for (const note of notes) nodesOf.set(note, [...(nodesOf.get(note) ?? []), name]);
+  }
+  return [...nodesOf].map(([note, names]) => `${foldNames(names)}: ${note}`);
+}
+
+function leftOutNote(leftOut: readonly MachineCandidate[]): string[] {
+  if (leftOut.length === 0) return [];
+  const names = foldNames(leftOut.map(({ name }) => name));
+  return [`${leftOut.length} of the file's nodes have no machine here: ${names}`];
+}

@@ -1,0 +1,60 @@
+import type { Command } from "commander";
+import { AppError } from "../../../lib/errors.ts";
+import type { GroupAnswer } from "../../../model/answers.ts";
+import { lineagesOf } from "../../../model/lineage.ts";
+import { nearestName } from "../../../model/nearest-name.ts";
+import { foldNames } from "../../../model/node-range.ts";
+import { act, type CommandText, define } from "../../define.ts";
+import { settingLines } from "../../output/setting-lines.ts";
+import type { Surroundings } from "../../run.ts";
+import { renderFields } from "../../output/table.ts";
+
+const text: CommandText = {
+  summary: "show what a group sets and inherits",
+  description: `Shows a group: its nodes, those of its children too; the groups that it inherits from; what it sets itself. What is in files that are secret is not shown.`,
+  examples: [
+    ["provision show-group compute", "one group"],
+    ["provision show-group compute --json", "the same, as JSON"],
+  ],
+};
+
+/** `provision show-group` */
+export function addShowGroup(program: Command, surroundings: Surroundings): void {
+  const command = define(program, "show-group", text).argument("<group>", "name of the group");
+  act(command, text, "reads", surroundings, async (run, name = "") => {
+    const { groups, nodes } = await run.head(async (head) => ({
+      groups: (await head.groups()).groups,
+      nodes: run.options.json === true ? [] : (await head.briefNodes()).nodes,
+    }));
+    const group = groups.find((each) => each.name === name);
+    if (group === undefined) throw unknownGroup(name, groups);
+    if (run.options.json === true) {
+      run.json(group);
+      return;
+    }
+    const byName = new Map(groups.map(({ options: _options, ...each }) => [each.name, each]));
+    const lineage = lineagesOf((each) => byName.get(each));
+    const members = nodes.filter((node) => lineage(node.groups).some((each) => each.group.name === name));
+    const parents = lineage([name]).slice(1);
+    const fields: [string, string][] = [
+      ["name", group.name],
+      ["nodes", foldNames(members.map((node) => node.name)) || "none"],
+      ["inherits from", parents.map((each) => each.group.name).join(", ") || "none"],
+      ["image", group.image ?? "-"],
+      ["loader", group.loader ?? "-"],
+      ["kernel arguments", group.kernelArguments.join(" ") || "none"],
+      ["dhcp options", group.options.map((option) => `${option.name}=${option.value}`).join("\n") || "none"],
+      ["settings", settingLines(group.settings) || "none"],
+    ];
+    run.terminal.out(renderFields(fields, run.terminal.paint));
+  });
+}
+
+function unknownGroup(name: string, groups: readonly GroupAnswer[]): AppError {
+  const near = nearestName(
+    name,
+    groups.map((group) => group.name),
+  );
+  const hint = near === undefined ? "provision list-groups" : `${near}, the nearest name that there is`;
+  return new AppError("not-found", `there is no group ${name}`, { hint });
+}

@@ -1,0 +1,203 @@
+import type { Command } from "commander";
+import type { BondAnswer, NodeAnswer, OriginAnswer, OriginsAnswer } from "../../../model/answers.ts";
+import { jobsOf, jobsWord, type NodeJobsAnswer } from "../../../model/job-rules.ts";
+import { arrayText } from "../../../model/storage-word.ts";
+import type { DiskReport, Hardware, NicReport, StorageReport } from "../../../../common/contract.ts";
+import { act, type CommandText, define } from "../../define.ts";
+import { formatAge, formatBytes, formatTime } from "../../output/format.ts";
+import { phaseStyle } from "../../output/phase-style.ts";
+import type { Run, Surroundings } from "../../run.ts";
+import { oneLine, settingLines } from "../../output/setting-lines.ts";
+import { renderFields, renderTable } from "../../output/table.ts";
+import type { Terminal } from "../../output/terminal.ts";
+
+const text: CommandText = {
+  summary: "show all that is known of nodes",
+  description: `Shows all that is known of each node of a range: what the inventory says, where it stands, what hardware and load it reported last. What is in files that are secret is not shown. The JSON has the shape of list-nodes.`,
+  examples: [
+    ["provision show-node n001", "one node"],
+    [
+      "provision show-node n001 --origins",
+      "each value that holds for it: its own, of which group, or the site's",
+    ],
+    ["provision show-node 'n[001-002]' --json", "two, as JSON"],
+  ],
+};
+
+/** `provision show-node` */
+export function addShowNode(program: Command, surroundings: Surroundings): void {
+  const command = define(program, "show-node", text)
+    .argument("<range>", "nodes to show (provision help ranges)")
+    .option("--origins", "every value that holds for them, and who says so");
+  act<{ origins?: boolean }>(command, text, "reads", surroundings, async (run, range = "") => {
+    if (run.options.origins === true) {
+      showOrigins(run, await run.head((head) => head.origins(range)));
+      return;
+    }
+    const answer = await run.head((head) => head.nodes(range));
+    if (run.options.json === true) {
+      run.json(answer);
+      return;
+    }
+    const { paint } = run.terminal;
+    run.terminal.out(answer.nodes.map((node) => renderFields(fieldsOf(node, paint), paint)).join("\n\n"));
+  });
+}
+
+/** The node before its groups, as `from` says it: what is inherited can be told from what is its own. */
+function showOrigins(run: Run, answer: OriginsAnswer): void {
+  if (run.options.json === true) {
+    run.json(answer);
+    return;
+  }
+  const columns = [
+    { title: "PLACE", value: ({ place }: OriginAnswer) => place },
+    { title: "VALUE", value: ({ text }: OriginAnswer) => oneLine(text) || "-", least: 12 },
+    { title: "FROM", value: ({ from }: OriginAnswer) => from },
+  ];
+  const { terminal } = run;
+  const tables = answer.nodes.map(
+    ({ name, values }) => `${terminal.paint("bold", name)}\n${renderTable(columns, values, terminal)}`,
+  );
+  terminal.out(tables.join("\n\n"));
+}
+
+function fieldsOf(node: NodeAnswer, paint: Terminal["paint"]): (readonly [string, string])[] {
+  const nowMs = Date.now();
+  const ago = (atMs: number | undefined): string =>
+    atMs === undefined ? "never" : `${formatAge(atMs, nowMs)} (${formatTime(atMs)})`;
+  return [
+    ["name", node.name],
+    ["phase", `${node.phase}${node.phaseSinceMs === undefined ? "" : `, since ${ago(node.phaseSinceMs)}`}`],
+    ["heartbeat", ago(node.lastHeartbeatMs)],
+    ["address", node.ip],
+    ["ports", node.macs.join("\n") || "none"],
+    ...(node.uuid === undefined ? [] : [["uuid", node.uuid] as const]),
+    ...(node.clientIds.length === 0 ? [] : [["client identifiers", node.clientIds.join("\n")] as const]),
+    ...(node.relayPort === undefined ? [] : [["switch port", node.relayPort] as const]),
+    ["groups", node.groups.join(", ") || "none"],
+    ["image", `${node.effectiveImage} (${node.imageFrom})`],
+    ["loader", `${node.effectiveLoader} (${node.loaderFrom})`],
+    ["kernel arguments", node.kernelArguments.join(" ") || "none of its own"],
+    [
+      "dhcp options",
+      node.options.map(({ name, value }) => `${name}=${value}`).join("\n") || "none of its own",
+    ],
+    ["settings", settingLines(node.settings) || "none of its own"],
+    ["machine id", node.machineId],
+    ["ssh host key", node.sshHostKey],
+    ["added", ago(node.addedAtMs)],
+    ...(node.storage === undefined ? [] : storageFields(node.storage)),
+    ...(node.toBeWiped === undefined ? [] : [["wiped at next boot", node.toBeWiped.join("\n")] as const]),
+    ...jobFields(node.jobs, nowMs),
+    ...(node.load === undefined ? [] : loadFields(node.load)),
+    ...(node.bonds === undefined ? [] : [["bonds", node.bonds.map(bondLine).join("\n")] as const]),
+    ...(node.missingPorts === undefined
+      ? []
+      : [
+          [
+            "missing ports",
+            `${node.missingPorts.join(", ")}: described, and the machine has none such`,
+          ] as const,
+        ]),
+    ...(node.hardware === undefined ? [] : hardwareFields(node.hardware)),
+  ].map(([name = "", value = ""]) => [name, name === "phase" ? paint(phaseStyle(node.phase), value) : value]);
+}
+
+function storageFields({
+  arrays,
+  filesystems,
+  refusals,
+  disks,
+}: StorageReport): (readonly [string, string])[] {
+  const files = filesystems.map(
+    ({ target, on, type, mounted }) => `${target}: ${type} on ${on}${mounted ? "" : ", NOT IN USE"}`,
+  );
+  return [
+    ["arrays", arrays.map(arrayText).join("\n") || "none"],
+    ["file systems", files.join("\n") || "none"],
+    ...(refusals.length === 0
+      ? []
+      : [["not done", refusals.map(({ subject, reason }) => `${subject}: ${reason}`).join("\n")] as const]),
+    [
+      "disks hold",
+      disks.map(({ name, serial, content }) => [name, serial, content].join("  ")).join("\n") || "nothing",
+    ],
+  ];
+}
+
+function jobFields(jobs: NodeJobsAnswer, nowMs: number): (readonly [string, string])[] {
+  const { blocked, limit, guests } = jobs;
+  const drained = jobs.rebooting ?? jobs.drained;
+  const words = [
+    ...(guests === undefined ? [] : [`${jobsOf(guests)} of others`]),
+    ...(drained === undefined
+      ? []
+      : [`${jobsWord(jobs)}, by ${drained.by} ${formatAge(drained.atMs, nowMs)}`]),
+    ...(blocked === true ? ["blocked: takes none of others"] : []),
+    ...(limit === undefined ? [] : [`${limit} of others at most`]),
+  ];
+  return words.length === 0 ? [] : [["jobs", words.join("; ")]];
+}
+
+function loadFields(load: NonNullable<NodeAnswer["load"]>): (readonly [string, string])[] {
+  return [
+    [
+      "load",
+      `${load.average.map((value) => value.toFixed(2)).join(" ")} over 1, 5, 15 min; ${load.runnable} runnable; processors ${Math.round(load.cpuBusy * 100)} % busy`,
+    ],
+    ["memory available", formatBytes(load.memoryAvailableBytes)],
+  ];
+}
+
+function hardwareFields(hardware: Hardware): (readonly [string, string])[] {
+  const { cpu } = hardware;
+  const maker = [hardware.vendor, hardware.product].filter((word) => word !== undefined).join(" ");
+  return [
+    [
+      "machine",
+      `${maker || "unknown"}, ${hardware.firmware}${hardware.uuid === undefined ? "" : `, ${hardware.uuid}`}`,
+    ],
+    ["kernel", hardware.kernel],
+    [
+      "processor",
+      `${cpu.model}, ${cpu.mhz} MHz; ${plural(cpu.sockets, "socket")}, ${plural(cpu.cores, "core")}, ${plural(cpu.threads, "thread")}`,
+    ],
+    ["memory", formatBytes(hardware.memoryBytes)],
+    ["network ports", hardware.nics.map(nicLine).join("\n") || "none"],
+    ["disks", hardware.disks.map(diskLine).join("\n") || "none"],
+  ];
+}
+
+function plural(count: number, word: string): string {
+  return `${count} ${word}${count === 1 ? "" : "s"}`;
+}
+
+function bondLine({ name, mode, active, ports, failovers, trouble }: BondAnswer): string {
+  const shown = ports.map((port) => {
+    const words = [
+      port.name,
+      ...(port.up ? [] : ["no link"]),
+      ...(port.failures > 0 ? [`lost ${port.failures} times`] : []),
+    ];
+    return words.join(" ");
+  });
+  return [
+    `${name} ${mode}${trouble === undefined ? "" : `, ${trouble}`}`,
+    ...(active === undefined ? [] : [`active ${active}`]),
+    `failed over ${plural(failovers, "time")}`,
+    shown.join(", ") || "no ports",
+  ].join("; ");
+}
+
+function nicLine(nic: NicReport): string {
+  const speed = nic.speedMbps === undefined ? "" : ` ${nic.speedMbps} Mbit/s`;
+  const place = [nic.pciAddress, nic.pciId, nic.pciSubsystemId].filter((word) => word !== undefined);
+  const words = [nic.name, nic.mac, nic.driver, nic.linkUp ? `link up${speed}` : "no link", ...place];
+  return `${words.join("  ")}${nic.port > 0 ? `  port ${nic.port} of its card` : ""}`;
+}
+
+function diskLine(disk: DiskReport): string {
+  const words = [disk.name, formatBytes(disk.bytes), disk.rotational ? "rotational" : "solid-state"];
+  return [...words, disk.model, disk.serial, disk.path].filter((word) => word !== undefined).join("  ");
+}

@@ -1,0 +1,163 @@
+import { createHash } from "node:crypto";
+import { json, Router, type Request } from "express";
+import { type PhaseReport, rebootHeader } from "../../../common/contract.ts";
+import { membersHeader } from "../../../common/membership.ts";
+import type { JobRulesTable } from "../../store/job-rules-table.ts";
+import type { WipeOrders } from "../../store/wipe-orders.ts";
+import type { Credentials, Proof } from "../../boot/credentials.ts";
+import type { Clock } from "../../lib/clock.ts";
+import { AppError } from "../../lib/errors.ts";
+import type { Log } from "../../lib/log.ts";
+import type { BootEvent, Subject } from "../../model/boot-event.ts";
+import type { Directory } from "../../model/directory.ts";
+import type { ClusterNode } from "../../model/node.ts";
+import type { Tracker } from "../../tracker/tracker.ts";
+import type { StorageWatch } from "../../tracker/storage-watch.ts";
+import type { Registry } from "../../trust/registry.ts";
+import { checked } from "../checked.ts";
+import {
+  certificateRequestSchema,
+  credentialRequestSchema,
+  nodeReportSchema,
+  phaseReportSchema,
+  wipeRequestSchema,
+} from "./node-schemas.ts";
+
+export type NodeRouteParts = {
+  directory: Directory;
+  credentials: Credentials;
+  tracker: Tracker;
+  storage: StorageWatch;
+  wipeOrders: WipeOrders;
+  jobRules: JobRulesTable;
+  registry: Registry;
+  clock: Clock;
+  log: Log;
+};
+
+/** What nodes say of themselves (common/contract.ts). Every request proves who sent it. */
+export function nodeRoutes(parts: NodeRouteParts): Router {
+  const router = Router({ caseSensitive: true });
+  const body = json({ limit: "256kb" });
+
+  router.post("/node/:id/phase", body, (request, response) => {
+    const { node, proof } = senderOf(parts, request);
+    if (proof === "nothing") throw refusal(parts, node, "its phase report proves nothing");
+    const report = checked(phaseReportSchema, request.body);
+    const subject = parts.tracker.subjectOf(node);
+    if (subject !== undefined) parts.tracker.record(eventOf(report, subject, parts.clock.nowMs()));
+    response.status(204).end();
+  });
+
+  router.post("/node/:id/credential", body, async (request, response) => {
+    const { node, bearer, proof } = senderOf(parts, request);
+    const { credentialDigest } = checked(credentialRequestSchema, request.body);
+    // Before it has a credential, by which it would hear of the order again.
+    if (proof === "boot-token") await parts.jobRules.booted(node.id);
+    if (!(await parts.credentials.exchange(node, bearer, credentialDigest))) {
+      throw refusal(parts, node, "a boot token that is wrong or has been used");
+    }
+    response.status(204).end();
+  });
+
+  router.post("/node/:id/report", body, async (request, response) => {
+    const { node, proof } = senderOf(parts, request);
+    if (proof !== "credential") throw refusal(parts, node, "a credential that is not this boot's");
+    const report = checked(nodeReportSchema, request.body);
+    parts.tracker.heartbeat(node, report);
+    if (report.storage !== undefined) parts.storage.heard(node, report.storage);
+    parts.registry.heardFrom(node, request.ip);
+    response.set(membersHeader, await parts.registry.version(parts.clock.nowMs()));
+    const { rebooting } = parts.jobRules.of(node.id);
+    if (rebooting !== undefined) response.set(rebootHeader, rebooting.evicts ? "now" : "drained");
+    response.status(204).end();
+  });
+
+  router.post("/node/:id/certificate", body, async (request, response) => {
+    const { node, proof, bearer } = senderOf(parts, request);
+    if (proof !== "credential") throw refusal(parts, node, "a credential that is not this boot's");
+    const { publicKey } = checked(certificateRequestSchema, request.body);
+    const credentialDigest = createHash("sha256").update(bearer).digest("hex");
+    const asked = { credentialDigest, publicKey, nowMs: parts.clock.nowMs() };
+    const certified = await parts.registry.certify(node, asked);
+    if (certified === undefined) throw refusal(parts, node, "another key for a credential that has one");
+    response.json(certified);
+  });
+
+  router.get("/node/:id/members", async (request, response) => {
+    const { node, proof } = senderOf(parts, request);
+    if (proof !== "credential") throw refusal(parts, node, "a credential that is not this boot's");
+    response.json(await parts.registry.membership(parts.clock.nowMs()));
+  });
+
+  router.post("/node/:id/wipe", body, async (request, response) => {
+    const { node, proof, bearer } = senderOf(parts, request);
+    const ofThisBoot = proof === "boot-token" || proof === "spent-token";
+    const asked = checked(wipeRequestSchema, request.body);
+    const order = ofThisBoot ? await parts.wipeOrders.spend(node.id, { ...asked, token: bearer }) : undefined;
+    if (order === undefined) throw refusal(parts, node, "a wipe order that is not this boot's, or is spent");
+    const subject = parts.tracker.subjectOf(node);
+    const names = order.disks.map(({ serial, path }) => serial ?? path ?? "?").join(", ");
+    const message = `begins to wipe ${names}; the order is spent`;
+    if (subject !== undefined)
+      parts.tracker.record({
+        kind: "storage",
+        ...subject,
+        atMs: parts.clock.nowMs(),
+        change: "wipe-begun",
+        message,
+      });
+    response.status(204).end();
+  });
+  return router;
+}
+
+/** So much of what a stranger wrote gets into the log. */
+const idTold = 64;
+
+function senderOf(
+  parts: NodeRouteParts,
+  request: Request,
+): { node: ClusterNode; bearer: string; proof: Proof } {
+  const id = String(request.params["id"]);
+  const bearer = /^Bearer ([\x21-\x7e]{1,200})$/.exec(request.get("authorization") ?? "")?.[1];
+  // An agent that an older head gave its address to has the node's name there, which may be another's number.
+  const nodes = [parts.directory.byId(Number(id)), parts.directory.byName(id)].filter(
+    (node) => node !== undefined,
+  );
+  const [first] = nodes;
+  // One answer for both: a stranger does not learn which nodes there are.
+  if (first === undefined || bearer === undefined) {
+    const asked = { id: id.slice(0, idTold), path: request.path.slice(-idTold), ip: request.ip };
+    parts.log.warn(asked, first === undefined ? "refused: no such node" : "refused: no credential");
+    throw new AppError("forbidden", "not a member of this cluster");
+  }
+  const senders = nodes.map((node) => ({ node, bearer, proof: parts.credentials.prove(node, bearer) }));
+  return senders.find(({ proof }) => proof !== "nothing") ?? { node: first, bearer, proof: "nothing" };
+}
+
+function refusal(parts: NodeRouteParts, node: ClusterNode, what: string): AppError {
+  parts.log.warn({ node: node.name }, `refused: ${what}`);
+  const subject = parts.tracker.subjectOf(node);
+  if (subject !== undefined) {
+    parts.tracker.record({
+      kind: "refused",
+      ...subject,
+      atMs: parts.clock.nowMs(),
+      step: "credential",
+      message: `somebody sent ${what}`,
+    });
+  }
+  return new AppError("forbidden", "not a member of this cluster");
+}
+
+function eventOf(report: PhaseReport, subject: Subject, atMs: number): BootEvent {
+  const { phase, message, uptimeSeconds } = report;
+  const uptime = uptimeSeconds === undefined ? {} : { uptimeSeconds };
+  if (phase === "failed")
+    return { kind: "failed", ...subject, atMs, message: message ?? "for a reason it did not tell" };
+  if (phase === "stopping") return { kind: "stopping", ...subject, atMs };
+  if (phase === "starting")
+    return { kind: "starting", ...subject, atMs, ...uptime, ...(message === undefined ? {} : { message }) };
+  return { kind: phase, ...subject, atMs, ...uptime };
+}

@@ -1,0 +1,142 @@
+import type { CertificateRequest } from "../../../common/membership.ts";
+import { z } from "zod";
+import {
+  type CredentialRequest,
+  type NodeReport,
+  type PhaseReport,
+  type StorageReport,
+  storageTextLimit,
+  type WipeRequest,
+} from "../../../common/contract.ts";
+
+/** The agent's contract as checks: a node is a machine on the network like any other. */
+
+const count = z.int().min(0);
+const size = z.number().min(0);
+const word = z.string().max(200);
+
+export const phaseReportSchema: z.ZodType<PhaseReport> = z.strictObject({
+  phase: z.enum(["starting", "root", "up", "stopping", "failed"]),
+  message: z.string().max(8000).exactOptional(),
+  uptimeSeconds: size.exactOptional(),
+});
+
+export const certificateRequestSchema: z.ZodType<CertificateRequest> = z.strictObject({
+  publicKey: z.string().max(1000),
+});
+
+export const credentialRequestSchema: z.ZodType<CredentialRequest> = z.strictObject({
+  credentialDigest: z.string().regex(/^[0-9a-f]{64}$/, "expected a SHA-256 digest in lower-case hexadecimal"),
+});
+
+const nic = z.strictObject({
+  name: word,
+  mac: word,
+  driver: word,
+  pciAddress: word.exactOptional(),
+  pciId: word.exactOptional(),
+  pciSubsystemId: word.exactOptional(),
+  port: count,
+  linkUp: z.boolean(),
+  speedMbps: size.exactOptional(),
+});
+
+const disk = z.strictObject({
+  name: word,
+  bytes: size,
+  model: word.exactOptional(),
+  serial: word.exactOptional(),
+  rotational: z.boolean(),
+  path: word.exactOptional(),
+});
+
+const hardware = z.strictObject({
+  cpu: z.strictObject({ model: word, sockets: count, cores: count, threads: count, mhz: size }),
+  memoryBytes: size,
+  nics: z.array(nic).max(256),
+  disks: z.array(disk).max(1024),
+  kernel: word,
+  uuid: word.exactOptional(),
+  vendor: word.exactOptional(),
+  product: word.exactOptional(),
+  firmware: z.enum(["bios", "uefi"]),
+});
+
+const bond = z.strictObject({
+  name: word,
+  mode: word,
+  active: word.exactOptional(),
+  up: z.boolean(),
+  ports: z.array(z.strictObject({ name: word, up: z.boolean(), failures: count })).max(256),
+  failovers: count,
+});
+
+const reason = z.string().max(storageTextLimit);
+
+export const storageReportSchema: z.ZodType<StorageReport> = z.strictObject({
+  arrays: z
+    .array(
+      z.strictObject({
+        name: word,
+        level: count,
+        state: z.enum([
+          "clean",
+          "building",
+          "degraded",
+          "rebuilding",
+          "checking",
+          "reshaping",
+          "failed",
+          "absent",
+        ]),
+        devices: count,
+        working: z.int(),
+        bytes: size,
+        percent: z.number().min(0).max(100).exactOptional(),
+        created: z.boolean(),
+      }),
+    )
+    .max(256),
+  filesystems: z
+    .array(z.strictObject({ target: reason, on: word, type: word, mounted: z.boolean() }))
+    .max(256),
+  refusals: z.array(z.strictObject({ subject: reason, reason })).max(256),
+  disks: z
+    .array(
+      z.strictObject({
+        name: word,
+        content: reason,
+        bytes: size,
+        serial: word.exactOptional(),
+        path: word.exactOptional(),
+      }),
+    )
+    .max(1024),
+  done: z.array(reason).max(100),
+});
+
+export const wipeRequestSchema: z.ZodType<WipeRequest> = z.strictObject({
+  id: word,
+  nonce: z.string().min(16).max(100),
+});
+
+export const nodeReportSchema: z.ZodType<NodeReport> = z.strictObject({
+  uptimeSeconds: size,
+  load: z.strictObject({
+    average: z.tuple([size, size, size]),
+    runnable: count,
+    memoryAvailableBytes: size,
+    cpuBusy: z.number().min(0).max(1),
+  }),
+  hardware: hardware.exactOptional(),
+  bonds: z.array(bond).max(64).exactOptional(),
+  missingPorts: z.array(word).max(256).exactOptional(),
+  storage: storageReportSchema.exactOptional(),
+  jobs: z
+    .strictObject({
+      guests: count,
+      drained: z.boolean(),
+      reboot: z.strictObject({ jobsLeft: count, fault: word.exactOptional() }).exactOptional(),
+    })
+    .exactOptional(),
+});

@@ -1,0 +1,103 @@
+import { optionText } from "../../dhcp/option-text.ts";
+import { type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../../lib/ipv4.ts";
+import { nextMac } from "../../lib/mac.ts";
+import type { DescribedNode } from "../../model/description.ts";
+import { nextRelayPort } from "../../model/machine-identity.ts";
+import { naturalOrder } from "../../model/natural-order.ts";
+import { expandNewNames, foldNames } from "../../model/node-range.ts";
+
+/** Nodes that are written as one: `range` is `n[001-016]`, the first is the one that the others count up from. */
+export type NodeRun = { range: string; first: DescribedNode; count: number };
+
+/** All nodes in their natural order, those that follow one another and count up in everything folded into one. */
+export function foldNodes(nodes: readonly DescribedNode[]): NodeRun[] {
+  const sorted = [...nodes].sort((one, other) => naturalOrder(one.name, other.name));
+  const runs: NodeRun[] = [];
+  for (let at = 0; at < sorted.length;) {
+    const first = sorted[at] as DescribedNode;
+    const alike = likeness(first);
+    let count = 1;
+    for (let next = sorted[at + 1]; next !== undefined; next = sorted[at + count]) {
+      if (!follows(first, next, count) || likeness(next) !== alike) break;
+      count += 1;
+    }
+    const members = sorted.slice(at, at + count);
+    const range = rangeOf(members.map((node) => node.name));
+    if (range === undefined)
+      runs.push(...members.map((node) => ({ range: node.name, first: node, count: 1 })));
+    else runs.push({ range, first, count });
+    at += count;
+  }
+  return runs;
+}
+
+/** As a range that names exactly these, in this order; undefined where there is none. */
+function rangeOf(names: readonly string[]): string | undefined {
+  const range = foldNames(names);
+  return range.includes(",") && !range.includes("[") ? undefined : sameNames(range, names);
+}
+
+function sameNames(range: string, names: readonly string[]): string | undefined {
+  const expanded = expandNewNames(range);
+  return expanded.length === names.length && expanded.every((name, at) => name === names[at])
+    ? range
+    : undefined;
+}
+
+/** Everything of a node that all nodes of a range have alike. */
+function likeness(node: DescribedNode): string {
+  const { groups, image, loader, kernelArguments, options = [], settings, macs, ip, relayPort } = node;
+  return JSON.stringify([
+    groups,
+    image,
+    loader,
+    kernelArguments,
+    options.map(optionText),
+    settings,
+    macs.length,
+    ip === undefined,
+    relayPort === undefined,
+  ]);
+}
+
+/** True where the node is what the first one is, `step` places on; what cannot count up may not be there. */
+function follows(first: DescribedNode, node: DescribedNode, step: number): boolean {
+  const { uuid, clientIds = [], machineId, sshHostKey } = node;
+  const isAlone = [first, node].some(
+    (each) => each.uuid !== undefined || (each.clientIds ?? []).length > 0 || each.machineId !== undefined,
+  );
+  if (
+    isAlone ||
+    uuid !== undefined ||
+    clientIds.length > 0 ||
+    machineId !== undefined ||
+    sshHostKey !== undefined
+  )
+    return false;
+  return (
+    node.name === nextName(first.name, step) &&
+    node.macs.every((mac, at) => {
+      const start = first.macs[at];
+      return start !== undefined && nextMac(start, step) === mac;
+    }) &&
+    (node.ip === undefined || first.ip === undefined || node.ip === nextIp(first.ip, step)) &&
+    (node.relayPort === undefined ||
+      first.relayPort === undefined ||
+      nextRelayPort(first.relayPort, step) === node.relayPort)
+  );
+}
+
+/** The last number of a name counts up, keeping its width. */
+function nextName(name: string, step: number): string | undefined {
+  const found = /^(?<before>.*?)(?<digits>\d{1,15})(?<after>\D*)$/.exec(name)?.groups;
+  if (found === undefined) return undefined;
+  const { before = "", digits = "", after = "" } = found;
+  const counted = String(Number(digits) + step);
+  const width = digits.startsWith("0") ? digits.length : 1;
+  return before + counted.padStart(width, "0") + after;
+}
+
+function nextIp(ip: Ipv4, step: number): Ipv4 | undefined {
+  const value = ipv4ToNumber(ip) + step;
+  return value < 2 ** 32 ? ipv4FromNumber(value) : undefined;
+}

@@ -1,0 +1,186 @@
+import { readOptionValue } from "../../../dhcp/option-text.ts";
+import { parseIpv4 } from "../../../lib/ipv4.ts";
+import { parseMac } from "../../../lib/mac.ts";
+import type { DescribedNode } from "../../../model/description.ts";
+import { parseClientId } from "../../../model/machine-identity.ts";
+import type { DhcpOption } from "../../../model/node.ts";
+import { parseDhcpd, type Statement, type Word } from "./dhcpd-statements.ts";
+import { type Imported, ImportNotes } from "./notes.ts";
+
+/** Where a statement stands: the groups around it, the innermost first. */
+type Around = { groups: readonly string[]; place: "file" | "network" | "group" };
+
+/**
+ * Reads the `host` blocks of a dhcpd.conf(5), wherever they stand. A `group` around hosts becomes a group, with the options that it sets; what subnets and the
+ * file itself set is for networks and the site, and is left to the head's configuration. @throws AppError("invalid") with the line
+ */
+export function importDhcpd(text: string, file: string): Imported {
+  const notes = new ImportNotes();
+  for (const statement of parseDhcpd(text, file)) read(statement, { groups: [], place: "file" }, notes);
+  return notes.result();
+}
+
+function read(statement: Statement, around: Around, notes: ImportNotes): void {
+  const { line, words, block = [] } = statement;
+  const keyword = words[0]?.text.toLowerCase() ?? "";
+  if (keyword === "host" && statement.block !== undefined) return readHost(statement, around, notes);
+  if (keyword === "group" && statement.block !== undefined) return readGroup(statement, around, notes);
+  if (keyword === "subnet" || keyword === "shared-network" || keyword === "subnet6") {
+    notes.leave(line, shown(words), "is a network: it belongs into the head's configuration (networks)");
+    for (const each of block) read(each, { ...around, place: "network" }, notes);
+    return undefined;
+  }
+  if (keyword === "include")
+    return notes.leave(line, shown(words), "names another file, which is not read: import that one too");
+  if (keyword === "option" && around.place === "group") return readGroupOption(statement, around, notes);
+  return leaveBlock(statement, reasonOf(keyword, around.place), notes);
+}
+
+/** A statement, and all that stands in its block. */
+function leaveBlock({ line, words, block = [] }: Statement, why: string, notes: ImportNotes): void {
+  notes.leave(line, shown(words), why);
+  for (const each of block) leaveBlock(each, "stands in a block that is not taken over", notes);
+}
+
+function reasonOf(keyword: string, place: Around["place"]): string {
+  const bootReason = bootReasons.has(keyword)
+    ? "the head knows by itself what a machine's firmware is to load"
+    : undefined;
+  if (bootReason !== undefined) return bootReason;
+  if (/^(?:min-|max-|default-)?lease-time$/.test(keyword))
+    return "lease times are a network's: leaseSeconds in the head's configuration";
+  if (/^(?:class|subclass|if|elsif|else|match|on|switch)$/.test(keyword))
+    return "is a condition, and nodes and groups hold always";
+  if (place === "network") return "is of a network: it belongs into the head's configuration (networks)";
+  if (place === "file")
+    return keyword === "option"
+      ? "is for all: options in the head's configuration"
+      : "is the server's own, and the head has its own configuration";
+  return "there is nothing like it for nodes or groups";
+}
+
+const bootReasons = new Set(["filename", "next-server", "server-name"]);
+
+function readGroup({ line, words, block = [] }: Statement, around: Around, notes: ImportNotes): void {
+  const given = words[1]?.text;
+  const told = given === undefined ? `group-${line}` : notes.groupName(line, given);
+  const isTaken = told !== undefined && notes.hasGroup(told);
+  const name = told === undefined || isTaken ? `group-${line}` : told;
+  if (given === undefined || name !== told)
+    notes.leave(line, shown(words), `has no name of its own, the group is called ${name}`);
+  const [parent] = around.groups;
+  notes.setGroup({ name, ...(parent === undefined ? {} : { groups: [parent] }), kernelArguments: [] });
+  for (const each of block) read(each, { groups: [name, ...around.groups], place: "group" }, notes);
+}
+
+function readGroupOption(statement: Statement, { groups }: Around, notes: ImportNotes): void {
+  const option = optionOf(statement, notes);
+  if (option !== undefined) notes.addOption(groups[0] ?? "", option);
+}
+
+function readHost(statement: Statement, { groups }: Around, notes: ImportNotes): void {
+  const { line, words, block = [] } = statement;
+  const name = notes.nodeName(line, words[1]?.text ?? "");
+  if (name === undefined) return leaveBlock(statement, "is no node", notes);
+  if (notes.node(name) !== undefined) return notes.leave(line, shown(words), `there is a host ${name} above`);
+  const node: { -readonly [Key in keyof DescribedNode]: DescribedNode[Key] } = {
+    name,
+    macs: [],
+    groups: groups.slice(0, 1),
+    kernelArguments: [],
+  };
+  const options = new Map<number, DhcpOption>();
+  for (const each of block) {
+    const fault = readHostStatement(each, node, options, notes);
+    if (fault !== undefined) leaveBlock(each, fault, notes);
+  }
+  if (options.size > 0) node.options = [...options.values()].sort((left, right) => left.code - right.code);
+  notes.setNode(node);
+}
+
+type Draft = { -readonly [Key in keyof DescribedNode]: DescribedNode[Key] };
+
+/** The reason why the statement was not taken, or was taken in part only. */
+function readHostStatement(
+  statement: Statement,
+  node: Draft,
+  options: Map<number, DhcpOption>,
+  notes: ImportNotes,
+): string | undefined {
+  const { words } = statement;
+  const values = words.slice(1).filter(({ text }) => text !== ",");
+  switch (words[0]?.text.toLowerCase()) {
+    case "hardware": {
+      const mac = parseMac(values[1]?.text ?? "");
+      if (values[0]?.text.toLowerCase() !== "ethernet" || mac === undefined) return "is no Ethernet address";
+      node.macs = [...node.macs, mac];
+      return undefined;
+    }
+    case "fixed-address": {
+      const [ip, ...others] = values.map(({ text }) => parseIpv4(text));
+      if (ip === undefined) return "is no IPv4 address: the head asks no name server for it";
+      node.ip = ip;
+      return others.length === 0 ? undefined : `a node has one address, ${ip} was taken`;
+    }
+    case "option": {
+      return readHostOption(statement, node, options, notes);
+    }
+    case "dynamic":
+    case "deleted": {
+      return "was written by dhcpd itself";
+    }
+    case "include": {
+      return "names another file, which is not read: import that one too";
+    }
+    default: {
+      return reasonOf(words[0]?.text.toLowerCase() ?? "", "group");
+    }
+  }
+}
+
+function readHostOption(
+  statement: Statement,
+  node: Draft,
+  options: Map<number, DhcpOption>,
+  notes: ImportNotes,
+): string | undefined {
+  const [, name, value] = statement.words;
+  if (name?.text === "host-name") {
+    const told = value?.text.split(".")[0]?.toLowerCase();
+    return told === node.name ? undefined : `a node is told its own name, which is ${node.name}`;
+  }
+  if (name?.text === "dhcp-client-identifier") {
+    const id = parseClientId(value?.quoted === true ? `text:${value.text}` : (value?.text ?? ""));
+    if (id === undefined) return "is no client identifier of 2 to 255 bytes";
+    node.clientIds = [id];
+    return undefined;
+  }
+  const option = optionOf(statement, notes);
+  if (option !== undefined) options.set(option.code, option);
+  return undefined;
+}
+
+/** dhcp-options(5) has some names that differ from ours. */
+const optionNames: Readonly<Record<string, string>> = {
+  "rfc3442-classless-static-routes": "classless-routes",
+  "dhcp-renewal-time": "renewal-time",
+  "dhcp-rebinding-time": "rebinding-time",
+  "vendor-class-identifier": "vendor-class",
+  "tftp-server-name": "tftp-server",
+  "bootfile-name": "boot-file",
+};
+
+/** The option of `option NAME VALUE, VALUE`; undefined, and noted, where it cannot be one of ours. */
+function optionOf({ line, words }: Statement, notes: ImportNotes): DhcpOption | undefined {
+  const [, name, ...rest] = words;
+  const value = rest.map(({ text }) => text).join("");
+  const read = readOptionValue(optionNames[name?.text ?? ""] ?? name?.text ?? "", value);
+  if ("option" in read) return read.option;
+  notes.leave(line, shown(words), read.fault);
+  return undefined;
+}
+
+function shown(words: readonly Word[]): string {
+  const texts = words.map(({ text, quoted }) => (quoted ? JSON.stringify(text) : text));
+  return texts.join(" ").replaceAll(" ,", ",");
+}

@@ -1,0 +1,36 @@
+import { join } from "node:path";
+import { Worker } from "node:worker_threads";
+import type { Description, DescriptionFault } from "../../model/description.ts";
+import { checkFaults, type ClusterText } from "./read-cluster.ts";
+
+/** What the thread is given; `found`: faults of the description, whose places in the text are wanted. */
+export type ReadRequest = { text: string; file: string; found: readonly DescriptionFault[] };
+
+/**
+ * Reads a cluster file beside the thread that answers packets: a file of a thousand nodes takes a third of a second. Faults that are found later are
+ * placed by reading the text once more, as there mostly are none.
+ */
+export async function readClusterAside(
+  text: string,
+  file: string,
+): Promise<{ description: Description; check: (found: readonly DescriptionFault[]) => Promise<void> }> {
+  const { description, faults } = await readInThread({ text, file, found: [] });
+  return {
+    description,
+    check: async (found) => {
+      const placed = found.length === 0 ? faults : (await readInThread({ text, file, found })).faults;
+      checkFaults(file, placed);
+    },
+  };
+}
+
+function readInThread(request: ReadRequest): Promise<ClusterText> {
+  const { promise, resolve, reject } = Promise.withResolvers<ClusterText>();
+  const thread = new Worker(join(import.meta.dirname, "read-thread.ts"), { workerData: request });
+  thread.once("message", resolve);
+  thread.once("error", reject);
+  thread.once("exit", () =>
+    reject(new Error("the thread that reads a cluster file has ended without an answer")),
+  );
+  return promise;
+}

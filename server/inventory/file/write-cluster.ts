@@ -1,0 +1,133 @@
+import { Document, isCollection, isScalar, visit } from "yaml";
+import { optionNameAndText, readOptionValue } from "../../dhcp/option-text.ts";
+import type { DescribedNode, Description } from "../../model/description.ts";
+import { clientIdText, relayPortText } from "../../model/machine-identity.ts";
+import { naturalOrder } from "../../model/natural-order.ts";
+import type { DhcpOption, Group } from "../../model/node.ts";
+import { secretPathsOf, withoutSecrets } from "../../model/settings/secret-files.ts";
+import type { Settings } from "../../model/settings/settings.ts";
+import { foldNodes, type NodeRun } from "./fold-nodes.ts";
+
+/** The version of the form of cluster files. */
+export const clusterFileVersion = 1;
+
+/** Collections that take more than this are written a line an item. */
+const longestFlow = 100;
+
+/**
+ * The whole description as a cluster file: the same description always gives the same text. Without `secrets` the texts of secret files, the
+ * machine ids and the host keys are left out, and nodes that count up are folded.
+ */
+export function writeCluster(description: Description, { secrets }: { secrets: boolean }): string {
+  const { groups, nodes } = description;
+  const hidden = secrets ? new Set<string>() : secretPathsOf([...groups, ...nodes]);
+  const shown = nodes.map((node) => (secrets ? node : withoutIdentity(node, hidden)));
+  const file = new Map<string, unknown>([["version", clusterFileVersion]]);
+  const sorted = [...groups].sort((one, other) => naturalOrder(one.name, other.name));
+  if (sorted.length > 0)
+    file.set("groups", new Map(sorted.map((group) => [group.name, groupEntry(group, hidden)])));
+  if (nodes.length > 0)
+    file.set("nodes", new Map(foldNodes(shown).map((run) => [run.range, nodeEntry(run)])));
+  return textOf(file);
+}
+
+function withoutIdentity(node: DescribedNode, hidden: ReadonlySet<string>): DescribedNode {
+  const { machineId: _id, sshHostKey: _key, settings, ...rest } = node;
+  return settings === undefined ? rest : { ...rest, settings: withoutSecrets(settings, hidden) };
+}
+
+/** Only what is said. */
+function said(entries: readonly (readonly [string, unknown])[]): Map<string, unknown> {
+  return new Map(entries.filter(([, value]) => value !== undefined));
+}
+
+function groupEntry(group: Group, hidden: ReadonlySet<string>): Map<string, unknown> {
+  const { groups = [], settings, ...values } = group;
+  return said([
+    ["groups", listed(groups)],
+    ...inheritedEntries(values),
+    ["settings", settings === undefined ? undefined : plain(withoutSecrets(settings, hidden))],
+  ]);
+}
+
+function nodeEntry({ first, count }: NodeRun): Map<string, unknown> {
+  const { macs, ip, uuid, clientIds = [], relayPort, groups, settings, machineId, sshHostKey } = first;
+  const counting = count > 1 ? "+" : "";
+  return said([
+    ["macs", listed(macs.map((mac) => mac + counting))],
+    ["ip", ip === undefined ? undefined : ip + counting],
+    ["uuid", uuid],
+    ["clientIds", listed(clientIds.map(clientIdText))],
+    ["relayPort", relayPort === undefined ? undefined : counted(relayPortText(relayPort), counting)],
+    ["groups", listed(groups)],
+    ...inheritedEntries(first),
+    ["settings", settings === undefined ? undefined : plain(settings)],
+    ["machineId", machineId],
+    ["sshHostKey", sshHostKey],
+  ]);
+}
+
+/** A port whose name ends in a plus needs one more, or it would be taken for the sign of counting. */
+function counted(text: string, counting: string): string {
+  return counting === "" && text.endsWith("+") ? `${text}+` : text + counting;
+}
+
+function inheritedEntries(values: {
+  image?: string;
+  loader?: string;
+  kernelArguments: readonly string[];
+  options?: readonly DhcpOption[];
+}): (readonly [string, unknown])[] {
+  const options = (values.options ?? []).map(optionEntry);
+  return [
+    ["image", values.image],
+    ["loader", values.loader],
+    ["kernelArguments", listed(values.kernelArguments)],
+    ["options", options.length === 0 ? undefined : new Map(options)],
+  ];
+}
+
+function listed<T>(items: readonly T[]): readonly T[] | undefined {
+  return items.length === 0 ? undefined : items;
+}
+
+/** Without what JSON does not have either. */
+function plain(settings: Settings): unknown {
+  return JSON.parse(JSON.stringify(settings));
+}
+
+/** Several values as a list, where that says the same. */
+function optionEntry(option: DhcpOption): readonly [string, string | readonly string[]] {
+  const { name, value } = optionNameAndText(option);
+  const items = value.split(", ");
+  if (items.length === 1) return [name, value];
+  const read = readOptionValue(name, items.join(","));
+  const isSame = "option" in read && Buffer.compare(read.option.value, option.value) === 0;
+  return [name, isSame ? items : value];
+}
+
+function textOf(file: ReadonlyMap<string, unknown>): string {
+  const document = new Document(file, { aliasDuplicateObjects: false });
+  visit(document, (_, node, path) => {
+    if (isScalar(node) && typeof node.value === "string" && !isPlainText(node.value))
+      node.type = "QUOTE_DOUBLE";
+    // The file's own maps, and a group or node each, have lines of their own.
+    if (isCollection(node) && path.filter(isCollection).length > 2 && isShort(node.toJSON()))
+      node.flow = true;
+    return undefined;
+  });
+  return document.toString({ lineWidth: 0, blockQuote: "literal", flowCollectionPadding: false });
+}
+
+/** Text that every form of YAML gives back as it was: printable, with line ends that nothing changes. */
+function isPlainText(text: string): boolean {
+  return (
+    /^[\n -~\u00A1-\uD7FF\uF900-\uFDCF]*$/.test(text) &&
+    !/[ \t]+\n|^\s|\s$|[\u2028\u2029]/.test(text.replace(/\n$/, ""))
+  );
+}
+
+function isShort(value: unknown): boolean {
+  const text = JSON.stringify(value);
+  return text.length <= longestFlow && !text.includes(String.raw`\n`);
+}

@@ -1,0 +1,25 @@
+import { bondOptionFaults } from "../../model/settings/bond-options.ts";
+import type { Bond } from "../../model/settings/settings.ts";
+import type { Report } from "./finding.ts";
+
+/** What is wrong with a bond by itself. `ports`: those it names, in whichever way. */
+export function checkBond(
+  bond: Bond,
+  ports: readonly string[],
+  path: readonly string[],
+  report: Report,
+): void {
+  if (bond.ports !== undefined && bond.pairs !== undefined)
+    report(path, "says its ports in two ways: ports; pairs. Keep one");
+  else if (ports.length === 0) report(path, "has no ports");
+  if (bond.lacpFallback !== undefined && bond.mode !== "802.3ad")
+    report([...path, "lacpFallback"], `goes with 802.3ad, not with ${bond.mode ?? "active-backup"}`);
+  for (const { option, message } of bondOptionFaults(bond, ports)) {
+    report([...path, "options", option], message);
+  }
+}
+
+/** A bond whose ports firmware cannot boot by: it does not speak LACP, and the switch lets nothing else through. */
+export function isDeafToFirmware({ mode, lacpFallback }: Bond): boolean {
+  return mode === "802.3ad" && lacpFallback !== true;
+}

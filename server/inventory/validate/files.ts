@@ -1,0 +1,39 @@
+import type { EffectiveSettings } from "../../model/settings/settings.ts";
+import { entriesOf, type Report } from "./finding.ts";
+import { reservedFile } from "./system-places.ts";
+
+/** Without it the head would take the node for lost. */
+const agentUnit = "provision-agent.service";
+
+/** Over these every node mounts something, after its files are laid onto the root. */
+const alwaysMounted = ["/run", "/tmp", "/shared"];
+
+/** What is wrong with files and services. */
+export function checkFiles(settings: EffectiveSettings, report: Report): void {
+  const files = settings.files ?? {};
+  const mounts = [...alwaysMounted, ...Object.keys(settings.filesystems ?? {})].filter((place) =>
+    place.startsWith("/"),
+  );
+  for (const [name, { template, content }] of entriesOf(files)) {
+    const path = ["files", name];
+    if (template === undefined && content === undefined) report(path, "says neither template nor content");
+    if (template !== undefined && content !== undefined)
+      report(path, "says in two ways what is in it: template; content. Keep one");
+    const reserved = reservedFile(name);
+    if (reserved !== undefined) report(path, `cannot be set: ${reserved}`);
+    const above = parentsOf(name).find((parent) => Object.hasOwn(files, parent));
+    if (above !== undefined) report(path, `lies in ${above}, which is a file`);
+    const mount = mounts.find((place) => name === place || name.startsWith(`${place}/`));
+    if (mount !== undefined) report(path, `would not be seen: ${mount} is mounted over it`);
+  }
+  if (settings.services?.[agentUnit] === "off")
+    report(["services", agentUnit], "cannot be off: the head would take the node for lost");
+}
+
+/** `/a/b/c`: `/a/b`, `/a`. */
+function parentsOf(path: string): string[] {
+  const parents: string[] = [];
+  for (let end = path.lastIndexOf("/"); end > 0; end = path.lastIndexOf("/", end - 1))
+    parents.push(path.slice(0, end));
+  return parents;
+}

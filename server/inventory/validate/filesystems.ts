@@ -1,0 +1,65 @@
+import type { EffectiveSettings, FileSystem } from "../../model/settings/settings.ts";
+import { entriesOf, type Report } from "./finding.ts";
+import { systemPlace } from "./system-places.ts";
+
+/** Characters of a label (mkfs.xfs(8), e2label(8), mkswap(8)). */
+const longestLabel: Readonly<Record<NonNullable<FileSystem["type"]>, number>> = {
+  ext4: 16,
+  xfs: 12,
+  btrfs: 16,
+  swap: 15,
+};
+
+/** What is wrong with file systems and swap. */
+export function checkFileSystems(settings: EffectiveSettings, report: Report): void {
+  const carriers = new Map<string, string>();
+  const labels = new Map<string, string>();
+  for (const [name, filesystem] of entriesOf(settings.filesystems)) {
+    const path = ["filesystems", name];
+    checkPlace(name, filesystem, path, report);
+    checkCarrier(filesystem, settings, path, report);
+    const { on, label, type } = filesystem;
+    const carrier = on === undefined ? undefined : "array" in on ? `array ${on.array}` : undefined;
+    const other = carrier === undefined ? undefined : carriers.get(carrier);
+    if (carrier !== undefined && other === undefined) carriers.set(carrier, name);
+    if (other !== undefined) report([...path, "on"], `the ${carrier} carries ${other} already`);
+    if (label === undefined) continue;
+    const twin = labels.get(label);
+    if (twin === undefined) labels.set(label, name);
+    else report([...path, "label"], `${label} is the label of ${twin} already`);
+    if (type !== undefined && label.length > longestLabel[type])
+      report(
+        [...path, "label"],
+        `${label} has ${label.length} characters, ${type} takes ${longestLabel[type]}`,
+      );
+  }
+}
+
+function checkPlace(name: string, { type, mode }: FileSystem, path: readonly string[], report: Report): void {
+  const isPlace = name.startsWith("/");
+  if (type === undefined) report(path, "has no type: say ext4, xfs, btrfs or swap");
+  else if (type === "swap" && isPlace)
+    report(path, "swap is not mounted: give it a name instead of a mount point");
+  else if (type !== "swap" && !isPlace) report(path, `${type} needs a mount point such as /${name}`);
+  if (type === "swap" && mode !== undefined) report([...path, "mode"], "swap has no permissions");
+  const system = isPlace ? systemPlace(name) : undefined;
+  if (system !== undefined) report(path, `${name} cannot be mounted over: ${system}`);
+}
+
+function checkCarrier(
+  { on }: FileSystem,
+  settings: EffectiveSettings,
+  path: readonly string[],
+  report: Report,
+): void {
+  const at = [...path, "on"];
+  if (on === undefined) report(path, "lies on nothing: say on: {array: NAME} or on: {disk: NAME}");
+  else if ("array" in on) {
+    if (settings.arrays?.[on.array] === undefined) report(at, `there is no array ${on.array}`);
+  } else {
+    const disk = settings.disks?.[on.disk];
+    if (disk === undefined) report(at, `there is no disk ${on.disk} in disks`);
+    else if ((disk.count ?? 1) > 1)
+      report(at, `${on.disk} means ${disk.count} disks, a file system lies on one`);
+  }
+}

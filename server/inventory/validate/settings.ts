@@ -1,0 +1,116 @@
+import { formatIpv4Range, formatSubnet, type Ipv4, isIpv4, subnetContains } from "../../lib/ipv4.ts";
+import { type Network, poolOf } from "../../model/network.ts";
+import type { EffectiveSettings } from "../../model/settings/settings.ts";
+import { checkAddresses, contains, type SaidAddress, saidAddresses } from "./addresses.ts";
+import { isDeafToFirmware } from "./bonds.ts";
+import { checkDisks } from "./disks.ts";
+import { checkFiles } from "./files.ts";
+import { checkFileSystems } from "./filesystems.ts";
+import { entriesOf, type Finding, type Report } from "./finding.ts";
+import { checkLinks, portsOf } from "./links.ts";
+
+/** What settings must fit besides themselves. */
+export type CheckedSite = {
+  networks: readonly Pick<Network, "subnet" | "wire" | "pools" | "router">[];
+  /** The head's own. */
+  address: Ipv4;
+};
+
+const kept = new WeakMap<CheckedSite, WeakMap<EffectiveSettings, readonly Finding[]>>();
+
+/** Checks the settings of a node as a whole, by themselves and against the site's networks. Made once for as long as there are these settings. */
+export function checkSettings(settings: EffectiveSettings, site: CheckedSite): readonly Finding[] {
+  let ofSite = kept.get(site);
+  if (ofSite === undefined) kept.set(site, (ofSite = new WeakMap()));
+  let findings = ofSite.get(settings);
+  if (findings === undefined) ofSite.set(settings, (findings = findingsOf(settings, site)));
+  return findings;
+}
+
+function findingsOf(settings: EffectiveSettings, site: CheckedSite): Finding[] {
+  const findings: Finding[] = [];
+  const report: Report = (path, message) => findings.push({ path, message });
+  checkLinks(settings, report);
+  checkAddresses(settings, report);
+  for (const address of saidAddresses(settings)) {
+    const fault = siteFault(address, site);
+    if (fault !== undefined) report(address.path, `${address.text} ${fault}`);
+  }
+  checkDisks(settings, report);
+  checkFileSystems(settings, report);
+  checkFiles(settings, report);
+  return findings;
+}
+
+/** What keeps an address from being one of the networks that the head serves. */
+function siteFault(address: SaidAddress, { networks, address: head }: CheckedSite): string | undefined {
+  const { ip } = address;
+  if (!isIpv4(ip)) return undefined;
+  const network = networks.find(({ subnet }) => subnetContains(subnet, ip));
+  if (network === undefined) {
+    const inside = networks.find(({ subnet }) => contains(address, subnet.base));
+    return inside === undefined ? undefined : `overlaps the network ${formatSubnet(inside.subnet)}`;
+  }
+  if (address.bits !== network.subnet.bits)
+    return `is of the network ${formatSubnet(network.subnet)}: write ${ip}/${network.subnet.bits}`;
+  if (ip === head) return "is the head's own address";
+  if (ip === network.router) return "is the router's address";
+  const pool = poolOf(ip, network);
+  return pool === undefined ? undefined : `lies in the pool ${formatIpv4Range(pool)} of unknown machines`;
+}
+
+/** The node that has the settings. */
+export type CheckedMachine = { ip: Ipv4; macs: readonly string[] };
+
+/** What is wrong with settings for one node and not for every other. */
+export function checkMachine(settings: EffectiveSettings, machine: CheckedMachine): Finding[] {
+  const findings: Finding[] = [];
+  const report: Report = (path, message) => findings.push({ path, message });
+  const macs = new Set(machine.macs);
+  for (const [name, { mac }] of entriesOf(settings.interfaces)) {
+    if (mac !== undefined && !macs.has(mac.toLowerCase()))
+      report(["interfaces", name, "mac"], `${mac} is no port of the node's: --add-mac makes it one`);
+  }
+  checkBootPort(settings, machine, report);
+  checkOwnAddress(settings, machine, report);
+  return findings;
+}
+
+/** Firmware boots by some port: with all of them in bonds that are deaf to it the node would never come up again. */
+function checkBootPort(settings: EffectiveSettings, { macs }: CheckedMachine, report: Report): void {
+  const deaf = entriesOf(settings.bonds).filter(([, bond]) => isDeafToFirmware(bond));
+  if (deaf.length === 0) return;
+  const lost = new Set(deaf.flatMap(([, bond]) => portsOf(bond)));
+  const interfaces = entriesOf(settings.interfaces);
+  if (interfaces.some(([name]) => !lost.has(name))) return;
+  const described = new Set(interfaces.map(([, { mac }]) => mac?.toLowerCase()));
+  if (!described.has(undefined) && macs.some((mac) => !described.has(mac))) return;
+  for (const [name] of deaf) report(["bonds", name, "mode"], deafText);
+}
+
+const deafText =
+  "802.3ad speaks LACP, which no firmware does, and no port is left to boot by: say lacpFallback: true if its switch lets a port through before it hears LACP (Arista port-channel lacp fallback, Juniper force-up, Cisco no lacp suspend-individual), or leave a port out of the bond";
+
+/** The head knows a node by one address, and its root is mounted from there: some link has to have it. */
+function checkOwnAddress(settings: EffectiveSettings, { ip }: CheckedMachine, report: Report): void {
+  const { interfaces, bonds, vlans, bridges } = settings;
+  const parts = new Set([
+    ...entriesOf(bonds).flatMap(([, bond]) => portsOf(bond)),
+    ...entriesOf(bridges).flatMap(([, { ports = [] }]) => ports),
+  ]);
+  const tops = entriesOf({ interfaces, bonds, vlans, bridges }).flatMap(([kind, section]) =>
+    entriesOf<{ addresses?: readonly string[] }>(section)
+      .filter(([name]) => !parts.has(name))
+      .map(([name, { addresses }]) => ({ path: [kind, name, "addresses"], addresses })),
+  );
+  const [first] = tops;
+  if (first === undefined) return;
+  const has = tops.some(
+    ({ addresses }) =>
+      addresses === undefined ||
+      addresses.includes("dhcp") ||
+      addresses.some((text) => text.startsWith(`${ip}/`)),
+  );
+  if (!has)
+    report(first.path, "no link has the node's own address: on one of them say dhcp, or no addresses at all");
+}

@@ -1,0 +1,135 @@
+import type { Lineage } from "../lineage.ts";
+import type { ClusterNode } from "../node.ts";
+import { type Shape, settingsShape } from "./shape.ts";
+import type { EffectiveSettings, Settings } from "./settings.ts";
+
+/** Settings and whose they are: `node`, `group compute`, `group compute > rack1`. */
+export type SettingsLayer = { settings: Settings; from: string };
+
+/** One value in force: `path` is `["bonds", "bond0", "options", "miimon"]`. */
+export type SettingOrigin = { path: readonly string[]; value: unknown; from: string };
+
+/** What of a node its settings depend on. */
+type Inheriting = Pick<ClusterNode, "groups" | "settings">;
+type Lineages = { lineage: (groups: readonly string[]) => Lineage };
+
+/** Of a lineage: what its groups make together. */
+const ofLineage = new WeakMap<Lineage, EffectiveSettings>();
+/** Of a node: for as long as it has the lineage. */
+const ofNode = new WeakMap<Inheriting, { lineage: Lineage; settings: EffectiveSettings }>();
+
+/**
+ * What holds for a node. Made once for as long as neither it nor a group of its changes; nodes of like groups that set nothing themselves have the very same
+ * object, so what follows from it can be kept by it.
+ */
+export function effectiveSettings(node: Inheriting, { lineage: lineages }: Lineages): EffectiveSettings {
+  const lineage = lineages(node.groups);
+  if (node.settings === undefined) return settingsOfLineage(lineage);
+  const known = ofNode.get(node);
+  if (known?.lineage === lineage) return known.settings;
+  const settings = mergedSettings(layersOf(node, lineage));
+  ofNode.set(node, { lineage, settings });
+  return settings;
+}
+
+/** Every value that holds for a node, and who says so, in the order of the sections. */
+export function settingOrigins(node: Inheriting, { lineage }: Lineages): SettingOrigin[] {
+  return originsOf(layersOf(node, lineage(node.groups)));
+}
+
+function settingsOfLineage(lineage: Lineage): EffectiveSettings {
+  let settings = ofLineage.get(lineage);
+  if (settings === undefined) ofLineage.set(lineage, (settings = mergedSettings(layersOfLineage(lineage))));
+  return settings;
+}
+
+function layersOf(node: Inheriting, lineage: Lineage): SettingsLayer[] {
+  const groups = layersOfLineage(lineage);
+  return node.settings === undefined ? groups : [{ settings: node.settings, from: "node" }, ...groups];
+}
+
+function layersOfLineage(lineage: Lineage): SettingsLayer[] {
+  return lineage.flatMap(({ group: { settings }, from }) =>
+    settings === undefined ? [] : [{ settings, from }],
+  );
+}
+
+/** What several layers make together, the nearest first. */
+export function mergedSettings(layers: readonly SettingsLayer[]): EffectiveSettings {
+  return merged(settingsShape, said(layers), [], () => {}) ?? {};
+}
+
+/** Every value of `mergedSettings` and whose it is. */
+export function originsOf(layers: readonly SettingsLayer[]): SettingOrigin[] {
+  const origins: SettingOrigin[] = [];
+  merged(settingsShape, said(layers), [], (origin) => origins.push(origin));
+  return origins;
+}
+
+/** What a layer says at one place. */
+type Said = { value: unknown; from: string };
+
+function said(layers: readonly SettingsLayer[]): Said[] {
+  return layers.map(({ settings, from }) => ({ value: settings, from }));
+}
+
+/** `layers`: those that say something at this place, the nearest first. */
+function merged(
+  shape: Shape,
+  layers: readonly Said[],
+  path: readonly string[],
+  note: (origin: SettingOrigin) => void,
+): unknown {
+  const [nearest] = layers;
+  if (nearest === undefined) return undefined;
+  if (shape.kind !== "named" && shape.kind !== "fields") {
+    note({ path, value: nearest.value, from: nearest.from });
+    return nearest.value;
+  }
+  const result: Record<string, unknown> = {};
+  const take = (key: string, part: Shape, some: readonly Said[]): void => {
+    const value = merged(part, sayingOf(key, some), [...path, key], note);
+    if (value !== undefined) result[key] = value;
+  };
+  if (shape.kind === "named") {
+    for (const name of namesOf(layers)) take(name, shape.of, layers);
+  } else {
+    for (const [field, part] of Object.entries(shape.fields)) {
+      take(field, part, layersInForce(field, shape.ways, layers));
+    }
+  }
+  if (Object.keys(result).length > 0) return result;
+  // A thing of which nothing is said is there all the same: `interfaces: {eth0: {}}`.
+  if (path.length !== 2) return undefined;
+  note({ path, value: result, from: nearest.from });
+  return result;
+}
+
+/** The farthest layer's names first: a node's own come after what it inherits. */
+function namesOf(layers: readonly Said[]): Set<string> {
+  return new Set(layers.toReversed().flatMap(({ value }) => Object.keys(value as object)));
+}
+
+/** What the layers say under a key; `null` ends it. */
+function sayingOf(key: string, layers: readonly Said[]): Said[] {
+  const found: Said[] = [];
+  for (const { value, from } of layers) {
+    const one = (value as Record<string, unknown>)[key];
+    if (one === null) break;
+    if (one !== undefined) found.push({ value: one, from });
+  }
+  return found;
+}
+
+/** The layers to which a field may be left: up to the one that says the same thing in another way. */
+function layersInForce(
+  field: string,
+  ways: readonly (readonly string[])[] | undefined,
+  layers: readonly Said[],
+): readonly Said[] {
+  if (ways?.some((way) => way.includes(field)) !== true) return layers;
+  const others = ways.filter((way) => !way.includes(field)).flat();
+  const end = layers.findIndex(({ value }) => others.some((other) => Object.hasOwn(value as object, other)));
+  // One that says both is at fault, and is to be told so.
+  return end === -1 ? layers : layers.slice(0, end + 1);
+}

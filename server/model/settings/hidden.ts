@@ -1,0 +1,32 @@
+import type { SettingOrigin } from "./effective.ts";
+import type { Lineage } from "../lineage.ts";
+import type { Settings } from "./settings.ts";
+
+/** What stands for the text of a secret file wherever it would be shown. */
+export const hiddenText = "(secret)";
+
+/** The files that some of these layers call a secret. What is one for a single layer is one for all: its text may be of any of them. */
+export function secretFiles(own: Settings | undefined, lineage: Lineage): ReadonlySet<string> {
+  const layers = [own, ...lineage.map(({ group }) => group.settings)];
+  return new Set(
+    layers.flatMap((layer) =>
+      Object.entries(layer?.files ?? {}).flatMap(([path, file]) => (file?.secret === true ? [path] : [])),
+    ),
+  );
+}
+
+/** Settings to be shown: the text of secret files is not in them. */
+export function withoutSecrets(settings: Settings, secret: ReadonlySet<string>): Settings {
+  if (secret.size === 0 || settings.files === undefined) return settings;
+  const files = Object.entries(settings.files).map(([path, file]) => [
+    path,
+    file?.content !== undefined && secret.has(path) ? { ...file, content: hiddenText } : file,
+  ]);
+  return { ...settings, files: Object.fromEntries(files) as NonNullable<Settings["files"]> };
+}
+
+/** The same for a single value. */
+export function isSecret({ path }: Pick<SettingOrigin, "path">, secret: ReadonlySet<string>): boolean {
+  const [section, name = "", field] = path;
+  return section === "files" && field === "content" && secret.has(name);
+}

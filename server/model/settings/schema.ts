@@ -1,0 +1,236 @@
+import { z } from "zod";
+import type { Fault } from "../../lib/errors.ts";
+import { parseMac } from "../../lib/mac.ts";
+import {
+  isCleanPath,
+  isSize,
+  isSizeRange,
+  linkNameFault,
+  parseLinkAddress,
+  parseRouteTarget,
+  parseGateway,
+} from "./words.ts";
+import { pathText } from "./path.ts";
+import type { Settings } from "./settings.ts";
+
+/** Longest text of a file, in characters. */
+const longestContent = 1_048_576;
+
+function words(pattern: RegExp, expected: string) {
+  return z.string({ error: `expected ${expected}` }).regex(pattern, `expected ${expected}`);
+}
+
+function read(parse: (text: string) => unknown, expected: string) {
+  return z.string({ error: `expected ${expected}` }).refine((text) => parse(text) !== undefined, {
+    error: ({ input }) => `${JSON.stringify(input)} is not ${expected}`,
+  });
+}
+
+function choice<const T extends readonly string[]>(values: T) {
+  return z.enum(values, { error: `expected ${values.join(", ")}` });
+}
+
+function whole(least: number, most: number, what: string) {
+  const error = `expected ${what}, ${least} to ${most}`;
+  return z.int(error).min(least, error).max(most, error);
+}
+
+/** A thing with fields. What it has besides them is told by `faultsOf`. */
+function thing<T extends z.ZodRawShape>(fields: T) {
+  return z.strictObject(fields, {
+    error: ({ code }) =>
+      code === "invalid_type" ? `expected ${Object.keys(fields).slice(0, 3).join(", ")} …` : undefined,
+  });
+}
+
+const flag = z.boolean("expected true or false");
+const name = words(
+  /^[a-z0-9](?:[a-z0-9_-]{0,30}[a-z0-9])?$/i,
+  "a name of letters, digits, inner hyphens and underscores, at most 32",
+);
+const linkName = z.string("expected a name").superRefine((text, context) => {
+  const fault = linkNameFault(text);
+  if (fault !== undefined) context.addIssue({ code: "custom", message: fault });
+});
+const list = <T>(item: z.ZodType<T>, what: string) => z.array(item, `expected a list of ${what}`).max(256);
+const octal = words(/^[0-7]{3,4}$/, "permissions in octal such as 0644");
+const oneLine = words(/^[^\p{Cc}]{1,256}$/u, "one line of text");
+
+const addressing = {
+  addresses: list(
+    read(
+      (text) => (text === "dhcp" || text === "none" ? text : parseLinkAddress(text)),
+      "dhcp, none, or an address with its prefix such as 10.2.0.1/24",
+    ),
+    "addresses",
+  ).exactOptional(),
+  mtu: whole(68, 65_535, "an MTU").exactOptional(),
+  routes: list(
+    z.strictObject({
+      to: read(parseRouteTarget, "default or a network such as 10.9.0.0/16"),
+      via: read(parseGateway, "an address such as 10.2.0.254").exactOptional(),
+      metric: whole(0, 4_294_967_295, "a metric").exactOptional(),
+    }),
+    "routes",
+  ).exactOptional(),
+};
+
+const networkInterface = thing({
+  mac: read(parseMac, "a MAC address such as 52:54:00:12:34:56").exactOptional(),
+  // As provision-ports.sh names them.
+  card: words(
+    /^(?:onboard|znyx(?:[2-9]|[1-9]\d+)?)$/,
+    "onboard, or znyx for the first four-port card, znyx2 for the second",
+  ).exactOptional(),
+  port: whole(1, 64, "a port of a card").exactOptional(),
+  pci: words(
+    /^[0-9a-f]{4}:[0-9a-f]{2}:[01][0-9a-f]\.[0-7]$/,
+    "a PCI address such as 0000:02:04.0",
+  ).exactOptional(),
+  ...addressing,
+});
+
+const bondOption = z.union(
+  [oneLine, z.number(), list(oneLine, "words")],
+  "expected a word, a number, or a list of words",
+);
+
+const bond = thing({
+  ports: list(linkName, "interfaces").exactOptional(),
+  pairs: list(
+    z.tuple([linkName, linkName], "expected two interfaces"),
+    "pairs of interfaces",
+  ).exactOptional(),
+  mode: choice([
+    "balance-rr",
+    "active-backup",
+    "balance-xor",
+    "broadcast",
+    "802.3ad",
+    "balance-tlb",
+    "balance-alb",
+  ]).exactOptional(),
+  options: z
+    .record(
+      words(/^[a-z][a-z0-9_]{0,31}$/, "an option of the bonding driver"),
+      bondOption.nullable(),
+      "expected options of the bonding driver",
+    )
+    .exactOptional(),
+  lacpFallback: flag.exactOptional(),
+  ...addressing,
+});
+
+const vlan = thing({
+  parent: linkName.exactOptional(),
+  id: whole(1, 4094, "a VLAN's number").exactOptional(),
+  ...addressing,
+});
+
+const bridge = thing({
+  ports: list(linkName, "interfaces, bonds or VLANs").exactOptional(),
+  stp: flag.exactOptional(),
+  ...addressing,
+});
+
+const disk = thing({
+  path: oneLine.exactOptional(),
+  serial: oneLine.exactOptional(),
+  model: oneLine.exactOptional(),
+  size: read((text) => isSizeRange(text) || undefined, "a size such as 18GB or 17GB-19GB").exactOptional(),
+  bus: choice(["scsi", "sata", "nvme", "virtio"]).exactOptional(),
+  rotational: flag.exactOptional(),
+  count: whole(1, 1024, "a number of disks").exactOptional(),
+});
+
+const array = thing({
+  level: z.literal([0, 1, 5, 6, 10], "expected 0, 1, 5, 6 or 10").exactOptional(),
+  disks: list(name, "names of disks").exactOptional(),
+  size: read(
+    (text) => text === "rest" || /^(?:[1-9]\d?|100)%$/.test(text) || isSize(text) || undefined,
+    "a share of each disk such as 10GB, 50% or rest",
+  ).exactOptional(),
+  spares: list(name, "names of disks").exactOptional(),
+  chunk: read((text) => isSize(text) || undefined, "a size such as 64KiB").exactOptional(),
+  scrub: oneLine.exactOptional(),
+});
+
+const filesystem = thing({
+  on: z
+    .union(
+      [z.strictObject({ array: name }), z.strictObject({ disk: name })],
+      "expected {array: NAME} or {disk: NAME}",
+    )
+    .exactOptional(),
+  type: choice(["ext4", "xfs", "btrfs", "swap"]).exactOptional(),
+  label: words(
+    /^[A-Za-z0-9_.-]{1,16}$/,
+    "a label of at most 16 letters, digits, dots, hyphens and underscores",
+  ).exactOptional(),
+  options: list(words(/^[^\s,]{1,256}$/, "a mount option"), "mount options").exactOptional(),
+  mode: octal.exactOptional(),
+  scratch: flag.exactOptional(),
+});
+
+const file = thing({
+  template: words(
+    /^[A-Za-z0-9_][\w.@+-]*(?:\/[A-Za-z0-9_][\w.@+-]*)*$/,
+    "the path of a template within its directory",
+  ).exactOptional(),
+  content: z.string("expected text").max(longestContent, "at most 1 MiB of text").exactOptional(),
+  mode: octal.exactOptional(),
+  owner: words(/^[a-z_][a-z0-9_-]{0,31}(?::[a-z_][a-z0-9_-]{0,31})?$/, "USER or USER:GROUP").exactOptional(),
+  secret: flag.exactOptional(),
+});
+
+const cleanPath = read(
+  (text) => isCleanPath(text) || undefined,
+  "a clean absolute path: no `.`, `..`, `//` or control characters in it, and no / at its end",
+);
+const swapName = /^[a-z0-9](?:[a-z0-9_-]{0,30}[a-z0-9])?$/i;
+const place = read(
+  (text) => isCleanPath(text) || swapName.test(text) || undefined,
+  "a clean absolute path to mount at, or a name for swap",
+);
+const unit = words(
+  /^[A-Za-z0-9:_.\\@-]{1,240}\.(?:service|socket|timer|mount|automount|path|target|swap|slice)$/,
+  "a systemd unit with its type such as ssh.service",
+);
+
+const named = <T>(key: z.ZodType<string, string>, value: z.ZodType<T>, what: string) =>
+  z.record(key, value.nullable(), `expected ${what} by name`).exactOptional();
+
+/** Settings as they come from outside, each value for itself; whether they fit together is checked for every node (settings-check). */
+export const settingsSchema: z.ZodType<Settings> = z.strictObject(
+  {
+    root: choice(["nfs", "ram"]).exactOptional(),
+    network: thing({
+      renderer: choice(["networkd", "ifupdown", "networkmanager"]).exactOptional(),
+    }).exactOptional(),
+    interfaces: named(linkName, networkInterface, "interfaces"),
+    bonds: named(linkName, bond, "bonds"),
+    vlans: named(linkName, vlan, "VLANs"),
+    bridges: named(linkName, bridge, "bridges"),
+    disks: named(name, disk, "disks"),
+    arrays: named(name, array, "arrays"),
+    filesystems: named(place, filesystem, "file systems"),
+    files: named(cleanPath, file, "files"),
+    services: named(unit, choice(["on", "off"]), "services"),
+  },
+  "expected settings",
+);
+
+/** The settings in a value from outside, or every fault with its place: `bonds.bond0.mode`. */
+export function readSettings(value: unknown): { settings: Settings } | { faults: Fault[] } {
+  const result = settingsSchema.safeParse(value);
+  if (result.success) return { settings: result.data };
+  return { faults: result.error.issues.flatMap(faultsOf) };
+}
+
+function faultsOf(issue: z.core.$ZodIssue): Fault[] {
+  const at = (keys: readonly PropertyKey[]): string => pathText(keys.map(String)) || "settings";
+  if (issue.code === "invalid_key")
+    return [{ place: at(issue.path), message: issue.issues[0]?.message ?? issue.message }];
+  if (issue.code !== "unrecognized_keys") return [{ place: at(issue.path), message: issue.message }];
+  return issue.keys.map((key) => ({ place: at([...issue.path, key]), message: "there is no such setting" }));
+}

@@ -1,0 +1,76 @@
+import { type Ipv4, ipv4ToNumber, parseIpv4 } from "../../lib/ipv4.ts";
+import { type Ip, parseIpv6 } from "../../lib/ipv6.ts";
+
+/** An address of a link with its prefix, as `10.2.0.1/24`. */
+export type LinkAddress = { ip: Ip; bits: number };
+
+/** Reads `10.2.0.1/24` and `fd77::1/64`. */
+export function parseLinkAddress(text: string): LinkAddress | undefined {
+  const [, address = "", bitsText = ""] = /^([^/]+)\/(\d{1,3})$/.exec(text) ?? [];
+  const bits = Number(bitsText);
+  const ip = parseIpv4(address);
+  if (ip !== undefined) return bits >= 1 && bits <= 32 ? { ip, bits } : undefined;
+  const ip6 = parseIpv6(address);
+  return ip6 !== undefined && bits >= 1 && bits <= 128 ? { ip: ip6, bits } : undefined;
+}
+
+/** Reads where a route leads: `default`, or a network by its lowest address. */
+export function parseRouteTarget(text: string): LinkAddress | "default" | undefined {
+  if (text === "default") return "default";
+  const target = parseLinkAddress(text);
+  if (target === undefined || target.ip.includes(":")) return target;
+  return ipv4ToNumber(target.ip as Ipv4) % 2 ** (32 - target.bits) === 0 ? target : undefined;
+}
+
+export function parseGateway(text: string): Ip | undefined {
+  return parseIpv4(text) ?? parseIpv6(text);
+}
+
+/** What is wrong with the name of a network interface in Linux (dev_valid_name() in net/core/dev.c), or would be with its files below /proc/sys. */
+export function linkNameFault(name: string): string | undefined {
+  if (name.length > 15) return `${JSON.stringify(name)} has ${name.length} characters, Linux allows 15`;
+  if (!/^[A-Za-z][A-Za-z0-9_.-]*$/.test(name))
+    return `${JSON.stringify(name)} is no name for an interface: a letter, then letters, digits, . _ -`;
+  if (name === "lo" || name === "all" || name === "default") return `${name} means something else to Linux`;
+  return undefined;
+}
+
+const units: Readonly<Record<string, number>> = {
+  B: 1,
+  KB: 1e3,
+  MB: 1e6,
+  GB: 1e9,
+  TB: 1e12,
+  KIB: 2 ** 10,
+  MIB: 2 ** 20,
+  GIB: 2 ** 30,
+  TIB: 2 ** 40,
+};
+
+/** Bytes of `18GB` (10⁹), `64KiB` (2¹⁰), `1.5TB`. */
+export function parseSize(text: string): number | undefined {
+  const [, digits = "", unit = ""] = /^(\d{1,6}(?:\.\d{1,3})?) ?([KMGT]?i?B)$/i.exec(text) ?? [];
+  const bytes = Math.round(Number(digits) * (units[unit.toUpperCase()] ?? Number.NaN));
+  return bytes > 0 ? bytes : undefined;
+}
+
+export function isSize(text: string): boolean {
+  return parseSize(text) !== undefined;
+}
+
+/** True for `18GB`, and `17GB-19GB` the right way round. */
+export function isSizeRange(text: string): boolean {
+  const [from = Number.NaN, to = from, ...rest] = text
+    .split("-")
+    .map((part) => parseSize(part.trim()) ?? Number.NaN);
+  return rest.length === 0 && from <= to;
+}
+
+/** An absolute path of which every name is what it says. */
+export function isCleanPath(path: string): boolean {
+  if (path.length > 1024 || /\p{Cc}/u.test(path)) return false;
+  const [root, ...names] = path.split("/");
+  return (
+    root === "" && names.every((part) => part !== "" && part !== "." && part !== ".." && part.length <= 255)
+  );
+}

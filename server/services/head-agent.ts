@@ -1,0 +1,213 @@
+import { createHash, generateKeyPairSync } from "node:crypto";
+import { once } from "node:events";
+import { mkdirSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { setPriority } from "node:os";
+import { dirname, join } from "node:path";
+import { createInterface } from "node:readline";
+import type { Readable } from "node:stream";
+import { setTimeout as sleep } from "node:timers/promises";
+import { execa } from "execa";
+import type { HeadLine } from "../../agent/membership/head-role.ts";
+import type { Config } from "../config/config.ts";
+import type { Clock } from "../lib/clock.ts";
+import { messageOf } from "../lib/errors.ts";
+import type { Log } from "../lib/log.ts";
+import type { PartStatus } from "../model/answers.ts";
+import { decideRestart } from "../nfs/restart-policy.ts";
+import type { Programs } from "./node-files.ts";
+import type { Registry } from "../trust/registry.ts";
+
+export type HeadAgentParts = {
+  config: Pick<Config, "address" | "socket" | "stateDirectory">;
+  registry: Pick<Registry, "certify" | "membership" | "version">;
+  /** The head's own name as a member. */
+  name: string;
+  programs: () => Promise<Programs>;
+  searchPath: string;
+  clock: Clock;
+  log: Log;
+};
+
+/** Between two looks whether the list of members has changed. */
+const membersCheckMs = 500;
+
+/** A child that was told to end is killed after so long: it only says farewell. */
+const farewellLimitMs = 3000;
+
+/** Deaths remembered; more than the restart policy counts. */
+const longestHistory = 20;
+
+/** As on nodes: it has to answer while jobs take every processor. */
+const niceness = -10;
+
+/** Where mexec and its like find the head's agent: beside the socket of the head's own API. */
+export function agentSocket({ socket }: Pick<Config, "socket">): string {
+  return join(dirname(socket), "agent.sock");
+}
+
+/**
+ * The head as a member of its cluster: the nodes' agent as a child of this process, which certifies it and tells it the members. It gets a
+ * new key, and is of a new boot, whenever it is started. Its end is not the head's: it is started again, and the head serves on.
+ */
+export class HeadAgent {
+  readonly #parts: HeadAgentParts;
+  readonly #stopping = new AbortController();
+  #run: Promise<void> = Promise.resolve();
+  #status: Pick<PartStatus, "state" | "detail"> = { state: "stopped", detail: "" };
+  #restarts = 0;
+
+  constructor(parts: HeadAgentParts) {
+    this.#parts = parts;
+  }
+
+  status(): Pick<PartStatus, "state" | "detail" | "counters"> {
+    return { ...this.#status, counters: { restarts: this.#restarts } };
+  }
+
+  /** Does not wait: machines are answered meanwhile. */
+  async start(): Promise<void> {
+    this.#tell("starting", agentSocket(this.#parts.config));
+    this.#run = this.#supervise().catch((error: unknown) => this.#give(messageOf(error)));
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#run;
+    this.#tell("stopped", "");
+  }
+
+  async #supervise(): Promise<void> {
+    const { native, head, fault } = await this.#parts.programs();
+    if (this.#stopped) return;
+    if (native === undefined) {
+      this.#give(fault ?? "there is no native program");
+      return;
+    }
+    const program = this.#place(head, native);
+    const ranMs: number[] = [];
+    for (;;) {
+      const startedAtMs = performance.now();
+      const reason = await this.#live(program, native).catch(messageOf);
+      if (this.#stopped) return;
+      ranMs.push(performance.now() - startedAtMs);
+      const { afterMs, kind } = decideRestart(ranMs.slice(-longestHistory));
+      this.#parts.log.warn({ reason, afterMs }, "the head's agent has ended, and is started again");
+      this.#tell(kind === "retry" ? "backing-off" : "failed", reason);
+      await sleep(afterMs, undefined, { signal: this.#stopping.signal }).catch(() => undefined);
+      if (this.#stopped) return;
+      this.#restarts += 1;
+    }
+  }
+
+  /** Puts the agent's file beside the native program, and says where that is to those who come by the socket. */
+  #place(agent: Uint8Array, native: string): string {
+    const { config, log } = this.#parts;
+    const directory = dirname(native);
+    const program = join(directory, "head.mjs");
+    writeFileSync(program, agent);
+    const link = join(dirname(config.socket), "native");
+    if (link !== directory) {
+      mkdirSync(dirname(link), { recursive: true, mode: 0o755 });
+      rmSync(link, { force: true });
+      symlinkSync(directory, link);
+    }
+    const { mode } = statSync(config.stateDirectory);
+    if ((mode & 0o001) === 0)
+      log.warn({ fix: `chmod o+x ${config.stateDirectory}` }, "only root can start mexec on the head");
+    return program;
+  }
+
+  /** One life of the child, from its certificate to its end; in words, how it ended. */
+  async #live(program: string, native: string): Promise<string> {
+    const { config, searchPath, log } = this.#parts;
+    const identity = await this.#identity();
+    const argv = ["--disable-warning=ExperimentalWarning", program, agentSocket(config), native];
+    const child = execa(process.execPath, argv, {
+      reject: false,
+      buffer: false,
+      extendEnv: false,
+      env: { PATH: searchPath },
+    });
+    hear(child.stdout, (line) => log.info({ part: "agent" }, line));
+    hear(child.stderr, (line) => log.warn({ part: "agent" }, line));
+    child.stdin.on("error", () => undefined); // its end is told by its exit
+    const ended = child.then(({ exitCode, signal, shortMessage }) =>
+      exitCode === undefined ? (signal ?? shortMessage ?? "it did not start") : `exit status ${exitCode}`,
+    );
+    if (child.pid !== undefined) prefer(child.pid);
+    const say = (line: HeadLine): void => void child.stdin.write(`${JSON.stringify(line)}\n`);
+    say({ identity });
+    this.#tell("running", agentSocket(config));
+    const over = new AbortController();
+    const signal = AbortSignal.any([over.signal, this.#stopping.signal]);
+    const telling = this.#tellMembers(say, signal);
+    const stopped = signal.aborted ? Promise.resolve() : once(signal, "abort").then(() => undefined);
+    const reason = await Promise.race([ended, stopped]);
+    over.abort();
+    child.stdin.end();
+    const limit = setTimeout(() => child.kill("SIGKILL"), farewellLimitMs);
+    await ended;
+    clearTimeout(limit);
+    await telling;
+    return reason ?? "stopped";
+  }
+
+  async #identity(): Promise<Extract<HeadLine, { identity: unknown }>["identity"]> {
+    const { config, registry, name, clock } = this.#parts;
+    const pair = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
+    const publicKey = pair.publicKey.export({ type: "spki", format: "pem" });
+    const credentialDigest = createHash("sha256").update(publicKey).digest("hex");
+    const asked = { credentialDigest, publicKey, nowMs: clock.nowMs() };
+    const certified = await registry.certify({ id: 0, name, ip: config.address }, asked);
+    if (certified === undefined) throw new Error("the head's own key was refused");
+    return { ...certified, key: pair.privateKey.export({ type: "pkcs8", format: "pem" }) };
+  }
+
+  /** At once, and whenever the list has changed. */
+  async #tellMembers(say: (line: HeadLine) => void, signal: AbortSignal): Promise<void> {
+    const { registry, clock, log } = this.#parts;
+    let told = "";
+    let failure = "";
+    while (!signal.aborted) {
+      try {
+        if ((await registry.version(clock.nowMs())) !== told) {
+          const membership = await registry.membership(clock.nowMs());
+          say({ membership });
+          told = membership.version;
+        }
+        failure = "";
+      } catch (error) {
+        if (messageOf(error) !== failure)
+          log.error({ error: messageOf(error) }, "the head's agent cannot be told the members");
+        failure = messageOf(error);
+      }
+      await sleep(membersCheckMs, undefined, { signal }).catch(() => undefined);
+    }
+  }
+
+  get #stopped(): boolean {
+    return this.#stopping.signal.aborted;
+  }
+
+  #tell(state: PartStatus["state"], detail: string): void {
+    this.#status = { state, detail };
+  }
+
+  /** The head serves on. */
+  #give(reason: string): void {
+    this.#parts.log.error({ reason }, "the head has no agent: no mexec, mpmake and mon here");
+    this.#tell("failed", reason);
+  }
+}
+
+function hear(output: Readable, each: (line: string) => void): void {
+  createInterface({ input: output }).on("line", each);
+}
+
+function prefer(pid: number): void {
+  try {
+    setPriority(pid, niceness);
+  } catch {
+    // not allowed to, or gone already
+  }
+}

@@ -1,0 +1,77 @@
+import { join } from "node:path";
+import { execa } from "execa";
+import { schedule, type ScheduledTask } from "node-cron";
+import type { Config } from "../config/config.ts";
+import type { ImageLibrary } from "../image/library.ts";
+import { messageOf } from "../lib/errors.ts";
+import type { Log } from "../lib/log.ts";
+
+const command = join(import.meta.dirname, "../../scripts/provision");
+
+/** One build, to its end; rejects with what went wrong. Aborted: it is ended, and leaves nothing. */
+export type BuildImage = (name: string, tag: string, signal: AbortSignal) => Promise<void>;
+
+export type ImageSchedulesParts = {
+  config: Pick<Config, "images">;
+  library: Pick<ImageLibrary, "collect">;
+  build: BuildImage;
+  log: Log;
+  /** Of node-cron, but for tests. */
+  schedule?: (expression: string, task: () => Promise<void>) => Pick<ScheduledTask, "destroy">;
+};
+
+/**
+ * Builds images anew when their schedule says so. A tag moves only when the version is whole, so a build that fails leaves the
+ * rack with what it has. One at a time: a store takes no two builds at once.
+ */
+export function createImageSchedules(parts: ImageSchedulesParts): {
+  start: () => Promise<void>;
+  stop: () => Promise<void>;
+} {
+  const { config, log } = parts;
+  const begin = parts.schedule ?? schedule;
+  const end = new AbortController();
+  let tasks: Pick<ScheduledTask, "destroy">[] = [];
+  let last: Promise<void> = Promise.resolve();
+  const rebuild = async (image: string, { tag, keep }: Config["images"][string]): Promise<void> => {
+    if (end.signal.aborted) return;
+    try {
+      log.info({ image, tag }, "image is built anew, as scheduled");
+      await parts.build(image, tag, end.signal);
+      await parts.library.collect(image, keep, false);
+    } catch (error) {
+      if (end.signal.aborted) return;
+      log.error({ image, error: messageOf(error) }, "the scheduled build failed: nodes boot what they had");
+    }
+  };
+  return {
+    start: async () => {
+      tasks = Object.entries(config.images).map(([image, settings]) =>
+        begin(settings.schedule, () => (last = last.then(() => rebuild(image, settings)))),
+      );
+    },
+    stop: async () => {
+      end.abort();
+      for (const task of tasks) await task.destroy();
+      await last;
+    },
+  };
+}
+
+/** By the command line in a process of its own, at the lowest priority: the head answers the rack meanwhile. */
+export function buildByCommand({ file }: Pick<Config, "file">): BuildImage {
+  return async (name, tag, signal) => {
+    const words = [command, "build-image", name, "--force", "--tag", tag, "--config", file];
+    const result = await execa("nice", ["-n", "19", ...words], {
+      reject: false,
+      stdin: "ignore",
+      all: true,
+      cancelSignal: signal,
+      // It takes what it has begun away when it is asked to end.
+      forceKillAfterDelay: 30_000,
+    });
+    if (result.failed) {
+      throw new Error(result.all.trim().split("\n").slice(-3).join("; ") || result.shortMessage);
+    }
+  };
+}

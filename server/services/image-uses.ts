@@ -1,0 +1,67 @@
+import type { OpenCore } from "../core.ts";
+import type { ImageUses } from "../image/library.ts";
+import type { ImageUsers, ImageVersion } from "../model/image.ts";
+import { parseReference, currentTag } from "../model/image-reference.ts";
+import type { Phase } from "../model/phase.ts";
+
+/** A node in one of these has let go of its image; one that is lost may only be silent. */
+const ended: ReadonlySet<Phase> = new Set(["new", "down", "failed"]);
+
+/** Who uses which image: what the site, groups and nodes name, and what the record of boots says that nodes have booted. */
+export async function imageUses(
+  core: Pick<OpenCore, "config" | "directory" | "tracker" | "bootStore" | "catalog">,
+): Promise<ImageUses> {
+  const { config, directory, tracker, bootStore, catalog } = core;
+  await tracker.flush();
+  const booted = await bootStore.bootedImages();
+  // From here on nobody else has a turn: settings are as they are when this is answered.
+  const named = new Map<string, ImageUsers>();
+  const note = (reference: string | undefined, add: (users: ImageUsers) => Partial<ImageUsers>): void => {
+    if (reference === undefined) return;
+    const key = canonical(reference);
+    const users = named.get(key) ?? nobody;
+    named.set(key, { ...users, ...add(users) });
+  };
+  note(config.image, () => ({ site: true }));
+  for (const { name, image } of directory.groups()) {
+    note(image, ({ groups }) => ({ groups: [...groups, name] }));
+  }
+  const nodes = directory.nodes();
+  const bySetting = Map.groupBy(
+    nodes.filter(({ image }) => image !== undefined),
+    ({ image }) => image,
+  );
+  for (const [image, some] of bySetting) note(image, () => ({ nodes: some.map(({ name }) => name) }));
+  const running = Map.groupBy(
+    nodes.filter((node) => !ended.has(tracker.stateOf(node).phase)),
+    (node) => booted.get(node.id),
+  );
+  const resolved = new Map([...named].map(([reference]) => [reference, catalog.find(reference)]));
+  return {
+    ofReference: (reference) => named.get(canonical(reference)) ?? nobody,
+    ofVersion: (image) => {
+      const users = [...named].flatMap(([reference, each]) =>
+        isSame(resolved.get(reference), image) ? [each] : [],
+      );
+      return {
+        site: users.some(({ site }) => site),
+        groups: users.flatMap(({ groups }) => groups),
+        nodes: users.flatMap(({ nodes: some }) => some),
+        running: (running.get(`${image.name}@${image.version}`) ?? []).map(({ name }) => name),
+      };
+    },
+  };
+}
+
+const nobody: ImageUsers = { site: false, groups: [], nodes: [], running: [] };
+
+/** A bare name is its current version's. */
+function canonical(reference: string): string {
+  const { name, version, tag } = parseReference(reference) ?? {};
+  if (name === undefined) return reference;
+  return version === undefined ? `${name}:${tag ?? currentTag}` : reference;
+}
+
+function isSame(left: ImageVersion | undefined, right: ImageVersion): boolean {
+  return left !== undefined && left.name === right.name && left.version === right.version;
+}

@@ -1,0 +1,150 @@
+import type { BondReport, Hardware, Load, StorageReport } from "../../common/contract.ts";
+import type { LoaderKind } from "../model/arch.ts";
+import type { ImageVersion } from "../model/image.ts";
+import { secretFiles, withoutSecrets } from "../model/settings/hidden.ts";
+import type { Inherited } from "../model/inherited.ts";
+import { jobsWord, type NodeJobsAnswer } from "../model/job-rules.ts";
+import type { Lineage } from "../model/lineage.ts";
+import { optionNameAndText } from "../dhcp/option-text.ts";
+import type {
+  BondAnswer,
+  BriefNodeAnswer,
+  DiscoveredAnswerMachine,
+  EventAnswer,
+  GroupAnswer,
+  LeaseAnswer,
+  NodeAnswer,
+  OptionAnswer,
+} from "../model/answers.ts";
+import type { NodeState, RecordedEvent } from "../model/boot-record.ts";
+import type { Directory } from "../model/directory.ts";
+import { clientIdText, relayPortText } from "../model/machine-identity.ts";
+import type { ClusterNode, DhcpOption, DiscoveredMachine, Group, Lease } from "../model/node.ts";
+import type { Settings } from "../model/settings/settings.ts";
+import { bondTrouble, linkTroubles } from "../tracker/bond-changes.ts";
+import { storageWord } from "../model/storage-word.ts";
+import { textOf } from "../tracker/event-text.ts";
+
+/** What is shown of a node besides its settings. */
+export type NodeFacts = {
+  state: NodeState;
+  load: Load | undefined;
+  hardware: Hardware | undefined;
+  bonds: readonly BondReport[];
+  missingPorts: readonly string[];
+  storage?: StorageReport | undefined;
+  toBeWiped?: readonly string[] | undefined;
+  jobs: NodeJobsAnswer;
+  plan: { reference: string; from: string; image?: ImageVersion };
+  loader: Inherited<LoaderKind>;
+  lineage: Lineage;
+};
+
+/** A node as the API shows it: no secret of it is in here. */
+export function nodeAnswer(
+  node: ClusterNode,
+  { state, load, hardware, bonds, missingPorts, storage, toBeWiped, jobs, plan, loader, lineage }: NodeFacts,
+): NodeAnswer {
+  return {
+    name: node.name,
+    macs: node.macs,
+    ...(node.uuid === undefined ? {} : { uuid: node.uuid }),
+    clientIds: (node.clientIds ?? []).map(clientIdText),
+    ...(node.relayPort === undefined ? {} : { relayPort: relayPortText(node.relayPort) }),
+    ip: node.ip,
+    groups: node.groups,
+    ...(node.image === undefined ? {} : { image: node.image }),
+    effectiveImage: plan.image === undefined ? plan.reference : `${plan.image.name}@${plan.image.version}`,
+    imageFrom: plan.from,
+    ...(node.loader === undefined ? {} : { loader: node.loader }),
+    effectiveLoader: loader.value,
+    loaderFrom: loader.from,
+    kernelArguments: node.kernelArguments,
+    options: optionAnswers(node.options),
+    ...shownSettings(node.settings, lineage),
+    phase: state.phase,
+    ...(state.phase === "new" ? {} : { phaseSinceMs: state.phaseSinceMs }),
+    ...(state.lastHeartbeatMs === undefined ? {} : { lastHeartbeatMs: state.lastHeartbeatMs }),
+    ...(hardware === undefined ? {} : { hardware }),
+    ...(storage === undefined ? {} : { storage }),
+    ...(toBeWiped === undefined ? {} : { toBeWiped }),
+    ...(load === undefined || state.phase !== "up" ? {} : { load }),
+    ...(bonds.length === 0 ? {} : { bonds: bonds.map(bondAnswer) }),
+    ...(missingPorts.length === 0 ? {} : { missingPorts }),
+    jobs,
+    sshHostKey: node.sshPublicKey.trim(),
+    machineId: node.machineId,
+    addedAtMs: node.addedAtMs,
+  };
+}
+
+function bondAnswer(bond: BondReport): BondAnswer {
+  const trouble = bondTrouble(bond);
+  return { ...bond, ...(trouble === undefined ? {} : { trouble }) };
+}
+
+export function briefNodeAnswer(node: NodeAnswer): BriefNodeAnswer {
+  const { name, macs, ip, groups, effectiveImage, phase, lastHeartbeatMs, hardware } = node;
+  const brief: BriefNodeAnswer = { name, macs, ip, groups, effectiveImage, phase };
+  if (node.storage !== undefined) brief.storage = storageWord(node.storage);
+  if (lastHeartbeatMs !== undefined) brief.lastHeartbeatMs = lastHeartbeatMs;
+  if (hardware !== undefined) {
+    const { cpu, memoryBytes, nics } = hardware;
+    brief.hardware = {
+      cpu: { model: cpu.model, threads: cpu.threads },
+      memoryBytes,
+      nics: nics.map((nic) => ({ name: nic.name, linkUp: nic.linkUp })),
+    };
+  }
+  const troubles = linkTroubles(node.bonds ?? [], node.missingPorts ?? []);
+  if (troubles.length > 0) brief.linkTroubles = troubles;
+  const jobs = jobsWord(node.jobs);
+  if (jobs !== undefined) brief.jobs = jobs;
+  return brief;
+}
+
+export function groupAnswer(
+  { options, settings, ...group }: Group,
+  lineage: Directory["lineage"],
+): GroupAnswer {
+  return { ...group, options: optionAnswers(options), ...shownSettings(settings, lineage([group.name])) };
+}
+
+/** No secret of them is in here. */
+function shownSettings(settings: Settings | undefined, lineage: Lineage): { settings?: Settings } {
+  return settings === undefined ? {} : { settings: withoutSecrets(settings, secretFiles(settings, lineage)) };
+}
+
+function optionAnswers(options: readonly DhcpOption[] = []): OptionAnswer[] {
+  return options.map((option) => ({ code: option.code, ...optionNameAndText(option) }));
+}
+
+export function machineAnswer({ relayPort, ...machine }: DiscoveredMachine): DiscoveredAnswerMachine {
+  return { ...machine, ...(relayPort === undefined ? {} : { relayPort: relayPortText(relayPort) }) };
+}
+
+export function leaseAnswers(leases: readonly Lease[], directory: Directory, nowMs: number): LeaseAnswer[] {
+  return leases.map((lease) => {
+    const { knownBy: _, ...shown } = lease;
+    // Of a machine that is known by something else than its port, the address tells.
+    const node = directory.byMac(lease.mac) ?? directory.byIp(lease.ip);
+    return {
+      ...shown,
+      ...(node === undefined ? {} : { node: node.name }),
+      origin: node?.ip === lease.ip ? "reserved" : "pool",
+      expired: lease.expiresAtMs <= nowMs,
+    };
+  });
+}
+
+export function eventAnswer(recorded: RecordedEvent, directory: Directory): EventAnswer {
+  const { nodeId, ...event } = recorded.event;
+  const node = nodeId === undefined ? directory.byMac(event.mac) : directory.byId(nodeId);
+  return {
+    ...event,
+    sequence: recorded.sequence,
+    boot: recorded.bootId,
+    ...(node === undefined ? {} : { node: node.name }),
+    text: textOf(recorded.event),
+  };
+}

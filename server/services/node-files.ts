@@ -1,0 +1,174 @@
+import { readFile } from "node:fs/promises";
+import { hostname } from "node:os";
+import { join } from "node:path";
+import type { Config } from "../config/config.ts";
+import { resolverOf } from "../dhcp/option-settings.ts";
+import { AppError, type Fault } from "../lib/errors.ts";
+import { inSlices, mapInSteps } from "../lib/steps.ts";
+import type { DescriptionFault, Owner } from "../model/description.ts";
+import type { Directory } from "../model/directory.ts";
+import { effectiveSettings, settingOrigins } from "../model/settings/effective.ts";
+import { foldNames } from "../model/node-range.ts";
+import { type ClusterNode, isNodeName } from "../model/node.ts";
+import { exportsOf, sharedMount } from "../nfs/exports.ts";
+import { type Bundles, bundlePrograms, type NodePrograms } from "../nodeconfig/agent-bundle.ts";
+import { ClusterFiles } from "../nodeconfig/cluster-files.ts";
+import { nativeProgram } from "../nodeconfig/native-program.ts";
+import { ownFileFaults } from "../nodeconfig/own-files.ts";
+import { overlayFiles, type OverlayFile } from "../nodeconfig/overlay.ts";
+import { storageConfig } from "../nodeconfig/storage.ts";
+import { nodeView, type OverlayInput } from "../nodeconfig/view.ts";
+import { createTemplates } from "../template/engine.ts";
+
+const checkout = join(import.meta.dirname, "../..");
+
+/** What is one node's alone, and one boot's. */
+type OwnParts = Pick<OverlayInput, "token" | "sshHostKey" | "programs"> & {
+  storage: Parameters<typeof storageConfig>[1];
+};
+
+const noPrograms: NodePrograms = {
+  agent: new Uint8Array(),
+  storage: new Uint8Array(),
+  mon: new Uint8Array(),
+};
+
+/** What runs on nodes, and on the head. `native`: the file of mexec here; `fault`: why there is none. */
+export type Programs = NodePrograms & Bundles & { native?: string; fault?: string };
+
+async function makePrograms(stateDirectory: string): Promise<Programs> {
+  const compile = async (): Promise<Pick<Programs, "native" | "mexec" | "fault">> => {
+    try {
+      const native = await nativeProgram(join(stateDirectory, "native"));
+      return { native, mexec: await readFile(native) };
+    } catch (error) {
+      if (!(error instanceof AppError)) throw error;
+      return { fault: `${error.message}${error.hint === undefined ? "" : `; ${error.hint}`}` };
+    }
+  };
+  const [bundles, native] = await Promise.all([bundlePrograms(), compile()]);
+  return { ...bundles, ...native };
+}
+
+/** Every node's own files: as they are served, and as they would be in an inventory that is only proposed. */
+export class NodeFiles {
+  readonly #config: Config;
+  readonly #url: string;
+  readonly #sharedMount: OverlayInput["sharedMount"];
+  readonly #templates = createTemplates(join(checkout, "templates", "node"), "templates/node");
+  readonly #own: ReturnType<typeof createTemplates> | undefined;
+  readonly #common = new ClusterFiles();
+  #programs: Promise<Programs> | undefined;
+
+  /** `url`: the head's, by HTTP. */
+  constructor(config: Config, url: string) {
+    this.#config = config;
+    this.#url = url;
+    this.#sharedMount = sharedMount(exportsOf(config));
+    this.#own = config.templates === undefined ? undefined : createTemplates(config.templates);
+  }
+
+  /** @throws AppError("invalid") for files that cannot be made */
+  async of(
+    node: ClusterNode,
+    directory: Directory,
+    own: Omit<OwnParts, "programs">,
+  ): Promise<readonly OverlayFile[]> {
+    const input = this.#input(node, directory, { ...own, programs: await this.programs() });
+    return overlayFiles(this.#templates, input, this.#common);
+  }
+
+  /** Made once. A head without a C compiler boots its nodes all the same, but without mexec. */
+  programs = (): Promise<Programs> => (this.#programs ??= makePrograms(this.#config.stateDirectory));
+
+  /** What could not be made for some nodes of a proposed inventory, each fault once, with all nodes that have it. Packets are answered meanwhile. */
+  async faults(nodes: readonly ClusterNode[], directory: Directory): Promise<readonly DescriptionFault[]> {
+    const common = new ClusterFiles();
+    const found = new Map<string, { fault: DescriptionFault; nodes: string[] }>();
+    const take = (node: ClusterNode): void => {
+      for (const fault of this.#faultsOf(node, directory, common)) {
+        const key = JSON.stringify([
+          fault.owner.kind === "group" ? fault.owner : "",
+          fault.path,
+          fault.message,
+        ]);
+        const known = found.get(key);
+        if (known === undefined) found.set(key, { fault, nodes: [node.name] });
+        else known.nodes.push(node.name);
+      }
+    };
+    await inSlices(mapInSteps(nodes, take));
+    return [...found.values()].map(({ fault, nodes: names }) => ({
+      ...fault,
+      message: `${fault.message} (${foldNames(names)})`,
+    }));
+  }
+
+  #faultsOf(node: ClusterNode, directory: Directory, common: ClusterFiles): DescriptionFault[] {
+    const input = this.#input(node, directory, {
+      token: "0".repeat(64),
+      sshHostKey: { privateKey: "", publicKey: node.sshPublicKey },
+      storage: { mark: "0".repeat(64), wipe: undefined },
+      programs: noPrograms,
+    });
+    try {
+      overlayFiles(this.#templates, input, common);
+      return [];
+    } catch (error) {
+      if (!(error instanceof AppError)) throw error;
+      const own = ownFileFaults(input.settings, nodeView(input, common), this.#own);
+      if (own.length === 0)
+        return told(error).map((message) => ({
+          owner: { kind: "node", name: node.name },
+          path: [],
+          message,
+        }));
+      return own.flatMap(({ path, faults }) => {
+        const owner = ownerOf(node, path, directory);
+        return faults.map(({ place, message }) => ({
+          owner,
+          path: ["settings", "files", path],
+          message: `${place}: ${message}`,
+        }));
+      });
+    }
+  }
+
+  #input(node: ClusterNode, directory: Directory, { storage, ...own }: OwnParts): OverlayInput {
+    const { address, domain, authorizedKeys } = this.#config;
+    const settings = effectiveSettings(node, directory);
+    return {
+      ...own,
+      node,
+      settings,
+      storage: storageConfig(settings, storage),
+      nodes: directory.nodes(),
+      head: { name: headName(), address, domain, url: this.#url },
+      authorizedKeys,
+      sharedMount: this.#sharedMount,
+      ...resolverOf(node, this.#config, directory),
+      ...(this.#own === undefined ? {} : { ownTemplates: this.#own }),
+    };
+  }
+}
+
+function told({ message, faults }: AppError): string[] {
+  return faults.length === 0 ? [message] : faults.map((fault: Fault) => `${fault.place}: ${fault.message}`);
+}
+
+/** Who says what a file is made of. */
+function ownerOf(node: ClusterNode, file: string, directory: Directory): Owner {
+  const origins = settingOrigins(node, directory).filter(
+    ({ path }) => path[0] === "files" && path[1] === file,
+  );
+  const from = (origins.find(({ path }) => path[2] === "template") ?? origins[0])?.from ?? "node";
+  return from === "node"
+    ? { kind: "node", name: node.name }
+    : { kind: "group", name: from.slice("group ".length).split(" > ").at(-1) ?? "" };
+}
+
+/** The head's own name, as nodes have it in /etc/hosts; a name that is no label there becomes `head`. */
+export function headName(): string {
+  const name = hostname().split(".")[0]?.toLowerCase() ?? "";
+  return isNodeName(name) ? name : "head";
+}

@@ -1,0 +1,78 @@
+import { planBoot } from "../boot/boot-plan.ts";
+import type { OpenCore } from "../core.ts";
+import { settingsOf } from "../dhcp/option-settings.ts";
+import { optionNameAndText } from "../dhcp/option-text.ts";
+import type { OriginAnswer, OriginsAnswer } from "../model/answers.ts";
+import { settingOrigins } from "../model/settings/effective.ts";
+import { hiddenText, isSecret, secretFiles } from "../model/settings/hidden.ts";
+import { inherited } from "../model/inherited.ts";
+import { networkOf } from "../model/network.ts";
+import type { ClusterNode } from "../model/node.ts";
+import { pathText, shapeAt } from "../model/settings/path.ts";
+import { settingText } from "../model/settings/text.ts";
+
+/** Every value that holds for nodes, and who says so. */
+export function origins(core: OpenCore, nodes: readonly ClusterNode[]): OriginsAnswer {
+  return { nodes: nodes.map((node) => ({ name: node.name, values: valuesOf(core, node) })) };
+}
+
+function valuesOf(core: OpenCore, node: ClusterNode): OriginAnswer[] {
+  const { config, directory, catalog } = core;
+  const loader = inherited("loader", node, directory, config);
+  const plan = planBoot(node, directory, catalog, config.image);
+  return [
+    said("ip", node.ip, "node"),
+    ...node.macs.map((mac) => said("mac", mac, "node")),
+    ...node.groups.map((group) => said("group", group, "node")),
+    said("image", plan.reference, plan.from),
+    said("loader", loader.value, loader.from),
+    ...kernelArguments(core, node, plan.image?.kernelArguments ?? []),
+    ...dhcpOptions(core, node),
+    ...settings(core, node),
+  ];
+}
+
+/** In the order of the kernel command line; the kernel takes the last of two that clash. */
+function kernelArguments(
+  { config, directory }: OpenCore,
+  node: ClusterNode,
+  image: readonly string[],
+): OriginAnswer[] {
+  const layers = [
+    { list: image, from: "image" },
+    { list: config.kernelArguments, from: "site" },
+    ...directory
+      .lineage(node.groups)
+      .toReversed()
+      .map(({ group, from }) => ({ list: group.kernelArguments, from })),
+    { list: node.kernelArguments, from: "node" },
+  ];
+  return layers.flatMap(({ list, from }) => list.map((argument) => said("kernelArgument", argument, from)));
+}
+
+function dhcpOptions({ config, directory }: OpenCore, node: ClusterNode): OriginAnswer[] {
+  const network = networkOf(node.ip, config.networks);
+  if (network === undefined) return [];
+  return [...settingsOf(node, network, config, directory)]
+    .toSorted(([left], [right]) => left - right)
+    .map(([code, { value, from }]) => {
+      const option = optionNameAndText({ code, value });
+      return said(`option ${option.name}`, option.value, from);
+    });
+}
+
+function settings({ directory }: OpenCore, node: ClusterNode): OriginAnswer[] {
+  const secret = secretFiles(node.settings, directory.lineage(node.groups));
+  return settingOrigins(node, directory).map((origin) => {
+    const { path, from } = origin;
+    const shape = shapeAt(path);
+    const isHidden = isSecret(origin, secret);
+    const value = isHidden ? hiddenText : origin.value;
+    const text = isHidden || shape === undefined ? hiddenText : settingText(value, shape);
+    return { place: pathText(path), value, text, from };
+  });
+}
+
+function said(place: string, value: string, from: string): OriginAnswer {
+  return { place, value, text: value, from };
+}

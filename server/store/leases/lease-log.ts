@@ -1,0 +1,248 @@
+import { rmSync } from "node:fs";
+import { open, rename, statfs } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { AppError, messageOf } from "../../lib/errors.ts";
+import { type Log, silentLog } from "../../lib/log.ts";
+import type { Lease } from "../../model/node.ts";
+import { AppendFile } from "./append-file.ts";
+import type { DiskSyncOptions } from "../disk-sync.ts";
+import { leaseFileHeader, lineOf, readLeases } from "./lease-lines.ts";
+
+/** Written in one turn of the event loop: less than a tenth of a millisecond of it. */
+const leasesOfTurn = 50;
+
+/** Of what is free on the disk, that is made room of at most: others write, too. */
+const freeShare = 1 / 16;
+
+export type LeaseLogOptions = {
+  /** So many are added at least before the file is written anew; twice what it has then, where that is more. Default: 8 MiB. */
+  roomBytes?: number;
+  disk?: DiskSyncOptions;
+};
+
+/** Bytes that wait for the disk at most, while the file is written anew. */
+const unsyncedMost = 1 << 20;
+
+/**
+ * The leases, in a file of lines: each that is granted, renewed or given back is one more, and the last of an address
+ * counts. Before the room that is made for them is full the file is written anew, beside the old one and while packets are
+ * answered, with one line for each address. Only the process that has the database open may write it.
+ */
+export class LeaseLog {
+  readonly #file: string;
+  readonly #log: Log;
+  readonly #roomBytes: number;
+  readonly #disk: DiskSyncOptions | undefined;
+  #current: AppendFile | undefined;
+  #next: Rewriting | undefined;
+  /** When the current file has as many bytes it is written anew. */
+  #mostBytes = 0;
+
+  constructor(stateDirectory: string, log: Log, { roomBytes = 8 << 20, disk }: LeaseLogOptions = {}) {
+    this.#file = join(stateDirectory, "leases.log");
+    this.#log = log;
+    this.#roomBytes = roomBytes;
+    this.#disk = disk;
+  }
+
+  /** @throws AppError("environment") for a file of another kind, or one that the disk does not give */
+  async loadLeases(): Promise<Lease[]> {
+    const { leases, damaged } = await readLeases(this.#file).catch((error: unknown) => {
+      throw new AppError("environment", `cannot read ${this.#file}: ${messageOf(error)}`, {
+        hint: "move it away: machines that run keep their addresses and are given them again when they ask",
+        cause: error,
+      });
+    });
+    if (damaged > 0) {
+      const fields = { file: this.#file, lines: damaged };
+      this.#log.warn(fields, "damaged lines among the leases were passed over");
+    }
+    return leases;
+  }
+
+  /**
+   * Resolves when all of them are on the disk. One call at a time. `all`: every lease there is, these among them; it may be
+   * read, bit by bit, until `close`.
+   * @throws what the disk says, and none of them counts
+   */
+  async saveLeases(leases: readonly Lease[], all: Iterable<Lease>): Promise<void> {
+    const lines = Buffer.from(leases.map(lineOf).join(""));
+    if (this.#current === undefined || this.#current.length >= this.#mostBytes) {
+      this.#next ??= this.#writeAnew(all);
+    }
+    const next = this.#next;
+    if (this.#current === undefined) await next?.ended;
+    if (next?.state === "whole" && next.add(lines)) return await this.#replaceBy(next);
+    if (next?.state === "failed") {
+      this.#next = undefined;
+      this.#postpone(next.fault);
+      await next.discard();
+    }
+    const current = this.#current;
+    if (current === undefined) throw next?.fault;
+    try {
+      current.add(lines);
+    } catch (error) {
+      this.#mostBytes = 0; // without what has been outlived there may be enough
+      throw error;
+    }
+    await this.#orBeginAnew(current.sync());
+    next?.add(lines);
+  }
+
+  async close(): Promise<void> {
+    const next = this.#next;
+    this.#next = undefined;
+    await next?.discard();
+    await this.#current?.close();
+    this.#current = undefined;
+  }
+
+  /**
+   * What the disk has is unknown after a failure, and what was refused may be among it: the next call writes another file,
+   * of the leases that count.
+   */
+  async #orBeginAnew(kept: Promise<void>): Promise<void> {
+    try {
+      await kept;
+    } catch (error) {
+      await this.close();
+      throw error;
+    }
+  }
+
+  #writeAnew(all: Iterable<Lease>): Rewriting | undefined {
+    try {
+      return new Rewriting(new AppendFile(`${this.#file}.new`, this.#disk), all, this.#roomFor);
+    } catch (error) {
+      if (this.#current === undefined) throw error;
+      this.#postpone(error);
+      return undefined;
+    }
+  }
+
+  readonly #roomFor = (length: number): number => Math.max(this.#roomBytes, 2 * length);
+
+  async #replaceBy(next: Rewriting): Promise<void> {
+    this.#next = undefined;
+    try {
+      await next.file.sync();
+      await rename(next.file.path, this.#file);
+    } catch (error) {
+      await next.discard();
+      throw error;
+    }
+    const former = this.#current;
+    this.#current = next.file;
+    this.#mostBytes = next.file.length + 0.75 * this.#roomFor(next.file.length);
+    await former?.close();
+    // Before, a power cut may bring the former file back.
+    await this.#orBeginAnew(syncDirectory(dirname(this.#file)));
+  }
+
+  /** The old file serves on for a while. */
+  #postpone(fault: unknown): void {
+    if (this.#current !== undefined) this.#mostBytes = this.#current.length + this.#roomBytes / 8;
+    this.#log.warn({ error: messageOf(fault) }, "the file of leases could not be written anew");
+  }
+}
+
+/**
+ * Those that an older version had in its database. There may be a file already: the database is from a backup then, or the
+ * older version has served since. Of each address the lease that lasts longest counts.
+ */
+export async function keepFormerLeases(stateDirectory: string, leases: readonly Lease[]): Promise<void> {
+  if (leases.length === 0) return;
+  const log = new LeaseLog(stateDirectory, silentLog);
+  const latest = new Map((await log.loadLeases()).map((lease) => [lease.ip, lease]));
+  for (const lease of leases) {
+    if (lease.expiresAtMs >= (latest.get(lease.ip)?.expiresAtMs ?? 0)) latest.set(lease.ip, lease);
+  }
+  await log.saveLeases([], latest.values());
+  await log.close();
+}
+
+/** The file while it is written anew. */
+class Rewriting {
+  readonly file: AppendFile;
+  state: "writing" | "whole" | "failed" = "writing";
+  fault: unknown;
+  #syncedSize = 0;
+  /** Resolves when it is whole or has failed. */
+  readonly ended: Promise<void>;
+
+  /** `file`: nothing is in it yet. `roomFor`: bytes behind a file of some length. */
+  constructor(file: AppendFile, all: Iterable<Lease>, roomFor: (length: number) => number) {
+    this.file = file;
+    this.ended = this.#write(all, roomFor).catch((error: unknown) => this.#fail(error));
+  }
+
+  /** What has become of leases since it began; true when it is in the file. */
+  add(lines: Uint8Array): boolean {
+    if (this.state === "failed") return false;
+    try {
+      this.file.add(lines);
+      return true;
+    } catch (error) {
+      this.#fail(error);
+      return false;
+    }
+  }
+
+  /** As if it had never been. */
+  async discard(): Promise<void> {
+    this.#fail(new Error("it is not wanted any more"));
+    await this.ended;
+    await this.file.close();
+    rmSync(this.file.path, { force: true });
+  }
+
+  async #write(all: Iterable<Lease>, roomFor: (length: number) => number): Promise<void> {
+    const { file } = this;
+    file.add(Buffer.from(leaseFileHeader));
+    let lines: string[] = [];
+    for (const lease of all) {
+      lines.push(lineOf(lease));
+      if (lines.length < leasesOfTurn) continue;
+      file.add(Buffer.from(lines.join("")));
+      lines = [];
+      await this.#pause();
+    }
+    file.add(Buffer.from(lines.join("")));
+    const { bavail, bsize } = await statfs(file.path);
+    const room = Math.min(roomFor(file.length), bavail * bsize * freeShare);
+    while (file.room < room) {
+      file.addRoom();
+      await this.#pause();
+    }
+    await file.sync();
+    if (this.state === "writing") this.state = "whole";
+  }
+
+  /** Others have their turn; and the disk gets its work a little at a time. @throws when all further work is in vain */
+  async #pause(): Promise<void> {
+    const size = this.file.length + this.file.room;
+    if (size - this.#syncedSize >= unsyncedMost) {
+      this.#syncedSize = size;
+      await this.file.sync();
+    } else await nextTurn();
+    if (this.state === "failed") throw this.fault;
+  }
+
+  #fail(error: unknown): void {
+    if (this.state === "failed") return;
+    this.state = "failed";
+    this.fault = error;
+  }
+}
+
+/** So that a new name in it outlives a power cut. */
+async function syncDirectory(directory: string): Promise<void> {
+  const handle = await open(directory);
+  try {
+    await handle.sync();
+  } finally {
+    await handle.close();
+  }
+}

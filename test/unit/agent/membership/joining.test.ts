@@ -1,0 +1,90 @@
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { statSync } from "node:fs";
+import { join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { connectHead } from "../../../../agent/session/head-client.ts";
+import { Joining } from "../../../../agent/membership/joining.ts";
+import { Members } from "../../../../agent/membership/members.ts";
+import { openBootRack } from "../../../support/boot-rack.ts";
+import { temporaryDirectory } from "../../../support/temporary.ts";
+
+type Rack = Awaited<ReturnType<typeof openBootRack>>;
+
+async function rackFor(t: TestContext): Promise<Rack> {
+  const rack = await openBootRack(t);
+  t.after(rack.close);
+  return rack;
+}
+
+/** An agent's part of it, on a node whose state lies there. */
+function joiningOf(t: TestContext, rack: Rack, state: string) {
+  const head = connectHead(`${rack.base}/node/n1`);
+  t.after(() => head.close());
+  const members = new Members();
+  const lines: string[] = [];
+  const keyFile = join(state, "member-key");
+  const joining = new Joining({ head, members, keyFile, say: (line) => lines.push(line) });
+  return { joining, members, lines, keyFile };
+}
+
+/** Boots n1 as far as its agent, whose credential is this. */
+async function boot(rack: Rack, credential: string): Promise<void> {
+  const script = await (await fetch(`${rack.base}/boot/52-54-00-00-00-01/script.ipxe`)).text();
+  const overlay = /http\S+\/overlay/.exec(script)?.[0] ?? "";
+  const token = (await (await fetch(overlay)).text()).replace("token=", "");
+  const head = connectHead(`${rack.base}/node/n1`);
+  const credentialDigest = createHash("sha256").update(credential).digest("hex");
+  assert.equal((await head.post("/credential", token, { credentialDigest })).status, 204);
+  head.close();
+}
+
+test("a node joins after its first report, learns of changes, and is the same member when its agent starts again", async (t) => {
+  const rack = await rackFor(t);
+  const state = temporaryDirectory(t);
+  await boot(rack, "mine");
+  const { joining, members, keyFile } = joiningOf(t, rack, state);
+  await joining.reported("mine", "1");
+  assert.equal(members.own?.id, rack.node.id);
+  assert.equal(members.own?.name, "n1");
+  assert.equal(statSync(keyFile).mode & 0o777, 0o600);
+  assert.deepEqual(
+    members.current?.members.map(({ name }) => name),
+    ["head", "n1"],
+  );
+  await rack.inventory.addNodes({ range: "n2", macs: ["52:54:00:00:00:02"], ip: "10.0.1.12" });
+  await joining.reported("mine", members.current?.version);
+  assert.equal(members.current?.members.length, 2, "nothing new was told");
+  await joining.reported("mine", "another");
+  assert.equal(members.current?.members.length, 3);
+
+  const again = joiningOf(t, rack, state);
+  await again.joining.reported("mine", "1");
+  assert.deepEqual([again.members.own?.boot, again.members.own?.key], [members.own?.boot, members.own?.key]);
+
+  await boot(rack, "later");
+  await again.joining.reported("later", "1");
+  assert.notEqual(again.members.own?.key, members.own?.key);
+  assert.ok((again.members.own?.boot ?? 0) > (members.own?.boot ?? 0));
+});
+
+test("what the head refuses is said once, and tried again with the next report", async (t) => {
+  const rack = await rackFor(t);
+  const { joining, members, lines } = joiningOf(t, rack, temporaryDirectory(t));
+  await joining.reported("mine", "1");
+  await joining.reported("mine", "1");
+  assert.deepEqual(lines, [
+    "not in the cluster yet, or not up to date with it: the head answers /certificate with HTTP status 403",
+  ]);
+  assert.equal(members.own, undefined);
+  await boot(rack, "mine");
+  await joining.reported("mine", "1");
+  assert.equal(members.current?.members.length, 2);
+});
+
+test("a head that tells of no cluster is not asked", async (t) => {
+  const rack = await rackFor(t);
+  const { joining, members, lines } = joiningOf(t, rack, temporaryDirectory(t));
+  await joining.reported("mine", undefined);
+  assert.deepEqual([members.own, lines], [undefined, []]);
+});

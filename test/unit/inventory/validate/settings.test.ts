@@ -1,0 +1,522 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import {
+  checkInventory,
+  type CheckedNode,
+  faultTexts,
+} from "../../../../server/inventory/validate/inventory.ts";
+import type { Ipv4 } from "../../../../server/lib/ipv4.ts";
+import type { Mac } from "../../../../server/lib/mac.ts";
+import { effectiveSettings } from "../../../../server/model/settings/effective.ts";
+import { lineagesOf } from "../../../../server/model/lineage.ts";
+import type { Group } from "../../../../server/model/node.ts";
+import type { Settings } from "../../../../server/model/settings/settings.ts";
+import { anySettings } from "../../../support/settings.ts";
+import { testSite } from "../../../support/inventory.ts";
+
+function nodeOf(index: number, settings: Settings | undefined, ...groups: string[]): CheckedNode {
+  return {
+    name: `n${String(index).padStart(3, "0")}`,
+    ip: `10.0.1.${10 + index}` as Ipv4,
+    macs: [`52:54:00:00:00:${index.toString(16).padStart(2, "0")}` as Mac],
+    groups,
+    ...(settings === undefined ? {} : { settings }),
+  };
+}
+
+function faultsIn(nodes: readonly CheckedNode[], ...groups: Group[]): string[] {
+  return faultTexts(checkInventory({ groups, nodes, site: testSite })).map(
+    ({ place, message }) => `${place}: ${message}`,
+  );
+}
+
+/** The faults of one node with these settings, without its name. */
+function faultsOf(settings: Settings): string[] {
+  return faultsIn([nodeOf(1, settings)]).map((fault) => fault.replace("n001: ", ""));
+}
+
+const ports = {
+  eth0: { card: "onboard", port: 1 },
+  eth1: { card: "onboard", port: 2 },
+  eth2: { card: "znyx", port: 1 },
+};
+const selected = {
+  a: { serial: "a" },
+  b: { serial: "b" },
+  three: { bus: "scsi" as const, size: "18GB", count: 3 },
+};
+
+test("what is right has no faults", () => {
+  assert.deepEqual(faultsOf({}), []);
+  assert.deepEqual(
+    faultsOf({
+      interfaces: { ...ports, mgmt: { mac: "52:54:00:00:00:01" } },
+      bonds: {
+        bond0: { pairs: [["eth0", "eth1"]], options: { miimon: 100, primary: "eth1" }, mtu: 9000 },
+      },
+      vlans: { "bond0.100": { parent: "bond0", id: 100, addresses: ["10.2.0.1/24"], mtu: 9000 } },
+      bridges: { br0: { ports: ["bond0"], addresses: ["dhcp"] } },
+      disks: selected,
+      arrays: {
+        fast: { level: 0, disks: ["three"], size: "6GB", chunk: "64KiB" },
+        safe: { level: 5, disks: ["three"], size: "rest", scrub: "0 3 * * 0" },
+        mirror: { level: 1, disks: ["a", "b"] },
+      },
+      filesystems: {
+        "/scratch": { on: { array: "fast" }, type: "xfs", scratch: true, mode: "1777" },
+        "/var/lib/data": { on: { array: "safe" }, type: "ext4" },
+        swap0: { on: { array: "mirror" }, type: "swap" },
+      },
+      files: { "/etc/motd": { content: "hello" } },
+      services: { "cron.service": "off" },
+    }),
+    [],
+  );
+});
+
+test("ports of bonds and bridges", () => {
+  assert.deepEqual(
+    faultsOf({
+      interfaces: {
+        ...ports,
+        both: { mac: "52:54:00:00:00:01", pci: "0000:00:03.0" },
+        none: {},
+        half: { card: "znyx" },
+      },
+      bonds: {
+        bond0: { ports: ["eth0", "eth9", "eth0"] },
+        bond1: { ports: ["eth0", "eth1"] },
+        bond2: { ports: [] },
+        bond3: { ports: ["br0"] },
+        eth2: { ports: ["eth2"] },
+      },
+      bridges: { br0: { ports: ["eth1", "br1"] }, br1: {} },
+    }),
+    [
+      "bonds.eth2: is the name of an interface already",
+      "interfaces.both: says in 2 ways which port it is: mac; pci. Keep one",
+      "interfaces.none: which port is it? say mac, or card and port, or pci",
+      "interfaces.half: which port of the card znyx? say port",
+      "bonds.bond0.ports: there is no interface eth9; described are eth0, eth1, eth2, both, none, half",
+      "bonds.bond0.ports: names eth0 twice",
+      "bonds.bond2: has no ports",
+      "bonds.bond3.ports: br0 is a bridge: only interfaces are ports of bonds",
+      "bridges.br0.ports: br1 is a bridge: a bridge is no port of a bridge",
+      "bonds.bond1.ports: eth0 is a port of bond0 already",
+      "bridges.br0.ports: eth1 is a port of bond1 already",
+    ],
+  );
+});
+
+test("a port is named once, and has neither addresses nor VLANs beside its bond", () => {
+  assert.deepEqual(
+    faultsOf({
+      interfaces: {
+        ...ports,
+        twin: { card: "onboard", port: 1 },
+        eth1: { ...ports.eth1, addresses: ["dhcp"] },
+      },
+      bonds: { bond0: { ports: ["eth0", "eth1"] } },
+      vlans: {
+        v1: { parent: "eth0", id: 5 },
+        v2: { parent: "bond0", id: 7 },
+        v3: { parent: "bond0", id: 7 },
+      },
+    }),
+    [
+      "interfaces.twin: is the same port as eth0: port 1 of onboard",
+      "vlans.v3.id: 7 on bond0 is v2 already",
+      "interfaces.eth1.addresses: is a port of bond0, which has the addresses",
+      "vlans.v1.parent: eth0 is a port of bond0: put the VLAN on bond0",
+    ],
+  );
+});
+
+test("VLANs without a parent or on another VLAN, and links that are made of themselves", () => {
+  assert.deepEqual(
+    faultsOf({
+      interfaces: ports,
+      vlans: {
+        v1: {},
+        v2: { parent: "eth7", id: 1 },
+        v3: { parent: "br0", id: 3 },
+        v4: { parent: "v4", id: 4 },
+        v5: { parent: "v3", id: 5 },
+      },
+      bridges: { br0: { ports: ["v3"] } },
+    }),
+    [
+      "vlans.v1: has no parent: say on which interface, bond or bridge it is",
+      "vlans.v1: has no id: say its number, 1 to 4094",
+      "vlans.v2.parent: there is no interface, bond or bridge eth7",
+      "vlans.v4.parent: there is no interface, bond or bridge v4",
+      "vlans.v5.parent: there is no interface, bond or bridge v3",
+      "vlans.v3.parent: is made of itself: v3 > br0 > v3",
+      "vlans.v4.parent: is made of itself: v4 > v4",
+    ],
+  );
+});
+
+test("a bond's options are the driver's, and fit its mode and one another", () => {
+  const faults = faultsOf({
+    interfaces: ports,
+    bonds: {
+      bond0: {
+        ports: ["eth0", "eth1"],
+        mode: "balance-rr",
+        lacpFallback: true,
+        options: { miimon: 100, arp_interval: 100, lacp_rate: "fast", mimon: 1, downdelay: 150 },
+      },
+    },
+  });
+  const places = new Set(faults.map((fault) => fault.split(": ")[0]));
+  for (const option of ["arp_interval", "lacp_rate", "mimon", "downdelay"])
+    assert.ok(places.has(`bonds.bond0.options.${option}`), option);
+  assert.ok(places.has("bonds.bond0.lacpFallback"));
+  assert.deepEqual(
+    faultsOf({ interfaces: ports, bonds: { bond0: { ports: ["eth0"], options: { primary: "eth1" } } } }).map(
+      (fault) => fault.split(": ")[0],
+    ),
+    ["bonds.bond0.options.primary"],
+  );
+});
+
+test("LACP on every port leaves firmware none, unless the switch is said to help", () => {
+  const two = { eth0: ports.eth0, eth1: ports.eth1 };
+  const bond = { ports: ["eth0", "eth1"], mode: "802.3ad" as const };
+  assert.match(
+    faultsOf({ interfaces: two, bonds: { bond0: bond } })[0] ?? "",
+    /^bonds\.bond0\.mode: .*lacpFallback: true/,
+  );
+  assert.deepEqual(faultsOf({ interfaces: two, bonds: { bond0: { ...bond, lacpFallback: true } } }), []);
+  assert.deepEqual(faultsOf({ interfaces: ports, bonds: { bond0: bond } }), [], "eth2 is left to boot by");
+});
+
+test("addresses that a machine cannot have, and routes that leave its networks", () => {
+  assert.deepEqual(
+    faultsOf({
+      interfaces: {
+        eth0: { ...ports.eth0, addresses: ["dhcp", "none"] },
+        eth1: {
+          ...ports.eth1,
+          addresses: ["10.2.0.0/24", "10.3.0.1/24", "127.0.0.1/8", "10.0.1.201/24", "10.0.1.77/16"],
+          routes: [
+            { to: "default", via: "10.9.0.1" },
+            { to: "10.8.0.0/16", via: "10.3.0.254" },
+            { to: "default", via: "fd77::1" },
+            { to: "10.8.0.0/16", via: "fd77::1" },
+          ],
+        },
+        eth2: { ...ports.eth2, addresses: ["10.3.0.1/24"], routes: [{ to: "default", via: "10.3.0.1" }] },
+      },
+    }),
+    [
+      "interfaces.eth0.addresses: none stands alone: it says that there is no address",
+      "interfaces.eth1.addresses: 10.2.0.0/24 is no host address of its own network 10.2.0.0/24",
+      "interfaces.eth1.addresses: 127.0.0.1/8 is no address of a machine on a network",
+      "interfaces.eth1.routes: 10.9.0.1 is outside the link's networks: 10.2.0.0/24, 10.3.0.1/24, 127.0.0.1/8, 10.0.1.201/24, 10.0.1.77/16",
+      "interfaces.eth1.routes: 10.8.0.0/16 and fd77::1 are not of one family",
+      "interfaces.eth2.routes: 10.3.0.1 is the link's own address",
+      "interfaces.eth2.addresses: 10.3.0.1 is eth1's already",
+      "interfaces.eth1.addresses: 10.0.1.201/24 lies in the pool 10.0.1.200-10.0.1.250 of unknown machines",
+      "interfaces.eth1.addresses: 10.0.1.77/16 is of the network 10.0.1.0/24: write 10.0.1.77/24",
+    ],
+  );
+});
+
+test("no link has a larger MTU than what it lies on", () => {
+  const eth1 = { ...ports.eth1, mtu: 9000 };
+  assert.deepEqual(
+    faultsOf({
+      interfaces: { ...ports, eth1 },
+      vlans: {
+        v1: { parent: "eth1", id: 1 },
+        v2: { parent: "eth1", id: 2, mtu: 4000 },
+        v3: { parent: "eth2", id: 3, mtu: 9000 },
+      },
+      bridges: { br0: { ports: ["eth0", "v1", "v2"], mtu: 9000 }, br1: { ports: ["eth2"], mtu: 1500 } },
+    }),
+    [
+      "vlans.v3.mtu: 9000 is more than eth2 carries: 1500",
+      "bridges.br0.mtu: 9000 is more than eth0 carries: 1500",
+      "bridges.br0.mtu: 9000 is more than v2 carries: 4000",
+    ],
+  );
+});
+
+test("the node's own address is on some link, and its ports are its own", () => {
+  const faults = faultsOf({ interfaces: { eth0: { mac: "52:54:00:00:00:99", addresses: ["10.2.0.1/24"] } } });
+  assert.deepEqual(faults, [
+    "interfaces.eth0.mac: 52:54:00:00:00:99 is no port of the node's: --add-mac makes it one",
+    "interfaces.eth0.addresses: no link has the node's own address: on one of them say dhcp, or no addresses at all",
+  ]);
+  assert.deepEqual(
+    faultsOf({ interfaces: { eth0: { mac: "52:54:00:00:00:01", addresses: ["10.0.1.11/24"] } } }),
+    [],
+  );
+});
+
+test("arrays too small for their level, disks used twice, sizes that do not add up", () => {
+  const faults = (settings: Settings): string[] => faultsOf({ disks: selected, ...settings });
+  assert.deepEqual(
+    faults({
+      arrays: {
+        r5: { level: 5, disks: ["a", "b"] },
+        r6: { level: 6, disks: ["three"], chunk: "65KiB", scrub: "weekly" },
+        r1: { level: 1, disks: ["a", "nosuch"], chunk: "64KiB", spares: ["a"] },
+        r0: { level: 0, disks: ["a", "a"], spares: ["b"], scrub: "0 0 * * *" },
+        empty: {},
+      },
+    }),
+    [
+      "arrays.r5.disks: RAID 5 takes 3 disks at least, these are 2",
+      "arrays.r6.disks: RAID 6 takes 4 disks at least, these are 3",
+      'arrays.r6.scrub: "weekly" is no cron expression such as 0 3 * * 0',
+      "arrays.r6.chunk: 65KiB is no power of two from 4KiB on, such as 64KiB",
+      "arrays.r1.disks: there is no disk nosuch in disks, only a, b, three",
+      "arrays.r1.spares: a is a member already",
+      "arrays.r1.chunk: RAID 1 has no chunks",
+      "arrays.r0.disks: names a twice",
+      "arrays.r0.disks: RAID 0 takes 2 disks at least, these are 1",
+      "arrays.r0.spares: RAID 0 has no use for spares",
+      "arrays.r0.scrub: RAID 0 has nothing to check against",
+      "arrays.empty: has no level: say 0, 1, 5, 6 or 10",
+      "arrays.empty: has no disks",
+      "arrays.r1.disks: a is used twice: the array r5 takes all of it",
+      "arrays.r0.disks: a is used twice: the array r5 takes all of it",
+      "arrays.r0.spares: b is used twice: the array r5 takes all of it",
+    ],
+  );
+  const shares = (...sizes: string[]): string[] =>
+    faults({
+      arrays: Object.fromEntries(
+        sizes.map((size, index) => [`a${index}`, { level: 5, disks: ["three"], size }]),
+      ),
+    });
+  assert.deepEqual(shares("50%", "50%"), []);
+  assert.deepEqual(shares("10GB", "rest"), []);
+  assert.deepEqual(shares("60%", "50%"), [
+    "arrays.a1.disks: the shares of three are more than all of it: 60% + 50%",
+  ]);
+  assert.deepEqual(shares("100%", "rest"), [
+    "arrays.a1.disks: the shares of three are more than all of it: 100% + rest",
+  ]);
+  assert.deepEqual(shares("10GB", "9GB"), [
+    "arrays.a1.disks: the shares of three are more than it has: 10GB + 9GB of 18GB",
+  ]);
+  assert.deepEqual(shares("rest", "rest"), [
+    "arrays.a1.disks: three has one rest, and the array a0 takes it",
+  ]);
+});
+
+test("selectors that mean nothing, or the same disk", () => {
+  assert.deepEqual(
+    faultsOf({
+      disks: {
+        any: { count: 2 },
+        a: { serial: "a", count: 2 },
+        b: { serial: "a", bus: "scsi" },
+        c: { bus: "scsi" },
+        d: { bus: "scsi", count: 3 },
+      },
+    }),
+    [
+      "disks.any: says of no disk that it is meant: path, serial, model, size, bus or rotational",
+      "disks.a.count: 2 disks cannot have one serial",
+      "disks.b: means the same disks as a",
+      "disks.d: means the same disks as c",
+    ],
+  );
+});
+
+test("file systems: one on each array and disk, not over what the system needs", () => {
+  assert.deepEqual(
+    faultsOf({
+      disks: selected,
+      arrays: { m: { level: 1, disks: ["a", "b"] } },
+      filesystems: {
+        "/": { on: { array: "m" }, type: "ext4" },
+        "/usr/lib/x": { on: { array: "m" }, type: "ext4" },
+        "/usr/local": { on: { array: "m" }, type: "ext4" },
+        "/usr/local/bin": { on: { array: "m" }, type: "ext4" },
+        "/usr/local/share": { on: { array: "m" }, type: "ext4" },
+        "/a": { on: { array: "none" }, type: "swap" },
+        b: { on: { disk: "a" }, type: "ext4" },
+        "/c": {},
+        "/d": { on: { disk: "three" }, type: "xfs", label: "much-too-long" },
+        swap: { on: { disk: "nosuch" }, type: "swap", mode: "0700" },
+      },
+    }),
+    [
+      "filesystems.b.on: a is used twice: the array m takes all of it",
+      "filesystems./: / cannot be mounted over: it is the root itself",
+      "filesystems./usr/lib/x: /usr/lib/x cannot be mounted over: the image has its programs there",
+      "filesystems./usr/lib/x.on: the array m carries / already",
+      "filesystems./usr/local: /usr/local cannot be mounted over: the image has its programs there",
+      "filesystems./usr/local.on: the array m carries / already",
+      "filesystems./usr/local/bin: /usr/local/bin cannot be mounted over: the image has its programs there",
+      "filesystems./usr/local/bin.on: the array m carries / already",
+      "filesystems./usr/local/share.on: the array m carries / already",
+      "filesystems./a: swap is not mounted: give it a name instead of a mount point",
+      "filesystems./a.on: there is no array none",
+      "filesystems.b: ext4 needs a mount point such as /b",
+      "filesystems./c: has no type: say ext4, xfs, btrfs or swap",
+      "filesystems./c: lies on nothing: say on: {array: NAME} or on: {disk: NAME}",
+      "filesystems./d.on: three means 3 disks, a file system lies on one",
+      "filesystems./d.label: much-too-long has 13 characters, xfs takes 12",
+      "filesystems.swap.mode: swap has no permissions",
+      "filesystems.swap.on: there is no disk nosuch in disks",
+    ],
+  );
+});
+
+test("files and services that would keep a node from its head", () => {
+  assert.deepEqual(
+    faultsOf({
+      disks: selected,
+      filesystems: { "/data": { on: { disk: "a" }, type: "ext4" } },
+      files: {
+        "/etc/motd": {},
+        "/etc/motd/more": { content: "", template: "a" },
+        "/etc/machine-id": { content: "" },
+        "/data/x": { content: "" },
+        "/proc/x": { content: "" },
+        "/run/x": { content: "" },
+        "/tmp/x/y": { content: "" },
+        "/shared/x": { content: "" },
+        "/shared.conf": { content: "" },
+      },
+      services: { "provision-agent.service": "off" },
+    }),
+    [
+      "files./etc/motd: says neither template nor content",
+      "files./etc/motd/more: says in two ways what is in it: template; content. Keep one",
+      "files./etc/motd/more: lies in /etc/motd, which is a file",
+      "files./etc/machine-id: cannot be set: Provision makes it for each node",
+      "files./data/x: would not be seen: /data is mounted over it",
+      "files./proc/x: cannot be set: it is the kernel's",
+      "files./run/x: would not be seen: /run is mounted over it",
+      "files./tmp/x/y: would not be seen: /tmp is mounted over it",
+      "files./shared/x: would not be seen: /shared is mounted over it",
+      "services.provision-agent.service: cannot be off: the head would take the node for lost",
+    ],
+  );
+});
+
+test("a group's fault is told once, as the group's, with the nodes that have it", () => {
+  const rack: Group = {
+    name: "rack1",
+    kernelArguments: [],
+    settings: { bonds: { bond0: { ports: ["eth9"] } } },
+  };
+  const compute: Group = {
+    name: "compute",
+    groups: ["rack1"],
+    kernelArguments: [],
+    settings: { interfaces: ports },
+  };
+  const nodes = [1, 2, 3].map((index) => nodeOf(index, undefined, "compute"));
+  const right = nodeOf(4, { bonds: { bond0: null } }, "compute");
+  assert.deepEqual(faultsIn([...nodes, right], compute, rack), [
+    "group rack1: bonds.bond0.ports: there is no interface eth9; described are eth0, eth1, eth2 (n[001-003])",
+  ]);
+  const own = [1, 2].map((index) => nodeOf(index, { bonds: { bond0: { ports: ["eth8"] } } }, "compute"));
+  assert.deepEqual(faultsIn(own, compute, rack), [
+    "n[001-002]: bonds.bond0.ports: there is no interface eth8; described are eth0, eth1, eth2",
+  ]);
+});
+
+test("one address for two nodes, whoever says it", () => {
+  const eth1 = { eth0: ports.eth0, eth1: { ...ports.eth1, addresses: ["10.2.0.1/24"] } };
+  const group: Group = { name: "g", kernelArguments: [], settings: { interfaces: eth1 } };
+  assert.deepEqual(faultsIn([nodeOf(1, undefined, "g"), nodeOf(2, undefined, "g")], group), [
+    "group g: interfaces.eth1.addresses: 10.2.0.1 would be the address of n[001-002] (n[001-002])",
+  ]);
+  const theirs = { eth0: ports.eth0, eth1: { ...ports.eth1, addresses: ["10.0.1.12/24"] } };
+  assert.deepEqual(faultsIn([nodeOf(1, { interfaces: theirs }), nodeOf(2, undefined)]), [
+    "n001: interfaces.eth1.addresses: 10.0.1.12 would be the address of n[001-002]",
+  ]);
+});
+
+test("groups: loops by name, parents that are not there", () => {
+  const group = (name: string, ...groups: string[]): Group => ({ name, groups, kernelArguments: [] });
+  assert.deepEqual(
+    faultsIn(
+      [nodeOf(1, undefined, "none")],
+      group("a", "b"),
+      group("b", "c"),
+      group("c", "a"),
+      group("d", "e"),
+    ),
+    [
+      "group a: groups: inherits from itself: a > b > c > a",
+      "group d: groups: there is no group e",
+      "n001: groups: there is no group none",
+    ],
+  );
+});
+
+test("whatever the settings, checking ends, throws nothing, and each fault has an owner and a place that says something", () => {
+  const names = ["a", "b", "c"];
+  const groups = fc.tuple(...names.map(() => fc.tuple(anySettings, fc.subarray(names)))).map((all) =>
+    all.map(([settings, parents], index): Group => ({
+      name: names[index] ?? "",
+      groups: parents,
+      kernelArguments: [],
+      settings,
+    })),
+  );
+  const own = fc.array(fc.tuple(fc.option(anySettings, { nil: undefined }), fc.subarray(names)), {
+    maxLength: 3,
+  });
+  fc.assert(
+    fc.property(groups, own, (given, nodes) => {
+      const checked = nodes.map(([settings, parents], index) => nodeOf(index, settings, ...parents));
+      const proposed = { groups: given, nodes: checked, site: testSite };
+      const faults = checkInventory(proposed);
+      assert.deepEqual(checkInventory(proposed), faults, "the same again");
+      for (const { owner, path, message } of faults) {
+        assert.ok(path.length > 0 && message !== "");
+        if ("node" in owner) assert.ok(checked.some(({ name }) => name === owner.node));
+        else assert.ok(given.some(({ name }) => name === owner.group));
+      }
+      assert.deepEqual(
+        checkInventory({ ...proposed, touched: () => false }).filter(({ path }) => path[0] === "settings"),
+        [],
+      );
+    }),
+  );
+});
+
+test("nodes of a group are checked together: a thousand cost one", () => {
+  let lookups = 0;
+  const group: Group = { name: "g", kernelArguments: [], settings: { interfaces: ports, disks: selected } };
+  const counted = new Proxy(group.settings ?? {}, {
+    get: (target, key) => {
+      lookups += 1;
+      return Reflect.get(target, key) as unknown;
+    },
+  });
+  const nodes = Array.from({ length: 1000 }, (_, index) => nodeOf(index, undefined, "g"));
+  const lineage = lineagesOf((name) => (name === "g" ? { ...group, settings: counted } : undefined));
+  effectiveSettings(nodes[0] ?? assert.fail(), { lineage });
+  const once = lookups;
+  checkInventory({ groups: [group], nodes, site: testSite, lineage });
+  assert.equal(lookups, once);
+});
+
+test("a port that no bond is said to have is left to boot by; of 31 bits both addresses are hosts; a node's own address may be said", () => {
+  const bonds = { bond0: { ports: ["eth0"], mode: "802.3ad" as const } };
+  const byMac = { interfaces: { eth0: { mac: "52:54:00:00:00:01" } }, bonds };
+  const node = nodeOf(1, byMac);
+  assert.equal(faultsIn([node]).length, 1);
+  assert.deepEqual(faultsIn([{ ...node, macs: [...node.macs, "52:54:00:00:00:77" as Mac] }]), []);
+  const eth1 = { ...ports.eth1, addresses: ["10.4.0.0/31"] };
+  assert.deepEqual(faultsOf({ interfaces: { eth0: ports.eth0, eth1 } }), []);
+  const own = { eth0: { ...ports.eth0, addresses: ["10.0.1.11/24"] } };
+  assert.deepEqual(faultsIn([nodeOf(1, { interfaces: own }), nodeOf(2, { interfaces: own })]), [
+    "n002: interfaces.eth0.addresses: no link has the node's own address: on one of them say dhcp, or no addresses at all",
+    "n002: interfaces.eth0.addresses: 10.0.1.11 would be the address of n[001-002]",
+  ]);
+});

@@ -1,0 +1,68 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { bondOptionFaults, readBondOptions } from "../../../../server/model/settings/bond-options.ts";
+
+const ports = ["zn1", "zn2"];
+
+test("every fault of a bond's options is told", () => {
+  const options = {
+    mode: "802.3ad",
+    active_slave: "zn1",
+    ns_ip6_target: "fd00::1",
+    miimmon: 100,
+    miimon: 100,
+    arp_interval: 100,
+    arp_ip_target: "10.0.0.1,10.0.0.256",
+    updelay: 150,
+    peer_notif_delay: 200,
+    primary: "zn9",
+    lacp_rate: "fast",
+    xmit_hash_policy: "layer9",
+    ad_actor_system: "nobody",
+    num_grat_arp: 256,
+  };
+  assert.deepEqual(
+    bondOptionFaults({ options }, ports).map(({ option, message }) => `${option}: ${message}`),
+    [
+      "mode: is a field of the bond itself",
+      "active_slave: is a state and no setting: `primary` says which port is preferred",
+      "ns_ip6_target: cannot be set: the driver has no file for it, and systemd-networkd no word",
+      "miimmon: no option of the bonding driver",
+      "arp_ip_target: not a list of up to 16 IPv4 addresses: 10.0.0.1,10.0.0.256",
+      "primary: not a port of the bond: zn9",
+      "lacp_rate: goes with 802.3ad, not with active-backup",
+      "ad_actor_system: not a MAC address: nobody",
+      "xmit_hash_policy: not one of layer2, layer3+4, layer2+3, encap2+3, encap3+4, vlan+srcmac: layer9",
+      "num_grat_arp: not a number from 0 to 255: 256",
+      "arp_interval: not together with miimon: ports are watched in one of the two ways",
+      "updelay: goes with miimon, not with arp_interval",
+      "peer_notif_delay: goes with miimon, not with arp_interval",
+    ],
+  );
+});
+
+test("values are the driver's words or its numbers, and read the same", () => {
+  const read = (mode: "802.3ad" | "balance-alb", options: Record<string, string | number>): unknown =>
+    readBondOptions({ mode, options }, ports).settings.map(({ name, value }) => [name, value]);
+  assert.deepEqual(read("802.3ad", { lacp_rate: 1, ad_select: "bandwidth", miimon: "0100" }), [
+    ["miimon", "100"],
+    ["lacp_rate", "fast"],
+    ["ad_select", "bandwidth"],
+  ]);
+  assert.deepEqual(read("balance-alb", { primary: "zn2" }), [["primary", "zn2"]]);
+});
+
+test("what a mode does not take is a fault there and nowhere else", () => {
+  for (const [option, value, mode] of [
+    ["arp_interval", 100, "802.3ad"],
+    ["arp_validate", "all", "balance-tlb"],
+    ["primary", "zn1", "balance-rr"],
+    ["packets_per_slave", 1, "active-backup"],
+    ["tlb_dynamic_lb", 1, "balance-alb"],
+    ["ad_user_port_key", 1, "balance-xor"],
+  ] as const) {
+    const [fault] = bondOptionFaults({ mode, options: { [option]: value } }, ports);
+    assert.equal(fault?.option, option);
+    assert.match(fault.message, /^goes with .*, not with /);
+  }
+});

@@ -1,0 +1,239 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import {
+  effectiveSettings,
+  mergedSettings,
+  originsOf,
+  settingOrigins,
+  type SettingsLayer,
+} from "../../../../server/model/settings/effective.ts";
+import { lineagesOf } from "../../../../server/model/lineage.ts";
+import type { ClusterNode, Group } from "../../../../server/model/node.ts";
+import { readSettings } from "../../../../server/model/settings/schema.ts";
+import { parsePath, pathText, shapeAt } from "../../../../server/model/settings/path.ts";
+import type { Settings } from "../../../../server/model/settings/settings.ts";
+import { nodeOf } from "../../../support/dhcp-scene.ts";
+import { anySettings } from "../../../support/settings.ts";
+
+function layers(...settings: readonly Settings[]): SettingsLayer[] {
+  return settings.map((each, index) => ({ settings: each, from: `layer ${index}` }));
+}
+
+const groups: Record<string, Group> = {
+  compute: {
+    name: "compute",
+    groups: ["rack1"],
+    kernelArguments: [],
+    settings: { bonds: { bond0: { ports: ["a", "b"], options: { miimon: 100, primary: "a" } } } },
+  },
+  rack1: {
+    name: "rack1",
+    kernelArguments: [],
+    settings: { bonds: { bond0: { mode: "802.3ad", mtu: 9000 } }, services: { "ssh.service": "on" } },
+  },
+};
+const directory = { lineage: lineagesOf((name) => groups[name]) };
+
+function node(settings: Settings | undefined, ...names: string[]): ClusterNode {
+  return { ...nodeOf("n1", "10.77.0.5", []), groups: names, ...(settings === undefined ? {} : { settings }) };
+}
+
+test("maps merge by name and field, the node before its groups, a group before its parents", () => {
+  const own = node({ bonds: { bond0: { mode: "active-backup", options: { primary: "b" } } } }, "compute");
+  assert.deepEqual(effectiveSettings(own, directory), {
+    bonds: {
+      bond0: { ports: ["a", "b"], mode: "active-backup", options: { miimon: 100, primary: "b" }, mtu: 9000 },
+    },
+    services: { "ssh.service": "on" },
+  });
+  const origins = settingOrigins(own, directory).map(({ path, from }) => `${pathText(path)}: ${from}`);
+  assert.deepEqual(origins, [
+    "bonds.bond0.ports: group compute",
+    "bonds.bond0.mode: node",
+    "bonds.bond0.options.miimon: group compute",
+    "bonds.bond0.options.primary: node",
+    "bonds.bond0.mtu: group compute > rack1",
+    "services.ssh.service: group compute > rack1",
+  ]);
+});
+
+test("null takes away what is inherited, and what is said nearer stands alone", () => {
+  const gone = node({ bonds: { bond0: null } }, "compute");
+  assert.deepEqual(effectiveSettings(gone, directory), { services: { "ssh.service": "on" } });
+  const anew = layers(
+    { bonds: { bond0: { mtu: 1500 } } },
+    { bonds: { bond0: null } },
+    { bonds: { bond0: { mode: "802.3ad" } } },
+  );
+  assert.deepEqual(mergedSettings(anew), { bonds: { bond0: { mtu: 1500 } } });
+  const option = node({ bonds: { bond0: { options: { primary: null } } } }, "compute");
+  assert.deepEqual(effectiveSettings(option, directory).bonds?.["bond0"]?.options, { miimon: 100 });
+});
+
+test("of two ways to say the same thing the nearest layer's is in force", () => {
+  const ways = layers(
+    { interfaces: { a: { mtu: 9000 } }, files: { "/etc/motd": { content: "hello" } } },
+    {
+      interfaces: { a: { mac: "52:54:00:00:00:01" } },
+      files: { "/etc/motd": { template: "motd", mode: "0600" } },
+    },
+    { interfaces: { a: { card: "znyx", port: 2 } } },
+  );
+  assert.deepEqual(mergedSettings(ways), {
+    interfaces: { a: { mac: "52:54:00:00:00:01", mtu: 9000 } },
+    files: { "/etc/motd": { content: "hello", mode: "0600" } },
+  });
+});
+
+test("nodes of like groups have the very same settings, until a group changes", () => {
+  const [one, other] = [node(undefined, "compute"), node(undefined, "compute")];
+  assert.equal(effectiveSettings(one, directory), effectiveSettings(other, directory));
+  const own = node({ root: "ram" }, "compute");
+  assert.equal(effectiveSettings(own, directory), effectiveSettings(own, directory));
+  const changed = {
+    lineage: lineagesOf((name) => ({ ...groups[name], name, kernelArguments: [], settings: {} })),
+  };
+  assert.deepEqual(effectiveSettings(own, changed), { root: "ram" });
+});
+
+test("layers may be merged from the farthest on, one by one", () => {
+  fc.assert(
+    fc.property(fc.array(anySettings, { maxLength: 4 }), (all) => {
+      let inSteps = mergedSettings([]);
+      for (const each of all.toReversed()) inSteps = mergedSettings(layers(each, inSteps));
+      assert.deepEqual(mergedSettings(layers(...all)), inSteps);
+    }),
+  );
+});
+
+test("what is in force is in force again, and a layer that says the same changes nothing", () => {
+  fc.assert(
+    fc.property(anySettings, anySettings, (near, far) => {
+      const merged = mergedSettings(layers(near, far));
+      assert.deepEqual(mergedSettings(layers(merged)), merged);
+      assert.deepEqual(mergedSettings(layers(merged, merged)), merged);
+      assert.deepEqual(mergedSettings(layers(near, {}, far, {})), merged);
+    }),
+  );
+});
+
+test("origins are all the values in force, each of the layer named", () => {
+  fc.assert(
+    fc.property(fc.array(anySettings, { minLength: 1, maxLength: 4 }), (all) => {
+      const merged = mergedSettings(layers(...all));
+      const origins = originsOf(layers(...all));
+      const built: Record<string, unknown> = {};
+      for (const { path, value, from } of origins) {
+        put(built, path, value);
+        const layer = all[Number(from.slice("layer ".length))];
+        if (shapeAt(path)?.kind !== "fields") assert.deepEqual(valueAt(layer, path), value);
+      }
+      assert.deepEqual(built, merged);
+    }),
+  );
+});
+
+test("every place of a setting is read as it is written", () => {
+  fc.assert(
+    fc.property(anySettings, (settings) => {
+      for (const { path } of originsOf(layers(settings))) assert.deepEqual(parsePath(pathText(path)), path);
+    }),
+  );
+  assert.deepEqual(parsePath("vlans.bond0.100.id"), ["vlans", "bond0.100", "id"]);
+  assert.deepEqual(parsePath("files./etc/x.d/a.conf.mode"), ["files", "/etc/x.d/a.conf", "mode"]);
+  assert.equal(pathText(["files", "/etc/motd.content"]), 'files."/etc/motd.content"');
+  assert.deepEqual(parsePath("services.ssh.service"), ["services", "ssh.service"]);
+  for (const wrong of ["", "bond", "bonds.", "root.x", "network.x", "toString", "__proto__.x", 'files."x']) {
+    assert.equal(parsePath(wrong), undefined, wrong);
+  }
+});
+
+test("the schema takes what it gives, and refuses the rest with a place and no exception", () => {
+  fc.assert(
+    fc.property(anySettings, (settings) => {
+      assert.deepEqual(readSettings(settings), { settings });
+    }),
+  );
+  fc.assert(
+    fc.property(fc.oneof(fc.anything(), fc.jsonValue()), (value) => {
+      const read = readSettings(value);
+      if ("faults" in read)
+        assert.ok(read.faults.every(({ place, message }) => place !== "" && message !== ""));
+    }),
+  );
+});
+
+test("all faults are told at once, in the words of the one who wrote them", () => {
+  const read = readSettings({
+    rooot: "nfs",
+    bonds: { bond0: { mode: "active", ports: ["eth0", 7], options: { "mii mon": 1 } } },
+    interfaces: {
+      averyveryverylongname: {},
+      "a/b": {},
+      eth0: { mac: "1", addresses: ["10.0.0.300/24", "10.0.0.1"] },
+    },
+    vlans: { v1: { id: 4095 } },
+    files: { "/etc/../passwd": { content: "" }, relative: {}, "/a/": {} },
+    filesystems: { "/x//y": {} },
+    services: { ssh: "on", "ssh.service": "yes" },
+    arrays: { a: { level: 4, size: "many" } },
+  });
+  assert.ok("faults" in read);
+  assert.deepEqual(
+    read.faults.map(({ place }) => place).sort(),
+    [
+      "arrays.a.level",
+      "arrays.a.size",
+      "bonds.bond0.mode",
+      "bonds.bond0.options.mii mon",
+      "bonds.bond0.ports.1",
+      "files./a/",
+      "files./etc/../passwd",
+      "files.relative",
+      "filesystems./x//y",
+      "interfaces.a/b",
+      "interfaces.averyveryverylongname",
+      "interfaces.eth0.addresses.0",
+      "interfaces.eth0.addresses.1",
+      "interfaces.eth0.mac",
+      "rooot",
+      "services.ssh",
+      "services.ssh.service",
+      "vlans.v1.id",
+    ].sort(),
+  );
+  const messages = read.faults.map(({ place, message }) => `${place}: ${message}`);
+  assert.ok(
+    messages.includes(
+      'interfaces.averyveryverylongname: "averyveryverylongname" has 21 characters, Linux allows 15',
+    ),
+  );
+  assert.ok(messages.some((text) => text.startsWith("bonds.bond0.mode: expected balance-rr, active-backup")));
+});
+
+function put(target: Record<string, unknown>, [key = "", ...rest]: readonly string[], value: unknown): void {
+  if (rest.length === 0) target[key] = value;
+  else put((target[key] ??= {}) as Record<string, unknown>, rest, value);
+}
+
+function valueAt(target: unknown, path: readonly string[]): unknown {
+  let value = target;
+  for (const key of path) value = (value as Record<string, unknown> | undefined)?.[key];
+  return value;
+}
+
+test("a card has one of the names that nodes give to theirs", () => {
+  const taken = [
+    "onboard",
+    "znyx",
+    "znyx2",
+    "znyx10",
+    "znyx0",
+    "znyx1",
+    "znyx02",
+    "intel",
+    "onboard2",
+  ].filter((card) => "settings" in readSettings({ interfaces: { eth0: { card, port: 1 } } }));
+  assert.deepEqual(taken, ["onboard", "znyx", "znyx2", "znyx10"]);
+});

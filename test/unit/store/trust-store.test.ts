@@ -1,0 +1,27 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { TrustStore } from "../../../server/store/trust-store.ts";
+import { openInventory } from "../../support/inventory.ts";
+import { temporaryDirectory } from "../../support/temporary.ts";
+
+const bindingOf = (nodeId: number, boot: number) => ({
+  nodeId,
+  boot,
+  credentialDigest: `d${boot}`,
+  publicKey: `k${boot}`,
+});
+
+test("the head's own binding outlives it as the nodes' do, and one of a removed node is forgotten with it", async (t) => {
+  const state = temporaryDirectory(t);
+  const first = await openInventory(state);
+  await first.inventory.addNodes({ range: "n1", macs: ["52:54:00:00:00:01"], ip: "10.0.1.11" });
+  const id = first.directory.nodes()[0]?.id ?? assert.fail();
+  const store = new TrustStore(first.database);
+  for (const binding of [bindingOf(0, 5), bindingOf(0, 6), bindingOf(id, 7), bindingOf(id + 1, 8)])
+    await store.saveBinding(binding);
+  await first.database.close();
+  const again = await openInventory(state);
+  const kept = await new TrustStore(again.database).bindings();
+  assert.deepEqual(kept, [bindingOf(0, 6), bindingOf(id, 7)]);
+  await again.database.close();
+});

@@ -1,0 +1,33 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { AppError } from "../../../server/lib/errors.ts";
+import { silentLog } from "../../../server/lib/log.ts";
+import { type Part, Parts } from "../../../server/system/parts.ts";
+
+test("a part that cannot start is stopped with those before it, but for what nodes had already", async () => {
+  const log: string[] = [];
+  const part = (name: Part["name"]): Part => ({
+    name,
+    start: async () => void log.push(`start ${name}`),
+    stop: async () => void log.push(`stop ${name}`),
+  });
+  const nfs: Part = { ...part("nfs"), leave: async () => void log.push("leave nfs") };
+  // It has opened one of its ports.
+  const tftp: Part = {
+    ...part("tftp"),
+    start: () => Promise.reject(new AppError("environment", "port 69 is taken by dnsmasq (process 7)")),
+  };
+  const parts = new Parts([part("tracker"), nfs, part("http"), tftp, part("dhcp")], silentLog);
+  const core = { close: async () => void log.push("close") };
+  await assert.rejects(parts.start(core), /tftp: port 69 is taken/);
+  assert.deepEqual(log, [
+    "start tracker",
+    "start nfs",
+    "start http",
+    "stop tftp",
+    "stop http",
+    "leave nfs",
+    "stop tracker",
+    "close",
+  ]);
+});
