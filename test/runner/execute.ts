@@ -1,0 +1,58 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Job } from "./plan.ts";
+import type { Counts, Outcome } from "./schedule.ts";
+
+/** Ends a job that hangs, so that the run still reports the others. */
+const jobTimeoutMs = 30 * 60_000;
+
+const countingReporter = join(import.meta.dirname, "counting-reporter.ts");
+
+/** Runs one job in a process of its own and collects its output. Never rejects. */
+export async function execute(job: Job, env: NodeJS.ProcessEnv, signal: AbortSignal): Promise<Outcome> {
+  const directory = mkdtempSync(join(tmpdir(), "provision-test-"));
+  const countsFile = join(directory, "counts");
+  const outputFile = join(directory, "output");
+  const [program = "", ...args] = job.command ?? [
+    process.execPath,
+    "--test",
+    "--test-reporter=spec",
+    "--test-reporter-destination=stdout",
+    `--test-reporter=${countingReporter}`,
+    `--test-reporter-destination=${countsFile}`,
+    job.name,
+  ];
+  const startMs = performance.now();
+  // A file, not a pipe: a process that a test leaves behind would keep a pipe open.
+  const descriptor = openSync(outputFile, "a");
+  const child = spawn(program, args, {
+    env,
+    stdio: ["ignore", descriptor, descriptor],
+    timeout: jobTimeoutMs,
+  });
+  const stop = (): void => void child.kill();
+  signal.addEventListener("abort", stop);
+  const problem = await once(child, "exit").then(
+    ([code, killedBy]) => (code === 0 ? "" : `exited with ${String(killedBy ?? `status ${code}`)}\n`),
+    (error: unknown) => `${String(error)}\n`,
+  );
+  signal.removeEventListener("abort", stop);
+  closeSync(descriptor);
+  const succeeded = problem === "";
+  const counts =
+    job.command === undefined ? readCounts(countsFile) : { passed: Number(succeeded), failed: 0, skipped: 0 };
+  // A file that crashed, or has no test, has failed whatever it counted.
+  if (counts.failed === 0 && (!succeeded || counts.passed + counts.skipped === 0)) counts.failed = 1;
+  const output = readFileSync(outputFile, "utf8") + problem;
+  rmSync(directory, { recursive: true });
+  return { job, ...counts, startMs, endMs: performance.now(), output };
+}
+
+function readCounts(file: string): Counts {
+  const text = existsSync(file) ? readFileSync(file, "utf8") : "";
+  const [passed = 0, failed = 0, skipped = 0] = text.split(" ").map(Number);
+  return { passed, failed, skipped };
+}

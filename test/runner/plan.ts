@@ -1,0 +1,93 @@
+import { matchesGlob } from "node:path";
+
+/** One command of a test run: a static check, an image build or a test file. */
+export type Job = {
+  name: string;
+  /** The heading under which its time is summed. */
+  step: string;
+  /** Absent for a test file, whose name is its path. */
+  command?: readonly string[];
+  /** Processor cores that it keeps busy. */
+  cores: number;
+  /** Names of the jobs that must pass first. */
+  needs: readonly string[];
+};
+
+export type Selection = { patterns: readonly string[]; full: boolean };
+
+export type Plan = { jobs: readonly Job[]; unmatched: readonly string[] };
+
+const check = (name: string, ...command: string[]): Job => ({
+  name: `static/${name}`,
+  step: "static checks",
+  command,
+  cores: 1,
+  needs: [],
+});
+
+const staticChecks = [
+  check("types", "node_modules/.bin/tsc"),
+  check("lint", "node_modules/.bin/oxlint", "--type-aware", "--deny-warnings"),
+  check("format", "node_modules/.bin/oxfmt", "--check"),
+  check(
+    "unused",
+    "node_modules/.bin/knip",
+    "--include",
+    "cycles,files,dependencies,unlisted,exports,types,duplicates",
+  ),
+];
+
+const image = (name: string, needs: readonly string[]): Job => ({
+  name: `image/${name}`,
+  step: "images",
+  command: ["scripts/provision", "build-image", name],
+  cores: 1,
+  needs,
+});
+
+// The busybox image takes its kernel from the Debian image.
+const images = [image("debian-13", []), image("busybox", ["image/debian-13"])];
+const imageNames = images.map(({ name }) => name);
+
+/**
+ * Kinds of test file, in the order in which they start. An emulated machine keeps a core busy; the other
+ * tests spend part of their time waiting, so more of them run at once than there are cores.
+ */
+const suites = [
+  { files: "test/interop/**", step: "real clients", cores: 0.5, needs: [] },
+  { files: "test/compat/**", step: "compatibility", cores: 0.5, needs: [] },
+  { files: "test/fuzz/**", step: "fuzz", cores: 1, needs: [] },
+  { files: "test/unit/**", step: "unit tests", cores: 0.5, needs: [] },
+  { files: "test/boot/*", step: "boots", cores: 2, needs: imageNames },
+  { files: "test/boot/one-core/*", step: "boots", cores: 1, needs: imageNames },
+];
+
+const isLong = ({ name }: Job): boolean => name.endsWith(".full.test.ts");
+
+function matches({ name }: Job, pattern: string): boolean {
+  const relative = pattern.replace(/^\.\//, "");
+  return name.includes(relative) || matchesGlob(name, relative) || matchesGlob(name, `**/${relative}`);
+}
+
+/**
+ * Returns the selected jobs and the jobs they need, in starting order. `files` keep their order within a suite.
+ * A pattern that matches only long scenarios selects them even without `full`.
+ * @throws Error if a file belongs to no suite, as it would never run
+ */
+export function planRun(files: readonly string[], { patterns, full }: Selection): Plan {
+  const stray = files.filter((file) => !suites.some((suite) => matchesGlob(file, suite.files)));
+  if (stray.length > 0) throw new Error(`no suite in test/runner/plan.ts includes ${stray.join(", ")}`);
+  const tests = suites.flatMap(({ files: glob, ...suite }) =>
+    files.filter((file) => matchesGlob(file, glob)).map((name): Job => Object.assign({ name }, suite)),
+  );
+  const all = [...images, ...staticChecks, ...tests];
+  const wanted = (jobs: readonly Job[]): readonly Job[] =>
+    full || jobs.every(isLong) ? jobs : jobs.filter((job) => !isLong(job));
+  const matching = (pattern: string): readonly Job[] => wanted(all.filter((job) => matches(job, pattern)));
+  const selected = patterns.length === 0 ? wanted(all) : patterns.flatMap(matching);
+  const names = new Set(selected.flatMap(({ name, needs }) => [name, ...needs]));
+  return {
+    jobs: all.filter(({ name }) => names.has(name)),
+    unmatched: patterns.filter((pattern) => matching(pattern).length === 0),
+  };
+}

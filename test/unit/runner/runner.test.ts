@@ -1,0 +1,96 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { execute } from "../../runner/execute.ts";
+import { type Job, planRun } from "../../runner/plan.ts";
+import { summaryText } from "../../runner/report.ts";
+import { type Outcome, runJobs } from "../../runner/schedule.ts";
+import { temporaryDirectory } from "../../support/temporary.ts";
+
+const files = [
+  "test/unit/dhcp/codec.test.ts",
+  "test/interop/dhcp-clients.test.ts",
+  "test/boot/rack.test.ts",
+  "test/boot/proxy.full.test.ts",
+  "test/boot/one-core/proxy-http.test.ts",
+];
+const planned = (patterns: string[], full = false) =>
+  planRun(files, { patterns, full }).jobs.map(({ name }) => name);
+const images = ["image/debian-13", "image/busybox"];
+const { signal } = new AbortController();
+const job = (name: string, cores = 1, needs: string[] = []): Job => ({ name, step: "step", cores, needs });
+const outcome = (of: Job, failed = 0, endMs = 0): Outcome => {
+  return { job: of, passed: 1 - failed, failed, skipped: 0, startMs: 0, endMs, output: "" };
+};
+
+test("the default run has every file except the long scenarios", () => {
+  const missing = (names: string[]) => files.filter((file) => !names.includes(file));
+  assert.deepEqual(missing(planned([])), ["test/boot/proxy.full.test.ts"]);
+  assert.deepEqual(missing(planned([], true)), []);
+  assert.ok(planned([]).includes("static/lint"));
+});
+
+test("a pattern selects matching files and the images they need", () => {
+  assert.deepEqual(planned(["dhcp"]), [files[1], files[0]]);
+  assert.deepEqual(planned(["./test/unit/**/*.test.ts"]), [files[0]]);
+  assert.deepEqual(planned(["proxy"]), [...images, files[4]]);
+  assert.deepEqual(planned(["proxy"], true), [...images, files[3], files[4]]);
+  assert.deepEqual(planned(["proxy.full"]), [...images, files[3]]);
+  assert.deepEqual(planRun(files, { patterns: ["rack", "typo"], full: false }).unmatched, ["typo"]);
+});
+
+test("a test file outside every suite is an error", () => {
+  assert.throws(
+    () => planRun(["test/new/a.test.ts"], { patterns: [], full: false }),
+    /test\/new\/a\.test\.ts/,
+  );
+});
+
+test("jobs share the cores, wait for what they need, and fail if that failed", async () => {
+  const running = new Set<string>();
+  const started: string[] = [];
+  const jobs = [job("image"), job("boot", 1, ["image"]), job("a", 0.5), job("b", 0.5), job("wide", 4)];
+  const outcomes = await runJobs(jobs, {
+    cores: 2,
+    signal,
+    onOutcome: () => undefined,
+    run: async (each) => {
+      started.push([...running.add(each.name)].join("+"));
+      await nextTurn();
+      running.delete(each.name);
+      return outcome(each, Number(each.name === "image"));
+    },
+  });
+  assert.deepEqual(started, ["image", "image+a", "image+a+b", "wide"]);
+  assert.deepEqual(
+    outcomes.filter(({ failed }) => failed > 0).map((each) => each.job.name),
+    ["image", "boot"],
+  );
+});
+
+test("a file that fails, crashes or has no test counts as failed", async (t) => {
+  const directory = temporaryDirectory(t);
+  const counts = async (body: string) => {
+    const file = join(directory, "sample.test.ts");
+    writeFileSync(file, `import { test } from "node:test";\n${body}`);
+    const { passed, failed, skipped } = await execute(job(file), {}, signal);
+    return [passed, failed, skipped];
+  };
+  assert.deepEqual(await counts('test("a", () => {}); test.skip("b");'), [1, 0, 1]);
+  assert.deepEqual(await counts('test("a", () => {}); test("b", () => { throw 1; });'), [1, 1, 0]);
+  assert.deepEqual(await counts('process.kill(process.pid, "SIGKILL");'), [0, 1, 0]);
+  assert.deepEqual(await counts(""), [0, 1, 0]);
+  const missing = await execute({ ...job("check"), command: [join(directory, "absent")] }, {}, signal);
+  assert.deepEqual([missing.passed, missing.failed], [0, 1]);
+});
+
+test("the summary lists the ten slowest jobs and ends with the counts", () => {
+  const outcomes = Array.from({ length: 12 }, (_, at) =>
+    outcome(job(`job${at}`), Number(at === 0), at * 1000),
+  );
+  const text = summaryText(outcomes, 20_000);
+  assert.deepEqual(text.match(/(?<=\d s {2}job)\d+/g), ["11", "10", "9", "8", "7", "6", "5", "4", "3", "2"]);
+  assert.match(text, /Failed:\n {2}job0\n[^]*\n11 passed, 1 failed, 0 skipped$/);
+});
