@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
+import { type Random, seededRandom } from "../support/seed.ts";
 import { type Blocks, Coverage, reaches } from "./coverage.ts";
-import { type Material, mutate, type Random, seededRandom } from "./mutate.ts";
+import { type Material, mutate } from "./mutate.ts";
 
 /** One decoder under test. */
 export type FuzzTarget = {

@@ -55,7 +55,7 @@ async function fuzzOne(target: string, seconds: number, seed: number, keeps: boo
   const show = process.stderr.isTTY;
   const outcome = await runFuzz({
     target,
-    seconds,
+    budget: { seconds },
     seed,
     keeps,
     corpusDirectory: join(here, "corpus", target),

@@ -1,16 +1,4 @@
-/** Numbers in [0, 1), reproducible from a seed. */
-export type Random = () => number;
-
-/** mulberry32: small, quick, and good enough to choose mutations by. */
-export function seededRandom(seed: number): Random {
-  let state = seed >>> 0;
-  return () => {
-    state = (state + 0x6d2b79f5) >>> 0;
-    let mixed = Math.imul(state ^ (state >>> 15), state | 1);
-    mixed = (mixed + Math.imul(mixed ^ (mixed >>> 7), mixed | 61)) ^ mixed;
-    return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32;
-  };
-}
+import type { Random } from "../support/seed.ts";
 
 export type Material = {
   /** Inputs to splice with. */

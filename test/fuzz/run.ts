@@ -2,11 +2,11 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import { type FuzzProgress, inputName } from "./fuzzer.ts";
-import type { FuzzMessage, FuzzTask } from "./worker.ts";
+import type { FuzzBudget, FuzzMessage, FuzzTask } from "./worker.ts";
 
 export type FuzzRunOptions = {
   target: string;
-  seconds: number;
+  budget: FuzzBudget;
   seed: number;
   /** Inputs that reach code no earlier one did are kept here, one file each; read at the start. */
   corpusDirectory: string;
@@ -33,7 +33,7 @@ export async function runFuzz(options: FuzzRunOptions): Promise<FuzzOutcome> {
   const task: FuzzTask = {
     target: options.target,
     seed: options.seed,
-    seconds: options.seconds,
+    budget: options.budget,
     corpus: readCorpus(options.corpusDirectory),
     current,
   };

@@ -1,30 +1,30 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
+import { testSeed } from "../support/seed.ts";
 import { readCorpus, runFuzz } from "./run.ts";
 import { fuzzTargets } from "./targets.ts";
 
-/** A run of an hour is made by hand; this one shows that the corpus passes, and looks around for a moment. */
-const seconds = 4;
+/** Inputs per target, including its corpus. `npm run fuzz` runs for any length of time. */
+const executions = 10_000;
 
 for (const target of fuzzTargets) {
   const corpusDirectory = join(import.meta.dirname, "corpus", target.name);
 
-  test(`${target.name}: its corpus and ${seconds} s of mutations of it`, async () => {
+  test(`${target.name}: its corpus and mutations of it, ${executions} inputs in all`, async () => {
     assert.ok(readCorpus(corpusDirectory).length > 0, "its corpus is kept");
-    const seed = Date.now() % 2 ** 31;
-    const { fault, executions } = await runFuzz({
+    const { fault, ...outcome } = await runFuzz({
       target: target.name,
-      seconds,
-      seed,
+      budget: { executions },
+      seed: testSeed,
       corpusDirectory,
       keeps: false,
     });
     assert.equal(
       fault,
       undefined,
-      `seed ${seed}: ${fault?.kind} ${fault?.text} ${Buffer.from(fault?.bytes ?? []).toString("hex")}`,
+      `seed ${testSeed}: ${fault?.kind} ${fault?.text} ${Buffer.from(fault?.bytes ?? []).toString("hex")}`,
     );
-    assert.ok(executions > 1000);
+    assert.ok(outcome.executions >= executions);
   });
 }

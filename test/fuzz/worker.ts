@@ -4,11 +4,14 @@ import { parentPort, workerData } from "node:worker_threads";
 import { fuzz, type FuzzProgress, type FuzzReport } from "./fuzzer.ts";
 import { fuzzTargets } from "./targets.ts";
 
+/** Length of a run: a duration, or a number of inputs, which does not depend on the speed of the machine. */
+export type FuzzBudget = { seconds: number } | { executions: number };
+
 /** What a run is told; `current` holds the input under test, its length in the first four bytes, for the watchdog. */
 export type FuzzTask = {
   target: string;
   seed: number;
-  seconds: number;
+  budget: FuzzBudget;
   corpus: readonly Uint8Array[];
   current: SharedArrayBuffer;
 };
@@ -25,7 +28,7 @@ export type FuzzMessage =
 
 const tellEveryMs = 500;
 
-/** After this share of the time everything that is kept for good should have been made. */
+/** After this share of the budget everything that is kept for good should have been made. */
 const warmShare = 0.3;
 
 setFlagsFromString("--expose-gc");
@@ -39,7 +42,7 @@ function settledHeapBytes(): number {
   return heapUsed + arrayBuffers;
 }
 
-async function main({ target: name, seed, seconds, corpus, current }: FuzzTask): Promise<void> {
+async function main({ target: name, seed, budget, corpus, current }: FuzzTask): Promise<void> {
   const target = fuzzTargets.find((each) => each.name === name);
   if (target === undefined) throw new Error(`there is no fuzz target ${name}`);
   const tell = (message: FuzzMessage): void => parentPort?.postMessage(message, []);
@@ -53,7 +56,10 @@ async function main({ target: name, seed, seconds, corpus, current }: FuzzTask):
     corpus,
     goesOn: (progress) => {
       const nowMs = performance.now();
-      const share = (nowMs - startedMs) / (seconds * 1000);
+      const share =
+        "seconds" in budget
+          ? (nowMs - startedMs) / (budget.seconds * 1000)
+          : progress.executions / budget.executions;
       if (share >= warmShare) warmHeapBytes ??= settledHeapBytes();
       if (nowMs - toldMs >= tellEveryMs) {
         toldMs = nowMs;

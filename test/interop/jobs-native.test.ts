@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { execa } from "execa";
 import { passingAgent } from "../support/passing-agent.ts";
+import { seededBytes } from "../support/seed.ts";
 
 const nobody = 65_534;
 const { place, mexec, environment, stop } = await passingAgent();
@@ -30,7 +31,7 @@ describe("a command elsewhere", () => {
   });
 
   it("passes megabytes of any bytes in and out", async () => {
-    const input = randomBytes(8_000_011);
+    const input = seededBytes(8_000_011);
     const result = await run(["--", "sh", "-c", "tee /dev/stderr"], {
       input,
       encoding: "buffer",

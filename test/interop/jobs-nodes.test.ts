@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,6 +11,7 @@ import type { JobRecord } from "../../agent/jobs/job-record.ts";
 import { nativeProgram } from "../../server/nodeconfig/native-program.ts";
 import { createRack, type Rack } from "../support/netns.ts";
 import { testMember } from "../support/peer-pair.ts";
+import { seededBytes } from "../support/seed.ts";
 
 /** Three machines in network namespaces, each with the part of the agent that does jobs. Needs root, cgroup v2 and a C compiler. */
 const place = mkdtempSync(join(tmpdir(), "jobs-nodes-"));
@@ -105,7 +105,7 @@ async function longJob(
 
 describe("a command on another node", () => {
   it("gets and gives megabytes of any bytes, and its status", async () => {
-    const input = randomBytes(6_000_007);
+    const input = seededBytes(6_000_007);
     const result = await mexec(["-n", "n002", "sh", "-c", "tee /dev/stderr; exit 9"], {
       input,
       encoding: "buffer",

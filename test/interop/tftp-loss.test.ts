@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,6 +6,7 @@ import { createInterface } from "node:readline";
 import { after, before, beforeEach, describe, it } from "node:test";
 import { type Rack, createRack } from "../support/netns.ts";
 import { double, filter, lose, reorder } from "../support/packet-filters.ts";
+import { seededBytes } from "../support/seed.ts";
 
 /**
  * Files over networks that lose, double and reorder datagrams, made by packet filters in both namespaces. Needs root and
@@ -17,7 +17,7 @@ const address = "10.77.0.5";
 const support = join(import.meta.dirname, "../support");
 const place = mkdtempSync(join(tmpdir(), "tftp-loss-"));
 const root = join(place, "root");
-const content = randomBytes(1024 * 1024);
+const content = seededBytes(1024 * 1024);
 /**
  * How long a machine waits for its loader. atftp, whose acknowledgement was lost twice, answers no repeat of what it has and waits
  * 5 s for a timer of its own: of a hundred flights some may end so.

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import { fc } from "./fast-check.ts";
 import { readOptionText } from "../../server/dhcp/option-text.ts";
 import { ipv4FromNumber } from "../../server/lib/ipv4.ts";
 import { parseMac } from "../../server/lib/mac.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import { fc } from "./fast-check.ts";
 import type { LoadEntry } from "../../common/contract.ts";
 import { entryBytes, writeEntry } from "../../agent/gossip/entry.ts";
 import { fromSmallFloat } from "../../agent/gossip/small-float.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { bootUrls, readGrubConfig, readIdentity, readOwnPath } from "../../../server/boot/boot-urls.ts";
 import { readBootTarget } from "../../../server/http/boot/boot-target.ts";
 import { parseMac } from "../../../server/lib/mac.ts";

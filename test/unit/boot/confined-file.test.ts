@@ -12,7 +12,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { AppError } from "../../../server/lib/errors.ts";
 import { confinedSegments, openConfined } from "../../../server/boot/confined-file.ts";
 

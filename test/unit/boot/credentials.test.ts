@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { bootNumber, bootToken, isGenuine, readToken, sequenceOf } from "../../../server/boot/boot-number.ts";
 import { KeyedDigest } from "../../../server/boot/keyed-digest.ts";
 import { Credentials, type SecretStore } from "../../../server/boot/credentials.ts";

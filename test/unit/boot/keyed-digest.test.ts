@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { KeyedDigest } from "../../../server/boot/keyed-digest.ts";
 
 test("RFC 4231, test case 2", () => {

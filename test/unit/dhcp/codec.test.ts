@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { decode } from "../../../server/dhcp/decode.ts";
 import { encode, replyLimit } from "../../../server/dhcp/encode.ts";
 import { option, optionOf, readOption } from "../../../server/dhcp/option-table.ts";
@@ -216,7 +216,7 @@ test("hostile: only DecodeError ever escapes, from random bytes and from damaged
       printPacket(packet);
       encode(packet, 548);
     }),
-    { seed: 20_260_101, numRuns: 3000 },
+    { numRuns: 3000 },
   );
 });
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { AddressQueue } from "../../../server/dhcp/address-queue.ts";
 import { LeaseTable, type PoolPlace } from "../../../server/dhcp/leases.ts";
 import { type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../../../server/lib/ipv4.ts";

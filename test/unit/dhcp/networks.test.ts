@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { option, optionOf } from "../../../server/dhcp/option-table.ts";
 import { formatSubnet, type Ipv4, subnetContains } from "../../../server/lib/ipv4.ts";
 import { poolOf } from "../../../server/model/network.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { resolverOf, settingsOf } from "../../../server/dhcp/option-settings.ts";
 import { readOptionText } from "../../../server/dhcp/option-text.ts";
 import { option, optionOf } from "../../../server/dhcp/option-table.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { option, optionOf, printOption, readOption, rowOf } from "../../../server/dhcp/option-table.ts";
 import * as values from "../../../server/dhcp/option-values.ts";
 import { DecodeError } from "../../../server/lib/errors.ts";

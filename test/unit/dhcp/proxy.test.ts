@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { option, optionOf } from "../../../server/dhcp/option-table.ts";
 import { messageTypeNames } from "../../../server/dhcp/option-values.ts";
 import type { DhcpPacket } from "../../../server/dhcp/packet.ts";
@@ -246,7 +246,7 @@ test("never a rogue: whoever asks whatever, no reply carries an address, and non
       assertNoAddress(outcome);
       assert.equal(outcome.type, given.port === "send" ? "OFFER" : "ACK");
     }),
-    { numRuns: 2000, seed: 4011 },
+    { numRuns: 2000 },
   );
   assert.ok(replies > 100, `only ${replies} replies were looked at`);
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { addressFor } from "../../../server/dhcp6/addresses.ts";
 import { answerSolicitation } from "../../../server/dhcp6/router-discovery.ts";
 import { type Message6, optionCodes } from "../../../server/dhcp6/packet.ts";

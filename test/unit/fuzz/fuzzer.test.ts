@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { fuzz, type FuzzTarget, inputName } from "../../fuzz/fuzzer.ts";
-import { mutate, seededRandom } from "../../fuzz/mutate.ts";
+import { mutate } from "../../fuzz/mutate.ts";
 import { guarded } from "./guarded.ts";
+import { seededRandom } from "../../support/seed.ts";
 
 const target = (run: FuzzTarget["run"]): FuzzTarget => ({
   name: "planted",

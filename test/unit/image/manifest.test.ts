@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import * as fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { versionName } from "../../../server/image/manifest.ts";
 import { isVersionName, parseReference } from "../../../server/model/image-reference.ts";
 

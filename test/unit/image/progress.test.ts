@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import * as fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { failureHint, lastWords } from "../../../server/image/failure.ts";
 import { installedPackages } from "../../../server/image/packages.ts";
 import { type BuildProgress, createProgressReader } from "../../../server/image/progress.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, readdirSync, readFileSync, readlinkSync, symlinkSync } from "node:fs";
 import path from "node:path";
 import { describe, it, type TestContext } from "node:test";
-import * as fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import {
   earlierVersions,
   historyFile,

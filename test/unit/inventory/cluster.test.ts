@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, describe, it } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { importWarewulf } from "../../../server/inventory/file/import/warewulf.ts";
 import { checkFaults, readCluster } from "../../../server/inventory/file/read-cluster.ts";
 import { writeCluster } from "../../../server/inventory/file/write-cluster.ts";

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
 import { test } from "node:test";
-import * as fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { leastSharedBytes, Rope } from "../../../server/lib/rope.ts";
+import { seededBytes } from "../../support/seed.ts";
 
 const lengths = fc.array(fc.constantFrom(0, 1, 700, leastSharedBytes - 1, leastSharedBytes, 40_000));
 
 test("any part of a rope is that part of its pieces joined", () => {
   fc.assert(
     fc.property(lengths, fc.nat(100_000), fc.nat(100_000), (each, from, length) => {
-      const pieces = each.map((bytes) => randomBytes(bytes));
+      const pieces = each.map((bytes) => seededBytes(bytes));
       const [rope, whole] = [new Rope(pieces), Buffer.concat(pieces)];
       assert.equal(rope.length, whole.length);
       assert.ok(whole.equals(rope.subarray()));

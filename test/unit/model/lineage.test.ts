@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { lineagesOf, loopFrom } from "../../../server/model/lineage.ts";
 import type { Group } from "../../../server/model/node.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { basename, dirname, join, normalize } from "node:path";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { parseDefinition } from "../../../server/image/definition.ts";
 import { AppError } from "../../../server/lib/errors.ts";
 import { labPaths } from "../../../server/lab/paths.ts";

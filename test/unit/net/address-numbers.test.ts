@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { ipv6FromBytes } from "../../../server/lib/ipv6.ts";
 import { Ipv6Numbers, ipv4Numbers, numbersFor } from "../../../server/net/address-numbers.ts";
 import { parseIpv4, ipv4ToNumber } from "../../../server/lib/ipv4.ts";

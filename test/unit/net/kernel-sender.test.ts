@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { readdirSync, readFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { test, type TestContext } from "node:test";
 import { KernelSender } from "../../../server/net/kernel-sender.ts";
 import { hugePageBytes, MemoryFile } from "../../../server/net/memory-file.ts";
+import { seededBytes } from "../../support/seed.ts";
 
-const content = randomBytes(20_000_000);
+const content = seededBytes(20_000_000);
 
 async function scene(t: TestContext) {
   const file = MemoryFile.make();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import * as fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { deathLimit, decideRestart, failedDelayMs, steadyMs } from "../../../server/nfs/restart-policy.ts";
 
 const quick = (count: number): number[] => Array.from({ length: count }, () => 100);

@@ -4,7 +4,7 @@ import { lstatSync, mkdtempSync, readFileSync, readlinkSync, rmSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
-import * as fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { AppError } from "../../../server/lib/errors.ts";
 import { type CpioEntry, newcArchive } from "../../../server/nodeconfig/cpio.ts";
 import { readArchive } from "./read-archive.ts";

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
-import * as fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { encodeSshHostKey, generateSshHostKey } from "../../../server/nodeconfig/ssh-host-key.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "ssh-key-"));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { BootFailure, type Effect, type Event } from "../../../server/simulate/effects.ts";
 import { runScripts } from "../../../server/simulate/ipxe.ts";
 import { parseScript } from "../../../server/simulate/ipxe-script.ts";

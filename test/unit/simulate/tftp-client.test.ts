@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { BootFailure, type Effect, type Event } from "../../../server/simulate/effects.ts";
 import {
   edk2Tftp,

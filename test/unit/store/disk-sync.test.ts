@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { DiskSync } from "../../../server/store/disk-sync.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { BootStore } from "../../../server/store/boot-store.ts";
 import { openDatabase } from "../../../server/store/database.ts";
 import { NodeStore } from "../../../server/store/node-store.ts";

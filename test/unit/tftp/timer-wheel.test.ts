@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { type Sleeper, TimerWheel } from "../../../server/tftp/timer-wheel.ts";
 
 const turnMs = 5;

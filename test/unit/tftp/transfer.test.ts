@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import type { TftpPacket } from "../../../server/tftp/packet.ts";
 import { type Patience, defaultPatience } from "../../../server/tftp/round-trip.ts";
 import {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { lostAfterMs } from "../../../common/contract.ts";
 import type { Mac } from "../../../server/lib/mac.ts";
 import { silentLog } from "../../../server/lib/log.ts";

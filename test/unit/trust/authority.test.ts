@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { generateKeyPairSync, X509Certificate } from "node:crypto";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { readIdentity } from "../../../agent/peers/verify.ts";
 import { certify, isMemberKey, makeAuthority } from "../../../server/trust/authority.ts";
 import { objectId } from "../../../server/trust/der.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../../support/fast-check.ts";
 import { hmacSha256 } from "../../../../agent/gossip/mac.ts";
 
 test("it is HMAC-SHA256 as OpenSSL makes it, of any key and message, in any order", () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../../support/fast-check.ts";
 import { entryBytes } from "../../../../agent/gossip/entry.ts";
 import { countPacked, packEntries, unpackEntries } from "../../../../agent/gossip/packing.ts";
 import { anyEntry, someEntry, wireEntries } from "../../../support/gossip-entries.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../../support/fast-check.ts";
 import { foldMembers, foldOutputs } from "../../../../agent/jobs/fold.ts";
 import { namesInRange, UnknownMembers } from "../../../../agent/jobs/member-range.ts";
 import { testMember } from "../../../support/peer-pair.ts";

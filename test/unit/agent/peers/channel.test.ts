@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../../support/fast-check.ts";
 import type { Channel } from "../../../../agent/peers/channel.ts";
 import { messageLimit, windowBytes } from "../../../../agent/peers/mux-channel.ts";
 import { peerPair, testMember } from "../../../support/peer-pair.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../../support/fast-check.ts";
 import type { StorageConfig } from "../../../../common/contract.ts";
 import { mark, PowerCut, run, simDisk, type SimDisk, World } from "./world.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../../support/fast-check.ts";
 import { parseHttpDate } from "../../../../server/http/boot/http-date.ts";
 import { type Representation, select } from "../../../../server/http/boot/selection.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../../support/fast-check.ts";
 import { checkFaults, readCluster } from "../../../../server/inventory/file/read-cluster.ts";
 import { writeCluster } from "../../../../server/inventory/file/write-cluster.ts";
 import { AppError } from "../../../../server/lib/errors.ts";

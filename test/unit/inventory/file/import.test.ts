@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../../support/fast-check.ts";
 import { importCsv } from "../../../../server/inventory/file/import/csv.ts";
 import { importDhcpd } from "../../../../server/inventory/file/import/dhcpd.ts";
 import { importDnsmasq } from "../../../../server/inventory/file/import/dnsmasq.ts";

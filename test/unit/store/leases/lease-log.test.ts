@@ -13,7 +13,7 @@ import {
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { test, type TestContext } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../../support/fast-check.ts";
 import { LeaseLog } from "../../../../server/store/leases/lease-log.ts";
 import type { Ipv4 } from "../../../../server/lib/ipv4.ts";
 import { silentLog } from "../../../../server/lib/log.ts";
