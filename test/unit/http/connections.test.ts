@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { Agent, type IncomingMessage, request } from "node:http";
@@ -9,6 +8,7 @@ import { test, type TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { kernelBytes, openBootRack } from "../../support/boot-rack.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
+import { seededBytes } from "../../support/seed.ts";
 
 type Options = NonNullable<Parameters<typeof openBootRack>[2]>;
 
@@ -210,7 +210,7 @@ const ways = [
 for (const [way, limits] of ways) {
   test(`large files, parts of them and what follows on the connection arrive exactly, ${way}`, async (t) => {
     const rack = await rackFor(t, { limits, aheadMs });
-    const content = randomBytes(9_000_001);
+    const content = seededBytes(9_000_001);
     writeFileSync(join(rack.files, "snponly.efi"), content);
     const agent = new Agent({ keepAlive: true, maxSockets: 1 });
     t.after(() => agent.destroy());
@@ -236,7 +236,7 @@ for (const [way, limits] of ways) {
 
   test(`files asked for in one go arrive in turn, ${way}`, async (t) => {
     const { files, say } = await rackFor(t, { limits, aheadMs });
-    const content = randomBytes(3_000_000);
+    const content = seededBytes(3_000_000);
     writeFileSync(join(files, "snponly.efi"), content);
     const asked = `GET ${loader} HTTP/1.1\r\nhost: head\r\n\r\n`;
     const answers = answersIn(await say(`${asked}${asked}GET ${loader} HTTP/1.1\r\n${closing}`), [
@@ -285,21 +285,26 @@ for (const [way, limits] of ways) {
   });
 
   test(`a client that reads slowly but steadily is not cut off, ${way}`, async (t) => {
-    const rack = await rackFor(t, { limits: { patienceMs: 400, ...limits }, aheadMs });
-    const bytes = 12_000_000;
+    const rack = await rackFor(t, { limits: { patienceMs: 800, ...limits }, aheadMs });
+    const bytes = 24_000_000;
     writeFileSync(join(rack.files, "snponly.efi"), Buffer.alloc(bytes));
     const socket = connect(rack.port, "127.0.0.1");
     socket.write(`GET ${loader} HTTP/1.1\r\n${closing}`);
     const startedMs = performance.now();
-    for await (const chunk of socket) await delay((chunk as Buffer).length / 12_000);
+    // Paced by the clock, so that the client catches up after a delay on a busy machine.
+    let dueMs = startedMs;
+    for await (const chunk of socket) {
+      dueMs += (chunk as Buffer).length / 12_000;
+      if (dueMs > performance.now()) await delay(dueMs - performance.now());
+    }
     assert.ok(socket.bytesRead > bytes);
-    assert.ok(performance.now() - startedMs > 800, "slower than it may be silent");
+    assert.ok(performance.now() - startedMs > 1600, "slower than it may be silent");
     assert.equal(rack.counters()["cut"], 0);
   });
 }
 
 test("an overlay that waits until its machine has read the initrd arrives whole", async (t) => {
-  const overlay = randomBytes(20_000_000);
+  const overlay = seededBytes(20_000_000);
   const rack = await rackFor(t, { limits: { patienceMs: 200 }, overlay });
   writeFileSync(join(rack.files, "snponly.efi"), Buffer.alloc(40_000_000));
   const script = rack.desk.beginBoot({ mac: "52:54:00:00:00:01" as never });

@@ -26,8 +26,12 @@ async function fetching(t: TestContext, answers: readonly Answer[]) {
   t.after(() => server.close());
   const { port } = server.address() as AddressInfo;
   const file = join(temporaryDirectory(t), "root.squashfs");
+  // The script's watchdog leaves a `sleep 30` behind, which would hold a pipe on stdout open.
   const run = () =>
-    execa("bash", [script, `http://127.0.0.1:${port}/boot/x/root.squashfs`, file], { reject: false });
+    execa("bash", [script, `http://127.0.0.1:${port}/boot/x/root.squashfs`, file], {
+      reject: false,
+      stdout: "ignore",
+    });
   return { file, run, ranges };
 }
 

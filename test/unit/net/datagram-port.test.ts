@@ -234,15 +234,21 @@ test("has room for a burst", async (t) => {
 
 test("a port that rests takes the first datagram at once, and together what comes while it rests", async (t) => {
   const restMs = 200;
-  const taken: { text: string; atMs: number }[] = [];
+  const taken: { text: string; atMs: number; iteration: number }[] = [];
+  let iteration = 0;
   const port = await openPort(
     t,
-    { onDatagram: (bytes) => taken.push({ text: bytes.toString(), atMs: performance.now() }) },
+    {
+      onDatagram: (bytes) => {
+        taken.push({ text: bytes.toString(), atMs: performance.now(), iteration });
+        setImmediate(() => (iteration += 1));
+      },
+    },
     { restMs },
   );
   const client = await openClient(t);
   const until = async (count: number): Promise<void> => {
-    for (let waitedMs = 0; taken.length < count && waitedMs < 5000; waitedMs += 5) await delay(5);
+    for (let waitedMs = 0; taken.length < count && waitedMs < 30_000; waitedMs += 5) await delay(5);
     assert.equal(taken.length, count);
   };
   client.socket.send("0", port.port, localhost);
@@ -253,7 +259,7 @@ test("a port that rests takes the first datagram at once, and together what come
     taken.map(({ text }) => text),
     ["0", "1", "2", "3"],
   );
-  const [first, second, , last] = taken.map(({ atMs }) => atMs);
+  const [first, second] = taken.map(({ atMs }) => atMs);
   assert.ok((second ?? 0) - (first ?? 0) >= restMs - 2, "it has rested");
-  assert.ok((last ?? 0) - (second ?? 0) < restMs, "then it took all");
+  assert.equal(taken[3]?.iteration, taken[1]?.iteration, "the rest is read in one event-loop iteration");
 });

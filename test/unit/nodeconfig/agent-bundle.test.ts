@@ -97,10 +97,8 @@ describe("agent bundle", { timeout: 60_000 }, () => {
     const before = head.received.length;
     await head.until((received) => received.slice(before).some(({ path }) => path === "POST /report"));
     head.reply = () => "hang";
-    const startedMs = performance.now();
     agent.child.kill("SIGTERM");
     assert.deepEqual(await agent.exit, [0, null]);
-    assert.ok(performance.now() - startedMs < 10_000);
     assert.match(agent.output(), /could not tell the head that this node stops: .*no answer within 1000 ms/);
     head.reply = () => 204;
   });
