@@ -10,7 +10,7 @@ import { createDhcp6Server, type Dhcp6ServerOptions } from "./dhcp6/server.ts";
 import { defaultNodeFacingLimits, nodeFacing } from "./http/node-app.ts";
 import { createDeviceHttpServer, createSocketHttpServer } from "./http/server.ts";
 import { systemClock } from "./lib/clock.ts";
-import { messageOf } from "./lib/errors.ts";
+import { messageOf, toErrorDetail } from "./lib/errors.ts";
 import type { Log } from "./lib/log.ts";
 import { HeadAgent } from "./services/head-agent.ts";
 import type { Rope } from "./lib/rope.ts";
@@ -198,7 +198,7 @@ function onPort(address: Ip, port: number, device: string): string {
 async function tellFaults({ inventory }: Core, log: Log): Promise<void> {
   try {
     const faults = await inventory.faults();
-    for (const { place, message } of faults.slice(0, faultsTold)) {
+    for (const { place, message } of faults.slice(0, faultsTold).map(toErrorDetail)) {
       log.warn({ place, message }, "the configuration does not fit what is set");
     }
     if (faults.length > faultsTold) log.warn({ faults: faults.length }, "all of them: provision doctor");

@@ -2,7 +2,7 @@ import express, { json, Router, type Express, type Request } from "express";
 import type { HistoryStore } from "../store/history-store.ts";
 import type { Inventory } from "../inventory/inventory.ts";
 import type { Log } from "../lib/log.ts";
-import { AppError } from "../lib/errors.ts";
+import { AppError, toErrorDetail } from "../lib/errors.ts";
 import type {
   DiscoveredAnswerMachine,
   EventAnswer,
@@ -84,7 +84,11 @@ export function apiApp(parts: ApiParts): Express {
 function readingRoutes(parts: ApiParts): Router {
   const router = Router();
   router.get("/status", async (_, response) => void response.json(await parts.status()));
-  router.get("/check", async (_, response) => void response.json({ faults: await parts.inventory.faults() }));
+  router.get(
+    "/check",
+    async (_, response) =>
+      void response.json({ faults: (await parts.inventory.faults()).map(toErrorDetail) }),
+  );
   router.get("/nodes", async (request, response) => {
     const range = queryText(request, "range");
     const nodes = range === undefined ? parts.directory.nodes() : nodesOfRange(range, parts.directory);

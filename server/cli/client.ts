@@ -2,7 +2,7 @@ import http from "node:http";
 import { connect } from "node:net";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
-import { AppError, errnoOf, type ErrorCode, exitStatusOf, type Fault } from "../lib/errors.ts";
+import { AppError, errnoOf, type ErrorCode, exitStatusOf } from "../lib/errors.ts";
 import type * as api from "../model/answers.ts";
 import type * as plans from "../model/plan-answers.ts";
 import type * as changes from "../model/change-requests.ts";
@@ -260,7 +260,7 @@ function problemOf(response: http.IncomingMessage, body: string): AppError {
       `the head answered with status ${response.statusCode}: ${body.slice(0, 200)}`,
     );
   }
-  const faults: readonly Fault[] = answer.faults ?? [];
+  const faults = (answer.faults ?? []).map(({ place, message }) => ({ path: [place], message }));
   return new AppError(code as ErrorCode, answer.message, {
     faults,
     ...(answer.hint === undefined ? {} : { hint: answer.hint }),

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { AppError, errnoOf, type Fault, messageOf } from "../lib/errors.ts";
+import { AppError, errnoOf, messageOf, type ValidationError } from "../lib/errors.ts";
 import { parsePlacedYaml } from "../lib/placed-yaml.ts";
 import type { Config } from "./config.ts";
 import { checkConfig } from "./schema.ts";
@@ -31,23 +31,24 @@ export function parseConfig(text: string, file: string): Config {
   const { value, faults, positionOf } = parsePlacedYaml(text, file);
   if (faults.length > 0) throw invalid(file, faults);
   if (typeof value !== "object" || value === null || Array.isArray(value)) {
-    throw invalid(file, [{ place: `${file}:1`, message: "expected settings of the form `key: value`" }]);
+    throw invalid(file, [
+      { source: `${file}:1`, path: [], message: "expected settings of the form `key: value`" },
+    ]);
   }
   const checked = checkConfig(value);
   if ("value" in checked) return Object.freeze({ ...checked.value, file });
   const placed = checked.issues.map((issue) => ({
     ...positionOf(issue.path),
-    path: issue.path.join("."),
-    message: issue.message,
+    ...issue,
   }));
   placed.sort((left, right) => left.offset - right.offset);
   throw invalid(
     file,
-    placed.map(({ line, path, message }) => ({ place: `${file}:${line}: ${path}`, message })),
+    placed.map(({ line, path, message }) => ({ source: `${file}:${line}`, path, message })),
   );
 }
 
-function invalid(file: string, faults: readonly Fault[]): AppError {
+function invalid(file: string, faults: readonly ValidationError[]): AppError {
   return new AppError(
     "invalid",
     `${file} has ${faults.length === 1 ? "a fault" : `${faults.length} faults`}`,

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { execaSync } from "execa";
-import { AppError, type Fault } from "../lib/errors.ts";
+import { AppError, type ValidationError } from "../lib/errors.ts";
 import { formatSubnet } from "../lib/ipv4.ts";
 import { type Mac, parseMac } from "../lib/mac.ts";
 import type { Config } from "./config.ts";
@@ -56,13 +56,14 @@ export function readMachineNetwork(): MachineNetwork {
 }
 
 /** Faults of a configuration that only show on the machine it is for; empty when it fits. */
-export function machineFaults(config: Config, machine: MachineNetwork): Fault[] {
+export function machineFaults(config: Config, machine: MachineNetwork): ValidationError[] {
   const named = config.interface;
   if (!machine.exists(named)) {
     const known = Object.keys(machine.interfaces).filter((name) => name !== "lo");
     return [
       {
-        place: `${config.file}: interface`,
+        source: config.file,
+        path: ["interface"],
         message: `there is no network interface ${named}; this machine has ${known.join(", ") || "none that is up"}`,
       },
     ];
@@ -73,7 +74,8 @@ export function machineFaults(config: Config, machine: MachineNetwork): Fault[] 
     const has = own.length === 0 ? "no address" : own.map((entry) => entry.address).join(", ");
     return [
       {
-        place: `${config.file}: address`,
+        source: config.file,
+        path: ["address"],
         message: `${config.address} is not an address of ${named}, which has ${has}`,
       },
     ];
@@ -82,7 +84,8 @@ export function machineFaults(config: Config, machine: MachineNetwork): Fault[] 
   if (bits !== config.subnet.bits) {
     return [
       {
-        place: `${config.file}: subnet`,
+        source: config.file,
+        path: ["subnet"],
         message: `${named} has ${match.cidr}, which is not in a subnet of ${formatSubnet(config.subnet)}'s size`,
       },
     ];
@@ -90,7 +93,7 @@ export function machineFaults(config: Config, machine: MachineNetwork): Fault[] 
   return ipv6Faults(config, machine);
 }
 
-function ipv6Faults({ file, interface: named, ipv6 }: Config, machine: MachineNetwork): Fault[] {
+function ipv6Faults({ file, interface: named, ipv6 }: Config, machine: MachineNetwork): ValidationError[] {
   if (ipv6 === undefined) return [];
   const own = machine.ipv6[named] ?? [];
   const match = own.find((entry) => entry.address === ipv6.address);
@@ -100,12 +103,12 @@ function ipv6Faults({ file, interface: named, ipv6 }: Config, machine: MachineNe
     match === undefined
       ? `${ipv6.address} is not an address of ${named}, which has ${has}`
       : `${named} has ${match.cidr}; the nodes' network must be a /64`;
-  return [{ place: `${file}: ipv6.address`, message }];
+  return [{ source: file, path: ["ipv6", "address"], message }];
 }
 
 /** The command that gives the interface the address that it lacks. */
-export function addressCommand(config: Config, faults: readonly Fault[]): string {
-  const address = faults.some(({ place }) => place.endsWith("ipv6.address"))
+export function addressCommand(config: Config, faults: readonly ValidationError[]): string {
+  const address = faults.some(({ path }) => path[0] === "ipv6")
     ? `${config.ipv6?.address}/64`
     : `${config.address}/${config.subnet.bits}`;
   return `ip link set ${config.interface} up; ip address add ${address} dev ${config.interface}`;

@@ -1,3 +1,4 @@
+import type { ValidationError } from "../lib/errors.ts";
 import {
   formatIpv4Range,
   formatSubnet,
@@ -11,7 +12,6 @@ import {
 } from "../lib/ipv4.ts";
 import type { Network } from "../model/network.ts";
 import type { DhcpOption } from "../model/node.ts";
-import type { Issue } from "./issue.ts";
 
 /** What a network may say; a further one that does not say takes the head's own. One without a subnet has a fault. */
 type NetworkSettings = {
@@ -70,7 +70,7 @@ export function networksOf(fields: NetworkFields): readonly [Network, ...Network
 }
 
 /** What does not fit together within a network and between two; fields with a fault of their own are absent. */
-export function* networkClashes(fields: Partial<NetworkFields>): Generator<Issue> {
+export function* networkClashes(fields: Partial<NetworkFields>): Generator<ValidationError> {
   const { address, networks = [], ...own } = fields;
   yield* clashesWithin([], { ...own, ...(address === undefined ? {} : { address }) });
   for (const [index, network] of networks.entries()) {
@@ -92,7 +92,7 @@ export function* networkClashes(fields: Partial<NetworkFields>): Generator<Issue
 function* clashesWithin(
   at: readonly string[],
   { subnet, pool = [], router, address }: NetworkSettings & { address?: Ipv4 },
-): Generator<Issue> {
+): Generator<ValidationError> {
   if (subnet !== undefined) {
     for (const [key, ip] of [
       ["address", address] as const,

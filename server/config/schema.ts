@@ -1,5 +1,6 @@
 import { validate } from "node-cron";
 import { z } from "zod";
+import type { ValidationError } from "../lib/errors.ts";
 import { parseIpv4, parseIpv4Range, parseSubnet } from "../lib/ipv4.ts";
 import { isLinkLocal, parseIpv6 } from "../lib/ipv6.ts";
 import { readOptionValue } from "../dhcp/option-text.ts";
@@ -8,7 +9,6 @@ import { loaderKinds } from "../model/arch.ts";
 import { currentTag, isImageName, isTagName, parseReference } from "../model/image-reference.ts";
 import type { UserRule } from "../../common/membership.ts";
 import type { Config } from "./config.ts";
-import type { Issue } from "./issue.ts";
 import { networkClashes, type NetworkFields, networksOf } from "./networks.ts";
 
 /** A zod type that reads text by one of our parsers. */
@@ -197,7 +197,7 @@ type Fields = z.output<typeof fields>;
 type Sound = Partial<Omit<Fields, "networks"> & Pick<NetworkFields, "networks">>;
 
 /** What holds between fields; each is reported at the field that a person would change. */
-function* clashes(config: Sound): Generator<Issue> {
+function* clashes(config: Sound): Generator<ValidationError> {
   yield* networkClashes(config);
   for (const key of ["imageStore", "stateDirectory"] as const) {
     if (`${config[key]}/`.startsWith(`${config.sharedDirectory}/`)) {
@@ -217,7 +217,7 @@ function* clashes(config: Sound): Generator<Issue> {
 }
 
 /** A head that gives out addresses needs some for strangers; one that gives out none has no use for them. */
-function* modeClashes({ dhcp, ipv6 }: Sound, hasPool: boolean): Generator<Issue> {
+function* modeClashes({ dhcp, ipv6 }: Sound, hasPool: boolean): Generator<ValidationError> {
   if (dhcp?.mode === "proxy" && ipv6 !== undefined) {
     yield {
       path: ["ipv6"],
@@ -234,7 +234,9 @@ function* modeClashes({ dhcp, ipv6 }: Sound, hasPool: boolean): Generator<Issue>
 }
 
 /** Checks everything, and goes on after a fault: a value that is wrong by itself does not hide a clash of two others. */
-export function checkConfig(input: unknown): { value: Omit<Config, "file"> } | { issues: readonly Issue[] } {
+export function checkConfig(
+  input: unknown,
+): { value: Omit<Config, "file"> } | { issues: readonly ValidationError[] } {
   const result = fields.safeParse(input);
   const issues = result.success ? [] : result.error.issues.flatMap((issue) => issuesOf(issue, input));
   const sound = result.success ? result.data : soundFields(input);
@@ -244,7 +246,7 @@ export function checkConfig(input: unknown): { value: Omit<Config, "file"> } | {
   return { value: { ...rest, networks: networksOf(result.data) } };
 }
 
-function issuesOf(issue: z.core.$ZodIssue, input: unknown): Issue[] {
+function issuesOf(issue: z.core.$ZodIssue, input: unknown): ValidationError[] {
   const path = issue.path.map(String);
   if (issue.code === "unrecognized_keys") {
     return issue.keys.map((key) => ({ path: [...path, key], message: "there is no such setting" }));

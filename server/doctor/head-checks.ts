@@ -1,7 +1,7 @@
 import type { Config } from "../config/config.ts";
 import { debianLoaderDirectories, grub, placesOfLoader, pxelinux, shim } from "../model/arch.ts";
 import { addressCommand, type MachineNetwork, machineFaults } from "../config/machine.ts";
-import { type AppError, type Fault, messageOf } from "../lib/errors.ts";
+import { type AppError, type ErrorDetail, messageOf } from "../lib/errors.ts";
 import type { StatusAnswer } from "../model/answers.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { type Check, fail, ok, warn } from "./check.ts";
@@ -23,7 +23,7 @@ export type HeadFacts = {
   otherServers?: DhcpSearch;
   /** What the head, or the store where no head runs, says of itself. */
   store:
-    | { status: StatusAnswer; images: readonly ImageVersion[]; faults: readonly Fault[] }
+    | { status: StatusAnswer; images: readonly ImageVersion[]; faults: readonly ErrorDetail[] }
     | { problem: unknown };
 };
 
@@ -211,7 +211,7 @@ function storeChecks(config: Config, { store }: HeadFacts): readonly Check[] {
 /** Faults that are told of one configuration: they mostly have one cause. */
 const mostFaults = 20;
 
-function settingsCheck(config: Config, faults: readonly Fault[]): Check {
+function settingsCheck(config: Config, faults: readonly ErrorDetail[]): Check {
   const name = "settings";
   if (faults.length === 0) return ok(name, "what is set for nodes and groups fits the configuration");
   const lines = faults.slice(0, mostFaults).map(({ place, message }) => `${place}: ${message}`);

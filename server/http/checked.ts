@@ -6,7 +6,7 @@ export function checked<T>(schema: z.ZodType<T>, body: unknown): T {
   const result = schema.safeParse(body);
   if (result.success) return result.data;
   const faults = result.error.issues.map((issue) => ({
-    place: issue.path.join(".") || "body",
+    path: issue.path.length === 0 ? ["body"] : issue.path.map(String),
     message: issue.message,
   }));
   throw new AppError("invalid", "the request is malformed", { faults });

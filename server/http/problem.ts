@@ -1,12 +1,13 @@
 import type { ErrorRequestHandler, Response } from "express";
-import { AppError, httpStatusOf, messageOf } from "../lib/errors.ts";
+import { AppError, httpStatusOf, messageOf, toErrorDetail } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import type { ProblemAnswer } from "../model/answers.ts";
 
 /** Errors as JSON, for the command line and the agents. */
 export function problemHandler(log: Log): ErrorRequestHandler {
   return handler(log, (response, error) => {
-    const { code, message, faults, hint } = error;
+    const { code, message, hint } = error;
+    const faults = error.faults.map(toErrorDetail);
     const problem: ProblemAnswer = { code, message, faults, ...(hint === undefined ? {} : { hint }) };
     response.json(problem);
   });

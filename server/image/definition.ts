@@ -2,7 +2,7 @@ import { accessSync, constants, readFileSync } from "node:fs";
 import path from "node:path";
 import { LineCounter, type Node, parseDocument } from "yaml";
 import { z } from "zod";
-import { AppError, type Fault, errnoOf, messageOf } from "../lib/errors.ts";
+import { AppError, errnoOf, messageOf, type ValidationError } from "../lib/errors.ts";
 
 /** What an image is made of: `image.yaml` of its definition's directory. */
 export type ImageDefinition = {
@@ -111,7 +111,9 @@ export function readDefinition(directory: string): ImageDefinition {
   try {
     accessSync(script, constants.X_OK);
   } catch (error) {
-    throw invalid(file, [{ place: script, message: `it must be there and executable: ${messageOf(error)}` }]);
+    throw invalid(file, [
+      { path: [script], message: `it must be there and executable: ${messageOf(error)}` },
+    ]);
   }
   return definition;
 }
@@ -127,7 +129,8 @@ export function parseDefinition(text: string, file: string): ImageDefinition {
     throw invalid(
       file,
       document.errors.map((error) => ({
-        place: at(error.pos[0]),
+        source: at(error.pos[0]),
+        path: [],
         message: error.message.split("\n")[0] ?? error.message,
       })),
     );
@@ -147,14 +150,14 @@ export function parseDefinition(text: string, file: string): ImageDefinition {
     const paths =
       issue.code === "unrecognized_keys" ? issue.keys.map((key) => [...issue.path, key]) : [issue.path];
     return paths.map((keys) => ({
-      place: `${at(offsetOf(keys))} ${keyPath(keys)}`,
+      path: [`${at(offsetOf(keys))} ${keyPath(keys)}`],
       message: issue.code === "unrecognized_keys" ? "unknown key" : issue.message,
     }));
   });
   throw invalid(file, faults);
 }
 
-function invalid(file: string, faults: readonly Fault[]): AppError {
+function invalid(file: string, faults: readonly ValidationError[]): AppError {
   return new AppError("invalid", `${file} is not a valid image definition`, { faults });
 }
 

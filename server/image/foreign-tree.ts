@@ -9,7 +9,7 @@ import {
   closeSync,
 } from "node:fs";
 import path from "node:path";
-import type { Fault } from "../lib/errors.ts";
+import type { ValidationError } from "../lib/errors.ts";
 import { type ImageArchitecture, type ImageDefinition, systemdInit } from "./definition.ts";
 import { elfArchitecture } from "./node-binary.ts";
 
@@ -19,7 +19,7 @@ export type ForeignTree = {
   system: string;
   architecture: ImageArchitecture | undefined;
   /** What keeps it from being a node's image; `place`: what was looked for. */
-  lacks: readonly Fault[];
+  lacks: readonly ValidationError[];
 };
 
 /** Links followed before a path is taken for a loop, as Linux does (path_resolution(7)). */
@@ -67,11 +67,11 @@ export function inspectTree(
   root: string,
   { dracut, init }: Pick<ImageDefinition, "dracut" | "init">,
 ): ForeignTree {
-  const lacks: Fault[] = [];
+  const lacks: ValidationError[] = [];
   const look: Look = {
     has: (...places) => places.some((place) => resolveInside(root, place) !== undefined),
     need: (isThere, place, message) => {
-      if (!isThere) lacks.push({ place, message });
+      if (!isThere) lacks.push({ path: [place], message });
     },
     entries: (place) => entriesOf(root, place),
   };

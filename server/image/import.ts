@@ -118,7 +118,7 @@ function checkTree(
   const tree = inspectTree(root, definition);
   const lacks = [...tree.lacks];
   if (tree.architecture !== undefined && tree.architecture !== architecture) {
-    lacks.push({ place: "its programs", message: `it is of ${tree.architecture}, not of ${architecture}` });
+    lacks.push({ path: ["its programs"], message: `it is of ${tree.architecture}, not of ${architecture}` });
   }
   if (lacks.length > 0) {
     throw new AppError("invalid", `this is no image that a node can boot (${tree.system})`, {

@@ -1,5 +1,5 @@
-import { AppError } from "../lib/errors.ts";
-import type { DescribedNode, Description, DescriptionFault } from "../model/description.ts";
+import { AppError, type ValidationError } from "../lib/errors.ts";
+import type { DescribedNode, Description } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
 import type { Group } from "../model/node.ts";
 import type { FormerNode, HistoryStore } from "../store/history-store.ts";
@@ -14,7 +14,7 @@ export type Described = {
 
 export type ReadDescription = {
   description: Description;
-  check: (faults: readonly DescriptionFault[]) => Promise<void>;
+  check: (faults: readonly ValidationError[]) => Promise<void>;
 };
 
 /** The inventory as it was after change `to`. `newest`: the number of the newest change. @throws AppError("not-found") for a state that is not kept */
@@ -68,11 +68,11 @@ async function nodesOf(
   return [...kept, ...back];
 }
 
-function checkFormer(to: number, faults: readonly DescriptionFault[]): void {
+function checkFormer(to: number, faults: readonly ValidationError[]): void {
   if (faults.length === 0) return;
   throw new AppError("conflict", `the state ${to} cannot be gone back to`, {
-    faults: faults.map(({ owner, path, message }) => ({
-      place: [owner.kind === "group" ? `group ${owner.name}` : owner.name, ...path].join("."),
+    faults: faults.map(({ path: [kind, name = "", ...field], message }) => ({
+      path: [kind === "group" ? `group ${name}` : name, ...field],
       message,
     })),
     hint: "the site or the images are others now: provision export, mend the file, provision apply",

@@ -1,5 +1,6 @@
-import { checkInventory, faultTexts } from "./validate/inventory.ts";
-import { AppError, type Fault } from "../lib/errors.ts";
+import { summarizeErrors } from "../model/inventory-errors.ts";
+import { checkInventory } from "./validate/inventory.ts";
+import { AppError, type ValidationError } from "../lib/errors.ts";
 import type { SetGroupRequest } from "../model/change-requests.ts";
 import { lineagesOf } from "../model/lineage.ts";
 import { foldNames } from "../model/node-range.ts";
@@ -14,7 +15,7 @@ import { readSettingEdits } from "./setting-values.ts";
 export function newGroup(name: string, { directory }: PlanView): Group {
   if (!isNodeName(name) || name === "all") {
     const message = `${JSON.stringify(name)} is no name for a group: lower-case letters, digits, inner hyphens, not "all"`;
-    throw new AppError("invalid", "cannot add the group", { faults: [{ place: "name", message }] });
+    throw new AppError("invalid", "cannot add the group", { faults: [{ path: ["name"], message }] });
   }
   if (directory.group(name) === undefined) return { name, kernelArguments: [] };
   throw new AppError("conflict", `there is a group ${name} already`, { hint: `provision set-group ${name}` });
@@ -43,12 +44,12 @@ export function planGroup(request: SetGroupRequest, before: Group, view: PlanVie
 }
 
 /** What would be wrong with the group, and with the nodes that inherit from it. */
-function checkGroup(after: Group, { directory, site }: PlanView): Fault[] {
+function checkGroup(after: Group, { directory, site }: PlanView): ValidationError[] {
   const lineage = lineagesOf((name) => (name === after.name ? after : directory.group(name)));
   const groups = [after, ...directory.groups().filter(({ name }) => name !== after.name)];
   const touched = ({ groups: names }: { groups: readonly string[] }): boolean =>
     lineage(names).some(({ group }) => group === after);
-  return faultTexts(checkInventory({ groups, nodes: directory.nodes(), site, lineage, touched }));
+  return summarizeErrors(checkInventory({ groups, nodes: directory.nodes(), site, lineage, touched }));
 }
 
 /** @throws AppError("conflict") where nodes or groups still have it. */

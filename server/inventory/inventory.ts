@@ -1,4 +1,4 @@
-import { AppError, type Fault } from "../lib/errors.ts";
+import { AppError, type ValidationError } from "../lib/errors.ts";
 import { inSlices } from "../lib/steps.ts";
 import type {
   AddNodesRequest,
@@ -8,7 +8,7 @@ import type {
   SetNodesRequest,
 } from "../model/change-requests.ts";
 import type { PlanAnswer, RollbackRequest } from "../model/plan-answers.ts";
-import type { Description, DescriptionFault } from "../model/description.ts";
+import type { Description } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
 import { nodesOfRange } from "../model/node-lookup.ts";
 import type { ClusterNode, Group } from "../model/node.ts";
@@ -45,7 +45,7 @@ export type InventoryParts = {
   isUp: (node: ClusterNode) => boolean;
   history: HistoryStore;
   /** Renders what some nodes of a proposed inventory would get. */
-  renderFaults: (nodes: readonly ClusterNode[], directory: Directory) => Promise<readonly DescriptionFault[]>;
+  renderFaults: (nodes: readonly ClusterNode[], directory: Directory) => Promise<readonly ValidationError[]>;
 };
 
 /** What is to be carried out: undefined `plan` means whatever it is now. */
@@ -175,7 +175,7 @@ export class Inventory {
   }
 
   /** What is set and does not fit the configuration, or the templates, of today. */
-  faults(): Promise<readonly Fault[]> {
+  faults(): Promise<readonly ValidationError[]> {
     return storedFaults(this.#parts);
   }
 

@@ -1,5 +1,5 @@
 import { saidAddresses } from "./validate/addresses.ts";
-import { AppError, type Fault } from "../lib/errors.ts";
+import { AppError, type ValidationError } from "../lib/errors.ts";
 import {
   type Ipv4,
   formatIpv4Range,
@@ -22,18 +22,18 @@ type SiteNetwork = Pick<Network, "subnet" | "wire" | "pools" | "router">;
 
 /** Collects faults while a request is read, so that all are reported together. */
 export class Faults {
-  readonly list: Fault[] = [];
+  readonly list: ValidationError[] = [];
   readonly #seen = new Set<string>();
 
   add(place: string, message: string): void {
     const key = `${place}\n${message}`;
     if (this.#seen.has(key)) return;
     this.#seen.add(key);
-    this.list.push({ place, message });
+    this.list.push({ path: [place], message });
   }
 
-  addAll(faults: readonly Fault[]): void {
-    for (const { place, message } of faults) this.add(place, message);
+  addAll(faults: readonly ValidationError[]): void {
+    for (const { path, message } of faults) this.add(path.join("."), message);
   }
 
   /** @throws AppError("invalid") when there are any. */

@@ -1,5 +1,6 @@
-import { type CheckedNode, checkInventory, faultTexts } from "./validate/inventory.ts";
-import { AppError, type Fault } from "../lib/errors.ts";
+import { summarizeErrors } from "../model/inventory-errors.ts";
+import { type CheckedNode, checkInventory } from "./validate/inventory.ts";
+import { AppError, type ValidationError } from "../lib/errors.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import { type Mac, parseMac } from "../lib/mac.ts";
 import { atOnce } from "../lib/steps.ts";
@@ -239,7 +240,7 @@ function claimsOf({ name, ip, macs, uuid, clientIds = [], relayPort }: ClusterNo
 function checkChanged(
   planned: readonly { before: ClusterNode; after: ClusterNode }[],
   view: PlanView,
-): Fault[] {
+): ValidationError[] {
   const changed = planned.filter(
     ({ before, after }) =>
       before.settings !== after.settings ||
@@ -262,13 +263,13 @@ function checkNodes(
   nodes: readonly CheckedNode[],
   some: readonly CheckedNode[],
   { directory, site }: PlanView,
-): Fault[] {
+): ValidationError[] {
   const touched = new Set(some);
   const { lineage } = directory;
   const groups = directory.groups();
   const faults = checkInventory({ groups, nodes, site, lineage, touched: (node) => touched.has(node) });
   // That there is no such group is told by the flag that names it.
-  return faultTexts(faults.filter(({ path }) => path[0] === "settings"));
+  return summarizeErrors(faults.filter(({ path }) => path[2] === "settings"));
 }
 
 function checkRename(request: SetNodesRequest, names: readonly string[], faults: Faults): void {

@@ -1,4 +1,4 @@
-import { parsePath, shapeAt } from "../model/settings/path.ts";
+import { parsePath, pathText, shapeAt } from "../model/settings/path.ts";
 import { readSettings } from "../model/settings/schema.ts";
 import { readSettingText } from "../model/settings/text.ts";
 import type { Settings } from "../model/settings/settings.ts";
@@ -34,7 +34,7 @@ function edited(before: Settings | undefined, edits: readonly Edit[], faults: Fa
   const read = readSettings(tree ?? {});
   if ("settings" in read)
     return tree === undefined || Object.keys(tree).length === 0 ? undefined : read.settings;
-  for (const { place, message } of read.faults) faults.add(`--setting ${place}`, message);
+  for (const { path, message } of read.faults) faults.add(`--setting ${pathText(path)}`, message);
   return before;
 }
 

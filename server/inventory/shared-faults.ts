@@ -1,11 +1,11 @@
-import type { DescriptionFault } from "../model/description.ts";
+import type { ValidationError } from "../lib/errors.ts";
 import { clientIdText, relayPortText } from "../model/machine-identity.ts";
 import type { ClusterNode } from "../model/node.ts";
 
 /** Ports, identifiers, machine ids and addresses that two nodes of a whole inventory would share, told of the later one. */
-export function sharedFaults(nodes: readonly ClusterNode[]): DescriptionFault[] {
+export function sharedFaults(nodes: readonly ClusterNode[]): ValidationError[] {
   const owners = new Map<string, string>();
-  const faults: DescriptionFault[] = [];
+  const faults: ValidationError[] = [];
   for (const node of nodes) {
     const { name } = node;
     const claim = (path: readonly string[], what: string): void => {
@@ -13,7 +13,7 @@ export function sharedFaults(nodes: readonly ClusterNode[]): DescriptionFault[] 
       if (owner === undefined) owners.set(what, name);
       else {
         const message = owner === name ? `${what} is there twice` : `${what} is ${owner}'s already`;
-        faults.push({ owner: { kind: "node", name }, path, message });
+        faults.push({ path: ["node", name, ...path], message });
       }
     };
     for (const [at, mac] of node.macs.entries()) claim(["macs", String(at)], `MAC ${mac}`);

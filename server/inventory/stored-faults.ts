@@ -1,7 +1,7 @@
-import { faultTexts, inventoryFaults } from "./validate/inventory.ts";
-import { AppError, type Fault } from "../lib/errors.ts";
+import { summarizeErrors } from "../model/inventory-errors.ts";
+import { inventoryFaults } from "./validate/inventory.ts";
+import { AppError, type ValidationError } from "../lib/errors.ts";
 import { inSlices } from "../lib/steps.ts";
-import type { DescriptionFault } from "../model/description.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
 import type { ClusterNode, Group } from "../model/node.ts";
 import type { Settings } from "../model/settings/settings.ts";
@@ -16,12 +16,12 @@ export async function storedFaults({
   directory,
   view,
   renderFaults,
-}: Pick<InventoryParts, "directory" | "view" | "renderFaults">): Promise<readonly Fault[]> {
+}: Pick<InventoryParts, "directory" | "view" | "renderFaults">): Promise<readonly ValidationError[]> {
   const { site } = view();
   const [groups, nodes, { lineage }] = [directory.groups(), directory.nodes(), directory];
   const found = await inSlices(inventoryFaults({ groups, nodes, site, lineage }));
   const rendered = nodes.filter((node) => hasTemplates(effectiveSettings(node, directory)));
-  return [...faultTexts(found), ...(await renderFaults(rendered, directory)).map(faultText)];
+  return summarizeErrors([...found, ...(await renderFaults(rendered, directory))]);
 }
 
 /**
@@ -46,16 +46,11 @@ export async function checkTemplates(
       (node) => ids.has(node.id) || proposed.lineage(node.groups).some(({ group }) => names.has(group.name)),
     )
     .filter((node) => hasTemplates(effectiveSettings(node, proposed)));
-  const faults = (await renderFaults(touched, proposed)).map(faultText);
+  const faults = summarizeErrors(await renderFaults(touched, proposed));
   if (faults.length > 0)
     throw new AppError("invalid", "files of nodes cannot be made of their templates", { faults });
 }
 
 function hasTemplates(settings: Settings | undefined): boolean {
   return Object.values(settings?.files ?? {}).some((file) => file?.template !== undefined);
-}
-
-function faultText({ owner, path, message }: DescriptionFault): Fault {
-  const name = owner.kind === "group" ? `group ${owner.name}` : owner.name;
-  return { place: `${name}: ${path.slice(1).join(".")}`, message };
 }

@@ -1,7 +1,8 @@
+import type { ValidationError } from "../lib/errors.ts";
 import { inventoryFaults } from "./validate/inventory.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import { mapInSteps, type Steps } from "../lib/steps.ts";
-import type { DescribedNode, Description, DescriptionFault } from "../model/description.ts";
+import type { DescribedNode, Description } from "../model/description.ts";
 import { lineagesOf } from "../model/lineage.ts";
 import type { ClusterNode, Group } from "../model/node.ts";
 import { secretPathsOf, withKeptSecrets } from "../model/settings/secret-files.ts";
@@ -32,7 +33,7 @@ type Match = { told: DescribedNode; before: ClusterNode | undefined };
 export function* planTarget(
   described: Description,
   view: PlanView,
-): Steps<{ target: Target; faults: readonly DescriptionFault[] }> {
+): Steps<{ target: Target; faults: readonly ValidationError[] }> {
   const { directory } = view;
   const secret = secretPathsOf([
     ...described.groups,
@@ -58,21 +59,17 @@ export function* planTarget(
 
 /** Faults by whose they are. */
 class OwnedFaults {
-  readonly list: DescriptionFault[] = [];
+  readonly list: ValidationError[] = [];
 
   node(name: string, path: readonly string[], message: string): void {
-    this.list.push({ owner: { kind: "node", name }, path, message });
-  }
-
-  group(name: string, path: readonly string[], message: string): void {
-    this.list.push({ owner: { kind: "group", name }, path, message });
+    this.list.push({ path: ["node", name, ...path], message });
   }
 
   /** What `check` finds wrong with a value. */
   of(kind: "node" | "group", name: string, path: readonly string[], check: (faults: Faults) => void): void {
     const found = new Faults();
     check(found);
-    for (const { message } of found.list) this.list.push({ owner: { kind, name }, path, message });
+    for (const { message } of found.list) this.list.push({ path: [kind, name, ...path], message });
   }
 }
 
@@ -235,16 +232,7 @@ function* checkTarget(
     lineage: directory.lineage,
     touched,
   });
-  for (const { owner, path, message, nodes } of found) {
-    if ("node" in owner) faults.node(owner.node, path, message);
-    else faults.group(owner.group, path, nodes.length === 0 ? message : `${message} (${namesShown(nodes)})`);
-  }
-}
-
-function namesShown(names: readonly string[]): string {
-  return names.length <= 3
-    ? names.join(", ")
-    : `${names.slice(0, 2).join(", ")} and ${names.length - 2} more`;
+  for (const error of found) faults.list.push(error);
 }
 
 type Lineage = ReturnType<LiveDirectory["lineage"]>;
@@ -268,8 +256,7 @@ function checkValues(
 ): void {
   if (image !== undefined && image !== before?.image && !view.hasImage(image)) {
     faults.list.push({
-      owner: { kind, name },
-      path: ["image"],
+      path: [kind, name, "image"],
       message: `there is no image ${image} (provision list-images)`,
     });
   }

@@ -1,4 +1,4 @@
-import { AppError, type Fault } from "../lib/errors.ts";
+import { AppError, type ValidationError } from "../lib/errors.ts";
 import { type LabHardware, type LabPort, portName } from "./hardware.ts";
 import { portsPerZnyxCard } from "./wanted-hardware.ts";
 
@@ -26,23 +26,23 @@ export function portsToBoot({ ports, bootPorts }: Pick<Booting, "ports" | "bootP
 }
 
 /** What firmware here cannot boot from, in words; empty when all is well. */
-export function bootFaults(machine: Booting): Fault[] {
+export function bootFaults(machine: Booting): ValidationError[] {
   const known = new Set(machine.ports.map((port) => portName(port)));
   const unknown = machine.bootPorts.filter((name) => !known.has(name));
   const cards = portsToBoot(machine).filter(({ model }) => model === "tulip");
-  const place = "boot port";
+  const path = ["boot port"];
   return [
-    ...unknown.map((name) => ({ place, message: `${name}: the machine has ${[...known].join(", ")}` })),
+    ...unknown.map((name) => ({ path, message: `${name}: the machine has ${[...known].join(", ")}` })),
     ...(machine.firmware === "uefi"
       ? cards.map((port) => ({
-          place,
+          path,
           message: `${portName(port)}: UEFI (EDK2) has no driver for ZNYX's cards; with BIOS every port boots`,
         }))
       : []),
     ...(machine.firmware === "bios" && cards.length > 1
       ? [
           {
-            place,
+            path,
             message: `${cards.map((port) => portName(port)).join(", ")}: iPXE drives one port of ZNYX's cards at a time; name one of them`,
           },
         ]

@@ -1,5 +1,5 @@
 import { existsSync, readFileSync } from "node:fs";
-import { AppError, type Fault } from "../lib/errors.ts";
+import { AppError, type ValidationError } from "../lib/errors.ts";
 import { imageNameOf } from "../model/image-reference.ts";
 import type { ImageVersion } from "../model/image.ts";
 import type { BootMethod } from "./boot-loader.ts";
@@ -70,7 +70,7 @@ const programs: readonly { name: string; debianPackage: string }[] = [
 ];
 
 /** Everything that keeps a lab from being made, all at once; empty when nothing does. */
-export function labFaults(needs: LabNeeds, has: LabSurroundings): Fault[] {
+export function labFaults(needs: LabNeeds, has: LabSurroundings): ValidationError[] {
   const missing = [
     ...programs
       .filter(({ name }) => has.findProgram(name) === undefined)
@@ -85,18 +85,18 @@ export function labFaults(needs: LabNeeds, has: LabSurroundings): Fault[] {
   return [
     ...(has.isRoot
       ? []
-      : [{ place: "user", message: "a lab makes network namespaces and devices: only root may" }]),
+      : [{ path: ["user"], message: "a lab makes network namespaces and devices: only root may" }]),
     ...missing.map(({ thing, debianPackage }) => ({
-      place: thing,
+      path: [thing],
       message: `is not there (Debian package ${debianPackage}); scripts/setup installs it`,
     })),
     ...(has.exists("/dev/net/tun")
       ? []
-      : [{ place: "/dev/net/tun", message: "is not there: modprobe tun, or let the container have it" }]),
+      : [{ path: ["/dev/net/tun"], message: "is not there: modprobe tun, or let the container have it" }]),
     ...(image === undefined
       ? [
           {
-            place: "image",
+            path: ["image"],
             message: `there is no ${needs.image} in ${needs.imageStore}: ${buildCommand(needs)}`,
           },
         ]
@@ -104,7 +104,7 @@ export function labFaults(needs: LabNeeds, has: LabSurroundings): Fault[] {
         ? []
         : [
             {
-              place: "image",
+              path: ["image"],
               message: `${needs.image} is for ${image.architecture}; the lab's machines are amd64`,
             },
           ]),
@@ -112,7 +112,7 @@ export function labFaults(needs: LabNeeds, has: LabSurroundings): Fault[] {
       ? []
       : [
           {
-            place: "memory",
+            path: ["memory"],
             message: `${needs.memoryMiB.length} machines (${sum(needs.memoryMiB)} MiB) and the head need about ${needed} MiB, ${has.availableMiB} MiB are free`,
           },
         ]),

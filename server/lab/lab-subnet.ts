@@ -72,6 +72,6 @@ function commonSubnet(ips: readonly Ipv4[]): Subnet {
     if (ips.every((ip) => isHostOf({ base, bits }, ip))) return { base, bits };
   }
   throw new AppError("invalid", "a lab has one network, and the nodes' addresses are not in one", {
-    faults: [{ place: "ip", message: `${ips.length} addresses, no /${leastBits} has them all` }],
+    faults: [{ path: ["ip"], message: `${ips.length} addresses, no /${leastBits} has them all` }],
   });
 }

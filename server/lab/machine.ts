@@ -63,7 +63,7 @@ async function waitForControl(paths: LabPaths, machine: LabMachine): Promise<voi
     } catch (error) {
       if (!isRunning(machine.process) || performance.now() > deadline) {
         throw new AppError("environment", `machine ${machine.name} does not start`, {
-          faults: [{ place: files.log, message: lastLines(files.log, 5) || "QEMU said nothing" }],
+          faults: [{ path: [files.log], message: lastLines(files.log, 5) || "QEMU said nothing" }],
           cause: error,
         });
       }

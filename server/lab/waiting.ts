@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { stripVTControlCharacters } from "node:util";
-import { AppError, type Fault } from "../lib/errors.ts";
+import { AppError, type ValidationError } from "../lib/errors.ts";
 import { headFailure } from "../system/head-process.ts";
 import { isRunning, lastLines } from "../system/processes.ts";
 import type { LabContext } from "./lab.ts";
@@ -37,12 +37,12 @@ export async function watchUntilUp(
 }
 
 function stopped(paths: LabPaths, options: Waiting, nodes: readonly LabNode[], message: string): AppError {
-  const faults: Fault[] = nodes.flatMap(({ name, state }) => {
+  const faults: ValidationError[] = nodes.flatMap(({ name, state }) => {
     const files = machinePaths(paths, name);
     return [
-      { place: name, message: `stands at ${state}` },
-      { place: name, message: `the end of its console:\n${lastWords(files.consoleLog)}` },
-      ...(state === "off" ? [{ place: name, message: `QEMU said:\n${lastLines(files.log, 4)}` }] : []),
+      { path: [name], message: `stands at ${state}` },
+      { path: [name], message: `the end of its console:\n${lastWords(files.consoleLog)}` },
+      ...(state === "off" ? [{ path: [name], message: `QEMU said:\n${lastLines(files.log, 4)}` }] : []),
     ];
   });
   const first = nodes[0]?.name ?? "";

@@ -8,25 +8,49 @@ export type ErrorCode =
   | "environment" // the machine lacks something: a capability, a program, a free port
   | "internal";
 
-/** One fault in something that came from outside, with its place. */
-export type Fault = {
-  /** Where: a flag (`--ip`), a key path (`nfs.backend`), a file and line (`provision.yaml:12`). */
-  place: string;
+/** Keys that lead to a field: `["settings", "bonds", "bond0", "mode"]`. List indexes are strings. */
+export type FieldPath = readonly string[];
+
+/** One invalid value in a request, a file or the inventory. */
+export type ValidationError = {
+  /** The field, or the name of the checked object when it has no fields. Empty for the input as a whole. */
+  path: FieldPath;
   message: string;
+  /** The file and position that the value was read from: `provision.yaml:12`. */
+  source?: string;
 };
+
+/** A validation error in API responses and in `--json` output. */
+export type ErrorDetail = { place: string; message: string };
+
+/** Returns the location of an error as text: `provision.yaml:12: nfs.backend`. */
+export function errorLocation({ source, path }: ValidationError): string {
+  const field = path.join(".");
+  if (source === undefined) return field;
+  return field === "" ? source : `${source}: ${field}`;
+}
+
+/** Formats an error as `location: message`. */
+export function formatError(error: ValidationError): string {
+  return `${errorLocation(error)}: ${error.message}`;
+}
+
+export function toErrorDetail(error: ValidationError): ErrorDetail {
+  return { place: errorLocation(error), message: error.message };
+}
 
 /** The error every part throws on purpose; anything else that escapes is a defect. */
 export class AppError extends Error {
   readonly code: ErrorCode;
   /** Every fault found, not only the first. */
-  readonly faults: readonly Fault[];
+  readonly faults: readonly ValidationError[];
   /** What the reader can do about it, as a sentence or a command line. */
   readonly hint: string | undefined;
 
   constructor(
     code: ErrorCode,
     message: string,
-    options: { faults?: readonly Fault[]; hint?: string; cause?: unknown } = {},
+    options: { faults?: readonly ValidationError[]; hint?: string; cause?: unknown } = {},
   ) {
     super(message, { cause: options.cause });
     this.name = "AppError";

@@ -1,5 +1,5 @@
 import { isAlias, isMap, isNode, isSeq, LineCounter, type Node, type Pair, parseDocument } from "yaml";
-import { type Fault, messageOf } from "./errors.ts";
+import { messageOf, type ValidationError } from "./errors.ts";
 
 /** Where something stands in a text; both from 1. */
 export type TextPosition = { offset: number; line: number; column: number };
@@ -9,7 +9,7 @@ export type PlacedYaml = {
   /** As JavaScript has it; undefined where there are faults. */
   value: unknown;
   /** Of the text itself, `place` being `FILE:LINE`. */
-  faults: readonly Fault[];
+  faults: readonly ValidationError[];
   /** Of the key or item at a path of keys, or of the deepest above it that there is. */
   positionOf: (path: readonly string[]) => TextPosition;
 };
@@ -22,15 +22,16 @@ export function parsePlacedYaml(text: string, file: string): PlacedYaml {
     const { line, col } = lines.linePos(offset);
     return { offset, line: Math.max(1, line), column: Math.max(1, col) };
   };
-  const faults: Fault[] = document.errors.map((error) => ({
-    place: `${file}:${position(error.pos[0]).line}`,
+  const faults: ValidationError[] = document.errors.map((error) => ({
+    source: `${file}:${position(error.pos[0]).line}`,
+    path: [],
     message: error.message,
   }));
   let value: unknown;
   try {
     if (faults.length === 0) value = document.toJS();
   } catch (error) {
-    faults.push({ place: `${file}:1`, message: messageOf(error) });
+    faults.push({ source: `${file}:1`, path: [], message: messageOf(error) });
   }
   const pairs = new PairIndex();
   const positionOf = (path: readonly string[]): TextPosition => {

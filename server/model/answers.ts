@@ -1,5 +1,5 @@
 import type { BondReport, Hardware, Load, StorageReport } from "../../common/contract.ts";
-import type { Fault } from "../lib/errors.ts";
+import type { ErrorDetail } from "../lib/errors.ts";
 import type { LoaderKind } from "./arch.ts";
 import type { BootEvent } from "./boot-event.ts";
 import type { ImageUsers, ImageVersion } from "./image.ts";
@@ -50,7 +50,7 @@ import type { Settings } from "./settings/settings.ts";
 export type ProblemAnswer = {
   code: string;
   message: string;
-  faults: readonly Fault[];
+  faults: readonly ErrorDetail[];
   hint?: string;
 };
 
@@ -64,7 +64,7 @@ export type OriginsAnswer = {
 };
 export type GroupsAnswer = { groups: readonly GroupAnswer[] };
 /** What is set and does not fit the configuration of today. */
-export type CheckAnswer = { faults: readonly Fault[] };
+export type CheckAnswer = { faults: readonly ErrorDetail[] };
 export type LeasesAnswer = { leases: readonly LeaseAnswer[] };
 export type DiscoveredAnswer = { machines: readonly DiscoveredAnswerMachine[] };
 export type ImagesAnswer = { images: readonly ImageAnswer[] };

@@ -18,8 +18,5 @@ export type DescribedNode = Omit<ClusterNode, "id" | "ip" | "machineId" | "sshPu
   sshHostKey?: SshHostKey;
 };
 
-/** Whose a value of a description is. */
+/** The node or group that a validation error belongs to. Its error paths start with `[kind, name]`. */
 export type Owner = { kind: "group" | "node"; name: string };
-
-/** Something wrong with a value of a description; `path` is `["settings", "bonds", "bond0"]`, empty for all of the group or node. */
-export type DescriptionFault = { owner: Owner; path: readonly string[]; message: string };

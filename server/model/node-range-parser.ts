@@ -178,7 +178,7 @@ class Parser {
 
   #refuse(message: string, at: number): never {
     throw new AppError("invalid", `malformed node range: ${message}`, {
-      faults: [{ place: "range", message: pointAt(this.#text, at) }],
+      faults: [{ path: ["range"], message: pointAt(this.#text, at) }],
       hint: "provision help ranges",
     });
   }

@@ -35,14 +35,14 @@ export function expandNewNames(text: string): readonly string[] {
   const names = evaluate(parseRange(text), (operand) => {
     if (operand.kind === "names") return operand.names;
     throw new AppError("invalid", `${operand.text} stands for nodes that exist, it cannot name new ones`, {
-      faults: [{ place: "range", message: `${operand.text} cannot name new nodes` }],
+      faults: [{ path: ["range"], message: `${operand.text} cannot name new nodes` }],
       hint: "write the new names themselves: n[001-014]",
     });
   });
   const wrong = names.filter((name) => !isNodeName(name));
   if (wrong.length > 0) {
     throw new AppError("invalid", `not a host name: ${foldNames(wrong)}`, {
-      faults: [{ place: "range", message: `not a host name: ${foldNames(wrong)}` }],
+      faults: [{ path: ["range"], message: `not a host name: ${foldNames(wrong)}` }],
       hint: "a node's name has lower-case letters, digits and inner hyphens, at most 63 of them",
     });
   }

@@ -1,4 +1,4 @@
-import { AppError, type Fault } from "../lib/errors.ts";
+import { AppError, type ValidationError } from "../lib/errors.ts";
 import type { Ipv4, Subnet } from "../lib/ipv4.ts";
 import type { Config } from "../config/config.ts";
 
@@ -61,23 +61,23 @@ export function exportsOf(config: ExportConfig): NfsExports {
 /** Everything that keeps the configured directories from being exported; empty when all is well. */
 export function exportFaults(
   config: Pick<ExportConfig, "imageStore" | "sharedDirectory" | "stateDirectory">,
-): Fault[] {
-  const faults: Fault[] = [];
+): ValidationError[] {
+  const faults: ValidationError[] = [];
   for (const place of ["imageStore", "sharedDirectory"] as const) {
     const message = pathFault(config[place]);
-    if (message !== undefined) faults.push({ place, message });
+    if (message !== undefined) faults.push({ path: [place], message });
   }
   const { imageStore, sharedDirectory, stateDirectory } = config;
   if (overlap(imageStore, sharedDirectory)) {
     faults.push({
-      place: "sharedDirectory",
+      path: ["sharedDirectory"],
       message: `${sharedDirectory} and the image store ${imageStore} contain one another: nodes could write into images`,
     });
   }
   for (const place of ["imageStore", "sharedDirectory"] as const) {
     if (isWithin(config[place], stateDirectory)) {
       faults.push({
-        place,
+        path: [place],
         message: `${config[place]} contains the state directory ${stateDirectory}: nodes could read its secrets`,
       });
     }

@@ -1,4 +1,4 @@
-import type { Fault } from "../lib/errors.ts";
+import type { ValidationError } from "../lib/errors.ts";
 import { type ClusterNode, isNodeName } from "../model/node.ts";
 import type { Templates } from "../template/engine.ts";
 import type { NodeView } from "./view.ts";
@@ -11,10 +11,10 @@ type Kept = { run: unknown; nodes: readonly ClusterNode[]; head: string; content
  */
 export class ClusterFiles {
   readonly #kept = new Map<string, Kept>();
-  #checked: { nodes: readonly ClusterNode[]; faults: readonly Fault[] } | undefined;
+  #checked: { nodes: readonly ClusterNode[]; faults: readonly ValidationError[] } | undefined;
 
   /** What would make such a file say something else than it should. */
-  faults(nodes: readonly ClusterNode[]): readonly Fault[] {
+  faults(nodes: readonly ClusterNode[]): readonly ValidationError[] {
     if (this.#checked?.nodes !== nodes) this.#checked = { nodes, faults: faultsOf(nodes) };
     return this.#checked.faults;
   }
@@ -33,12 +33,12 @@ export class ClusterFiles {
   }
 }
 
-function faultsOf(nodes: readonly ClusterNode[]): Fault[] {
-  const faults: Fault[] = [];
+function faultsOf(nodes: readonly ClusterNode[]): ValidationError[] {
+  const faults: ValidationError[] = [];
   for (const { name, sshPublicKey } of nodes) {
-    if (!isNodeName(name)) faults.push({ place: "nodes", message: `no host name: ${name}` });
+    if (!isNodeName(name)) faults.push({ path: ["nodes"], message: `no host name: ${name}` });
     if (!isPublicKey(sshPublicKey))
-      faults.push({ place: `${name}.sshPublicKey`, message: "no OpenSSH public key" });
+      faults.push({ path: [name, "sshPublicKey"], message: "no OpenSSH public key" });
   }
   return faults;
 }

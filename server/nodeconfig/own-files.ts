@@ -1,4 +1,4 @@
-import { AppError, type Fault } from "../lib/errors.ts";
+import { AppError, type ValidationError } from "../lib/errors.ts";
 import type { EffectiveSettings, NodeFile } from "../model/settings/settings.ts";
 import type { Templates } from "../template/engine.ts";
 import type { OverlayFile } from "./overlay.ts";
@@ -38,7 +38,7 @@ export function ownFileFaults(
   settings: EffectiveSettings,
   view: NodeView,
   templates: Templates | undefined,
-): { path: string; faults: readonly Fault[] }[] {
+): { path: string; faults: readonly ValidationError[] }[] {
   const own = ownView(settings, view);
   return Object.entries(settings.files ?? {}).flatMap(([path, file]) => {
     try {
@@ -47,7 +47,7 @@ export function ownFileFaults(
     } catch (error) {
       if (!(error instanceof AppError)) throw error;
       const { faults, message } = error;
-      return [{ path, faults: faults.length > 0 ? faults : [{ place: file.template ?? path, message }] }];
+      return [{ path, faults: faults.length > 0 ? faults : [{ path: [file.template ?? path], message }] }];
     }
   });
 }

@@ -1,5 +1,5 @@
 import type { StorageConfig } from "../../common/contract.ts";
-import { AppError, type Fault } from "../lib/errors.ts";
+import { AppError, type ValidationError } from "../lib/errors.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import { type ClusterNode, isNodeName, type SshHostKey } from "../model/node.ts";
 import type { EffectiveSettings } from "../model/settings/settings.ts";
@@ -97,10 +97,10 @@ function withoutComment(publicKey: string): string {
   return publicKey.split(" ", 2).join(" ").trim();
 }
 
-function inputFaults(input: OverlayInput): readonly Fault[] {
-  const faults: Fault[] = [];
+function inputFaults(input: OverlayInput): readonly ValidationError[] {
+  const faults: ValidationError[] = [];
   const want = (holds: boolean, place: string, message: string): void => {
-    if (!holds) faults.push({ place, message });
+    if (!holds) faults.push({ path: [place], message });
   };
   const { node, head, sharedMount } = input;
   want(/^[0-9a-f]{32}$/.test(node.machineId), `${node.name}.machineId`, "not 32 hexadecimal digits");

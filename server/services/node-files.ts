@@ -3,9 +3,9 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import type { Config } from "../config/config.ts";
 import { resolverOf } from "../dhcp/option-settings.ts";
-import { AppError, type Fault } from "../lib/errors.ts";
+import { AppError, formatError, type ValidationError } from "../lib/errors.ts";
 import { inSlices, mapInSteps } from "../lib/steps.ts";
-import type { DescriptionFault, Owner } from "../model/description.ts";
+import type { Owner } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
 import { effectiveSettings, settingOrigins } from "../model/settings/effective.ts";
 import { foldNames } from "../model/node-range.ts";
@@ -82,16 +82,14 @@ export class NodeFiles {
   programs = (): Promise<Programs> => (this.#programs ??= makePrograms(this.#config.stateDirectory));
 
   /** What could not be made for some nodes of a proposed inventory, each fault once, with all nodes that have it. Packets are answered meanwhile. */
-  async faults(nodes: readonly ClusterNode[], directory: Directory): Promise<readonly DescriptionFault[]> {
+  async faults(nodes: readonly ClusterNode[], directory: Directory): Promise<readonly ValidationError[]> {
     const common = new ClusterFiles();
-    const found = new Map<string, { fault: DescriptionFault; nodes: string[] }>();
+    const found = new Map<string, { fault: ValidationError; nodes: string[] }>();
     const take = (node: ClusterNode): void => {
       for (const fault of this.#faultsOf(node, directory, common)) {
-        const key = JSON.stringify([
-          fault.owner.kind === "group" ? fault.owner : "",
-          fault.path,
-          fault.message,
-        ]);
+        // Nodes with the same error share one entry.
+        const path = fault.path[0] === "node" ? fault.path.toSpliced(1, 1) : fault.path;
+        const key = JSON.stringify([path, fault.message]);
         const known = found.get(key);
         if (known === undefined) found.set(key, { fault, nodes: [node.name] });
         else known.nodes.push(node.name);
@@ -104,7 +102,7 @@ export class NodeFiles {
     }));
   }
 
-  #faultsOf(node: ClusterNode, directory: Directory, common: ClusterFiles): DescriptionFault[] {
+  #faultsOf(node: ClusterNode, directory: Directory, common: ClusterFiles): ValidationError[] {
     const input = this.#input(node, directory, {
       token: "0".repeat(64),
       sshHostKey: { privateKey: "", publicKey: node.sshPublicKey },
@@ -119,16 +117,14 @@ export class NodeFiles {
       const own = ownFileFaults(input.settings, nodeView(input, common), this.#own);
       if (own.length === 0)
         return told(error).map((message) => ({
-          owner: { kind: "node", name: node.name },
-          path: [],
+          path: ["node", node.name],
           message,
         }));
       return own.flatMap(({ path, faults }) => {
-        const owner = ownerOf(node, path, directory);
-        return faults.map(({ place, message }) => ({
-          owner,
-          path: ["settings", "files", path],
-          message: `${place}: ${message}`,
+        const { kind, name } = ownerOf(node, path, directory);
+        return faults.map((error) => ({
+          path: [kind, name, "settings", "files", path],
+          message: formatError(error),
         }));
       });
     }
@@ -153,7 +149,7 @@ export class NodeFiles {
 }
 
 function told({ message, faults }: AppError): string[] {
-  return faults.length === 0 ? [message] : faults.map((fault: Fault) => `${fault.place}: ${fault.message}`);
+  return faults.length === 0 ? [message] : faults.map(formatError);
 }
 
 /** Who says what a file is made of. */

@@ -69,12 +69,12 @@ function chosenDisks(known: readonly DiskContent[], wanted: readonly string[], n
         (word) =>
           !chosen.some(({ name, serial, path }) => [name, serial, path, `/dev/${name}`].includes(word)),
       )
-      .map((word) => ({ place: "--disk", message: `${node} has no disk ${word}` })),
+      .map((word) => ({ path: ["--disk"], message: `${node} has no disk ${word}` })),
     // A name like sda is another disk's after the next boot.
     ...chosen
       .filter(({ serial, path }) => serial === undefined && path === undefined)
       .map(({ name }) => ({
-        place: name,
+        path: [name],
         message: "has neither a serial number nor a path: it cannot be named for sure",
       })),
   ];

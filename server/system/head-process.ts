@@ -55,7 +55,7 @@ export async function waitForHead(
 export function headFailure(place: Pick<HeadPlace, "log">, message: string, cause?: unknown): AppError {
   const log = lastLines(place.log, 8);
   return new AppError("unavailable", message, {
-    faults: log === "" ? [] : [{ place: place.log, message: `the end of its log:\n${log}` }],
+    faults: log === "" ? [] : [{ path: [place.log], message: `the end of its log:\n${log}` }],
     cause,
   });
 }

@@ -10,7 +10,7 @@ import { AppError, messageOf } from "../lib/errors.ts";
 export function templateFault(error: unknown, place: string): AppError {
   const { line, message } = readMessage(messageOf(error));
   return new AppError("invalid", `the template ${place} cannot be rendered`, {
-    faults: [{ place: line === undefined ? place : `${place}:${line}`, message }],
+    faults: [{ source: line === undefined ? place : `${place}:${line}`, path: [], message }],
     cause: error,
   });
 }

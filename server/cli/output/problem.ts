@@ -1,4 +1,4 @@
-import { AppError, errnoOf, exitStatusOf, messageOf } from "../../lib/errors.ts";
+import { AppError, errnoOf, exitStatusOf, messageOf, toErrorDetail } from "../../lib/errors.ts";
 
 /** Exit status after Ctrl-C: 128 and the signal's number, as shells have it. */
 export const interruptedStatus = 130;
@@ -6,7 +6,7 @@ export const interruptedStatus = 130;
 /** What is printed about an error: its message, each fault on a line, what to do. */
 export function describeError(error: unknown): string {
   if (!(error instanceof AppError)) return `provision: ${messageOf(error)}`;
-  const faults = error.faults.map(({ place, message }) => {
+  const faults = error.faults.map(toErrorDetail).map(({ place, message }) => {
     const [first = "", ...rest] = message.split("\n");
     // A range with a caret below it stands by itself.
     if (place === "range" && rest.length > 0) return [first, ...rest].map((line) => `    ${line}`).join("\n");

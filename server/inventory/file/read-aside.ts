@@ -1,10 +1,11 @@
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
-import type { Description, DescriptionFault } from "../../model/description.ts";
+import type { ValidationError } from "../../lib/errors.ts";
+import type { Description } from "../../model/description.ts";
 import { checkFaults, type ClusterText } from "./read-cluster.ts";
 
 /** What the thread is given; `found`: faults of the description, whose places in the text are wanted. */
-export type ReadRequest = { text: string; file: string; found: readonly DescriptionFault[] };
+export type ReadRequest = { text: string; file: string; found: readonly ValidationError[] };
 
 /**
  * Reads a cluster file beside the thread that answers packets: a file of a thousand nodes takes a third of a second. Faults that are found later are
@@ -13,7 +14,7 @@ export type ReadRequest = { text: string; file: string; found: readonly Descript
 export async function readClusterAside(
   text: string,
   file: string,
-): Promise<{ description: Description; check: (found: readonly DescriptionFault[]) => Promise<void> }> {
+): Promise<{ description: Description; check: (found: readonly ValidationError[]) => Promise<void> }> {
   const { description, faults } = await readInThread({ text, file, found: [] });
   return {
     description,

@@ -1,7 +1,8 @@
 import { z } from "zod";
-import { AppError, type Fault, messageOf } from "../../lib/errors.ts";
+import { AppError, messageOf, type ValidationError } from "../../lib/errors.ts";
 import { type PlacedYaml, parsePlacedYaml } from "../../lib/placed-yaml.ts";
-import type { DescribedNode, Description, DescriptionFault } from "../../model/description.ts";
+import type { DescribedNode, Description } from "../../model/description.ts";
+import { naturalOrder } from "../../model/natural-order.ts";
 import { expandNewNames } from "../../model/node-range.ts";
 import type { Group } from "../../model/node.ts";
 import { nodesOfEntry, readGroupEntry } from "./read-entry.ts";
@@ -10,13 +11,11 @@ import { clusterFileVersion } from "./write-cluster.ts";
 /** A cluster file as read. With faults the description is what is sound of it. */
 export type ReadCluster = {
   description: Description;
-  /** Of the text; those of the description are found by who knows the inventory. */
-  faults: readonly PlacedFault[];
-  /** A fault of the description at its place in the text. */
-  placed: (fault: DescriptionFault) => PlacedFault;
+  /** Errors in the text itself. */
+  faults: readonly ValidationError[];
+  /** Adds the position in the text to an error of a node or group. */
+  placed: (error: ValidationError) => ValidationError;
 };
-
-export type PlacedFault = Fault & { offset: number };
 
 /** The same of a text for which nobody asks anything more. */
 export type ClusterText = Pick<ReadCluster, "description" | "faults">;
@@ -34,7 +33,7 @@ const mostFaults = 200;
 /** Reads a cluster file; `file` names it in faults. */
 export function readCluster(text: string, file: string): ReadCluster {
   const yaml = parsePlacedYaml(text, file);
-  const faults: PlacedFault[] = yaml.faults.map((fault) => ({ ...fault, offset: 0 }));
+  const faults: ValidationError[] = [...yaml.faults];
   const add = (path: readonly string[], message: string): void =>
     void faults.push(placedAt(yaml, file, path, message));
   const entryOf = new Map<string, string>();
@@ -57,23 +56,22 @@ export function readCluster(text: string, file: string): ReadCluster {
       }
     }
   }
-  const placed = ({ owner, path, message }: DescriptionFault): PlacedFault => {
-    const entry =
-      owner.kind === "group" ? ["groups", owner.name] : ["nodes", entryOf.get(owner.name) ?? owner.name];
+  const placed = ({ path: [kind, name = "", ...path], message }: ValidationError): ValidationError => {
+    const entry = kind === "group" ? ["groups", name] : ["nodes", entryOf.get(name) ?? name];
     // The node is not to be seen in the name of a range.
-    const told = entry[1] === owner.name ? message : `${owner.name}: ${message}`;
+    const told = entry[1] === name ? message : `${name}: ${message}`;
     return placedAt(yaml, file, [...entry, ...path], told);
   };
   return { description: { groups, nodes }, faults, placed };
 }
 
 /** @throws AppError("invalid") with all of them in the order of the text, when there are any */
-export function checkFaults(file: string, found: readonly PlacedFault[]): void {
+export function checkFaults(file: string, found: readonly ValidationError[]): void {
   if (found.length === 0) return;
-  const sorted = [...found].sort((one, other) => one.offset - other.offset);
-  const faults = sorted.slice(0, mostFaults).map(({ place, message }) => ({ place, message }));
+  const sorted = [...found].sort((one, other) => naturalOrder(one.source ?? "", other.source ?? ""));
+  const faults = sorted.slice(0, mostFaults);
   const hidden = sorted.length - faults.length;
-  if (hidden > 0) faults.push({ place: file, message: `and ${hidden} more` });
+  if (hidden > 0) faults.push({ source: file, path: [], message: `and ${hidden} more` });
   throw new AppError(
     "invalid",
     `${file} has ${sorted.length === 1 ? "a fault" : `${sorted.length} faults`}`,
@@ -110,8 +108,7 @@ function namesOf(range: string, tell: (path: readonly string[], message: string)
 }
 
 /** `cluster.yaml:12:5: nodes.n[1-4].ip` */
-function placedAt(yaml: PlacedYaml, file: string, path: readonly string[], message: string): PlacedFault {
-  const { offset, line, column } = yaml.positionOf(path);
-  const at = path.length === 0 ? "" : `: ${path.join(".")}`;
-  return { place: `${file}:${line}:${column}${at}`, message, offset };
+function placedAt(yaml: PlacedYaml, file: string, path: readonly string[], message: string): ValidationError {
+  const { line, column } = yaml.positionOf(path);
+  return { source: `${file}:${line}:${column}`, path, message };
 }

@@ -2,11 +2,9 @@ import { z } from "zod";
 import { readOptionValue } from "../../dhcp/option-text.ts";
 import { spreadIdentities } from "../identity-values.ts";
 import { Faults, spreadIps, spreadMacs } from "../node-values.ts";
-import type { Fault } from "../../lib/errors.ts";
 import { loaderKinds } from "../../model/arch.ts";
 import type { DescribedNode } from "../../model/description.ts";
 import { type DhcpOption, type Group, isNodeName } from "../../model/node.ts";
-import { parsePath } from "../../model/settings/path.ts";
 import { readSettings } from "../../model/settings/schema.ts";
 import type { Settings } from "../../model/settings/settings.ts";
 
@@ -95,7 +93,11 @@ export function nodesOfEntry(names: readonly string[], value: unknown, tell: Tel
     names,
     faults,
   );
-  for (const { place, message } of faults.list) tell(flagKeys[place] ?? place.split(" "), message);
+  for (const {
+    path: [place = ""],
+    message,
+  } of faults.list)
+    tell(flagKeys[place] ?? place.split(" "), message);
   if (names.length > 1 && machineId !== undefined) tell(["machineId"], "is one node's, not a range's");
   if (names.length > 1 && sshHostKey !== undefined) tell(["sshHostKey"], "is one node's, not a range's");
   const values = sharedValues(entry, tell);
@@ -150,14 +152,8 @@ function readSettingsOf(value: unknown, tell: Tell): Settings | undefined {
   if (value === undefined || value === null) return undefined;
   const read = readSettings(value);
   if ("settings" in read) return Object.keys(read.settings).length === 0 ? undefined : read.settings;
-  for (const fault of read.faults) tell(pathOfSetting(fault, value), fault.message);
+  for (const { path, message } of read.faults) tell(["settings", ...path], message);
   return undefined;
-}
-
-/** The keys of a fault's place; of a name that cannot be one, the keys as they stand. */
-function pathOfSetting({ place }: Fault, value: unknown): readonly string[] {
-  const keys = parsePath(place) ?? place.split(".");
-  return Object.hasOwn(Object(value), keys[0] ?? "") ? ["settings", ...keys] : ["settings"];
 }
 
 /** The entry with what is right of it; everything else is told. An empty one sets nothing. */

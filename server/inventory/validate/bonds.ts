@@ -14,8 +14,8 @@ export function checkBond(
   else if (ports.length === 0) report(path, "has no ports");
   if (bond.lacpFallback !== undefined && bond.mode !== "802.3ad")
     report([...path, "lacpFallback"], `goes with 802.3ad, not with ${bond.mode ?? "active-backup"}`);
-  for (const { option, message } of bondOptionFaults(bond, ports)) {
-    report([...path, "options", option], message);
+  for (const error of bondOptionFaults(bond, ports)) {
+    report([...path, "options", ...error.path], error.message);
   }
 }
 

@@ -1,6 +1,3 @@
-/** Something in a node's settings that cannot be: `path` within the settings, `["bonds", "bond0", "ports"]`. */
-export type Finding = { path: readonly string[]; message: string };
-
 export type Report = (path: readonly string[], message: string) => void;
 
 /** Entries of a section that may be absent. */

@@ -1,13 +1,12 @@
-import type { Fault } from "../../lib/errors.ts";
+import type { FieldPath, ValidationError } from "../../lib/errors.ts";
 import { atOnce, type Steps } from "../../lib/steps.ts";
+import type { Owner } from "../../model/description.ts";
 import { effectiveSettings, settingOrigins } from "../../model/settings/effective.ts";
 import { type Lineage, lineagesOf, loopFrom } from "../../model/lineage.ts";
 import { foldNames } from "../../model/node-range.ts";
 import type { ClusterNode, Group } from "../../model/node.ts";
-import { pathText } from "../../model/settings/path.ts";
 import type { EffectiveSettings } from "../../model/settings/settings.ts";
 import { saidAddresses } from "./addresses.ts";
-import type { Finding } from "./finding.ts";
 import { checkMachine, type CheckedSite, checkSettings } from "./settings.ts";
 
 export type CheckedNode = Pick<ClusterNode, "name" | "ip" | "macs" | "groups" | "settings">;
@@ -23,23 +22,13 @@ export type Proposed = {
   lineage?: (groups: readonly string[]) => Lineage;
 };
 
-/** A fault, and who says what is at fault. */
-export type InventoryFault = {
-  owner: { group: string } | { node: string };
-  /** Within the group or the node: `["settings", "bonds", "bond0", "ports"]`, `["groups"]`. */
-  path: readonly string[];
-  message: string;
-  /** The nodes for which it is one; none: it is the group's own. */
-  nodes: readonly string[];
-};
-
 /** Everything that is wrong with a proposed inventory's settings and groups, each once, by whom it is said. Reads nothing else and throws nothing. */
-export function checkInventory(proposed: Proposed): InventoryFault[] {
+export function checkInventory(proposed: Proposed): ValidationError[] {
   return atOnce(inventoryFaults(proposed));
 }
 
 /** The same in steps, a node each. */
-export function* inventoryFaults(proposed: Proposed): Steps<InventoryFault[]> {
+export function* inventoryFaults(proposed: Proposed): Steps<ValidationError[]> {
   const groups = new Map(proposed.groups.map((group) => [group.name, group]));
   const directory = { lineage: proposed.lineage ?? lineagesOf((name) => groups.get(name)) };
   const faults = new Collector();
@@ -49,7 +38,7 @@ export function* inventoryFaults(proposed: Proposed): Steps<InventoryFault[]> {
   for (const node of touched) {
     for (const name of node.groups) {
       if (!groups.has(name))
-        faults.add({ node: node.name }, ["groups"], `there is no group ${name}`, node.name);
+        faults.add({ kind: "node", name: node.name }, ["groups"], `there is no group ${name}`, node.name);
     }
     const settings = effectiveSettings(node, directory);
     for (const finding of [...checkSettings(settings, proposed.site), ...checkMachine(settings, node)]) {
@@ -64,48 +53,25 @@ export function* inventoryFaults(proposed: Proposed): Steps<InventoryFault[]> {
   return faults.list();
 }
 
-/** The same as a command tells them: of nodes that have one fault alike, the names folded. */
-export function faultTexts(faults: readonly InventoryFault[]): Fault[] {
-  const alike = Map.groupBy(faults, ({ owner, path, message }) =>
-    JSON.stringify(["group" in owner ? owner.group : null, path, message]),
-  );
-  return [...alike.values()].flatMap((some) => {
-    const [first] = some;
-    if (first === undefined) return [];
-    const { owner, path, message } = first;
-    const nodes = foldNames(some.flatMap((each) => each.nodes));
-    const place = path[0] === "settings" ? pathText(path.slice(1)) : path.join(".");
-    return "group" in owner
-      ? [
-          {
-            place: `group ${owner.group}: ${place}`,
-            message: nodes === "" ? message : `${message} (${nodes})`,
-          },
-        ]
-      : [{ place: `${nodes}: ${place}`, message }];
-  });
-}
-
 function checkGroups(groups: ReadonlyMap<string, Group>, faults: Collector): void {
   const inLoops = new Set<string>();
   for (const { name, groups: parents = [] } of groups.values()) {
     for (const parent of parents) {
-      if (!groups.has(parent)) faults.add({ group: name }, ["groups"], `there is no group ${parent}`);
+      if (!groups.has(parent)) faults.add({ kind: "group", name }, ["groups"], `there is no group ${parent}`);
     }
     const loop = inLoops.has(name) ? undefined : loopFrom(name, (each) => groups.get(each));
     if (loop === undefined) continue;
     for (const each of loop) inLoops.add(each);
-    faults.add({ group: name }, ["groups"], `inherits from itself: ${loop.join(" > ")}`);
+    faults.add({ kind: "group", name }, ["groups"], `inherits from itself: ${loop.join(" > ")}`);
   }
 }
 
-type Owner = InventoryFault["owner"];
 type Lineages = { lineage: (groups: readonly string[]) => Lineage };
 
 /** Who says what is at fault; for nodes that have the very same settings it is found out once. */
 function ownersKept(
   directory: Lineages,
-): (node: CheckedNode, settings: EffectiveSettings, finding: Finding) => Owner {
+): (node: CheckedNode, settings: EffectiveSettings, finding: ValidationError) => Owner {
   const kept = new Map<EffectiveSettings, ReturnType<typeof settingOrigins>>();
   return (node, settings, { path }) => {
     let origins = kept.get(settings);
@@ -114,8 +80,8 @@ function ownersKept(
     const layers = ["node", ...directory.lineage(node.groups).map(({ from }) => from)];
     const from = layers.find((layer) => near.some((origin) => origin.from === layer)) ?? "node";
     return from === "node"
-      ? { node: node.name }
-      : { group: from.slice("group ".length).split(" > ").at(-1) ?? "" };
+      ? { kind: "node", name: node.name }
+      : { kind: "group", name: from.slice("group ".length).split(" > ").at(-1) ?? "" };
   };
 }
 
@@ -128,7 +94,7 @@ function sharedAddresses(
   { nodes }: Proposed,
   touched: ReadonlySet<CheckedNode>,
   directory: Lineages,
-): { node: CheckedNode; finding: Finding }[] {
+): { node: CheckedNode; finding: ValidationError }[] {
   const holders = new Map<string, { node: CheckedNode; path: readonly string[] }[]>();
   for (const node of nodes) {
     for (const { ip, path } of saidAddresses(effectiveSettings(node, directory))) {
@@ -151,18 +117,22 @@ function sharedAddresses(
   });
 }
 
-/** Each fault once, with all nodes that it concerns where a group says it. */
+/** Collects each error once. An error in a group's value lists the nodes that it affects. */
 class Collector {
-  readonly #faults = new Map<string, InventoryFault & { nodes: string[] }>();
+  readonly #errors = new Map<string, ValidationError & { nodes: string[] }>();
 
-  add(owner: Owner, path: readonly string[], message: string, node?: string): void {
-    const key = JSON.stringify([owner, path, message]);
-    let fault = this.#faults.get(key);
-    if (fault === undefined) this.#faults.set(key, (fault = { owner, path, message, nodes: [] }));
-    if (node !== undefined && fault.nodes.at(-1) !== node) fault.nodes.push(node);
+  add({ kind, name }: Owner, field: FieldPath, message: string, node?: string): void {
+    const path = [kind, name, ...field];
+    const key = JSON.stringify([path, message]);
+    let error = this.#errors.get(key);
+    if (error === undefined) this.#errors.set(key, (error = { path, message, nodes: [] }));
+    if (kind === "group" && node !== undefined && error.nodes.at(-1) !== node) error.nodes.push(node);
   }
 
-  list(): InventoryFault[] {
-    return [...this.#faults.values()];
+  list(): ValidationError[] {
+    return [...this.#errors.values()].map(({ path, message, nodes }) => ({
+      path,
+      message: nodes.length === 0 ? message : `${message} (${foldNames(nodes)})`,
+    }));
   }
 }

@@ -1,3 +1,4 @@
+import type { ValidationError } from "../../lib/errors.ts";
 import { formatIpv4Range, formatSubnet, type Ipv4, isIpv4, subnetContains } from "../../lib/ipv4.ts";
 import { type Network, poolOf } from "../../model/network.ts";
 import type { EffectiveSettings } from "../../model/settings/settings.ts";
@@ -6,7 +7,7 @@ import { isDeafToFirmware } from "./bonds.ts";
 import { checkDisks } from "./disks.ts";
 import { checkFiles } from "./files.ts";
 import { checkFileSystems } from "./filesystems.ts";
-import { entriesOf, type Finding, type Report } from "./finding.ts";
+import { entriesOf, type Report } from "./finding.ts";
 import { checkLinks, portsOf } from "./links.ts";
 
 /** What settings must fit besides themselves. */
@@ -16,10 +17,10 @@ export type CheckedSite = {
   address: Ipv4;
 };
 
-const kept = new WeakMap<CheckedSite, WeakMap<EffectiveSettings, readonly Finding[]>>();
+const kept = new WeakMap<CheckedSite, WeakMap<EffectiveSettings, readonly ValidationError[]>>();
 
 /** Checks the settings of a node as a whole, by themselves and against the site's networks. Made once for as long as there are these settings. */
-export function checkSettings(settings: EffectiveSettings, site: CheckedSite): readonly Finding[] {
+export function checkSettings(settings: EffectiveSettings, site: CheckedSite): readonly ValidationError[] {
   let ofSite = kept.get(site);
   if (ofSite === undefined) kept.set(site, (ofSite = new WeakMap()));
   let findings = ofSite.get(settings);
@@ -27,8 +28,8 @@ export function checkSettings(settings: EffectiveSettings, site: CheckedSite): r
   return findings;
 }
 
-function findingsOf(settings: EffectiveSettings, site: CheckedSite): Finding[] {
-  const findings: Finding[] = [];
+function findingsOf(settings: EffectiveSettings, site: CheckedSite): ValidationError[] {
+  const findings: ValidationError[] = [];
   const report: Report = (path, message) => findings.push({ path, message });
   checkLinks(settings, report);
   checkAddresses(settings, report);
@@ -63,8 +64,8 @@ function siteFault(address: SaidAddress, { networks, address: head }: CheckedSit
 export type CheckedMachine = { ip: Ipv4; macs: readonly string[] };
 
 /** What is wrong with settings for one node and not for every other. */
-export function checkMachine(settings: EffectiveSettings, machine: CheckedMachine): Finding[] {
-  const findings: Finding[] = [];
+export function checkMachine(settings: EffectiveSettings, machine: CheckedMachine): ValidationError[] {
+  const findings: ValidationError[] = [];
   const report: Report = (path, message) => findings.push({ path, message });
   const macs = new Set(machine.macs);
   for (const [name, { mac }] of entriesOf(settings.interfaces)) {

@@ -1,3 +1,4 @@
+import type { ValidationError } from "../../lib/errors.ts";
 import { parseIpv4 } from "../../lib/ipv4.ts";
 import { parseMac } from "../../lib/mac.ts";
 import { type BondOptionRow, bondOptionRows, type ValueKind } from "./bond-option-table.ts";
@@ -19,26 +20,24 @@ export type BondSetting = {
   networkManager: boolean;
 };
 
-export type BondOptionFault = { option: string; message: string };
-
 /** What can be read in a bond's options, and what is wrong with the rest. `ports`: all of the bond's, in order. */
 export function readBondOptions(
   bond: Pick<Bond, "mode" | "options">,
   ports: readonly string[],
-): { settings: BondSetting[]; faults: BondOptionFault[] } {
+): { settings: BondSetting[]; faults: ValidationError[] } {
   const { mode = defaultBondMode, options = {} } = bond;
-  const faults: BondOptionFault[] = Object.keys(options)
+  const faults: ValidationError[] = Object.keys(options)
     .filter((option) => !bondOptionRows.some(({ name }) => name === option))
-    .map((option) => ({ option, message: unknownText(option) }));
+    .map((option) => ({ path: [option], message: unknownText(option) }));
   const settings: BondSetting[] = [];
   for (const row of bondOptionRows) {
     const given = options[row.name];
     if (given === undefined) continue;
     const value = readValue(row.value, given, ports);
     if (value === undefined)
-      faults.push({ option: row.name, message: `not ${wantedText(row.value)}: ${shown(given)}` });
+      faults.push({ path: [row.name], message: `not ${wantedText(row.value)}: ${shown(given)}` });
     else if (row.modes?.includes(mode) === false)
-      faults.push({ option: row.name, message: `goes with ${row.modes.join(", ")}, not with ${mode}` });
+      faults.push({ path: [row.name], message: `goes with ${row.modes.join(", ")}, not with ${mode}` });
     else settings.push(settingOf(row, value));
   }
   faults.push(...faultsBetween(settings));
@@ -49,7 +48,7 @@ export function readBondOptions(
 export function bondOptionFaults(
   bond: Pick<Bond, "mode" | "options">,
   ports: readonly string[],
-): BondOptionFault[] {
+): ValidationError[] {
   return readBondOptions(bond, ports).faults;
 }
 
@@ -137,22 +136,22 @@ function listOf(
 }
 
 /** The driver watches ports in one way, and delays are its to round: they are multiples of miimon. */
-function faultsBetween(settings: readonly BondSetting[]): BondOptionFault[] {
+function faultsBetween(settings: readonly BondSetting[]): ValidationError[] {
   const number = (name: string): number =>
     Number(settings.find((setting) => setting.name === name)?.value ?? 0);
   const [miimon, arpInterval] = [number("miimon"), number("arp_interval")];
-  const faults: BondOptionFault[] = [];
+  const faults: ValidationError[] = [];
   if (miimon > 0 && arpInterval > 0)
     faults.push({
-      option: "arp_interval",
+      path: ["arp_interval"],
       message: "not together with miimon: ports are watched in one of the two ways",
     });
   for (const option of ["updelay", "downdelay", "peer_notif_delay"]) {
     const delay = number(option);
     if (delay > 0 && arpInterval > 0)
-      faults.push({ option, message: "goes with miimon, not with arp_interval" });
+      faults.push({ path: [option], message: "goes with miimon, not with arp_interval" });
     else if (miimon > 0 && delay % miimon !== 0)
-      faults.push({ option, message: `no multiple of miimon, which is ${miimon}` });
+      faults.push({ path: [option], message: `no multiple of miimon, which is ${miimon}` });
   }
   return faults;
 }

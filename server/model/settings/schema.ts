@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { Fault } from "../../lib/errors.ts";
+import type { ValidationError } from "../../lib/errors.ts";
 import { parseMac } from "../../lib/mac.ts";
 import {
   isCleanPath,
@@ -10,7 +10,6 @@ import {
   parseRouteTarget,
   parseGateway,
 } from "./words.ts";
-import { pathText } from "./path.ts";
 import type { Settings } from "./settings.ts";
 
 /** Longest text of a file, in characters. */
@@ -220,17 +219,16 @@ export const settingsSchema: z.ZodType<Settings> = z.strictObject(
   "expected settings",
 );
 
-/** The settings in a value from outside, or every fault with its place: `bonds.bond0.mode`. */
-export function readSettings(value: unknown): { settings: Settings } | { faults: Fault[] } {
+/** The settings in a value from outside, or every error with its path within the settings. */
+export function readSettings(value: unknown): { settings: Settings } | { faults: ValidationError[] } {
   const result = settingsSchema.safeParse(value);
   if (result.success) return { settings: result.data };
   return { faults: result.error.issues.flatMap(faultsOf) };
 }
 
-function faultsOf(issue: z.core.$ZodIssue): Fault[] {
-  const at = (keys: readonly PropertyKey[]): string => pathText(keys.map(String)) || "settings";
-  if (issue.code === "invalid_key")
-    return [{ place: at(issue.path), message: issue.issues[0]?.message ?? issue.message }];
-  if (issue.code !== "unrecognized_keys") return [{ place: at(issue.path), message: issue.message }];
-  return issue.keys.map((key) => ({ place: at([...issue.path, key]), message: "there is no such setting" }));
+function faultsOf(issue: z.core.$ZodIssue): ValidationError[] {
+  const path = issue.path.map(String);
+  if (issue.code === "invalid_key") return [{ path, message: issue.issues[0]?.message ?? issue.message }];
+  if (issue.code !== "unrecognized_keys") return [{ path, message: issue.message }];
+  return issue.keys.map((key) => ({ path: [...path, key], message: "there is no such setting" }));
 }

@@ -7,7 +7,7 @@ import type { MachineNetwork } from "../../../server/config/machine.ts";
 import { flagOfKey, valuesOf } from "../../../server/cli/commands/setup/init-values.ts";
 import { flagsOf, proposals, proposalsOf } from "../../../server/cli/commands/setup/proposal.ts";
 import { openDatabase } from "../../../server/store/database.ts";
-import { AppError } from "../../../server/lib/errors.ts";
+import { AppError, errorLocation } from "../../../server/lib/errors.ts";
 import { headDirectory, provision } from "./fake-head.ts";
 
 function machine(interfaces: Readonly<Record<string, readonly string[]>>): MachineNetwork {
@@ -92,10 +92,7 @@ describe("values of init", () => {
       () => valuesOf({ interface: "eth1" }, undefined),
       (error: unknown) => {
         assert.ok(error instanceof AppError && error.code === "invalid");
-        assert.deepEqual(
-          error.faults.map(({ place }) => place),
-          ["--address", "--subnet", "--pool"],
-        );
+        assert.deepEqual(error.faults.map(errorLocation), ["--address", "--subnet", "--pool"]);
         return true;
       },
     );

@@ -156,9 +156,9 @@ describe("errors", () => {
   it("are told with every fault, a drawing as it is, and the hint", () => {
     const error = new AppError("invalid", "2 faults", {
       faults: [
-        { place: "--ip", message: "taken" },
-        { place: "range", message: "n[\n  ^" },
-        { place: "n001", message: "the end of its log:\none\ntwo" },
+        { path: ["--ip"], message: "taken" },
+        { path: ["range"], message: "n[\n  ^" },
+        { path: ["n001"], message: "the end of its log:\none\ntwo" },
       ],
       hint: "provision help ranges",
     });

@@ -5,7 +5,7 @@ import { loadConfig, parseConfig } from "../../../server/config/load.ts";
 import { optionText } from "../../../server/dhcp/option-text.ts";
 import { renderConfigFile } from "../../../server/config/template.ts";
 import { machineFaults, type MachineNetwork } from "../../../server/config/machine.ts";
-import { AppError } from "../../../server/lib/errors.ts";
+import { AppError, toErrorDetail } from "../../../server/lib/errors.ts";
 
 const sound = {
   interface: "eth1",
@@ -20,7 +20,7 @@ function faultsOf(text: string): { place: string; message: string }[] {
   } catch (error) {
     assert.ok(error instanceof AppError);
     assert.equal(error.code, "invalid");
-    return [...error.faults];
+    return error.faults.map(toErrorDetail);
   }
   return [];
 }
@@ -77,7 +77,7 @@ test("all faults are reported at once, each with its line and its key, in the or
     "interface: eth1\naddress: 10.0.9.1\nsubnet: 10.0.1.0/24\npool: 10.0.1.200-10.0.3.250\nfoo: 1\nnfs:\n  backend: zfs\nports:\n  http: 99999\n",
   );
   assert.deepEqual(
-    faults.map((fault) => fault.place),
+    faults.map(({ place }) => place),
     [
       "head.yaml:2: address",
       "head.yaml:4: pool",
@@ -249,14 +249,14 @@ test("beside another DHCP server there is no pool, and --proxy takes a configura
   assert.equal(config.dhcp.mode, "proxy");
   assert.equal("pool" in config, false);
   assert.deepEqual(
-    faultsOf(JSON.stringify({ ...without, pool, dhcp: { mode: "proxy" } })).map((fault) => fault.place),
+    faultsOf(JSON.stringify({ ...without, pool, dhcp: { mode: "proxy" } })).map(({ place }) => place),
     ["head.yaml:1: pool"],
   );
   assert.deepEqual(faultsOf(JSON.stringify(without)), [
     { place: "head.yaml:1: pool", message: "is missing" },
   ]);
   assert.deepEqual(
-    faultsOf(JSON.stringify({ ...without, dhcp: { mode: "rogue" } })).map((fault) => fault.place),
+    faultsOf(JSON.stringify({ ...without, dhcp: { mode: "rogue" } })).map(({ place }) => place),
     ["head.yaml:1: dhcp.mode"],
   );
   const withIpv6 = { ...sound, ipv6: { address: "fd77::1" } };

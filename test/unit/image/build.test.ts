@@ -17,7 +17,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { after, beforeEach, describe, it } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { AppError } from "../../../server/lib/errors.ts";
+import { AppError, errorLocation } from "../../../server/lib/errors.ts";
 import { silentLog } from "../../../server/lib/log.ts";
 import { type BuildOptions, type BuildResult, buildImage } from "../../../server/image/build.ts";
 import { readDefinition } from "../../../server/image/definition.ts";
@@ -365,7 +365,10 @@ describe("build that fails", () => {
   it("refuses a definition whose script is missing or no program", async () => {
     const script = path.join(bench.definition, "customize.sh");
     rmSync(script);
-    await assert.rejects(build(), (error) => error instanceof AppError && error.faults[0]?.place === script);
+    await assert.rejects(
+      build(),
+      (error) => error instanceof AppError && error.faults.map(errorLocation)[0] === script,
+    );
     assert.equal(calls(), 0);
   });
 

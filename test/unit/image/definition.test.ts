@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import { describe, it } from "node:test";
-import { AppError, type Fault } from "../../../server/lib/errors.ts";
+import { AppError, errorLocation, type ValidationError } from "../../../server/lib/errors.ts";
 import { parseDefinition, readDefinition } from "../../../server/image/definition.ts";
 
 const good = `name: tiny
@@ -21,7 +21,7 @@ dracut:
   drivers: [e1000]
 `;
 
-function faultsOf(text: string): readonly Fault[] {
+function faultsOf(text: string): readonly ValidationError[] {
   try {
     parseDefinition(text, "image.yaml");
   } catch (error) {
@@ -57,7 +57,7 @@ describe("image definition", () => {
       assert.match(faultsOf(text)[0]?.message ?? "", /^either dracut, .* or kernelOf/);
     assert.match(faultsOf(`${without}kernelOf: tiny\n`)[0]?.message ?? "", /cannot have its own/);
     for (const init of ["sbin/init", "/sbin/../init", "/", "/sbin/in it"])
-      assert.equal(faultsOf(`${good}init: ${init}\n`)[0]?.place, "image.yaml:16 init");
+      assert.equal(faultsOf(`${good}init: ${init}\n`).map(errorLocation)[0], "image.yaml:16 init");
   });
 
   it("reports every fault at once, each with its line and key", () => {
@@ -66,38 +66,32 @@ describe("image definition", () => {
       .replace("- libc6", "- lib c6,rm")
       .replace("[e1000]", '["e1000; reboot"]')
       .replace("variant: essential", "variant: huge\nvarient: essential");
-    assert.deepEqual(
-      faultsOf(text).map((fault) => fault.place),
-      [
-        "image.yaml:1 name",
-        "image.yaml:6 variant",
-        "image.yaml:10 packages[1]",
-        "image.yaml:16 dracut.drivers[0]",
-        "image.yaml:7 varient",
-      ],
-    );
+    assert.deepEqual(faultsOf(text).map(errorLocation), [
+      "image.yaml:1 name",
+      "image.yaml:6 variant",
+      "image.yaml:10 packages[1]",
+      "image.yaml:16 dracut.drivers[0]",
+      "image.yaml:7 varient",
+    ]);
     assert.equal(faultsOf(text).at(-1)?.message, "unknown key");
   });
 
   it("says what is missing", () => {
-    assert.deepEqual(
-      faultsOf("name: tiny\ndracut:\n  drivers: []\n").map((fault) => fault.place),
-      [
-        "image.yaml suite",
-        "image.yaml components",
-        "image.yaml architectures",
-        "image.yaml sourceDateEpoch",
-        "image.yaml variant",
-        "image.yaml packages",
-        "image.yaml:3 dracut.modules",
-      ],
-    );
+    assert.deepEqual(faultsOf("name: tiny\ndracut:\n  drivers: []\n").map(errorLocation), [
+      "image.yaml suite",
+      "image.yaml components",
+      "image.yaml architectures",
+      "image.yaml sourceDateEpoch",
+      "image.yaml variant",
+      "image.yaml packages",
+      "image.yaml:3 dracut.modules",
+    ]);
     assert.ok(faultsOf("").length >= 7);
   });
 
   it("that is no YAML is refused with the line", () => {
     const faults = faultsOf("name: tiny\npackages: [a, b\nsuite: trixie\n");
-    assert.match(faults[0]?.place ?? "", /^image\.yaml:\d$/);
+    assert.match(faults.map(errorLocation)[0] ?? "", /^image\.yaml:\d$/);
   });
 
   it("that is not there is told from one that is wrong", () => {

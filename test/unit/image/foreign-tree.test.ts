@@ -3,6 +3,7 @@ import { copyFileSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from "nod
 import path from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { inspectTree, resolveInside } from "../../../server/image/foreign-tree.ts";
+import { toErrorDetail } from "../../../server/lib/errors.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
 function put(root: string, place: string, content = ""): void {
@@ -56,7 +57,9 @@ describe("a tree that somebody else has made", () => {
     rmSync(path.join(root, "usr/lib/dracut/modules.d/95nfs"), { recursive: true });
     put(root, "usr/lib/modules/1/x");
     put(root, "usr/lib/modules/2/x");
-    const places = inspectTree(root, ours).lacks.map(({ place, message }) => `${place} ${message}`);
+    const places = inspectTree(root, ours)
+      .lacks.map(toErrorDetail)
+      .map(({ place, message }) => `${place} ${message}`);
     assert.ok(places.some((text) => text.startsWith("/usr/lib/dracut/modules.d/*nfs ")));
     assert.ok(places.some((text) => /2 kernels/.test(text)));
     assert.equal(inspectTree(temporaryDirectory(t), ours).system, "unknown");

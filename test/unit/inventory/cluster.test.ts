@@ -10,7 +10,7 @@ import { HistoryStore } from "../../../server/store/history-store.ts";
 import type { Described } from "../../../server/inventory/former.ts";
 import type { Inventory } from "../../../server/inventory/inventory.ts";
 import type { Site } from "../../../server/inventory/node-values.ts";
-import { AppError } from "../../../server/lib/errors.ts";
+import { AppError, formatError } from "../../../server/lib/errors.ts";
 import { parseIpv4, parseSubnet } from "../../../server/lib/ipv4.ts";
 import type { PlanAnswer } from "../../../server/model/plan-answers.ts";
 import { generateSshHostKey } from "../../../server/nodeconfig/ssh-host-key.ts";
@@ -49,7 +49,7 @@ async function faultsOf(plan: Promise<unknown>): Promise<string[]> {
     (refused: unknown) => refused,
   );
   assert.ok(error instanceof AppError, String(error));
-  return error.faults.map(({ place, message }) => `${place}: ${message}`);
+  return error.faults.map(formatError);
 }
 
 function isEmpty({ groups, nodes, reboots }: PlanAnswer): boolean {
@@ -238,10 +238,12 @@ nodes:
   });
 
   it("tells of files that cannot be made, at the place that says them", async (t) => {
-    const owner = { kind: "group", name: "compute" } as const;
     const { inventory } = await open(t, {
       renderFaults: async (nodes) => [
-        { owner, path: ["settings", "files", "/etc/key"], message: `motd.hbs:2 (${nodes.length} nodes)` },
+        {
+          path: ["group", "compute", "settings", "files", "/etc/key"],
+          message: `motd.hbs:2 (${nodes.length} nodes)`,
+        },
       ],
     });
     assert.deepEqual(await faultsOf(inventory.plan(described(small))), [

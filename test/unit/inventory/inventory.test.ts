@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
 import { optionText } from "../../../server/dhcp/option-text.ts";
-import { AppError } from "../../../server/lib/errors.ts";
+import { AppError, errorLocation, formatError } from "../../../server/lib/errors.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
 import { discoveredMachine, openInventory, testSite } from "../../support/inventory.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
@@ -12,9 +12,7 @@ async function faultsOf(change: Promise<unknown>): Promise<string[]> {
     await change;
   } catch (error) {
     assert.ok(error instanceof AppError, String(error));
-    return error.faults.length === 0
-      ? [error.message]
-      : error.faults.map((fault) => `${fault.place}: ${fault.message}`);
+    return error.faults.length === 0 ? [error.message] : error.faults.map(formatError);
   }
   return [];
 }
@@ -461,7 +459,9 @@ test("a site whose pool now overlaps a node's address is refused when the invent
   await assert.rejects(
     openInventory(state, { site }),
     (error) =>
-      error instanceof AppError && error.faults.length === 1 && /n2/.test(error.faults[0]?.place ?? ""),
+      error instanceof AppError &&
+      error.faults.length === 1 &&
+      /n2/.test(error.faults.map(errorLocation)[0] ?? ""),
   );
 });
 

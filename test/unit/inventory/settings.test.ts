@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
-import { AppError } from "../../../server/lib/errors.ts";
+import { AppError, errorLocation, formatError, toErrorDetail } from "../../../server/lib/errors.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
 import { Faults } from "../../../server/inventory/node-values.ts";
 import { readSettingEdits } from "../../../server/inventory/setting-values.ts";
@@ -22,7 +22,7 @@ async function faultsOf(change: Promise<unknown>): Promise<string[]> {
     await change;
   } catch (error) {
     assert.ok(error instanceof AppError, String(error));
-    return error.faults.map((fault) => `${fault.place}: ${fault.message}`);
+    return error.faults.map(formatError);
   }
   return [];
 }
@@ -261,18 +261,15 @@ test("faults of flags, all of them, with what was written", () => {
     },
     faults,
   )(undefined);
-  assert.deepEqual(
-    faults.list.map(({ place, message }) => `${place}: ${message}`),
-    [
-      '--unset: "nothing" is no setting (provision help settings)',
-      '--setting: "bonds.bond0" is not PATH=VALUE',
-      '--setting: "bond.x" is no setting (provision help settings)',
-      "--setting interfaces.eth0.mtu: expected an MTU, 68 to 65535",
-      "--setting bonds.bond0.mode: expected balance-rr, active-backup, balance-xor, broadcast, 802.3ad, balance-tlb, balance-alb",
-      "--setting disks.a: expected path, serial, model …",
-      '--setting files./x/../y: "/x/../y" is not a clean absolute path: no `.`, `..`, `//` or control characters in it, and no / at its end',
-    ],
-  );
+  assert.deepEqual(faults.list.map(formatError), [
+    '--unset: "nothing" is no setting (provision help settings)',
+    '--setting: "bonds.bond0" is not PATH=VALUE',
+    '--setting: "bond.x" is no setting (provision help settings)',
+    "--setting interfaces.eth0.mtu: expected an MTU, 68 to 65535",
+    "--setting bonds.bond0.mode: expected balance-rr, active-backup, balance-xor, broadcast, 802.3ad, balance-tlb, balance-alb",
+    "--setting disks.a: expected path, serial, model …",
+    '--setting files./x/../y: "/x/../y" is not a clean absolute path: no `.`, `..`, `//` or control characters in it, and no / at its end',
+  ]);
 });
 
 test("all that settings say can be said by flags", () => {
@@ -316,7 +313,8 @@ test("no text of flags brings down what reads them", () => {
       (before, settings, unset) => {
         const faults = new Faults();
         const after = readSettingEdits({ settings, unset }, faults)(before);
-        if (faults.list.length > 0) assert.ok(faults.list.every(({ place }) => place.startsWith("--")));
+        if (faults.list.length > 0)
+          assert.ok(faults.list.every((error) => errorLocation(error).startsWith("--")));
         assert.equal(Object.getPrototypeOf(after ?? {}), Object.prototype);
       },
     ),
@@ -372,12 +370,16 @@ test("settings that were right when they were set are told where the site, or a 
     site: { ...testSite, networks: [{ ...network, pools: [pool] }] },
     renderFaults: async (nodes) => {
       asked.push(...nodes.map(({ name }) => name));
-      const owner = { kind: "group", name: "rack1" } as const;
-      return [{ owner, path: ["settings", "files", "/etc/motd"], message: "motd.hbs:3: no {{colour}} (n2)" }];
+      return [
+        {
+          path: ["group", "rack1", "settings", "files", "/etc/motd"],
+          message: "motd.hbs:3: no {{colour}} (n2)",
+        },
+      ];
     },
   });
   t.after(() => second.database.close());
-  assert.deepEqual(await second.inventory.faults(), [
+  assert.deepEqual((await second.inventory.faults()).map(toErrorDetail), [
     {
       place: "n2: interfaces.eth2.addresses",
       message: "10.0.1.99/24 lies in the pool 10.0.1.90-10.0.1.120 of unknown machines",

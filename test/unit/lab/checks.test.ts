@@ -10,7 +10,7 @@ import {
 import { firmwareOf, missingFirmware } from "../../../server/lab/firmware.ts";
 import { bootSector, hasVirtualization, verdict } from "../../../server/lab/kvm-probe.ts";
 import { hasGivenUp } from "../../../server/lab/minder.ts";
-import { AppError } from "../../../server/lib/errors.ts";
+import { AppError, errorLocation } from "../../../server/lib/errors.ts";
 import type { ImageVersion } from "../../../server/model/image.ts";
 
 const image = { architecture: "amd64" } as ImageVersion;
@@ -41,7 +41,7 @@ test("everything that is missing is told at once", () => {
     availableMiB: 100,
   };
   const faults = labFaults({ ...needs, findImage: () => undefined }, bad);
-  const places = faults.map(({ place }) => place);
+  const places = faults.map(errorLocation);
   for (const place of [
     "user",
     "ip",
@@ -56,7 +56,7 @@ test("everything that is missing is told at once", () => {
   }
   assert.equal(places.filter((place) => place.includes("OVMF")).length, 2);
   assert.match(
-    faults.find(({ place }) => place === "image")?.message ?? "",
+    faults.find(({ path }) => path[0] === "image")?.message ?? "",
     /provision build-image debian-13$/,
   );
   assert.throws(
@@ -75,10 +75,7 @@ test("the hint names the store and the image without its version", () => {
 
 test("an image of another architecture does not boot here", () => {
   const faults = labFaults({ ...needs, findImage: () => ({ ...image, architecture: "arm64" }) }, good);
-  assert.deepEqual(
-    faults.map(({ place }) => place),
-    ["image"],
-  );
+  assert.deepEqual(faults.map(errorLocation), ["image"]);
 });
 
 test("memory is counted for each machine", () => {
@@ -86,7 +83,7 @@ test("memory is counted for each machine", () => {
     labFaults(
       { ...needs, memoryMiB: Array.from({ length: machines }, () => 512) },
       { ...good, availableMiB: 2000 },
-    ).map(({ place }) => place);
+    ).map(errorLocation);
   assert.deepEqual(places(2), []);
   assert.deepEqual(places(3), ["memory"]);
   assert.equal(parseAvailableMiB("MemTotal:  8000 kB\nMemAvailable:    2097152 kB\n"), 2048);

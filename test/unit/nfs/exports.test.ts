@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { fc } from "../../support/fast-check.ts";
-import { AppError } from "../../../server/lib/errors.ts";
+import { AppError, errorLocation } from "../../../server/lib/errors.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
 import { exportFaults, exportsOf, rootMount, sharedMount } from "../../../server/nfs/exports.ts";
 
@@ -53,7 +53,7 @@ describe("exports", () => {
 
 describe("faults of exports", () => {
   const placesOf = (changes: Partial<typeof config>): string[] =>
-    exportFaults({ ...config, ...changes }).map((fault) => fault.place);
+    exportFaults({ ...config, ...changes }).map(errorLocation);
 
   it("are none in the usual case, nor with the image store inside the state directory", () => {
     assert.deepEqual(placesOf({}), []);

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { fc } from "../../support/fast-check.ts";
-import { AppError } from "../../../server/lib/errors.ts";
+import { AppError, errorLocation } from "../../../server/lib/errors.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
 import type { Mac } from "../../../server/lib/mac.ts";
 import type { ClusterNode, SshHostKey } from "../../../server/model/node.ts";
@@ -225,21 +225,18 @@ describe("files of a node", () => {
       () => overlayFiles(templates, bad),
       (error: unknown) => {
         assert.ok(error instanceof AppError && error.code === "invalid");
-        assert.deepEqual(
-          error.faults.map(({ place }) => place),
-          [
-            "../../etc.machineId",
-            "token",
-            "head.url",
-            "head.name",
-            "head.domain",
-            "sharedMount.source",
-            "sharedMount.options",
-            "authorizedKeys.1",
-            "node.name",
-            "nodes",
-          ],
-        );
+        assert.deepEqual(error.faults.map(errorLocation), [
+          "../../etc.machineId",
+          "token",
+          "head.url",
+          "head.name",
+          "head.domain",
+          "sharedMount.source",
+          "sharedMount.options",
+          "authorizedKeys.1",
+          "node.name",
+          "nodes",
+        ]);
         return true;
       },
     );
@@ -249,7 +246,9 @@ describe("files of a node", () => {
     writeFileSync(join(scratch, "boot.env.hbs"), "A=1\nB={{shell tokken}}\n");
     assert.throws(() => overlayFiles(createTemplates(scratch, "templates/node"), inputOf()), {
       code: "invalid",
-      faults: [{ place: "templates/node/boot.env.hbs:2", message: 'there is no variable "tokken" here' }],
+      faults: [
+        { source: "templates/node/boot.env.hbs:2", path: [], message: 'there is no variable "tokken" here' },
+      ],
     });
   });
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { AppError } from "../../../server/lib/errors.ts";
+import { type AppError, errorLocation } from "../../../server/lib/errors.ts";
 import { ownFiles } from "../../../server/nodeconfig/own-files.ts";
 import type { NodeView } from "../../../server/nodeconfig/view.ts";
 import { createTemplates } from "../../../server/template/engine.ts";
@@ -75,7 +75,7 @@ test("a template sees nothing that is secret, and none comes from outside its di
   for (const name of ["token", "keys", "files"])
     assert.throws(
       rendering(name),
-      (error: AppError) => error.faults[0]?.place === `mine/${name}.hbs:1`,
+      (error: AppError) => error.faults.map(errorLocation)[0] === `mine/${name}.hbs:1`,
       name,
     );
   for (const name of ["../token", "/etc/passwd", "..", "a/../token", ".token", "a\0b"])

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { fc } from "../../support/fast-check.ts";
-import { AppError } from "../../../server/lib/errors.ts";
+import { AppError, toErrorDetail } from "../../../server/lib/errors.ts";
 import { createTemplates } from "../../../server/template/engine.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "templates-"));
@@ -27,7 +27,7 @@ function faultOf(source: string, view: object = {}): string {
     assert.equal(error.code, "invalid");
     assert.equal(error.message, `the template templates/x/${name}.hbs cannot be rendered`);
     assert.equal(error.faults.length, 1);
-    const { place, message } = error.faults[0] ?? assert.fail();
+    const { place, message } = toErrorDetail(error.faults[0] ?? assert.fail());
     assert.ok(place.startsWith(`templates/x/${name}.hbs`), place);
     return `${place.slice(`templates/x/${name}.hbs`.length)} ${message}`;
   }

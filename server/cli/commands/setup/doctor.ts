@@ -4,7 +4,7 @@ import { type Check, fail } from "../../../doctor/check.ts";
 import { readHeadFacts, readMachineFacts } from "../../../doctor/facts.ts";
 import { type HeadFacts, headChecks } from "../../../doctor/head-checks.ts";
 import { machineChecks } from "../../../doctor/machine-checks.ts";
-import { AppError } from "../../../lib/errors.ts";
+import { AppError, formatError } from "../../../lib/errors.ts";
 import { chooseBackend } from "../../../nfs/choice.ts";
 import { kernelListensOn } from "../../../nfs/kernel.ts";
 import { findServers, withSystemDirectories } from "../../../nfs/servers-found.ts";
@@ -48,7 +48,7 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
     config = run.config();
   } catch (error) {
     if (!(error instanceof AppError)) throw error;
-    const faults = error.faults.map(({ place, message }) => `${place}: ${message}`);
+    const faults = error.faults.map(formatError);
     const detail = [error.message, ...faults].join("\n");
     return [fail("configuration", detail, error.hint ?? `edit ${run.configFile()}`)];
   }

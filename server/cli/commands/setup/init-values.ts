@@ -56,7 +56,7 @@ export function valuesOf(flags: InitFlags, proposal: Proposal | undefined): Conf
   const missing = needed.filter((key) => known[key] === undefined);
   if (missing.length > 0) {
     const faults = missing.map((key) => ({
-      place: `--${key}`,
+      path: [`--${key}`],
       message: "is needed: the machine does not tell it",
     }));
     throw new AppError("invalid", "not everything is known that a configuration needs", { faults });

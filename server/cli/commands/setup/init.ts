@@ -5,7 +5,7 @@ import { parseConfig } from "../../../config/load.ts";
 import { checkMachine, readMachineNetwork } from "../../../config/machine.ts";
 import { type ConfigValues, renderConfigFile } from "../../../config/template.ts";
 import type { Config } from "../../../config/config.ts";
-import { AppError } from "../../../lib/errors.ts";
+import { AppError, errorLocation } from "../../../lib/errors.ts";
 import { ask } from "../../ask.ts";
 import { act, collectList, type CommandText, define } from "../../define.ts";
 import { dhcpServersOn } from "./dhcp-servers.ts";
@@ -191,7 +191,10 @@ function check(content: string, file: string): Config {
     return config;
   } catch (error) {
     if (!(error instanceof AppError)) throw error;
-    const faults = error.faults.map(({ place, message }) => ({ place: flagOfKey(place), message }));
+    const faults = error.faults.map((fault) => ({
+      path: [flagOfKey(errorLocation(fault))],
+      message: fault.message,
+    }));
     const hint = error.hint === undefined ? {} : { hint: error.hint };
     const message = "the values do not make a configuration";
     throw new AppError(error.code, message, { faults, cause: error, ...hint });

@@ -213,6 +213,6 @@ function cellAt(text: string, from: number, separator: string): { value: string;
 
 function malformed(file: string, line: number, message: string): AppError {
   return new AppError("invalid", `${file} cannot be read`, {
-    faults: [{ place: `${file}:${line}`, message }],
+    faults: [{ source: `${file}:${line}`, path: [], message }],
   });
 }

@@ -83,6 +83,6 @@ function unescaped(text: string): string {
 
 function malformed(file: string, line: number, message: string): AppError {
   return new AppError("invalid", `${file} cannot be read`, {
-    faults: [{ place: `${file}:${line}`, message }],
+    faults: [{ source: `${file}:${line}`, path: [], message }],
   });
 }

@@ -31,7 +31,8 @@ export function importWarewulf(text: string, file: string): Imported {
     yaml.faults.length > 0 || parsed.success
       ? yaml.faults
       : parsed.error.issues.map((issue) => ({
-          place: `${file}:${yaml.positionOf(issue.path.map(String)).line}`,
+          source: `${file}:${yaml.positionOf(issue.path.map(String)).line}`,
+          path: [],
           message: "expected nodeprofiles: and nodes:, each with entries by name",
         }));
   if (faults.length > 0 || !parsed.success)

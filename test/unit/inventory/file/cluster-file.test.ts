@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { fc } from "../../../support/fast-check.ts";
 import { checkFaults, readCluster } from "../../../../server/inventory/file/read-cluster.ts";
 import { writeCluster } from "../../../../server/inventory/file/write-cluster.ts";
-import { AppError } from "../../../../server/lib/errors.ts";
+import { AppError, formatError } from "../../../../server/lib/errors.ts";
 import type { Description } from "../../../../server/model/description.ts";
 import { naturalOrder } from "../../../../server/model/natural-order.ts";
 import { anyDescription } from "../../../support/descriptions.ts";
@@ -33,7 +33,7 @@ function faultsOf(text: string): string[] {
     return [];
   } catch (error) {
     assert.ok(error instanceof AppError);
-    return error.faults.map(({ place, message }) => `${place}: ${message}`);
+    return error.faults.map(formatError);
   }
 }
 

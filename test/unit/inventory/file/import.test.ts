@@ -11,7 +11,7 @@ import { importWarewulf } from "../../../../server/inventory/file/import/warewul
 import { readCluster } from "../../../../server/inventory/file/read-cluster.ts";
 import { writeCluster } from "../../../../server/inventory/file/write-cluster.ts";
 import { optionText } from "../../../../server/dhcp/option-text.ts";
-import { AppError } from "../../../../server/lib/errors.ts";
+import { AppError, errorLocation } from "../../../../server/lib/errors.ts";
 import { clientIdText } from "../../../../server/model/machine-identity.ts";
 
 function fixture(name: string): string {
@@ -77,7 +77,7 @@ describe("an import", () => {
             assert.deepEqual(again.faults, []);
           } catch (error) {
             assert.ok(error instanceof AppError, String((error as Error).stack));
-            assert.match(error.faults[0]?.place ?? "", /:\d+$/);
+            assert.match(error.faults.map(errorLocation)[0] ?? "", /:\d+$/);
           }
         }),
         { numRuns: 300 },

@@ -2,8 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { readClusterAside } from "../../../../server/inventory/file/read-aside.ts";
 import { checkFaults, readCluster } from "../../../../server/inventory/file/read-cluster.ts";
-import { AppError, type Fault } from "../../../../server/lib/errors.ts";
-import type { DescriptionFault } from "../../../../server/model/description.ts";
+import { AppError, type ValidationError } from "../../../../server/lib/errors.ts";
 
 const sound = `version: 1
 groups:
@@ -12,11 +11,9 @@ nodes:
   n[1-3]: {macs: [52:54:00:00:01:01+], ip: 10.0.1.1+, groups: [compute]}
   login: {macs: [52:54:00:00:02:01], ip: 10.0.1.99, clientIds: ["01:52:54:00:00:02:01"], uuid: 4c4c4544-0042-3110-8050-b4c04f4a4d32, relayPort: sw1/1}
 `;
-const found: readonly DescriptionFault[] = [
-  { owner: { kind: "node", name: "n2" }, path: ["ip"], message: "is taken" },
-];
+const found: readonly ValidationError[] = [{ path: ["node", "n2", "ip"], message: "is taken" }];
 
-async function faultsOf(check: () => unknown): Promise<readonly Fault[]> {
+async function faultsOf(check: () => unknown): Promise<readonly ValidationError[]> {
   try {
     await check();
   } catch (error) {
@@ -44,7 +41,7 @@ describe("cluster file that is read in a thread of its own", () => {
     }
     const { check } = await readClusterAside(sound, "c.yaml");
     assert.deepEqual(await faultsOf(() => check(found)), [
-      { place: "c.yaml:5:40: nodes.n[1-3].ip", message: "n2: is taken" },
+      { source: "c.yaml:5:40", path: ["nodes", "n[1-3]", "ip"], message: "n2: is taken" },
     ]);
   });
 

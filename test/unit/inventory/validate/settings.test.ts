@@ -1,11 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { formatError } from "../../../../server/lib/errors.ts";
+import { summarizeErrors } from "../../../../server/model/inventory-errors.ts";
 import { fc } from "../../../support/fast-check.ts";
-import {
-  checkInventory,
-  type CheckedNode,
-  faultTexts,
-} from "../../../../server/inventory/validate/inventory.ts";
+import { type CheckedNode, checkInventory } from "../../../../server/inventory/validate/inventory.ts";
 import type { Ipv4 } from "../../../../server/lib/ipv4.ts";
 import type { Mac } from "../../../../server/lib/mac.ts";
 import { effectiveSettings } from "../../../../server/model/settings/effective.ts";
@@ -26,9 +24,7 @@ function nodeOf(index: number, settings: Settings | undefined, ...groups: string
 }
 
 function faultsIn(nodes: readonly CheckedNode[], ...groups: Group[]): string[] {
-  return faultTexts(checkInventory({ groups, nodes, site: testSite })).map(
-    ({ place, message }) => `${place}: ${message}`,
-  );
+  return summarizeErrors(checkInventory({ groups, nodes, site: testSite })).map(formatError);
 }
 
 /** The faults of one node with these settings, without its name. */
@@ -476,13 +472,16 @@ test("whatever the settings, checking ends, throws nothing, and each fault has a
       const proposed = { groups: given, nodes: checked, site: testSite };
       const faults = checkInventory(proposed);
       assert.deepEqual(checkInventory(proposed), faults, "the same again");
-      for (const { owner, path, message } of faults) {
+      for (const {
+        path: [kind, owner, ...path],
+        message,
+      } of faults) {
         assert.ok(path.length > 0 && message !== "");
-        if ("node" in owner) assert.ok(checked.some(({ name }) => name === owner.node));
-        else assert.ok(given.some(({ name }) => name === owner.group));
+        if (kind === "node") assert.ok(checked.some(({ name }) => name === owner));
+        else assert.ok(given.some(({ name }) => name === owner));
       }
       assert.deepEqual(
-        checkInventory({ ...proposed, touched: () => false }).filter(({ path }) => path[0] === "settings"),
+        checkInventory({ ...proposed, touched: () => false }).filter(({ path }) => path[2] === "settings"),
         [],
       );
     }),

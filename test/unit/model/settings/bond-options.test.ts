@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { formatError } from "../../../../server/lib/errors.ts";
 import { bondOptionFaults, readBondOptions } from "../../../../server/model/settings/bond-options.ts";
 
 const ports = ["zn1", "zn2"];
@@ -21,24 +22,21 @@ test("every fault of a bond's options is told", () => {
     ad_actor_system: "nobody",
     num_grat_arp: 256,
   };
-  assert.deepEqual(
-    bondOptionFaults({ options }, ports).map(({ option, message }) => `${option}: ${message}`),
-    [
-      "mode: is a field of the bond itself",
-      "active_slave: is a state and no setting: `primary` says which port is preferred",
-      "ns_ip6_target: cannot be set: the driver has no file for it, and systemd-networkd no word",
-      "miimmon: no option of the bonding driver",
-      "arp_ip_target: not a list of up to 16 IPv4 addresses: 10.0.0.1,10.0.0.256",
-      "primary: not a port of the bond: zn9",
-      "lacp_rate: goes with 802.3ad, not with active-backup",
-      "ad_actor_system: not a MAC address: nobody",
-      "xmit_hash_policy: not one of layer2, layer3+4, layer2+3, encap2+3, encap3+4, vlan+srcmac: layer9",
-      "num_grat_arp: not a number from 0 to 255: 256",
-      "arp_interval: not together with miimon: ports are watched in one of the two ways",
-      "updelay: goes with miimon, not with arp_interval",
-      "peer_notif_delay: goes with miimon, not with arp_interval",
-    ],
-  );
+  assert.deepEqual(bondOptionFaults({ options }, ports).map(formatError), [
+    "mode: is a field of the bond itself",
+    "active_slave: is a state and no setting: `primary` says which port is preferred",
+    "ns_ip6_target: cannot be set: the driver has no file for it, and systemd-networkd no word",
+    "miimmon: no option of the bonding driver",
+    "arp_ip_target: not a list of up to 16 IPv4 addresses: 10.0.0.1,10.0.0.256",
+    "primary: not a port of the bond: zn9",
+    "lacp_rate: goes with 802.3ad, not with active-backup",
+    "ad_actor_system: not a MAC address: nobody",
+    "xmit_hash_policy: not one of layer2, layer3+4, layer2+3, encap2+3, encap3+4, vlan+srcmac: layer9",
+    "num_grat_arp: not a number from 0 to 255: 256",
+    "arp_interval: not together with miimon: ports are watched in one of the two ways",
+    "updelay: goes with miimon, not with arp_interval",
+    "peer_notif_delay: goes with miimon, not with arp_interval",
+  ]);
 });
 
 test("values are the driver's words or its numbers, and read the same", () => {
@@ -62,7 +60,7 @@ test("what a mode does not take is a fault there and nowhere else", () => {
     ["ad_user_port_key", 1, "balance-xor"],
   ] as const) {
     const [fault] = bondOptionFaults({ mode, options: { [option]: value } }, ports);
-    assert.equal(fault?.option, option);
+    assert.deepEqual(fault?.path, [option]);
     assert.match(fault.message, /^goes with .*, not with /);
   }
 });

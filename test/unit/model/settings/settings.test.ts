@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { errorLocation, formatError } from "../../../../server/lib/errors.ts";
 import { fc } from "../../../support/fast-check.ts";
 import {
   effectiveSettings,
@@ -159,7 +160,7 @@ test("the schema takes what it gives, and refuses the rest with a place and no e
     fc.property(fc.oneof(fc.anything(), fc.jsonValue()), (value) => {
       const read = readSettings(value);
       if ("faults" in read)
-        assert.ok(read.faults.every(({ place, message }) => place !== "" && message !== ""));
+        assert.ok(read.faults.every(({ path, message }) => Array.isArray(path) && message !== ""));
     }),
   );
 });
@@ -181,7 +182,7 @@ test("all faults are told at once, in the words of the one who wrote them", () =
   });
   assert.ok("faults" in read);
   assert.deepEqual(
-    read.faults.map(({ place }) => place).sort(),
+    read.faults.map(errorLocation).sort(),
     [
       "arrays.a.level",
       "arrays.a.size",
@@ -203,7 +204,7 @@ test("all faults are told at once, in the words of the one who wrote them", () =
       "vlans.v1.id",
     ].sort(),
   );
-  const messages = read.faults.map(({ place, message }) => `${place}: ${message}`);
+  const messages = read.faults.map(formatError);
   assert.ok(
     messages.includes(
       'interfaces.averyveryverylongname: "averyveryverylongname" has 21 characters, Linux allows 15',

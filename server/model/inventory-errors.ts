@@ -1,0 +1,22 @@
+import type { ValidationError } from "../lib/errors.ts";
+import { foldNames } from "./node-range.ts";
+import { pathText } from "./settings/path.ts";
+
+/**
+ * Prepares errors of nodes and groups (paths that start with `node` or `group` and a name) for display. Nodes with the same
+ * error share one entry, such as `n[1-9]: bonds.bond0.ports`. Other errors are returned as they are.
+ */
+export function summarizeErrors(errors: readonly ValidationError[]): ValidationError[] {
+  const similar = Map.groupBy(errors, ({ path, message }) =>
+    JSON.stringify([path[0] === "node" ? path.toSpliced(1, 1) : path, message]),
+  );
+  return [...similar.values()].flatMap((entries) => {
+    const [first] = entries;
+    if (first === undefined) return [];
+    const [kind, name, ...field] = first.path;
+    if (kind !== "node" && kind !== "group") return [first];
+    const owner = kind === "group" ? `group ${name}` : foldNames(entries.map(({ path }) => path[1] ?? ""));
+    const location = field[0] === "settings" ? pathText(field.slice(1)) : field.join(".");
+    return [{ path: [`${owner}: ${location}`], message: first.message }];
+  });
+}
