@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
-import { join } from "node:path";
 import type { Express } from "express";
+import { templateDirectory } from "./paths.ts";
 import { nodeAnswers, render, statusOf, why } from "./services/answers.ts";
 import { Admission, defaultTurnLimits } from "./boot/admission.ts";
 import { BootDesk } from "./boot/boot-desk.ts";
@@ -45,8 +45,6 @@ import { StorageWatch } from "./tracker/storage-watch.ts";
 import { Tracker } from "./tracker/tracker.ts";
 import { Registry } from "./trust/registry.ts";
 import { wipeDisks } from "./services/wipe-disks.ts";
-
-const checkout = join(import.meta.dirname, "..");
 
 /** What only a running head can tell. */
 export type Running = {
@@ -116,8 +114,7 @@ async function compose(config: Config, database: Database, log: Log): Promise<Co
   const credentials = new Credentials(new SecretStore(database), (error) =>
     log.error({ error: messageOf(error) }, "the numbers of boots could not be written, trying again"),
   );
-  const templatesOf = (room: string) =>
-    createTemplates(join(checkout, "templates", room), `templates/${room}`);
+  const templatesOf = (room: string) => createTemplates(templateDirectory(room), `templates/${room}`);
   const urls = bootUrls(config.address, config.ports.http);
   const urls6 = config.ipv6 === undefined ? undefined : bootUrls(config.ipv6.address, config.ports.http);
   const nfsExports = exportsOf(config);

@@ -1,4 +1,3 @@
-import { dirname } from "node:path";
 import { CommanderError } from "commander";
 import { AppError, errnoOf } from "../lib/errors.ts";
 import { describeError, exitStatusOfError, interruptedStatus } from "./output/problem.ts";
@@ -62,7 +61,6 @@ async function main(words: readonly string[]): Promise<void> {
   const surroundings: Surroundings = {
     streams: process,
     env: process.env,
-    checkout: dirname(dirname(import.meta.dirname)),
     interrupt: interruptSignal,
     finishUnread: () => {
       finishesUnread = true;

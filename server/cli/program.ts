@@ -1,5 +1,5 @@
 import { Command } from "commander";
-import packageFile from "../../package.json" with { type: "json" };
+import { provisionVersion } from "../paths.ts";
 import { addBlock } from "./commands/jobs/block.ts";
 import { addBuildImage } from "./commands/images/build-image.ts";
 import { addCollectImages } from "./commands/images/collect-images.ts";
@@ -105,7 +105,7 @@ export function createProgram(surroundings: Surroundings): Command {
   const program = new Command("provision")
     .description("Turns a rack of machines without disks into one computer, from one head node.")
     .usage("COMMAND [ARGUMENTS] [OPTIONS]")
-    .version(packageFile.version, "--version", "print the version")
+    .version(provisionVersion, "--version", "print the version")
     .enablePositionalOptions()
     .helpCommand(false)
     .exitOverride()

@@ -11,8 +11,6 @@ import { type ColorChoice, createTerminal, type Streams, type Terminal } from ".
 export type Surroundings = {
   streams: Streams;
   env: Readonly<Record<string, string | undefined>>;
-  /** Root of the checkout: images, package.json. */
-  checkout: string;
   /** Aborted by Ctrl-C. Asking for it takes Ctrl-C over: whoever does so has to end soon after. */
   interrupt: () => AbortSignal;
   /** Called by what has more to do than to answer: it goes on to its end, and tells how that was, though nobody reads on. */

@@ -1,8 +1,7 @@
 import { constants, cpSync, copyFileSync, mkdirSync } from "node:fs";
 import path from "node:path";
 import { execa, type Options } from "execa";
-
-const insideScript = path.join(import.meta.dirname, "../../images/inside.sh");
+import { insideImageScript } from "../paths.ts";
 
 /** Where a command inside finds what it was given. */
 export const sharedPlace = "/run/provision-shared";
@@ -56,7 +55,7 @@ export function runInside<Given extends Options>(run: InsideRun, options: Given)
     "--fork",
     "--kill-child=KILL",
     "sh",
-    insideScript,
+    insideImageScript,
     root,
     shared,
     ...command,

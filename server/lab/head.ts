@@ -57,12 +57,11 @@ export async function prepareHead(
 /** Starts `provision serve` inside the namespace and waits until it serves. It outlives this process. */
 export async function bringUpHead(
   paths: LabPaths,
-  context: { checkout: string; connectHead: ConnectHead; signal: AbortSignal },
+  context: { connectHead: ConnectHead; signal: AbortSignal },
 ): Promise<LabHead> {
   if (isRunning(openState(paths).head)) throw new AppError("conflict", "the lab's head runs already");
   const place = {
     name: "the lab's head",
-    checkout: context.checkout,
     namespace: paths.namespace,
     config: paths.config,
     log: paths.headLog,

@@ -1,6 +1,7 @@
 import { mkdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AppError, errnoOf } from "../lib/errors.ts";
+import { pinnedNode, workerEntryPoints } from "../paths.ts";
 import { maxMachines } from "./addresses.ts";
 import { bootMethod } from "./boot-loader.ts";
 import { checkLab, type LabNeeds, readSurroundings } from "./checks.ts";
@@ -42,8 +43,6 @@ export type LabUpOptions = {
 
 /** What the command line gives a lab. */
 export type LabContext = {
-  /** Root of the checkout: its scripts/provision is the lab's head. */
-  checkout: string;
   searchPath: string;
   /** Aborted by Ctrl-C. */
   signal: AbortSignal;
@@ -110,7 +109,7 @@ export async function labKillHead(name: string): Promise<void> {
 /** Starts the head of a lab whose head has ended. */
 export async function labStartHead(
   name: string,
-  context: Pick<LabContext, "checkout" | "connectHead" | "signal">,
+  context: Pick<LabContext, "connectHead" | "signal">,
 ): Promise<void> {
   await bringUpHead(labPaths(name), context);
 }
@@ -187,6 +186,6 @@ function accelerationFor(paths: LabPaths, wanted: LabUpOptions["accelerator"]): 
 
 /** See minder.ts. */
 async function startMinder(paths: LabPaths): Promise<void> {
-  const argv = [process.execPath, `${import.meta.dirname}/minder.ts`, paths.name];
+  const argv = [pinnedNode, workerEntryPoints.labWatchdog, paths.name];
   await startDetached(inNamespace(paths.namespace, argv), `${paths.directory}/minder.log`);
 }

@@ -1,16 +1,8 @@
-import { join } from "node:path";
 import { build, stop } from "esbuild";
 import { AppError, messageOf } from "../lib/errors.ts";
+import { agentEntryPoints } from "../paths.ts";
 
-/** The programs of a node: the agent, what minds its disks, and the picture of everybody's load; and the head's own agent. */
-const entries = {
-  agent: join(import.meta.dirname, "../../agent/main.ts"),
-  storage: join(import.meta.dirname, "../../agent/storage/main.ts"),
-  mon: join(import.meta.dirname, "../../agent/mon/main.ts"),
-  head: join(import.meta.dirname, "../../agent/head-main.ts"),
-} as const;
-
-export type Bundles = Readonly<Record<keyof typeof entries, Uint8Array>>;
+export type Bundles = Readonly<Record<keyof typeof agentEntryPoints, Uint8Array>>;
 
 /** `mexec` is absent where the head cannot compile it. */
 export type NodePrograms = Omit<Bundles, "head"> & { readonly mexec?: Uint8Array };
@@ -22,7 +14,7 @@ export type NodePrograms = Omit<Bundles, "head"> & { readonly mexec?: Uint8Array
 export async function bundlePrograms(): Promise<Bundles> {
   try {
     const { outputFiles } = await build({
-      entryPoints: { ...entries },
+      entryPoints: { ...agentEntryPoints },
       outdir: "/",
       bundle: true,
       write: false,

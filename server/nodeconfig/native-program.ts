@@ -4,8 +4,7 @@ import { existsSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { execa } from "execa";
 import { AppError, messageOf } from "../lib/errors.ts";
-
-const sources = join(import.meta.dirname, "../../agent/native");
+import { nativeSources } from "../paths.ts";
 
 /** Static, as nodes have other libraries than the head. */
 const options = ["-std=c11", "-O2", "-Wall", "-Wextra", "-static", "-s"];
@@ -15,16 +14,16 @@ const options = ["-std=c11", "-O2", "-Wall", "-Wextra", "-static", "-s"];
  * sources, so this takes time after a change only; what an older release left there is removed. Throws AppError `environment`.
  */
 export async function nativeProgram(directory: string): Promise<string> {
-  const names = (await readdir(sources)).filter((name) => /\.[ch]$/.test(name)).sort();
+  const names = (await readdir(nativeSources)).filter((name) => /\.[ch]$/.test(name)).sort();
   const digest = createHash("sha256").update(options.join(" "));
-  for (const name of names) digest.update(`${name}\0`).update(await readFile(join(sources, name)));
+  for (const name of names) digest.update(`${name}\0`).update(await readFile(join(nativeSources, name)));
   const program = join(directory, `mexec-${digest.digest("hex").slice(0, 16)}`);
   if (existsSync(program) && existsSync(join(directory, "bin"))) return program;
   await mkdir(directory, { recursive: true });
   const made = join(directory, `.${randomUUID()}`);
   try {
     const files = names.filter((name) => name.endsWith(".c"));
-    await execa("cc", [...options, "-o", made, ...files], { cwd: sources });
+    await execa("cc", [...options, "-o", made, ...files], { cwd: nativeSources });
   } catch (error) {
     await rm(made, { force: true });
     throw new AppError("environment", `cannot compile mexec: ${messageOf(error)}`, {

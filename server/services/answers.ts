@@ -6,7 +6,7 @@ import { type Asker, ipxeAsker } from "../boot/boot-script.ts";
 import { diskFaults } from "../boot/head-faults.ts";
 import type { OpenCore, Running } from "../core.ts";
 import { previewOptions, previewProxy } from "../dhcp/preview.ts";
-import packageFile from "../../package.json" with { type: "json" };
+import { provisionVersion } from "../paths.ts";
 import { nodeAnswer } from "./node-answers.ts";
 import { systemClock } from "../lib/clock.ts";
 import { AppError } from "../lib/errors.ts";
@@ -34,7 +34,7 @@ export function statusOf(core: OpenCore, running: Running | undefined, leases: n
     if (linkTroublesOf(node, core).length > 0) degraded.push(node.name);
   }
   return {
-    version: packageFile.version,
+    version: provisionVersion,
     running: running !== undefined,
     pid: process.pid,
     startedAtMs: running?.startedAtMs ?? 0,

@@ -14,6 +14,7 @@ import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import type { PartStatus } from "../model/answers.ts";
 import { decideRestart } from "../nfs/restart-policy.ts";
+import { pinnedNode } from "../paths.ts";
 import type { Programs } from "./node-files.ts";
 import type { Registry } from "../trust/registry.ts";
 
@@ -122,7 +123,7 @@ export class HeadAgent {
     const { config, searchPath, log } = this.#parts;
     const identity = await this.#identity();
     const argv = ["--disable-warning=ExperimentalWarning", program, agentSocket(config), native];
-    const child = execa(process.execPath, argv, {
+    const child = execa(pinnedNode, argv, {
       reject: false,
       buffer: false,
       extendEnv: false,

@@ -1,12 +1,10 @@
-import { join } from "node:path";
 import { execa } from "execa";
 import { schedule, type ScheduledTask } from "node-cron";
 import type { Config } from "../config/config.ts";
 import type { ImageLibrary } from "../image/library.ts";
 import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
-
-const command = join(import.meta.dirname, "../../scripts/provision");
+import { provisionCommand } from "../paths.ts";
 
 /** One build, to its end; rejects with what went wrong. Aborted: it is ended, and leaves nothing. */
 export type BuildImage = (name: string, tag: string, signal: AbortSignal) => Promise<void>;
@@ -61,7 +59,7 @@ export function createImageSchedules(parts: ImageSchedulesParts): {
 /** By the command line in a process of its own, at the lowest priority: the head answers the rack meanwhile. */
 export function buildByCommand({ file }: Pick<Config, "file">): BuildImage {
   return async (name, tag, signal) => {
-    const words = [command, "build-image", name, "--force", "--tag", tag, "--config", file];
+    const words = [provisionCommand, "build-image", name, "--force", "--tag", tag, "--config", file];
     const result = await execa("nice", ["-n", "19", ...words], {
       reject: false,
       stdin: "ignore",

@@ -18,9 +18,8 @@ import { ownFileFaults } from "../nodeconfig/own-files.ts";
 import { overlayFiles, type OverlayFile } from "../nodeconfig/overlay.ts";
 import { storageConfig } from "../nodeconfig/storage.ts";
 import { nodeView, type OverlayInput } from "../nodeconfig/view.ts";
+import { templateDirectory } from "../paths.ts";
 import { createTemplates } from "../template/engine.ts";
-
-const checkout = join(import.meta.dirname, "../..");
 
 /** What is one node's alone, and one boot's. */
 type OwnParts = Pick<OverlayInput, "token" | "sshHostKey" | "programs"> & {
@@ -55,7 +54,7 @@ export class NodeFiles {
   readonly #config: Config;
   readonly #url: string;
   readonly #sharedMount: OverlayInput["sharedMount"];
-  readonly #templates = createTemplates(join(checkout, "templates", "node"), "templates/node");
+  readonly #templates = createTemplates(templateDirectory("node"), "templates/node");
   readonly #own: ReturnType<typeof createTemplates> | undefined;
   readonly #common = new ClusterFiles();
   #programs: Promise<Programs> | undefined;

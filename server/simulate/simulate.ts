@@ -1,5 +1,4 @@
 import { createInterface } from "node:readline";
-import path from "node:path";
 import { execa } from "execa";
 import type { Config } from "../config/config.ts";
 import { AppError } from "../lib/errors.ts";
@@ -8,6 +7,7 @@ import type { EventAnswer, NodeAnswer, StatusAnswer, WhyAnswer } from "../model/
 import type { AddNodesRequest } from "../model/change-requests.ts";
 import type { ImageCatalog } from "../model/image.ts";
 import { foldNames } from "../model/node-range.ts";
+import { pinnedNode, workerEntryPoints } from "../paths.ts";
 import { inNamespace } from "../system/namespace.ts";
 import { readProcessUse, resetPeak } from "./process-cost.ts";
 import type { WalkFirmware } from "./effects.ts";
@@ -42,7 +42,6 @@ export type SimulatedHead = {
 };
 
 export type SimulateContext = {
-  checkout: string;
   /** Aborted by Ctrl-C. */
   signal: AbortSignal;
   config: Config | undefined;
@@ -94,10 +93,9 @@ async function simulateLive(
 
 async function simulateTwin(options: SimulateOptions, context: SimulateContext): Promise<Simulation> {
   const { machines } = options;
-  const { config, checkout, signal, connectHead, findImage } = context;
+  const { config, signal, connectHead, findImage } = context;
   context.say("making a twin of the head");
   const twin = await makeTwin({
-    checkout,
     signal,
     config,
     store:
@@ -209,8 +207,7 @@ async function runWalker(
   { signal, heard }: SimulateContext,
 ): Promise<Walked> {
   signal.throwIfAborted();
-  const walker = path.join(import.meta.dirname, "walker.ts");
-  const [file, ...args] = [...prefix, process.execPath, walker];
+  const [file, ...args] = [...prefix, pinnedNode, workerEntryPoints.simulatedClients];
   const child = execa(file, args, { stdin: "pipe", buffer: { stdout: false }, reject: false });
   const stop = (): void => void child.stdin.end();
   signal.addEventListener("abort", stop, { once: true });

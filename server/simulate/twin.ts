@@ -38,7 +38,6 @@ export type Twin = {
 };
 
 export type TwinOptions = {
-  checkout: string;
   signal: AbortSignal;
   /** The head's own; undefined where this machine has none. */
   config: Config | undefined;
@@ -67,7 +66,7 @@ function placeOf(config: Config | undefined): string {
 
 /** Makes the twin and waits until it serves. Whatever comes of it, removeTwin takes all of it away. */
 export async function makeTwin(options: TwinOptions): Promise<Twin> {
-  const { config, checkout, signal } = options;
+  const { config, signal } = options;
   await removeRemains(config);
   const paths = pathsOf(process.pid, config);
   mkdirSync(paths.directory, { mode: 0o700, recursive: true });
@@ -84,7 +83,6 @@ export async function makeTwin(options: TwinOptions): Promise<Twin> {
   }
   const place = {
     name: "the twin of the head",
-    checkout,
     namespace: paths.head,
     config: configFile,
     log: path.join(paths.directory, "head.log"),

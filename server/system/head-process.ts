@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { AppError } from "../lib/errors.ts";
 import type { StatusAnswer } from "../model/answers.ts";
+import { provisionCommand } from "../paths.ts";
 import { inNamespace } from "./namespace.ts";
 import { isRunning, lastLines, type ProcessIdentity, startDetached } from "./processes.ts";
 
@@ -8,8 +9,6 @@ import { isRunning, lastLines, type ProcessIdentity, startDetached } from "./pro
 export type HeadPlace = {
   /** As messages call it: `the lab's head`. */
   name: string;
-  /** Root of the checkout: its scripts/provision is run. */
-  checkout: string;
   namespace: string;
   /** Its configuration. */
   config: string;
@@ -21,8 +20,8 @@ export type HeadPlace = {
 const startTimeoutMs = 60_000;
 
 /** Starts `provision serve`. It outlives this process. */
-export function startHead({ checkout, namespace, config, log }: HeadPlace): Promise<ProcessIdentity> {
-  const argv = [`${checkout}/scripts/provision`, "serve", "--config", config];
+export function startHead({ namespace, config, log }: HeadPlace): Promise<ProcessIdentity> {
+  const argv = [provisionCommand, "serve", "--config", config];
   return startDetached(inNamespace(namespace, argv), log);
 }
 

@@ -1,7 +1,7 @@
-import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { ValidationError } from "../../lib/errors.ts";
 import type { Description } from "../../model/description.ts";
+import { workerEntryPoints } from "../../paths.ts";
 import { checkFaults, type ClusterText } from "./read-cluster.ts";
 
 /** What the thread is given; `found`: faults of the description, whose places in the text are wanted. */
@@ -27,7 +27,7 @@ export async function readClusterAside(
 
 function readInThread(request: ReadRequest): Promise<ClusterText> {
   const { promise, resolve, reject } = Promise.withResolvers<ClusterText>();
-  const thread = new Worker(join(import.meta.dirname, "read-thread.ts"), { workerData: request });
+  const thread = new Worker(workerEntryPoints.clusterFileReader, { workerData: request });
   thread.once("message", resolve);
   thread.once("error", reject);
   thread.once("exit", () =>

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { readdirSync } from "node:fs";
-import { join } from "node:path";
+import { globSync } from "node:fs";
+import { basename, join } from "node:path";
 import { describe, it } from "node:test";
 import type { Command } from "commander";
 import { parseOptions } from "../../../agent/mon/options.ts";
@@ -19,7 +19,6 @@ function commandLine(): { program: Command; written: () => string } {
   const surroundings: Surroundings = {
     streams: { stdin: {}, stdout: stream, stderr: stream },
     env: {},
-    checkout: "/nonexistent",
     interrupt: () => assert.fail("help does not take Ctrl-C over"),
     finishUnread: () => undefined,
     setExitStatus: () => undefined,
@@ -40,10 +39,13 @@ function everyCommand(
 const commands = everyCommand(commandLine().program);
 
 describe("help", { concurrency: 2 }, () => {
-  it("of every command that has a file", () => {
-    const files = readdirSync(join(import.meta.dirname, "../../../server/cli/commands"));
+  it("every command has a file of its name", () => {
+    const files = globSync("*/*.ts", { cwd: join(import.meta.dirname, "../../../server/cli/commands") });
     const names = commands.filter(({ path }) => path.length === 1).map(({ path }) => `${path[0]}.ts`);
-    assert.deepEqual([...names, "lab-hardware.ts", "lab-machines.ts"].toSorted(), files.toSorted());
+    assert.deepEqual(
+      names.filter((name) => !files.some((file) => basename(file) === name)),
+      [],
+    );
   });
 
   for (const { path } of commands) {

@@ -5,6 +5,7 @@ import type { ImageArchitecture } from "../../../image/definition.ts";
 import { AppError } from "../../../lib/errors.ts";
 import { currentTag, isTagName } from "../../../model/image-reference.ts";
 import { nearestName } from "../../../model/nearest-name.ts";
+import { imageDefinitions, pinnedNode } from "../../../paths.ts";
 import { imageStoreOf } from "./image-store.ts";
 import type { Run } from "../../run.ts";
 
@@ -49,28 +50,26 @@ export type NodeImageSettings = {
 /** `definition`: name of a directory below images/. @throws AppError "not-found" when it has none of that name */
 export function nodeImageSettings(run: Run<NodeImageFlags>, definition: string): NodeImageSettings {
   const { options, surroundings } = run;
-  const definitionDirectory = join(surroundings.checkout, "images", definition);
+  const definitionDirectory = join(imageDefinitions, definition);
   if (!/^[a-z0-9][a-z0-9._-]*$/.test(definition) || !existsSync(join(definitionDirectory, "image.yaml"))) {
-    throw noSuchImage(surroundings.checkout, definition);
+    throw noSuchImage(definition);
   }
   return {
     definitionDirectory,
     store: options.imageStore ?? imageStoreOf(run),
-    nodeBinary: options.nodeBinary ?? process.execPath,
+    nodeBinary: options.nodeBinary ?? pinnedNode,
     architecture: options.architecture ?? (process.arch === "arm64" ? "arm64" : "amd64"),
     tag: options.tag ?? currentTag,
     environment: surroundings.env,
   };
 }
 
-function noSuchImage(checkout: string, name: string): AppError {
-  const names = globSync("images/*/image.yaml", { cwd: checkout }).map((file) =>
-    dirname(file).slice("images/".length),
-  );
+function noSuchImage(name: string): AppError {
+  const names = globSync("*/image.yaml", { cwd: imageDefinitions }).map((file) => dirname(file));
   const near = nearestName(name, names);
   return new AppError(
     "not-found",
-    `there is no image ${name} in ${join(checkout, "images")}; it has ${names.sort().join(", ")}`,
+    `there is no image ${name} in ${imageDefinitions}; it has ${names.sort().join(", ")}`,
     near === undefined ? {} : { hint: `provision build-image ${near}` },
   );
 }

@@ -1,6 +1,6 @@
-import { join } from "node:path";
 import type { Command } from "commander";
 import { AppError, messageOf } from "../../../lib/errors.ts";
+import { agentEntryPoints, pinnedNode } from "../../../paths.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { Surroundings } from "../../run.ts";
 
@@ -26,13 +26,8 @@ export function addMon(program: Command, surroundings: Surroundings): void {
     .allowUnknownOption()
     .passThroughOptions();
   act(command, text, "other", surroundings, (_run, ...words) => {
-    const { checkout, env } = surroundings;
     try {
-      process.execve?.(
-        process.execPath,
-        [process.execPath, join(checkout, "agent/mon/main.ts"), ...words],
-        env,
-      );
+      process.execve?.(pinnedNode, [pinnedNode, agentEntryPoints.mon, ...words], surroundings.env);
     } catch (error) {
       throw new AppError("environment", `cannot start mon: ${messageOf(error)}`, { cause: error });
     }

@@ -17,7 +17,6 @@ export function labContext(run: Run): LabContext {
   const { surroundings, terminal } = run;
   const signal = surroundings.interrupt();
   return {
-    checkout: surroundings.checkout,
     searchPath: surroundings.env["PATH"] ?? "",
     signal,
     connectHead: (socket) => new HeadClient(socket, signal),

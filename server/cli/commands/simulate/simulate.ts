@@ -179,7 +179,6 @@ function contextOf(
 ): SimulateContext {
   const signal = run.surroundings.interrupt();
   return {
-    checkout: run.surroundings.checkout,
     signal,
     config,
     connectHead: (socket) => new HeadClient(socket, signal),
