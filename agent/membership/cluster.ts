@@ -5,10 +5,6 @@ import { ClusterMember, type MemberParts } from "./cluster-member.ts";
 import { LocalServer } from "../local/server.ts";
 import type { Members } from "./members.ts";
 import { Mesh } from "../peers/mesh.ts";
-import { releaseStartPages } from "../start-pages.ts";
-
-/** By then the process has joined, and does what it will do for days. */
-const settledMs = 30_000;
 
 export type ClusterParts = Pick<MemberParts, "shared" | "say"> & {
   members: Members;
@@ -50,18 +46,10 @@ export function startCluster({ members, program, socket, shared, say }: ClusterP
   };
   const unsubscribe = members.onChange(begin);
   begin();
-  const settled = setTimeout(() => {
-    try {
-      releaseStartPages();
-    } catch (error) {
-      say(`memory of the start is kept: ${String(error)}`);
-    }
-  }, settledMs).unref();
   return {
     jobs: () => member?.jobs(),
     ownJobs: () => member?.ownJobs() ?? 0,
     stop: async ({ leaving }) => {
-      clearTimeout(settled);
       unsubscribe();
       member?.stop({ leaving });
       stop.abort();

@@ -25,11 +25,6 @@ function openLibc() {
     // The offset is read and moved on; the file's own position stays.
     sendfile: { arguments: ["i32", "i32", "buffer", "u64"], return: "i64" },
     memfd_create: { arguments: ["buffer", "u32"], return: "i32" },
-    mmap: { arguments: ["u64", "u64", "i32", "i32", "i32", "i64"], return: "i64" },
-    munmap: { arguments: ["u64", "u64"], return: "i32" },
-    madvise: { arguments: ["u64", "u64", "i32"], return: "i32" },
-    // A thread's number is as good as a process's; the buffer is struct sched_param, an int.
-    sched_setscheduler: { arguments: ["i32", "i32", "buffer"], return: "i32" },
     __errno_location: { arguments: [], return: "pointer" },
   }).functions;
 }

@@ -220,7 +220,7 @@ async function measureIdle(bench: Bench, nodes: ClusterRack, measurements: Measu
   const agents = (await processesOf(nodes, home)).filter((pid) => commandOf(pid).includes("cluster-driver"));
   const spent = (): number => agents.reduce((sum, pid) => sum + cpuSecondsOf(pid), 0);
   const seconds = bench.quick ? 10 : 60;
-  // In its first minute it measures the processor's speed and gives back the memory of its start, and V8 compiles.
+  // In its first minute it measures the processor's speed, and V8 compiles.
   await sleep(bench.quick ? 30_000 : 90_000);
   const before = spent();
   await sleep(seconds * 1000);

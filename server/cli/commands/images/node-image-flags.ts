@@ -23,7 +23,7 @@ export function addNodeImageFlags(command: Command): Command {
     .option("--architecture <name>", "amd64 or arm64 (default: this machine's)", architectureOf)
     .option(
       "--node-binary <file>",
-      "the Node that nodes of that architecture run their agent with (default: the one that runs this command)",
+      "the Node that nodes of that architecture run their agent with (default: the pinned Node of this installation)",
     )
     .option("--image-store <directory>", "image store (default: imageStore of the configuration)");
 }
