@@ -41,19 +41,9 @@ struct driver {
   struct rlimit files_before;
 };
 
-/* On a clock that nobody sets. */
-double now_seconds(void);
-
 /* Asks the agent for the load, which it tells from then on. Returns its socket, or -1 where there is none. */
 int view_begin(void);
 /* Takes what has come, and from it how many recipes may be elsewhere; none where the agent has gone. */
 void view_read(struct driver *driver);
-
-/* A line of a recipe has come and asks, or tells. */
-void line_accept(struct driver *driver);
-/* Answers those for which there is a place, the longest waiting first. */
-void lines_answer(struct driver *driver);
-/* The process that asked has ended, and gives its place back. */
-void line_end(struct driver *driver, unsigned index);
 
 #endif

@@ -1,14 +1,21 @@
-import type { JobsReport } from "../../common/contract.ts";
-import type { OwnJobsTold, Placed, PlacementParts, PlaceOptions } from "./parts.ts";
-import { askedAtOnce, type Candidate, choose, type Choice, scoreOf, withoutBusyHome } from "./choose.ts";
+import type { JobsReport, KnownLoad } from "../../common/contract.ts";
+import type { OwnJobsTold, Placed, PlacementMember, PlacementParts, PlaceOptions } from "./parts.ts";
+import {
+  askedAtOnce,
+  type Candidate,
+  type Choice,
+  choose,
+  guestLimit,
+  type NodeView,
+  scoreOf,
+  withoutBusyHome,
+} from "./choose.ts";
 import { CommandMemory } from "./command-memory.ts";
-import { type Estimate, fits } from "./estimate.ts";
+import { type Estimate, fits, headroomMiB } from "./estimate.ts";
 import { InFlight } from "./in-flight.ts";
 import type { JobNeeds, PlacementRequest } from "./request.ts";
 import { type Answer, type Host, type JobAsk, Reservations, type RunningJob } from "./reserve.ts";
 import { costOf } from "./score.ts";
-import { toldOf } from "./told.ts";
-import { ClusterView } from "./view.ts";
 import {
   type Answers,
   homeReason,
@@ -18,6 +25,66 @@ import {
   type Outcome,
   whyTable,
 } from "./why.ts";
+
+/** So many others a choice looks at in a cluster that has more: it places as well as among all, and costs no more with 10,000 (test/bench, placement). */
+const lookedAt = 32;
+
+/** Nodes that a job is confined to are all looked at where they are a smaller share of the cluster: a draw from everybody has too few of them. */
+const drawnShare = 1 / 4;
+
+type ViewParts = Pick<PlacementParts, "own" | "members" | "member" | "load" | "some"> & {
+  /** What this node is like now, by what it has promised. */
+  estimate: (load: KnownLoad, nowMs: number) => Estimate;
+};
+
+/** The cluster as choices look at it. */
+class ClusterView {
+  readonly #parts: ViewParts;
+
+  constructor(parts: ViewParts) {
+    this.#parts = parts;
+  }
+
+  /** The own node and some others, drawn by lot. None: there are so few, or so few of these names, that all are looked at. */
+  some(nowMs: number, names?: readonly string[]): NodeView[] {
+    const { own, members, member, load, some } = this.#parts;
+    const size = members().length;
+    if (size <= lookedAt) return [];
+    if (names !== undefined && names.length <= Math.max(lookedAt, size * drawnShare)) return [];
+    const loads = [load(own, nowMs) ?? [], some(lookedAt, nowMs)].flat();
+    return loads.flatMap((known) => {
+      const of = member(known.id);
+      return of === undefined ? [] : this.#viewOf(of, known, nowMs);
+    });
+  }
+
+  /** Everybody, or everybody of these names. */
+  *all(nowMs: number, names?: readonly string[]): Generator<NodeView> {
+    const { members, load } = this.#parts;
+    const named = names === undefined ? undefined : new Set(names);
+    for (const member of members())
+      if (named?.has(member.name) !== false) yield this.#viewOf(member, load(member.id, nowMs), nowMs);
+  }
+
+  /** What a node could give to a job at most, in MiB; `enoughMiB` where one has as much. */
+  largestRoomMiB(enoughMiB: number, nowMs: number, names?: readonly string[]): number {
+    let largestMiB = 0;
+    for (const { load } of this.all(nowMs, names)) {
+      if (load === undefined) continue;
+      largestMiB = Math.max(largestMiB, load.memoryTotalMiB - headroomMiB(load.memoryTotalMiB));
+      // Mostly the first: nobody else need be looked at.
+      if (largestMiB >= enoughMiB) return enoughMiB;
+    }
+    return largestMiB;
+  }
+
+  #viewOf(member: PlacementMember, load: KnownLoad | undefined, nowMs: number): NodeView {
+    if (load === undefined) return { ...member, state: "alive" };
+    const { state } = load;
+    if (member.id !== this.#parts.own) return { ...member, state, load };
+    return { ...member, state, load, now: this.#parts.estimate(load, nowMs) };
+  }
+}
 
 /** A job that nobody takes looks again soon, since others' questions hold places for moments; then as often as loads change. */
 const waitMs = { first: 20, most: 250 };
@@ -297,3 +364,28 @@ type Winner = {
   job: RunningJob | undefined;
   end: (nowMs: number) => void;
 };
+
+/** This node as the head and gossip know it. */
+type Known = { member: PlacementMember | undefined; load: KnownLoad | undefined; leaving: boolean };
+
+/** What gossip tells of this node's jobs, and of the room for others'. */
+function toldOf(
+  { guests, own, owedMiB }: { guests: number; own: number; owedMiB: number },
+  { member, load, leaving }: Known,
+): OwnJobsTold {
+  const blocked = member?.guests !== true;
+  const draining = leaving || member?.drained === true;
+  const cores = load?.cores ?? 1;
+  const left = guestLimit(cores, member?.jobLimit) - guests;
+  // As many as keep its processors busy with one more waiting for each, the more so as jobs wait for their files now and then.
+  const room = Math.ceil(2 * cores - (load?.runnable ?? 0) / 100);
+  const freeSlots = blocked || draining ? 0 : Math.max(0, Math.min(left, room));
+  return {
+    jobsGuest: guests,
+    jobsOwn: own,
+    freeSlots,
+    blocked,
+    draining,
+    memoryOwedMiB: Math.round(owedMiB),
+  };
+}

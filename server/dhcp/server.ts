@@ -1,14 +1,18 @@
+import type { Config } from "../config/config.ts";
 import { ByteWriter } from "../lib/bytes.ts";
-import { DecodeError } from "../lib/errors.ts";
+import type { Clock } from "../lib/clock.ts";
+import { DecodeError, messageOf } from "../lib/errors.ts";
 import { type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../lib/ipv4.ts";
+import type { Log } from "../lib/log.ts";
 import type { Record as RecordEvent } from "../model/boot-event.ts";
 import type { Directory } from "../model/directory.ts";
 import type { Lease } from "../model/node.ts";
+import { type AddressProbe, openAddressProbe } from "../net/address-probe.ts";
 import { type DatagramPort, type OpenDatagramPort, openDatagramPort } from "../net/datagram-port.ts";
-import type { LinkSender } from "../net/link-sender.ts";
+import { type LinkSender, openLinkSender } from "../net/link-sender.ts";
 import { type Admission, admissionFor, beginsExchange } from "./admission.ts";
 import { type DhcpRequest, readRequest } from "./client.ts";
-import type { ConflictCheck, Verdict } from "./conflict-check.ts";
+import { ConflictCheck, type Verdict } from "./conflict-check.ts";
 import { Counters, namesUnder } from "./counters.ts";
 import { type Decision, type Note, decide, foundTaken } from "./decide.ts";
 import { decode } from "./decode.ts";
@@ -17,9 +21,50 @@ import { encode, replyLimit } from "./encode.ts";
 import { type LeaseStore, LeaseWriter } from "./lease-writer.ts";
 import { LeaseTable } from "./leases.ts";
 import { noAddress } from "./packet.ts";
-import { openConflictCheck, openReplyLink, type RawSocketOptions } from "./raw-sockets.ts";
 import type { BootUrls, DhcpSite, DhcpView } from "./site.ts";
 import { UuidSightings } from "../model/uuid-sightings.ts";
+
+/** What sockets of this kind are opened with; the functions that open them are the tests' to replace. */
+type RawSocketOptions = {
+  config: Pick<Config, "interface" | "address" | "ports"> & {
+    dhcp: Pick<Config["dhcp"], "probe" | "broadcast">;
+  };
+  log: Log;
+  clock: Clock;
+  /** Default: by ARP on the interface and ICMP beyond it. */
+  openProbe?: (device: string) => AddressProbe;
+  /** Default: a packet socket of the interface. */
+  openLink?: typeof openLinkSender;
+};
+
+/** Undefined where it is not wanted or not allowed: addresses are then offered without looking. */
+function openConflictCheck(options: RawSocketOptions): ConflictCheck | undefined {
+  const { config, clock, log, openProbe = openAddressProbe } = options;
+  if (config.dhcp.probe === "off") return undefined;
+  return orWithout(
+    log,
+    "addresses of pools are offered without looking whether they are in use",
+    () => new ConflictCheck(openProbe(config.interface), () => clock.nowMs()),
+  );
+}
+
+/** Undefined where it is not wanted or not allowed: clients without an address are then answered by broadcast. */
+function openReplyLink(options: RawSocketOptions): LinkSender | undefined {
+  const { config, log, openLink = openLinkSender } = options;
+  if (config.dhcp.broadcast === "always") return undefined;
+  return orWithout(log, "clients that have no address yet are answered by broadcast", () =>
+    openLink(config.interface, { address: ipv4ToNumber(config.address), port: config.ports.dhcp }),
+  );
+}
+
+function orWithout<T>(log: Log, lack: string, open: () => T): T | undefined {
+  try {
+    return open();
+  } catch (error) {
+    log.warn({ error: messageOf(error) }, `DHCP: ${lack}`);
+    return undefined;
+  }
+}
 
 export type DhcpServerOptions = {
   config: RawSocketOptions["config"] & Omit<DhcpSite, "urls">;

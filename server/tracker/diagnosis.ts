@@ -5,7 +5,6 @@ import type { ClusterNode, DiscoveredMachine } from "../model/node.ts";
 import { type Phase, stepIndex } from "../model/phase.ts";
 import { lastEventOf, stepsOf } from "./boot-steps.ts";
 import { textOf, turnText } from "./event-text.ts";
-import { likelyCause } from "./likely-cause.ts";
 
 /** All that `provision why` looks at. */
 export type Case = {
@@ -276,4 +275,65 @@ function seconds(ms: number): string {
   if (s < 120) return `${s < 10 ? s.toFixed(1) : s.toFixed(0)} s`;
   if (s < 7200) return `${Math.round(s / 60)} min`;
   return s < 172_800 ? `${Math.round(s / 3600)} h` : `${Math.round(s / 86_400)} days`;
+}
+
+/** What usually stops a boot after each step. */
+function likelyCause(
+  phase: Phase,
+  fault: HeadFault | undefined,
+  ip: string,
+): { cause: string; tryNext: string[] } {
+  if (fault !== undefined) return { cause: fault.message, tryNext: [fault.fix] };
+  const console = "look at its console";
+  switch (phase) {
+    case "offered": {
+      return {
+        cause:
+          "it was offered an address and did not take the loader: another DHCP server, a firewall on UDP 69, or it was switched off",
+        tryNext: [
+          "provision events --follow",
+          console,
+          "dhcp.broadcast: always    (in the configuration, for firmware that misses answers to its own address)",
+        ],
+      };
+    }
+    case "loader": {
+      return {
+        cause: "its loader did not start: Secure Boot refuses an unsigned one, or it was switched off",
+        tryNext: [
+          "provision set-node NODE --loader shim    (signed, for Secure Boot)",
+          "or switch Secure Boot off in its firmware",
+          console,
+        ],
+      };
+    }
+    case "script":
+    case "kernel":
+    case "initrd": {
+      return {
+        cause:
+          "its loader stopped in the middle of the downloads: too little memory, a cable, or it was switched off",
+        tryNext: [console],
+      };
+    }
+    case "overlay": {
+      return {
+        cause:
+          "its kernel was loaded and its initrd was not heard: the kernel panicked, or has no driver for the network card",
+        tryNext: [console, "provision render NODE    (kernel arguments)"],
+      };
+    }
+    case "starting": {
+      return {
+        cause: "its initrd runs and its root was not mounted",
+        tryNext: ["provision status    (the NFS server)", console],
+      };
+    }
+    default: {
+      return {
+        cause: "its root is mounted and its agent was not heard",
+        tryNext: [`ssh root@${ip} journalctl -u provision-agent`, console],
+      };
+    }
+  }
 }

@@ -1,14 +1,17 @@
 import {
   type BondReport,
   type Hardware,
-  lostAfterMs,
   type Load,
+  lostAfterMs,
   type NodeReport,
 } from "../../common/contract.ts";
+import type { Clock } from "../lib/clock.ts";
+import type { Log } from "../lib/log.ts";
 import type { Mac } from "../lib/mac.ts";
 import type { BootEvent, Subject } from "../model/boot-event.ts";
-import type { Boot, NodeState, RecordedEvent } from "../model/boot-record.ts";
+import type { Boot, NodeState, RecordedEvent, TrackerBatch } from "../model/boot-record.ts";
 import { nodeOfSeen } from "../model/boot-identity.ts";
+import type { Directory } from "../model/directory.ts";
 import type { HeardJobs } from "../model/job-rules.ts";
 import type { ClusterNode, DiscoveredMachine } from "../model/node.ts";
 import type { Phase } from "../model/phase.ts";
@@ -16,10 +19,53 @@ import { bondChanges } from "./bond-changes.ts";
 import { Bus } from "./bus.ts";
 import { HeardOrder } from "./heard-order.ts";
 import { Journal } from "./journal.ts";
-import { newNodeStanding, type NodeStanding } from "./node-standing.ts";
 import { isKept, isWithinRate, newStanding, type Standing, type Step, stepOf } from "./standing.ts";
-import { machineSeen, type Stranger, Strangers } from "./strangers.ts";
-import type { TrackerParts } from "./tracker-parts.ts";
+import { machineSeen, type Stranger, type StrangerLimits, Strangers } from "./strangers.ts";
+
+/** What the tracker needs of the database. */
+export type TrackerStore = {
+  load: () => Promise<{
+    /** With the boot each node is in. */
+    states: { state: NodeState; boot: Boot | undefined }[];
+    /** With the last boot of each, in the order last seen. */
+    discovered: { machine: DiscoveredMachine; boot: Boot | undefined }[];
+    lastBootId: number;
+    lastSequence: number;
+  }>;
+  save: (batch: TrackerBatch) => Promise<void>;
+  hardwareOf: (nodeIds: readonly number[]) => Promise<Map<number, Hardware>>;
+};
+
+type TrackerParts = {
+  directory: Directory;
+  store: TrackerStore;
+  clock: Clock;
+  log: Log;
+  strangerLimits?: StrangerLimits;
+};
+
+/** A node's place, and what it said of itself last. */
+type NodeStanding = Standing & {
+  lastHeartbeatMs: number | undefined;
+  load: Load | undefined;
+  /** As reported last in this boot. */
+  bonds: readonly BondReport[] | undefined;
+  /** Described ports that it has not, as reported last. */
+  missingPorts: readonly string[];
+  /** Its jobs, as reported last. */
+  jobs: HeardJobs | undefined;
+};
+
+function newNodeStanding(phaseSinceMs: number): NodeStanding {
+  return {
+    ...newStanding(phaseSinceMs),
+    lastHeartbeatMs: undefined,
+    load: undefined,
+    bonds: undefined,
+    missingPorts: [],
+    jobs: undefined,
+  };
+}
 
 /** How often what has gathered is written, and how often silence is looked for. */
 const writeEveryMs = 100;

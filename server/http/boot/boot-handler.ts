@@ -1,6 +1,8 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { BootDesk } from "../../boot/boot-desk.ts";
 import { bootOf, imageOf, nodeOf, overlayOf } from "../../boot/boot-of.ts";
+import type { Asker, Dialect } from "../../boot/boot-script.ts";
+import { readIdentity } from "../../boot/boot-urls.ts";
 import type { Credentials } from "../../boot/credentials.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { AppError, errnoOf, httpStatusOf, messageOf } from "../../lib/errors.ts";
@@ -8,13 +10,12 @@ import type { Log } from "../../lib/log.ts";
 import type { Rope } from "../../lib/rope.ts";
 import { loaderFiles, placesOfLoader } from "../../model/arch.ts";
 import type { Record as RecordEvent, Subject } from "../../model/boot-event.ts";
-import { nodeOfIdentity, subjectOf } from "../../model/boot-identity.ts";
+import { type BootIdentity, nodeOfIdentity, subjectOf } from "../../model/boot-identity.ts";
 import type { Directory } from "../../model/directory.ts";
 import type { ImageCatalog, ImageVersion } from "../../model/image.ts";
 import type { ClusterNode } from "../../model/node.ts";
 import { type FileSending, sendBytes, sendFile, sendText } from "./boot-answer.ts";
 import { type BootTarget, readBootTarget } from "./boot-target.ts";
-import { askerOf, faultOf, hasBody, machineOf } from "./boot-request.ts";
 import type { FileCache } from "./file-cache.ts";
 import { memoryFile } from "./open-file.ts";
 import type { ScriptBatch } from "./script-batch.ts";
@@ -283,4 +284,31 @@ function fail(parts: BootHandlerParts, { request, response }: Exchange, error: u
   const text = error instanceof AppError ? error.message : `internal error: ${messageOf(error)}`;
   const hint = error instanceof AppError && error.hint !== undefined ? ` (on the head: ${error.hint})` : "";
   sendText(response, status, `${text}${hint}\n`);
+}
+
+/** Of IPv6 the head has a listener of its own: its connections' addresses are no IPv4 addresses in disguise. */
+function askerOf({ socket }: IncomingMessage, dialect: Dialect): Asker {
+  return { dialect, via: "http", family: socket.localFamily === "IPv6" ? "ipv6" : "ipv4" };
+}
+
+/** `request.headers` is made only when asked for, and a script needs nothing else of it. */
+function hasBody({ rawHeaders }: IncomingMessage): boolean {
+  return rawHeaders.some((name, at) => {
+    if (at % 2 === 1 || (name.length !== 14 && name.length !== 17)) return false;
+    const lower = name.toLowerCase();
+    return lower === "transfer-encoding" || (lower === "content-length" && Number(rawHeaders[at + 1]) > 0);
+  });
+}
+
+/** Who asks, by the path. @throws AppError "invalid" for what is no MAC address */
+function machineOf(segment: string): BootIdentity {
+  const machine = readIdentity(segment);
+  if (machine === undefined) throw new AppError("invalid", `${JSON.stringify(segment)} is not a MAC address`);
+  return machine;
+}
+
+/** What is said of a file that could not be opened. */
+function faultOf(error: unknown): string {
+  const errno = errnoOf(error);
+  return errno === "ENOENT" ? "is missing" : `cannot be read (${errno ?? messageOf(error)})`;
 }

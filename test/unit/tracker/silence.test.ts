@@ -9,8 +9,7 @@ import type { BootEvent } from "../../../server/model/boot-event.ts";
 import type { ClusterNode } from "../../../server/model/node.ts";
 import type { Phase } from "../../../server/model/phase.ts";
 import { longestListenedMs } from "../../../server/tracker/heard-order.ts";
-import { Tracker } from "../../../server/tracker/tracker.ts";
-import type { TrackerStore } from "../../../server/tracker/tracker-parts.ts";
+import { Tracker, type TrackerStore } from "../../../server/tracker/tracker.ts";
 import { pass } from "../../support/passing-time.ts";
 
 const load = {
