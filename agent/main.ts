@@ -9,7 +9,7 @@ import { connectHead } from "./session/head-client.ts";
 import { Joining } from "./membership/joining.ts";
 import { Members } from "./membership/members.ts";
 import { missingMounts } from "./probes/mounts.ts";
-import { RebootOrder } from "./session/reboot-order.ts";
+import { RebootOrder } from "./membership/reboot-order.ts";
 import { Session } from "./session/session.ts";
 import { machineStops, reboot, startStorage } from "./session/systemd.ts";
 import { currentReport, diskOutline, readStatus } from "./storage/status.ts";

@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import type { Express } from "express";
+import type { OverlayFile } from "./nodeconfig/overlay-file.ts";
 import { templateDirectory } from "./paths.ts";
 import { nodeAnswers, render, statusOf, why } from "./services/answers.ts";
 import { Admission, defaultTurnLimits } from "./boot/admission.ts";
@@ -34,7 +35,6 @@ import type { LoaderKind } from "./model/arch.ts";
 import { inherited } from "./model/inherited.ts";
 import type { ImageCatalog } from "./model/image.ts";
 import type { ClusterNode, Lease } from "./model/node.ts";
-import type { OverlayFile } from "./nodeconfig/overlay.ts";
 import { headName, NodeFiles, type Programs } from "./services/node-files.ts";
 import { generateSshHostKey } from "./nodeconfig/ssh-host-key.ts";
 import { exportsOf, rootMount } from "./nfs/exports.ts";

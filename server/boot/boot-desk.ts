@@ -9,8 +9,8 @@ import type { ClusterNode } from "../model/node.ts";
 import type { Templates } from "../template/engine.ts";
 import type { Admission } from "./admission.ts";
 import { type BootPlan, kernelArguments, lacking, planBoot, type RootPlace } from "./boot-plan.ts";
-import { type Asker, type Dialect, ipxeAsker, type ScriptAnswer, scriptView } from "./boot-script.ts";
-import type { BootFile, BootUrls, IpFamily } from "./boot-urls.ts";
+import { type Asker, ipxeAsker, type ScriptAnswer, scriptView } from "./boot-script.ts";
+import type { BootFile, BootUrls, Dialect, IpFamily } from "./boot-urls.ts";
 import type { Credentials } from "./credentials.ts";
 import { ScriptCache } from "./script-cache.ts";
 

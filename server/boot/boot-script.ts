@@ -4,12 +4,7 @@ import type { BootIdentity } from "../model/boot-identity.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { imageNameOf } from "../model/image-reference.ts";
 import type { ClusterNode } from "../model/node.ts";
-import type { BootFile, BootOf, BootUrls, IpFamily, Via } from "./boot-urls.ts";
-
-/** Loaders that take a script of ours: what each calls it, and where its templates lie (templates/DIALECT). */
-export const dialects = ["ipxe", "grub", "pxelinux"] as const;
-
-export type Dialect = (typeof dialects)[number];
+import type { BootFile, BootOf, BootUrls, Dialect, IpFamily, Via } from "./boot-urls.ts";
 
 /**
  * A loader that asks: in which language, and by which protocols, by which it then fetches the rest too: firmware that has

@@ -2,7 +2,11 @@ import { hyphenated, parseMac } from "../lib/mac.ts";
 import type { BootIdentity } from "../model/boot-identity.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { isNodeName } from "../model/node.ts";
-import type { Dialect } from "./boot-script.ts";
+
+/** Loaders that take a script of ours: what each calls it, and where its templates lie (templates/DIALECT). */
+export const dialects = ["ipxe", "grub", "pxelinux"] as const;
+
+export type Dialect = (typeof dialects)[number];
 
 /** The two that a head has addresses of. */
 export type IpFamily = "ipv4" | "ipv6";

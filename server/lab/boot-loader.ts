@@ -1,12 +1,7 @@
 import { AppError, type ValidationError } from "../lib/errors.ts";
+import type { BootMethod } from "./firmware.ts";
 import { type LabHardware, type LabPort, portName } from "./hardware.ts";
 import { portsPerZnyxCard } from "./wanted-hardware.ts";
-
-/**
- * How a machine boots from its ports: by the card's own ROM, by EDK2's client, or by an iPXE that the machine itself has, as a
- * mainboard's setup has one.
- */
-export type BootMethod = "card-rom" | "firmware-client" | "machine-ipxe";
 
 type Booting = Pick<LabHardware, "firmware" | "ports" | "bootPorts">;
 

@@ -1,5 +1,6 @@
 import { assertNever } from "../lib/assert.ts";
-import { type BootMethod, bootMethod, portsToBoot, znyxSlot } from "./boot-loader.ts";
+import { bootMethod, portsToBoot, znyxSlot } from "./boot-loader.ts";
+import type { BootMethod } from "./firmware.ts";
 import { type LabDisk, type LabHardware, type LabPort, portId } from "./hardware.ts";
 import { portsPerZnyxCard } from "./wanted-hardware.ts";
 

@@ -1,10 +1,15 @@
 import { existsSync } from "node:fs";
-import type { BootMethod } from "./boot-loader.ts";
 
 export const firmwares = ["bios", "uefi"] as const;
 
 /** What a machine starts with: SeaBIOS with iPXE in its card's ROM, or EDK2 with its own PXE client. */
 export type Firmware = (typeof firmwares)[number];
+
+/**
+ * How a machine boots from its ports: by the card's own ROM, by EDK2's client, or by an iPXE that the machine itself has, as a
+ * mainboard's setup has one.
+ */
+export type BootMethod = "card-rom" | "firmware-client" | "machine-ipxe";
 
 /** Where Debian's `ovmf` has UEFI; 12 and 13 agree. */
 export const uefiCode = "/usr/share/OVMF/OVMF_CODE_4M.fd";

@@ -17,7 +17,7 @@ import type { Accelerator } from "./qemu.ts";
 import { removeLab } from "./removal.ts";
 import { changeState, openState, readState, stateVersion, writeState } from "./state.ts";
 import { type LabStatus, readStatus } from "./status.ts";
-import { watchUntilUp } from "./waiting.ts";
+import { type WaitContext, watchUntilUp } from "./waiting.ts";
 import type { LabAddresses } from "./lab-subnet.ts";
 
 export type LabUpOptions = {
@@ -42,14 +42,9 @@ export type LabUpOptions = {
 };
 
 /** What the command line gives a lab. */
-export type LabContext = {
+export type LabContext = WaitContext & {
   searchPath: string;
-  /** Aborted by Ctrl-C. */
-  signal: AbortSignal;
-  connectHead: ConnectHead;
   findImage: LabNeeds["findImage"];
-  /** Told about once a second. */
-  progress: (status: LabStatus, elapsedMs: number) => void;
   /** Told of each stage. */
   say: (line: string) => void;
 };

@@ -3,7 +3,7 @@ import { stripVTControlCharacters } from "node:util";
 import { AppError, type ValidationError } from "../lib/errors.ts";
 import { headFailure } from "../system/head-process.ts";
 import { isRunning, lastLines } from "../system/processes.ts";
-import type { LabContext } from "./lab.ts";
+import type { ConnectHead } from "./head.ts";
 import { type LabPaths, machinePaths, nameFlag } from "./paths.ts";
 import { openState, readState } from "./state.ts";
 import { type LabNode, type LabStatus, notUp, readStatus } from "./status.ts";
@@ -11,11 +11,19 @@ import { type LabNode, type LabStatus, notUp, readStatus } from "./status.ts";
 /** `startedAtMs`: by performance.now(). `booting`: so many machines need not be up. */
 type Waiting = { startedAtMs: number; timeoutMs: number; keep: boolean; booting: number };
 
+export type WaitContext = {
+  /** Aborted by Ctrl-C. */
+  signal: AbortSignal;
+  connectHead: ConnectHead;
+  /** Called about once a second. */
+  progress: (status: LabStatus, elapsedMs: number) => void;
+};
+
 /** Waits until the machines are up. @throws AppError with the last words of those that are not */
 export async function watchUntilUp(
   paths: LabPaths,
   options: Waiting,
-  { connectHead, progress, signal }: Pick<LabContext, "connectHead" | "progress" | "signal">,
+  { connectHead, progress, signal }: WaitContext,
 ): Promise<LabStatus> {
   for (;;) {
     signal.throwIfAborted();

@@ -3,22 +3,9 @@ import type { Templates } from "../template/engine.ts";
 import { ClusterFiles } from "./cluster-files.ts";
 import { type CpioEntry, newcArchive } from "./cpio.ts";
 import { networkFiles } from "./network/files.ts";
+import type { OverlayFile } from "./overlay-file.ts";
 import { ownFiles } from "./own-files.ts";
 import { type NodeView, nodeView, type OverlayInput } from "./view.ts";
-
-/** One file that a node gets of its own. */
-export type OverlayFile = {
-  /** `root`: laid onto the node's root by the initrd. `initrd`: for the initrd itself, gone when the root takes over. */
-  place: "root" | "initrd";
-  /** Absolute, as the node will have it: `/etc/hosts`. */
-  path: string;
-  mode: number;
-  content: Uint8Array;
-  /** A symbolic link to this; `content` is empty. */
-  link?: string;
-  /** Never shown by a command, never logged. */
-  secret: boolean;
-};
 
 type Row = {
   path: string;
@@ -65,7 +52,7 @@ export function overlayFiles(
   input: OverlayInput,
   cluster: ClusterFiles = new ClusterFiles(),
 ): readonly OverlayFile[] {
-  const view = nodeView(input, cluster);
+  const view = nodeView(input, cluster.faults(input.nodes));
   const rendered = rows
     .filter(({ when }) => when?.(view) ?? true)
     .map((row): OverlayFile => {

@@ -1,7 +1,7 @@
 import { AppError, type ValidationError } from "../lib/errors.ts";
 import type { EffectiveSettings, NodeFile } from "../model/settings/settings.ts";
 import type { Templates } from "../template/engine.ts";
-import type { OverlayFile } from "./overlay.ts";
+import type { OverlayFile } from "./overlay-file.ts";
 import type { NodeView } from "./view.ts";
 
 /** What an administrator's template may say; nothing of it is a secret. */

@@ -5,7 +5,6 @@ import { type ClusterNode, isNodeName, type SshHostKey } from "../model/node.ts"
 import type { EffectiveSettings } from "../model/settings/settings.ts";
 import type { NodePrograms } from "./agent-bundle.ts";
 import type { Templates } from "../template/engine.ts";
-import type { ClusterFiles } from "./cluster-files.ts";
 import { portNames } from "./network/resolve.ts";
 
 /** All that the files of one node depend on. */
@@ -63,8 +62,8 @@ export type NodeView = {
 const sharedTarget = "/shared";
 
 /** The view of one node. Refuses, with every fault, what would make a file say something else than it should. */
-export function nodeView(input: OverlayInput, cluster: ClusterFiles): NodeView {
-  const faults = [...inputFaults(input), ...cluster.faults(input.nodes)];
+export function nodeView(input: OverlayInput, clusterFaults: readonly ValidationError[]): NodeView {
+  const faults = [...inputFaults(input), ...clusterFaults];
   if (faults.length > 0) {
     throw new AppError("invalid", `the files of ${JSON.stringify(input.node.name)} cannot be made`, {
       faults,

@@ -14,8 +14,9 @@ import { exportsOf, sharedMount } from "../nfs/exports.ts";
 import { type Bundles, bundlePrograms, type NodePrograms } from "../nodeconfig/agent-bundle.ts";
 import { ClusterFiles } from "../nodeconfig/cluster-files.ts";
 import { nativeProgram } from "../nodeconfig/native-program.ts";
+import type { OverlayFile } from "../nodeconfig/overlay-file.ts";
 import { ownFileFaults } from "../nodeconfig/own-files.ts";
-import { overlayFiles, type OverlayFile } from "../nodeconfig/overlay.ts";
+import { overlayFiles } from "../nodeconfig/overlay.ts";
 import { storageConfig } from "../nodeconfig/storage.ts";
 import { nodeView, type OverlayInput } from "../nodeconfig/view.ts";
 import { templateDirectory } from "../paths.ts";
@@ -113,7 +114,7 @@ export class NodeFiles {
       return [];
     } catch (error) {
       if (!(error instanceof AppError)) throw error;
-      const own = ownFileFaults(input.settings, nodeView(input, common), this.#own);
+      const own = ownFileFaults(input.settings, nodeView(input, common.faults(input.nodes)), this.#own);
       if (own.length === 0)
         return told(error).map((message) => ({
           path: ["node", node.name],

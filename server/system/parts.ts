@@ -1,4 +1,3 @@
-import type { Core } from "../core.ts";
 import { AppError, messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import type { PartStatus } from "../model/answers.ts";
@@ -31,7 +30,7 @@ export class Parts {
   }
 
   /** All of them, or none. @throws what the one that failed said, with its name before. */
-  async start(core: Pick<Core, "close">): Promise<void> {
+  async start(core: { close: () => Promise<void> }): Promise<void> {
     const started: Part[] = [];
     for (const part of this.#parts) {
       try {

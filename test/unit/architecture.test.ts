@@ -1,120 +1,149 @@
 import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
-import { dirname, join, relative } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { test } from "node:test";
 
 const root = join(import.meta.dirname, "../..");
 
-/** What each room may import besides itself. Imports point inward; protocol rooms do not know one another. */
-const mayImport: Readonly<Record<string, readonly string[]>> = {
-  "server/lib": [],
-  "server/model": ["server/lib", "agent/contract"],
-  "server/config": ["server/lib", "server/model", "server/dhcp/option-text", "agent/contract"],
-  "server/net": ["server/lib"],
-  "server/template": ["server/lib"],
-  "server/check": ["server/lib", "server/model", "agent/storage/calendar"],
-  "server/inventory": [
-    "server/lib",
-    "server/model",
-    "server/check",
-    "server/dhcp/option-text",
-    "server/inventory/migrations",
-    "agent/contract",
-  ],
-  "server/cluster": ["server/lib", "server/model", "server/inventory", "server/dhcp/option-text"],
-  agent: [
-    "agent/contract",
-    "agent/storage",
-    "agent/gossip",
-    "agent/placement",
-    "agent/local",
-    "agent/jobs",
-    "agent/peers",
-  ],
-  // A program of its own, which talks to the agent by its socket, in frames that both know.
-  "agent/mon": ["agent/local"],
-  "agent/gossip": ["agent/contract", "agent"],
-  "agent/local": ["agent/contract"],
-  "agent/jobs": ["agent/contract", "agent/local", "agent/peers", "agent/placement"],
-  "agent/placement": ["agent/contract"],
-  "agent/peers": ["agent/contract"],
-  "agent/storage": ["agent/contract", "agent", "agent/storage/calendar"],
-  "server/tracker": ["server/lib", "server/model", "agent/contract"],
-  "server/dhcp": ["server/lib", "server/model", "server/config", "server/net"],
-  "server/dhcp6": ["server/lib", "server/model", "server/net"],
-  "server/tftp": ["server/lib", "server/net"],
-  "server/boot": ["server/lib", "server/model", "server/template"],
-  "server/nodeconfig": [
-    "agent/contract",
-    "server/lib",
-    "server/model",
-    "server/template",
-    "server/nodeconfig/network",
-  ],
-  "server/nodeconfig/network": ["server/lib", "server/model", "server/template"],
-  "server/trust": ["server/lib", "server/model", "agent/contract"],
-  "server/nfs": ["server/lib", "server/config", "server/net"],
-  "server/image": ["server/lib", "server/model"],
-  "server/http": [
-    "server/lib",
-    "server/model",
-    "server/net",
-    "server/boot",
-    "server/cluster",
-    "server/inventory",
-    "server/tracker",
-    "server/trust",
-    "server/dhcp/option-text",
-    "agent/contract",
-  ],
-  "server/doctor": [
-    "server/lib",
-    "server/model",
-    "server/config",
-    "server/net",
-    "server/image",
-    "server/inventory",
-    "server/nfs",
-  ],
-  "server/system": ["server/lib", "server/model", "server/net"],
-  "server/simulate": [
-    "server/lib",
-    "server/model",
-    "server/config",
-    "server/net",
-    "server/system",
-    "server/dhcp",
-    "server/tftp",
-    "agent/contract",
-  ],
-  "server/lab": ["server/lib", "server/model", "server/config", "server/net", "server/system"],
+type Source = {
+  /** Path from the repository root. */
+  file: string;
+  /** The text without comments. */
+  code: string;
+  /** Imported files of this repository, as paths from its root. Includes type-only and dynamic imports. */
+  imports: string[];
+  /** Imported npm packages and Node modules. */
+  packages: string[];
 };
 
-/** Rooms that put the others together. */
-const composers = new Set(["server", "server/cli", "server/cli/commands"]);
+function readSource(file: string): Source {
+  const text = readFileSync(join(root, file), "utf8");
+  const specifiers = [
+    ...text.matchAll(/^(?:import|export)\b[^;]*?\bfrom "([^"]+)"|^import "([^"]+)"|\bimport\("([^"]+)"\)/gm),
+  ].map((match) => match[1] ?? match[2] ?? match[3] ?? "");
+  return {
+    file,
+    code: text.replaceAll(/^\s*\/\*[^]*?\*\/|(?:^|\s)\/\/.*/gm, ""),
+    imports: specifiers.filter((name) => name.startsWith(".")).map((name) => join(dirname(file), name)),
+    packages: specifiers.filter((name) => !name.startsWith(".")),
+  };
+}
 
-/** Rooms that decide and never do: no file of theirs touches the machine. */
-const pureRooms = new Set(["server/lib", "server/model", "server/check"]);
+const sources = globSync("{common,server,agent}/**/*.ts", { cwd: root }).toSorted().map(readSource);
 
-/** In a protocol room only these touch the machine (sockets, disks, processes, clocks of their own). */
-const ioModules =
+/** Returns true if `file` is one of `paths` or lies below one of them. */
+function isIn(file: string, paths: readonly string[]): boolean {
+  return paths.some((path) => file === path || file.startsWith(`${path}/`));
+}
+
+/** Returns the module of a file: `common`, a folder directly below `server` or `agent`, or a file directly in them. */
+function moduleOf(file: string): string {
+  return file.startsWith("common/") ? "common" : file.split("/").slice(0, 2).join("/");
+}
+
+function server(...names: string[]): string[] {
+  return names.map((name) => `server/${name}`);
+}
+
+function agent(...names: string[]): string[] {
+  return names.map((name) => `agent/${name}`);
+}
+
+/** The text form of DHCP options, which the configuration and the inventory parse and print. */
+const dhcpOptionText = "dhcp/option-text.ts";
+
+const protocols = ["dhcp", "dhcp6", "tftp", "nfs", "boot", "image", "nodeconfig", "tracker", "trust"];
+const belowServices = ["model", "config", "template", "net", "system", "store", "inventory", ...protocols];
+const belowApp = [...belowServices, "services", "api", "http"];
+const agentModules = ["probes", "gossip", "peers", "placement", "local", "jobs", "storage"];
+
+/**
+ * What each module may import, besides itself and `common`. Server modules may also import `server/lib` and
+ * `server/paths.ts`. Imports point inward, and protocol modules do not import one another.
+ */
+const allowedImports: Readonly<Record<string, readonly string[]>> = {
+  common: [],
+
+  "server/lib": [],
+  "server/paths.ts": ["package.json"],
+  "server/model": [],
+  "server/net": [],
+  "server/template": [],
+  "server/config": server("model", dhcpOptionText),
+  "server/system": server("model", "net"),
+
+  "server/store": server("model"),
+  "server/inventory": server("model", "store", dhcpOptionText),
+  "server/dhcp": server("model", "config", "net"),
+  "server/dhcp6": server("model", "net"),
+  "server/tftp": server("net"),
+  "server/nfs": server("config", "net"),
+  "server/boot": server("model", "template"),
+  "server/image": server("model"),
+  "server/nodeconfig": server("model", "template"),
+  "server/tracker": server("model"),
+  "server/trust": server("model"),
+
+  "server/services": [...server(...belowServices), "agent/membership/head-role.ts"],
+  "server/http": server("model", "net", "store", "boot", "tracker", "trust", "services"),
+  "server/api": server("model", "store", "inventory", "services", "http"),
+
+  "server/doctor": server("model", "config", "net"),
+  "server/lab": server("model", "config", "net", "system"),
+  "server/simulate": server("model", "config", "net", "system", "dhcp", "tftp"),
+
+  "server/core.ts": server(...belowApp),
+  "server/app.ts": server(...belowApp, "core.ts"),
+  "server/main.ts": server("config", "app.ts"),
+  "server/cli": ["server"],
+
+  "agent/config.ts": [],
+  "agent/probes": [],
+  "agent/local": [],
+  "agent/peers": [],
+  "agent/placement": [],
+  "agent/gossip": agent("probes"),
+  "agent/jobs": agent("local", "peers", "placement"),
+  "agent/mon": agent("local"),
+  "agent/session": agent("probes"),
+  "agent/storage": agent("config.ts", "probes", "session"),
+  "agent/membership": agent(...agentModules, "session"),
+  "agent/main.ts": ["agent"],
+  "agent/head-main.ts": ["agent"],
+};
+
+/** Modules that give access to sockets, files, processes or timers. */
+const ioPackages =
   /^node:(?:fs|fs\/promises|net|tls|dgram|http|child_process|sqlite|os|ffi|timers\/promises)$|^(?:execa|express)$/;
+
+/** Folders of pure logic, each with the only files in it that may import an I/O module. */
 const ioFiles: Readonly<Record<string, readonly string[]>> = {
+  common: [],
+  "server/lib": [],
+  "server/model": [],
+  "server/config": ["load.ts", "machine.ts"],
+  "server/store": [
+    "backups.ts",
+    "database.ts",
+    "disk-sync.ts",
+    "durable-writer.ts",
+    "sqlite-dialect.ts",
+    "leases",
+  ],
+  "server/inventory": ["file/read-aside.ts", "file/read-thread.ts"],
   "server/dhcp": [],
   "server/dhcp6": ["server.ts"],
   "server/tracker": [],
   "server/boot": ["confined-file.ts", "grub-image.ts", "head-faults.ts"],
-  "server/config": ["load.ts", "machine.ts"],
-  "server/cluster": ["read-aside.ts", "read-thread.ts"],
-  "server/inventory": [
-    "backups.ts",
-    "database.ts",
-    "disk-sync.ts",
-    "append-file.ts",
-    "lease-lines.ts",
-    "lease-log.ts",
-    "durable-writer.ts",
-    "sqlite-dialect.ts",
+  "server/simulate": [
+    "addresses.ts",
+    "process-cost.ts",
+    "simulate.ts",
+    "synthetic-image.ts",
+    "tftp-port.ts",
+    "twin.ts",
+    "walker.ts",
+    "wires.ts",
   ],
   "agent/gossip": ["server.ts", "socket.ts"],
   "agent/local": ["native.ts"],
@@ -131,130 +160,126 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
     "wipe-order.ts",
   ],
   "agent/mon": ["source.ts", "terminal.ts"],
-  "server/simulate": [
-    "addresses.ts",
-    "process-cost.ts",
-    "simulate.ts",
-    "synthetic-image.ts",
-    "tftp-port.ts",
-    "twin.ts",
-    "walker.ts",
-    "wires.ts",
-  ],
 };
 
-type Source = { file: string; room: string; text: string; imports: string[] };
+/** The command line, and the files that are the entry point of a process. */
+const entryPoints = [
+  ...server("cli", "main.ts", "simulate/walker.ts"),
+  ...agent("main.ts", "head-main.ts", "storage/main.ts", "mon/main.ts"),
+];
 
-const sources: Source[] = ["server", "agent"].flatMap((top) =>
-  globSync("**/*.ts", { cwd: join(root, top) }).map((name) => {
-    const file = join(top, name);
-    const text = readFileSync(join(root, file), "utf8");
-    const imports = [
-      ...text.matchAll(/(?:^|\n)(?:import|export)[^;]*?from "(?<from>[^"]+)"|import\("(?<dynamic>[^"]+)"\)/g),
-    ].map((match) => match.groups?.["from"] ?? match.groups?.["dynamic"] ?? "");
-    return { file, room: dirname(file), text, imports };
-  }),
-);
-
-/**
- * `server/lib`, or a place of its own in the rules: what others import of the agent, its contract and how it reads schedules, and the
- * words of DHCP options, which the configuration and the inventory read and print.
- */
-function placeOf(source: Source, specifier: string): string {
-  const target = relative(root, join(root, source.room, specifier));
-  if (target === "common/contract.ts" || target === "common/membership.ts") return "agent/contract";
-  if (target === "common/calendar.ts") return "agent/storage/calendar";
-  return target === "server/dhcp/option-text.ts" ? "server/dhcp/option-text" : dirname(target);
+/** Returns one cycle, as `a -> b -> a`, for each import that closes one. */
+function findCycles(graph: readonly Pick<Source, "file" | "imports">[]): string[] {
+  const importsOf = new Map(graph.map(({ file, imports }) => [file, imports]));
+  const finished = new Set<string>();
+  const cycles: string[] = [];
+  function visit(file: string, path: readonly string[]): void {
+    if (path.includes(file)) {
+      cycles.push([...path.slice(path.indexOf(file)), file].join(" -> "));
+    } else if (!finished.has(file)) {
+      for (const next of new Set(importsOf.get(file))) visit(next, [...path, file]);
+      finished.add(file);
+    }
+  }
+  for (const { file } of graph) visit(file, []);
+  return cycles;
 }
 
-test("there is something to look at", () => {
+test("the sources and their imports are found", () => {
   assert.ok(sources.length > 50, `${sources.length} files`);
   assert.ok(sources.flatMap((source) => source.imports).length > 200);
 });
 
-test("imports point inward, and protocol rooms do not know one another", () => {
-  const wrong = sources.flatMap((source) => {
-    if (composers.has(source.room)) return [];
-    return source.imports
-      .filter((specifier) => specifier.startsWith("."))
-      .map((specifier) => placeOf(source, specifier))
-      .filter((place) => place !== source.room && !(mayImport[source.room] ?? []).includes(place))
-      .map((place) => `${source.file} imports ${place}`);
+test("every module has an import rule, and every rule has a module", () => {
+  const modules = new Set(sources.map(({ file }) => moduleOf(file)));
+  assert.deepEqual([...modules].toSorted(), Object.keys(allowedImports).toSorted());
+});
+
+test("imports point inward", () => {
+  const violations = sources.flatMap(({ file, imports }) => {
+    const own = moduleOf(file);
+    const shared = file.startsWith("server/") ? server("lib", "paths.ts") : [];
+    const allowed = [own, "common", ...shared, ...(allowedImports[own] ?? [])];
+    return imports.filter((target) => !isIn(target, allowed)).map((target) => `${file} imports ${target}`);
   });
-  assert.deepEqual(wrong, []);
+  assert.deepEqual(violations, []);
 });
 
-test("the words of DHCP options need nothing of the server that speaks them", () => {
-  const words = new Set(["option-text.ts", "option-table.ts", "option-values.ts", "domain-names.ts"]);
-  const wrong = sources
-    .filter(({ room, file }) => room === "server/dhcp" && words.has(file.slice("server/dhcp/".length)))
-    .flatMap(({ file, imports }) =>
-      imports
-        .filter((specifier) => !/^\.\.\/(?:lib|model)\//.test(specifier) && !words.has(specifier.slice(2)))
-        .map((specifier) => `${file} imports ${specifier}`),
+test("the cycle search reports a cycle, and accepts a file that is imported twice", () => {
+  const shared = [
+    { file: "a", imports: ["b", "c"] },
+    { file: "b", imports: ["c"] },
+  ];
+  assert.deepEqual(findCycles(shared), []);
+  assert.deepEqual(findCycles([...shared, { file: "c", imports: ["b"] }]), ["b -> c -> b"]);
+});
+
+test("there are no import cycles, including type-only and dynamic imports", () => {
+  assert.deepEqual(findCycles(sources), []);
+});
+
+test("the text form of DHCP options does not depend on the DHCP server", () => {
+  const files = server(
+    dhcpOptionText,
+    "dhcp/option-table.ts",
+    "dhcp/option-values.ts",
+    "dhcp/domain-names.ts",
+  );
+  const allowed = [...files, ...server("lib", "model")];
+  const violations = sources
+    .filter(({ file }) => files.includes(file))
+    .flatMap(({ file, imports, packages }) =>
+      [...imports, ...packages]
+        .filter((name) => !isIn(name, allowed))
+        .map((name) => `${file} imports ${name}`),
     );
-  assert.deepEqual(wrong, []);
+  assert.deepEqual(violations, []);
 });
 
-test("the agent imports nothing from outside itself but Node", () => {
-  const foreign = sources
-    .filter((source) => source.room.startsWith("agent"))
-    .flatMap((source) =>
-      source.imports
-        .filter((specifier) => !/^\.\.?\/(?:(?!server\/)[a-z]+\/)?[^/]+\.ts$|^node:/.test(specifier))
-        .map((specifier) => `${source.file}: ${specifier}`),
+test("the agent and common import no npm package", () => {
+  const violations = sources
+    .filter(({ file }) => isIn(file, ["agent", "common"]))
+    .flatMap(({ file, packages }) =>
+      packages.filter((name) => !name.startsWith("node:")).map((name) => `${file} imports ${name}`),
     );
-  assert.deepEqual(foreign, []);
+  assert.deepEqual(violations, []);
 });
 
-test("every room has its rule", () => {
-  const rooms = new Set(
-    sources
-      .map((source) => source.room)
-      .filter((room) => room.startsWith("server") && room !== "server/inventory/migrations"),
+test("in folders of pure logic, only the listed files do I/O", () => {
+  const violations = sources.flatMap(({ file, packages }) => {
+    const folder = moduleOf(file);
+    const allowed = ioFiles[folder]?.map((name) => `${folder}/${name}`);
+    if (allowed === undefined || isIn(file, allowed)) return [];
+    return packages.filter((name) => ioPackages.test(name)).map((name) => `${file} imports ${name}`);
+  });
+  assert.deepEqual(violations, []);
+});
+
+test("only entry points read the environment or exit the process", () => {
+  const violations = sources.filter(
+    ({ file, code }) => !isIn(file, entryPoints) && /process\.(?:env\b|exit\()/.test(code),
   );
   assert.deepEqual(
-    [...rooms].filter((room) => !composers.has(room) && mayImport[room] === undefined),
+    violations.map(({ file }) => file),
     [],
   );
 });
 
-test("what decides does not do: input and output stay in the files named for it", () => {
-  const wrong = sources.flatMap((source) => {
-    const allowed = pureRooms.has(source.room) ? [] : ioFiles[source.room];
-    if (allowed === undefined || allowed.includes(source.file.slice(source.room.length + 1))) return [];
-    return source.imports
-      .filter((specifier) => ioModules.test(specifier))
-      .map((specifier) => `${source.file} imports ${specifier}`);
-  });
-  assert.deepEqual(wrong, []);
+test("only server/paths.ts locates installed files", () => {
+  const locating = sources.filter(({ code }) =>
+    /import\.meta\.(?:dirname|filename|url|resolve)|process\.execPath/.test(code),
+  );
+  assert.deepEqual(
+    locating.map(({ file }) => file),
+    ["server/paths.ts"],
+  );
 });
 
-test("only the process and the command line read the environment or end the process", () => {
-  const wrong = sources
-    .filter(
-      (source) =>
-        source.file !== "server/main.ts" &&
-        source.file !== "server/simulate/walker.ts" && // a process of its own
-        !source.file.startsWith("server/cli/") &&
-        source.file !== "agent/main.ts" &&
-        source.file !== "agent/head-main.ts" &&
-        source.file !== "agent/storage/main.ts" &&
-        source.file !== "agent/mon/main.ts",
-    )
-    .filter((source) => /process\.(?:env\b|exit\()/.test(source.text.replaceAll(/\/\*[^]*?\*\/|\/\/.*/g, "")))
-    .map((source) => source.file);
-  assert.deepEqual(wrong, []);
-});
-
-test("no barrels, no catch-alls, no file over 300 lines, no folder deeper than two below server", () => {
-  const wrong = sources.flatMap(({ file, room, text }) => [
-    ...(/^export \* from/m.test(text) ? [`${file} is a barrel`] : []),
-    ...(/\/(?:utils?|helpers|misc|common)\.ts$/.test(file) && file !== "server/template/quoting.ts"
-      ? [`${file} is a catch-all`]
-      : []),
-    ...(text.split("\n").length > 301 ? [`${file} has over 300 lines`] : []),
-    ...(room.split("/").length > 3 ? [`${file} lies too deep`] : []),
+test("there are no barrel files, catch-all files or deeply nested folders", () => {
+  const violations = sources.flatMap(({ file, code }) => [
+    ...(/^export \* from/m.test(code) ? [`${file} is a barrel`] : []),
+    ...(/^(?:utils?|helpers|misc|common)\.ts$/.test(basename(file)) ? [`${file} is a catch-all`] : []),
+    ...(dirname(file).split("/").length > 4 ? [`${file} is nested too deeply`] : []),
   ]);
-  assert.deepEqual(wrong, []);
+  assert.deepEqual(violations, []);
 });

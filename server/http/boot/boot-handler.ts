@@ -1,8 +1,8 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { BootDesk } from "../../boot/boot-desk.ts";
 import { bootOf, imageOf, nodeOf, overlayOf } from "../../boot/boot-of.ts";
-import type { Asker, Dialect } from "../../boot/boot-script.ts";
-import { readIdentity } from "../../boot/boot-urls.ts";
+import type { Asker } from "../../boot/boot-script.ts";
+import { type Dialect, readIdentity } from "../../boot/boot-urls.ts";
 import type { Credentials } from "../../boot/credentials.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { AppError, errnoOf, httpStatusOf, messageOf } from "../../lib/errors.ts";

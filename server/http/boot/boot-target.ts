@@ -1,5 +1,4 @@
-import type { Dialect } from "../../boot/boot-script.ts";
-import { readGrubConfig, rootImageFile } from "../../boot/boot-urls.ts";
+import { type Dialect, readGrubConfig, rootImageFile } from "../../boot/boot-urls.ts";
 import type { BootIdentity } from "../../model/boot-identity.ts";
 
 /** What a request below `/boot/`, or for GRUB's `/grub/grub.cfg`, is for. The machine's segment is read by boot/boot-urls.ts. */

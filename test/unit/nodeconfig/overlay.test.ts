@@ -4,12 +4,13 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
+import type { OverlayFile } from "../../../server/nodeconfig/overlay-file.ts";
 import { fc } from "../../support/fast-check.ts";
 import { AppError, errorLocation } from "../../../server/lib/errors.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
 import type { Mac } from "../../../server/lib/mac.ts";
 import type { ClusterNode, SshHostKey } from "../../../server/model/node.ts";
-import { type OverlayFile, overlayArchive, overlayFiles } from "../../../server/nodeconfig/overlay.ts";
+import { overlayArchive, overlayFiles } from "../../../server/nodeconfig/overlay.ts";
 import { encodeSshHostKey } from "../../../server/nodeconfig/ssh-host-key.ts";
 import type { OverlayInput } from "../../../server/nodeconfig/view.ts";
 import { createTemplates } from "../../../server/template/engine.ts";

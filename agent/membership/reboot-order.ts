@@ -1,5 +1,5 @@
 import type { JobsReport, RebootWhen } from "../../common/contract.ts";
-import type { Members } from "../membership/members.ts";
+import type { Members } from "./members.ts";
 import { shortText } from "../probes/short-text.ts";
 
 export type RebootOrderParts = {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RebootWhen } from "../../../../common/contract.ts";
 import { Members } from "../../../../agent/membership/members.ts";
-import { RebootOrder } from "../../../../agent/session/reboot-order.ts";
+import { RebootOrder } from "../../../../agent/membership/reboot-order.ts";
 import { testMember } from "../../../support/peer-pair.ts";
 
 const membership = {
