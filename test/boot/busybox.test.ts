@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import type { NodesAnswer } from "../../server/model/answers.ts";
 import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
+import { labBuild, writeProgram } from "../support/lab-build.ts";
 
 /** The image without systemd: n001 has its root by NFS, n002 in its memory. Booted once, side by side. */
-const { lab, on, json, provision } = bootLab(`busybox-${process.pid}`);
+const cluster = bootLab(`busybox-${process.pid}`);
+const { lab, on, provision, nodeOf, waitForPhase } = cluster;
 
 before(
   async () => {
@@ -23,32 +24,21 @@ before(
       ),
       ["lab up"],
     );
-    // Before its loader asks: firmware takes seconds.
+    expectSuccess(await lab("power", "n002", "off"), ["power off"]);
     expectSuccess(await provision("set-node", "n002", "--setting", "root=ram"), ["set-node"]);
+    expectSuccess(await lab("power", "n002", "on"), ["power on"]);
   },
   { timeout: 60_000 },
 );
 
 after(async () => void (await lab("down")));
 
-const phaseOf = async (node: string): Promise<string | undefined> =>
-  (await json<NodesAnswer>("list-nodes", node)).nodes[0]?.phase;
-
-async function reaches(node: string, phase: string, seconds: number): Promise<void> {
-  await eventually(
-    `${node} is ${phase}`,
-    seconds,
-    async () => ((await phaseOf(node)) === phase ? true : undefined),
-    async () => (await provision("why", node)).stdout,
-  );
-}
-
 test(
-  "nodes whose system is busybox come up, by NFS and in memory, with their own files, SSH and /shared, say when they stop, and reboot when told",
+  "nodes whose system is busybox come up, by NFS and in memory, with their own files, SSH and /shared",
   { timeout: 300_000 },
   async (t) => {
-    await reaches("n001", "up", 200);
-    await reaches("n002", "up", 100);
+    await waitForPhase("n001", 200, "up");
+    await waitForPhase("n002", 100, "up");
     for (const [node, root] of [
       ["n001", /^root=nfs4:\S+\/busybox\//],
       ["n002", /^root=ram:http:\S+\/busybox\//],
@@ -73,23 +63,44 @@ test(
     await on("n001", "echo of n001 >/shared/note");
     assert.equal(await on("n002", "cat /shared/note"), "of n001");
     t.diagnostic(await on("n002", "free -m | sed -n 2p; df -m /run/provision-image | tail -1"));
+  },
+);
 
+test(
+  "mpmake spreads a build over both nodes and produces the same program as make",
+  { timeout: 300_000 },
+  async () => {
+    const build = labBuild(cluster);
+    writeProgram(build.tree, 8, 10);
+    await build.prepare();
+    const expected = await build.expectedDigest();
+    await eventually("n001 knows that n002 is alive", 60, async () => {
+      const { members } = JSON.parse(await on("n001", `mon --once --json || echo '{"members":[]}'`)) as {
+        members: { name: string; state?: string }[];
+      };
+      return members.find(({ name, state }) => name === "n002" && state === "alive");
+    });
+    await build.start("n001");
+    assert.equal(await build.exitStatus(240), "0", build.log());
+    assert.equal(build.digest(), expected);
+    assert.deepEqual(build.compiledOn(), new Set(["n001", "n002"]));
+  },
+);
+
+test(
+  "a killed agent restarts, and nodes report a shutdown and reboot on request",
+  { timeout: 300_000 },
+  async () => {
     // The agent comes back when it ends by itself, and is not taken for a machine that stops.
     const agent = await on("n001", "cat /run/provision/agent.pid");
     await on("n001", `kill -9 ${agent}`);
     await eventually("another agent", 60, async () =>
       (await on("n001", "cat /run/provision/agent.pid")) === agent ? undefined : true,
     );
-    assert.equal(await phaseOf("n001"), "up");
+    assert.equal((await nodeOf("n001")).phase, "up");
     await on("n002", "(sleep 1; poweroff) >/dev/null 2>&1 &");
-    await reaches("n002", "down", 60);
+    await waitForPhase("n002", 60, "down");
     expectSuccess(await provision("reboot", "n001", "--no-wait"), ["reboot"]);
-    await eventually(
-      "n001 boots anew",
-      120,
-      async () =>
-        ["kernel", "initrd", "overlay", "starting", "root"].includes((await phaseOf("n001")) ?? "") ||
-        undefined,
-    );
+    await waitForPhase("n001", 120, "kernel", "initrd", "overlay", "starting", "root");
   },
 );

@@ -1,9 +1,17 @@
 import { existsSync, readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { execa } from "execa";
+import { execa, execaSync } from "execa";
 import { labPaths, type LabPaths } from "../../server/lab/paths.ts";
 import type { LabStatus } from "../../server/lab/status.ts";
+import type {
+  EventAnswer,
+  EventsAnswer,
+  NodeAnswer,
+  NodesAnswer,
+  WhyAnswer,
+} from "../../server/model/answers.ts";
+import { readFromHead } from "./head-socket.ts";
 
 export const checkout = join(import.meta.dirname, "../..");
 export const command = join(checkout, "scripts/provision");
@@ -26,6 +34,12 @@ export type BootLab = {
   /** What a shell command prints on a node; rejects unless it succeeds. */
   on: (node: string, script: string) => Promise<string>;
   status: () => Promise<LabStatus>;
+  /** `nodeOf`, `eventsOf` and `why` read the head's socket, and are cheap enough for polling. */
+  nodeOf: (node: string) => Promise<NodeAnswer>;
+  eventsOf: (node: string) => Promise<readonly EventAnswer[]>;
+  why: (subject: string) => Promise<WhyAnswer>;
+  /** Waits until the node is in one of the phases. Rejects with the output of `why`. */
+  waitForPhase: (node: string, seconds: number, ...phases: string[]) => Promise<void>;
 };
 
 export function bootLab(name = `test-${process.pid}`): BootLab {
@@ -44,7 +58,31 @@ export function bootLab(name = `test-${process.pid}`): BootLab {
     const { stdout } = expectSuccess(await provision(...words, "--json"), words);
     return JSON.parse(stdout) as T;
   };
+  const nodeOf: BootLab["nodeOf"] = async (node) => {
+    const [found] = (await readFromHead<NodesAnswer>(paths.socket, `/api/nodes?range=${node}`)).nodes;
+    if (found === undefined) throw new Error(`the lab has no node ${node}`);
+    return found;
+  };
+  // A lab outlives the process that started it, and an interrupted test does not run its hooks.
+  for (const signal of ["SIGINT", "SIGTERM"]) {
+    process.on(signal, () => {
+      execaSync("setsid", ["--wait", command, "lab", "down", "--name", name], { reject: false });
+      process.exit(130);
+    });
+  }
   return {
+    nodeOf,
+    eventsOf: async (node) =>
+      (await readFromHead<EventsAnswer>(paths.socket, `/api/events?range=${node}&limit=500`)).events,
+    why: (subject) => readFromHead(paths.socket, `/api/why/${subject}`),
+    waitForPhase: async (node, seconds, ...phases) => {
+      await eventually(
+        `${node} is ${phases.join(" or ")}`,
+        seconds,
+        async () => phases.includes((await nodeOf(node)).phase) || undefined,
+        async () => (await provision("why", node)).stdout,
+      );
+    },
     name,
     paths,
     provision,
@@ -106,7 +144,7 @@ export function tracesOf(
     ...[directory, exported].filter((each) => existsSync(each)).map((each) => `directory ${each}`),
     ...(existsSync(`/run/netns/${namespace}`) ? [`namespace ${namespace}`] : []),
     ...processesOf(namespace, inode),
-    ...mounts.filter((line) => line.includes(namespace)).map((line) => `mount ${line}`),
+    ...mounts.filter((line) => new RegExp(`${namespace}\\b`).test(line)).map((line) => `mount ${line}`),
     ...devices.filter((name) => !before.interfaces.includes(name)).map((name) => `interface ${name}`),
     ...temporaryFiles()
       .filter((name) => !before.temporary.includes(name))

@@ -12,19 +12,23 @@ export type BrokenImages = {
   remove: () => void;
 };
 
-/** `debian-13` as it is; `no-kernel` without its kernel; `no-root`, whose root can be taken away. */
+/** `debian-13` as it is, and two copies of `busybox`: `no-kernel`, and `no-root`, whose root can be removed. */
 export async function brokenImages(): Promise<BrokenImages> {
   // On the same file system, for the links, and with a path that can be exported.
   const store = join(dirname(imageStore), `images-of-test-${process.pid}`);
-  const version = readlinkSync(join(imageStore, "debian-13/current"));
-  for (const name of ["debian-13", "no-kernel", "no-root"]) {
+  for (const [name, original] of [
+    ["debian-13", "debian-13"],
+    ["no-kernel", "busybox"],
+    ["no-root", "busybox"],
+  ] as const) {
+    const version = readlinkSync(join(imageStore, original, "current"));
     await execa("mkdir", ["-p", join(store, name)]);
-    await execa("cp", ["-al", join(imageStore, "debian-13", version), join(store, name, version)]);
+    await execa("cp", ["-al", join(imageStore, original, version), join(store, name, version)]);
     await execa("ln", ["-s", version, join(store, name, "current")]);
     rename(join(store, name, version, "manifest.json"), name);
   }
-  rmSync(join(store, "no-kernel", version, "vmlinuz"));
-  const root = join(store, "no-root", version, "rootfs");
+  rmSync(join(store, "no-kernel/current", "vmlinuz"));
+  const root = join(store, "no-root/current", "rootfs");
   return {
     store,
     takeRootAway: () => renameSync(root, `${root}-away`),

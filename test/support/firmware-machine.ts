@@ -5,6 +5,7 @@ import { execa } from "execa";
 import { uefiCode, uefiVariables } from "../../server/lab/firmware.ts";
 import type { EventAnswer, EventsAnswer } from "../../server/model/answers.ts";
 import type { HeadProcess } from "./head-process.ts";
+import { readFromHead } from "./head-socket.ts";
 import type { Rack, RackHost } from "./netns.ts";
 
 /** One QEMU machine, whose card is plugged into a bridge of a rack. */
@@ -106,12 +107,12 @@ export async function eventsUntil(
   node?: string,
 ): Promise<string[]> {
   const deadline = Date.now() + seconds * 1000;
-  const argv = ["events", ...(node === undefined ? [] : [node]), "--json"];
+  const path = `/api/events?limit=500${node === undefined ? "" : `&range=${node}`}`;
   for (;;) {
-    const { events } = JSON.parse((await head.provision(...argv)).stdout) as EventsAnswer;
+    const { events } = await readFromHead<EventsAnswer>(join(head.directory, "api.sock"), path);
     const seen = events.map(print);
     if (seen.includes(wanted)) return seen;
     if (Date.now() > deadline) throw new Error(`no "${wanted}" within ${seconds} s: ${seen.join(", ")}`);
-    await delay(1000);
+    await delay(250);
   }
 }

@@ -3,14 +3,14 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import type { EventsAnswer, StatusAnswer } from "../../server/model/answers.ts";
-import { bootLab, eventually, expectSuccess } from "../support/boot-lab.ts";
+import { bootLab, expectSuccess } from "../support/boot-lab.ts";
 import { foreignServer, startDnsmasq } from "../support/foreign-dhcp.ts";
 
 /**
  * Two machines, one with BIOS and one with UEFI, on a network where dnsmasq gives out the addresses and the lab's head
  * only tells what to boot.
  */
-const { lab, json, on, provision, status, paths } = bootLab(`proxy-${process.pid}`);
+const { lab, json, on, status, paths, waitForPhase } = bootLab(`proxy-${process.pid}`);
 const router = `${paths.namespace}-dhcp`;
 const nodes = [
   { name: "n001", ip: "10.77.0.11", mac: "52:54:00:77:00:01", firmware: "bios", client: "ipxe" },
@@ -54,12 +54,7 @@ after(async () => {
 
 test("both are up, with the addresses of the other server and the root of the head", async (t) => {
   for (const { name, ip } of nodes) {
-    await eventually(
-      `${name} is up`,
-      400,
-      async () => (await status()).nodes.find((node) => node.name === name && node.state === "up"),
-      async () => (await provision("why", name)).stdout,
-    );
+    await waitForPhase(name, 400, "up");
     const script =
       "findmnt -nt nfs4 -o SOURCE /run/rootfsbase; ip -br -4 address show scope global | awk '{ print $3 }'";
     const [source = "", address] = (await on(name, script)).split("\n");

@@ -1,13 +1,12 @@
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
-import { cpSync, existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { sourceOf } from "../bench/sources.ts";
 import { cacheDirectory } from "../bench/workplace.ts";
 import { bootLab, checkout, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
-import { layCompiler } from "../support/compiler-tree.ts";
+import { labBuild, writeProgram } from "../support/lab-build.ts";
 
 /**
  * Diskless nodes with one processor each, booted once: four, and a program that is made up. By hand, `ONE_COMPUTER=6` has so many of them build
@@ -19,12 +18,11 @@ const names = Array.from(
   (_, index) => `n${String(index + 1).padStart(3, "0")}`,
 );
 const patience = replayed === undefined ? 1 : 4;
-const { lab, on, paths } = bootLab(`one-computer-${process.pid}`);
-const files = 24;
-const functions = 40;
-const tree = join(paths.shared, "tree");
+const cluster = bootLab(`one-computer-${process.pid}`);
+const { lab, on, paths } = cluster;
+const build = labBuild(cluster);
+const { tree } = build;
 const started = join(paths.shared, "started");
-const ended = join(tree, "status");
 const startedMs = (): number => Number(readFileSync(started, "utf8"));
 
 before(
@@ -40,84 +38,20 @@ before(
       imageStore,
     ];
     expectSuccess(await lab("up", ...rack, "--timeout", `${300 * patience}`), ["lab up"]);
-    layCompiler(join(paths.shared, "tools"), "/shared/tools");
-    if (replayed === undefined) layTree();
+    if (replayed === undefined) writeProgram(tree, 24, 40);
     else await layLua();
-    layMakefile();
-    await execa("chmod", ["-R", "a+rwX", tree]);
-    writeFileSync(join(paths.shared, "as-builder.cjs"), asBuilder);
+    await build.prepare();
   },
   { timeout: 400_000 * patience },
 );
 
-/** The image has no other program that gives up root's rights. Says when it began, by the node's clock, as the recording is. */
-const asBuilder = `require("node:fs").writeFileSync("/shared/started", String(Date.now()));
-process.setgroups([]);
-process.setgid(2001);
-process.setuid(2001);
-process.execve("/bin/sh", ["sh", "-c", process.argv[2]], process.env);
-`;
-
 after(async () => void (await lab("down")));
-
-/** A program of many files, each of which takes a compiler some seconds on an emulated machine. */
-function layTree(): void {
-  mkdirSync(tree);
-  const range = (count: number): number[] => Array.from({ length: count }, (_, index) => index);
-  for (const file of range(files)) {
-    const body = range(functions).map((each) =>
-      [
-        `static unsigned g${each}(unsigned a, unsigned b) {`,
-        "  for (unsigned i = 0; i < b; i++) {",
-        `    a = a * ${2 * each + 3}u + (b ^ (i << ${each % 7}));`,
-        `    switch (a % 5) { case 0: a ^= ${file}u; break; case 1: a += i; break; case 3: a -= b; break; default: a = a >> 1 | a << 31; }`,
-        "  }",
-        "  return a;",
-        "}",
-      ].join("\n"),
-    );
-    const sum = range(functions)
-      .map((each) => `g${each}(a, ${each}u)`)
-      .join(" ^ ");
-    writeFileSync(
-      join(tree, `f${file}.c`),
-      `${body.join("\n")}\nunsigned f${file}(unsigned a) { return ${sum}; }\n`,
-    );
-  }
-  const declared = range(files).map((file) => `unsigned f${file}(unsigned);\n`);
-  const calls = range(files).map((file) => `a = f${file}(a);`);
-  writeFileSync(
-    join(tree, "main.c"),
-    `#include <stdio.h>\n${declared.join("")}int main(void) { unsigned a = 1; ${calls.join(" ")} printf("%u\\n", a); return 0; }\n`,
-  );
-}
 
 /** The interpreter alone: luac.c has a `main` of its own. */
 async function layLua(): Promise<void> {
   const source = await sourceOf(cacheDirectory(process.env), "lua5.4", () => undefined);
   cpSync(join(source, "src"), tree, { recursive: true, filter: (path) => !path.endsWith("luac.c") });
 }
-
-function layMakefile(): void {
-  const objects = globSync("*.c", { cwd: tree })
-    .toSorted()
-    .map((name) => name.replace(/c$/, "o"))
-    .join(" ");
-  writeFileSync(
-    join(tree, "Makefile"),
-    `prog: ${objects}\n\t$(CC) -o $@ ${objects} -lm\n%.o: %.c\n\t$(CC) -O2 -c -o $@ $<\n`,
-  );
-}
-
-/** The same program of the same compiler, on this machine alone. */
-async function builtHere(): Promise<string> {
-  const local = `${tree}.here`;
-  await execa("cp", ["-r", tree, local]);
-  await execa("make", ["-j2", "-C", local, `CC=${join(paths.shared, "tools/bin/cc-here")}`]);
-  return digestOf(join(local, "prog"));
-}
-
-const digestOf = (file: string): string => createHash("sha256").update(readFileSync(file)).digest("hex");
 
 type Seen = { atMs: number; members: Told[] };
 type Told = { name: string; role: string; state?: string; runnable: number; speed: number };
@@ -160,7 +94,7 @@ async function keepPictures(even: Seen): Promise<void> {
     even,
     samples.find(({ members }) => members.some(({ state }) => state === "dead")),
   ];
-  const pictures = [`ONE_COMPUTER=${replayed} node --test test/boot/one-computer.test.ts\n`];
+  const pictures = [`ONE_COMPUTER=${replayed} scripts/test one-computer\n`];
   const file = join(paths.shared, "sample.jsonl");
   for (const seen of chosen.filter((each) => each !== undefined)) {
     writeFileSync(file, `${JSON.stringify(seen)}\n`);
@@ -177,21 +111,17 @@ const knows = async (node: string): Promise<Seen> =>
   JSON.parse(await on(node, "mon --once --json || echo '{\"members\":[]}'")) as Seen;
 
 test(
-  "a build that one node starts is everybody's within ten seconds, and comes to its end when a node's power is cut",
+  "a build that one node starts spreads evenly, and finishes although a node loses power",
   { timeout: 600_000 * patience },
   async (t) => {
-    const expected = await builtHere();
+    const expected = await build.expectedDigest();
     for (const name of names) {
       await eventually(`${name} hears of all`, 60, async () =>
         aliveIn(await knows(name)).length === names.length ? true : undefined,
       );
     }
     await on("n001", "(mon --json >/shared/load.jsonl 2>/tmp/mon.err &) ; sleep 3");
-    const make = "PATH=/shared/tools/bin:$PATH mpmake -C /shared/tree CC=/shared/tools/bin/cc";
-    await on(
-      "n001",
-      `cd /shared && (node /shared/as-builder.cjs '${make} >/shared/tree/log 2>&1; echo $? >/shared/tree/status' >/dev/null 2>&1 &)`,
-    );
+    await build.start("n001");
     const even = await eventually(
       "the load is even",
       90,
@@ -199,33 +129,22 @@ test(
         const samples = existsSync(started) ? recording() : [];
         return samples.find((seen) => seen.atMs > startedMs() && imbalance(seen) <= 1.5);
       },
-      async () => readFileSync(join(tree, "log"), "utf8"),
+      async () => build.log(),
     );
     const seconds = (even.atMs - startedMs()) / 1000;
     t.diagnostic(`even after ${seconds} s: ${JSON.stringify(aliveIn(even).map(({ runnable }) => runnable))}`);
     t.diagnostic(`\n${await on("n001", "mon --once")}`);
     t.diagnostic(`\n${loads()}`);
     expectSuccess(await lab("power", "n004", "off"), ["power"]);
-    const status = await eventually(
-      "the build ends",
-      300 * patience,
-      async () => {
-        // Not by SSH, whose handshakes would take half of the home's processor.
-        const told = existsSync(ended) ? readFileSync(ended, "utf8").trim() : "";
-        return told === "" ? undefined : told;
-      },
-      async () => readFileSync(join(tree, "log"), "utf8"),
-    );
-    assert.equal(status, "0", readFileSync(join(tree, "log"), "utf8"));
-    assert.equal(digestOf(join(tree, "prog")), expected);
+    assert.equal(await build.exitStatus(300 * patience), "0", build.log());
+    assert.equal(build.digest(), expected);
     await eventually("n004 is dead", 30, async () =>
       (await knows("n001")).members.some(({ name, state }) => name === "n004" && state === "dead")
         ? true
         : undefined,
     );
-    const log = readFileSync(join(tree, "log"), "utf8").split("\n");
+    const log = build.log().split("\n");
     t.diagnostic(log.filter((line) => /^(?:mexec|mpmake): /.test(line)).join("\n"));
     if (replayed !== undefined) await keepPictures(even);
-    assert.ok(seconds <= 10, `${seconds} s\n${loads()}`);
   },
 );

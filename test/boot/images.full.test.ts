@@ -3,21 +3,16 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
-import type {
-  EventsAnswer,
-  ImageChangeAnswer,
-  ImagesAnswer,
-  NodesAnswer,
-} from "../../server/model/answers.ts";
+import type { EventsAnswer, ImageChangeAnswer, ImagesAnswer } from "../../server/model/answers.ts";
 import type { RenderAnswer } from "../../server/model/render-answer.ts";
-import { bootLab, eventually, expectSuccess } from "../support/boot-lab.ts";
+import { bootLab, expectSuccess } from "../support/boot-lab.ts";
 import { type BrokenImages, brokenImages, removeOldStores } from "../support/broken-images.ts";
 
 /**
  * Two versions of one image; n001 has its root in memory, and a bond; n002 by NFS, boots by UEFI from its second port, and is the canary. Booted once,
  * side by side.
  */
-const { lab, on, json, provision } = bootLab(`images-${process.pid}`);
+const { lab, on, json, provision, waitForPhase } = bootLab(`images-${process.pid}`);
 let images: BrokenImages | undefined;
 let stable = "";
 const canary = "20991231-0000000f";
@@ -79,28 +74,14 @@ async function addNode(name: string, macs: readonly string[], ip: string, ...wor
   expectSuccess(await provision("add-node", name, ...ports, "--ip", ip, ...words), ["add-node", name]);
 }
 
-const story = async (node: string): Promise<string> => (await provision("why", node)).stdout;
-
-async function upIn(node: string, seconds: number): Promise<void> {
-  await eventually(
-    `${node} is up`,
-    seconds,
-    async () => {
-      const answer = await json<NodesAnswer>("list-nodes", node);
-      return answer.nodes[0]?.phase === "up" ? true : undefined;
-    },
-    () => story(node),
-  );
-}
-
 const bootsNext = async (node: string): Promise<string> => (await json<RenderAnswer>("render", node)).image;
 
 test(
   "a root in memory and one by NFS come up side by side, each of its own version of one image",
   { timeout: 400_000 },
   async (t) => {
-    await upIn("n001", 330);
-    await upIn("n002", 120);
+    await waitForPhase("n001", 330, "up");
+    await waitForPhase("n002", 120, "up");
     const commandLine = await on("n001", "cat /proc/cmdline");
     assert.match(commandLine, new RegExp(` root=ram:http://\\S+/debian-13/${stable}/root\\.squashfs `));
     assert.match(await on("n002", "cat /proc/cmdline"), new RegExp(` root=nfs4:\\S+/${canary}/rootfs:ro`));

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { after, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { execa } from "execa";
-import type { LabStatus } from "../../server/lab/status.ts";
+import type { LabStatus } from "../../../server/lab/status.ts";
 import {
   bootLab,
   command,
@@ -12,7 +12,7 @@ import {
   machineBefore,
   namespaceInode,
   tracesOf,
-} from "../support/boot-lab.ts";
+} from "../../support/boot-lab.ts";
 
 const { lab, name, paths } = bootLab();
 const machine = machineBefore();
