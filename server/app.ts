@@ -1,5 +1,6 @@
 import { basename, dirname, join } from "node:path";
 import { schedule, type ScheduledTask } from "node-cron";
+import { createApi } from "./api/server.ts";
 import type { Config } from "./config/config.ts";
 import { checkMachine, readMachineNetwork } from "./config/machine.ts";
 import { type Core, openCore } from "./core.ts";
@@ -100,12 +101,12 @@ export async function createHead(
   const places: DeviceAddress[] = ["lo", device].map((each) => ({ device: each, address, port: ports.http }));
   if (config.ipv6 !== undefined) places.push({ device, address: config.ipv6.address, port: ports.http });
   const http = createDeviceHttpServer(places, nodes.listener, nodes.watch);
-  const api = createSocketHttpServer(config.socket, core.api);
+  const api = createSocketHttpServer(config.socket, createApi(core.services, log));
   const schedules = createSchedules(core, log);
   const imageSchedules = createImageSchedules({
     config,
     log,
-    library: core.library,
+    images: core.services.images,
     build: buildByCommand(config),
   });
   const agent = new HeadAgent({
@@ -172,7 +173,7 @@ export async function createHead(
     ],
     log,
   );
-  core.run({
+  core.setRunning({
     startedAtMs: clock.nowMs(),
     leases: () => dhcp?.leases() ?? [],
     faults: () => nfsFaults(nfs),

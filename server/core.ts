@@ -1,18 +1,10 @@
 import { randomBytes } from "node:crypto";
-import type { Express } from "express";
-import type { OverlayFile } from "./nodeconfig/overlay-file.ts";
-import { templateDirectory } from "./paths.ts";
-import { nodeAnswers, render, statusOf, why } from "./services/answers.ts";
 import { Admission, defaultTurnLimits } from "./boot/admission.ts";
 import { BootDesk } from "./boot/boot-desk.ts";
 import { type BootUrls, bootUrls } from "./boot/boot-urls.ts";
 import { Credentials } from "./boot/credentials.ts";
 import type { Config } from "./config/config.ts";
-import { eventAnswer, leaseAnswers, machineAnswer } from "./services/node-answers.ts";
-import { apiApp } from "./api/api-routes.ts";
-import { ImageLibrary } from "./image/library.ts";
 import { createImageCatalog } from "./image/versions.ts";
-import { imageUses } from "./services/image-uses.ts";
 import { BootStore } from "./store/boot-store.ts";
 import { type Database, openDatabase } from "./store/database.ts";
 import { Inventory } from "./inventory/inventory.ts";
@@ -29,66 +21,31 @@ import { WipeOrders } from "./store/wipe-orders.ts";
 import { systemClock } from "./lib/clock.ts";
 import { messageOf } from "./lib/errors.ts";
 import type { Log } from "./lib/log.ts";
-import type { PartStatus } from "./model/answers.ts";
-import type { HeadFault } from "./model/head-fault.ts";
-import type { LoaderKind } from "./model/arch.ts";
 import { inherited } from "./model/inherited.ts";
-import type { ImageCatalog } from "./model/image.ts";
-import type { ClusterNode, Lease } from "./model/node.ts";
+import type { ClusterNode } from "./model/node.ts";
+import type { OverlayFile } from "./nodeconfig/overlay-file.ts";
 import { headName, NodeFiles, type Programs } from "./services/node-files.ts";
 import { generateSshHostKey } from "./nodeconfig/ssh-host-key.ts";
 import { exportsOf, rootMount } from "./nfs/exports.ts";
-import { origins } from "./services/origins.ts";
-import { jobStandings, setJobRules } from "./services/job-rules.ts";
+import { templateDirectory } from "./paths.ts";
+import type { RunningHead, ServiceDeps } from "./services/deps.ts";
+import { createServices, type Services } from "./services/services.ts";
 import { createTemplates } from "./template/engine.ts";
 import { StorageWatch } from "./tracker/storage-watch.ts";
 import { Tracker } from "./tracker/tracker.ts";
 import { Registry } from "./trust/registry.ts";
-import { wipeDisks } from "./services/wipe-disks.ts";
 
-/** What only a running head can tell. */
-export type Running = {
-  startedAtMs: number;
-  parts: () => readonly PartStatus[];
-  leases: () => readonly Lease[];
-  /** What is wrong with the head's services that would stop a boot. */
-  faults: () => readonly HeadFault[];
-};
-
-/** The parts of a core that answers are made of. */
-export type OpenCore = Omit<Core, "api" | "library" | "run" | "close">;
-
-/** Everything of the head but its network services: what a command needs when no head runs. */
-export type Core = {
-  config: Config;
-  database: Database;
-  directory: LiveDirectory;
-  inventory: Inventory;
-  tracker: Tracker;
+/** The head without its network servers. Commands also open it directly when no head is running. */
+export type Core = ServiceDeps & {
+  services: Services;
   credentials: Credentials;
-  catalog: ImageCatalog;
-  desk: BootDesk;
-  urls: BootUrls;
-  /** The same by IPv6, where the site has it. */
+  /** The boot URLs for IPv6, if the site has it. */
   urls6: BootUrls | undefined;
-  /** Which loader a node is given, or a machine that is none. */
-  loaderFor: (node: ClusterNode | undefined) => LoaderKind;
-  leaseLog: LeaseLog;
-  bootStore: BootStore;
-  storage: StorageWatch;
-  wipeOrders: WipeOrders;
-  jobRules: JobRulesTable;
   registry: Registry;
-  /** What runs on nodes, and on the head as a member. */
+  /** Returns the agent's programs, for nodes and for the head itself. */
   programs: () => Promise<Programs>;
-  /** Without a token only to look at: no boot is given it. */
-  overlay: (node: ClusterNode, token?: string) => Promise<readonly OverlayFile[]>;
-  /** What is done with the versions of images. */
-  library: ImageLibrary;
-  /** The API (model/answers.ts), wherever it is served. */
-  api: Express;
-  /** Called once by a head that has started: from then on the API answers as a running head's. */
-  run: (running: Running) => void;
+  /** Makes the state of the network servers available to the services. */
+  setRunning: (running: RunningHead) => void;
   close: () => Promise<void>;
 };
 
@@ -196,12 +153,13 @@ async function compose(config: Config, database: Database, log: Log): Promise<Co
   await jobRules.load();
   await registry.load();
 
-  let running: Running | undefined;
+  let running: RunningHead | undefined;
   const core = {
     config,
     database,
     directory,
     inventory,
+    history,
     tracker,
     credentials,
     catalog,
@@ -217,53 +175,12 @@ async function compose(config: Config, database: Database, log: Log): Promise<Co
     registry,
     programs: nodeFiles.programs,
     overlay,
+    running: () => running,
   };
-  const library = new ImageLibrary({
-    store: config.imageStore,
-    catalog,
-    clock,
-    uses: () => imageUses(core),
-  });
-  const leases = async (): Promise<readonly Lease[]> => running?.leases() ?? (await leaseLog.loadLeases());
-  const api = apiApp({
-    directory,
-    inventory,
-    history,
-    log,
-    events: {
-      subscribe: (listener) =>
-        tracker.subscribe((recorded) => listener(eventAnswer(recorded, directory), recorded.nodeId)),
-    },
-    status: async () => statusOf(core, running, (await leases()).length),
-    nodeAnswers: (nodes) => nodeAnswers(core, nodes),
-    origins: (nodes) => origins(core, nodes),
-    leases,
-    leaseAnswers: (some) => leaseAnswers(some, directory, clock.nowMs()),
-    discovered: () => tracker.discovered().map(machineAnswer),
-    images: async () => {
-      const uses = await imageUses(core);
-      return catalog.list().map((image) => ({ ...image, users: uses.ofVersion(image) }));
-    },
-    imageChanges: library,
-    newestEvents: async (limit, nodeIds) => {
-      await tracker.flush();
-      const events = await bootStore.newestEvents(limit, nodeIds);
-      return events.map((recorded) => eventAnswer(recorded, directory));
-    },
-    why: (subject) => why(core, running, subject),
-    render: (name) => render(core, name),
-    wipeDisks: (request) => wipeDisks(core, request),
-    setJobRules: (request, by) => setJobRules(core, request, by),
-    jobStandings: (range) => jobStandings(core, running !== undefined, range),
-    snapshot: async () => ({
-      file: await database.snapshot(`snapshot-${randomBytes(8).toString("hex")}.db`),
-    }),
-  });
   return {
     ...core,
-    api,
-    library,
-    run: (value) => {
+    services: createServices(core),
+    setRunning: (value) => {
       running = value;
     },
     close: async () => {

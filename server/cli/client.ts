@@ -2,16 +2,13 @@ import http from "node:http";
 import { connect } from "node:net";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
+import { type Method, parseRouteKey } from "../api/route-key.ts";
+import type { EventRouteKey, JsonRouteKey, RequestArguments, RouteResponse } from "../api/routes.ts";
 import { AppError, errnoOf, type ErrorCode, exitStatusOf } from "../lib/errors.ts";
-import type * as api from "../model/answers.ts";
-import type * as plans from "../model/plan-answers.ts";
-import type * as changes from "../model/change-requests.ts";
-import type { JobRulesRequest, JobStandingsAnswer } from "../model/job-rules.ts";
-import type { RenderAnswer } from "../model/render-answer.ts";
-import type { WipeDisksAnswer, WipeDisksRequest } from "../model/wipe-orders.ts";
+import type { EventAnswer, ProblemAnswer } from "../model/answers.ts";
 import { socketProblem } from "./output/problem.ts";
 
-type Method = "GET" | "POST" | "PATCH" | "DELETE";
+type HttpRequest = { method: Method; path: string; body?: object };
 
 /** A head that says nothing for so long has hung; adding thousands of nodes takes it seconds. */
 const silenceMs = 120_000;
@@ -19,7 +16,10 @@ const silenceMs = 120_000;
 /** Whom the history names: the user, and the command that changes something. */
 export type Author = { user?: string; command?: string };
 
-/** The head's API over its unix socket. Answers are trusted: the socket is our own head's. */
+/**
+ * Calls the head's API over its Unix socket. Routes, requests and responses are typed from the route table, which is imported
+ * as a type only so that commands start fast. Responses are not validated: they come from our own head.
+ */
 export class HeadClient {
   readonly #socket: string;
   readonly #signal: AbortSignal;
@@ -31,147 +31,30 @@ export class HeadClient {
     this.#author = author;
   }
 
-  status(): Promise<api.StatusAnswer> {
-    return this.#ask("GET", "/api/status");
-  }
-
-  nodes(range?: string): Promise<api.NodesAnswer> {
-    return this.#ask("GET", `/api/nodes${query({ range })}`);
-  }
-
-  origins(range: string): Promise<api.OriginsAnswer> {
-    return this.#ask("GET", `/api/origins${query({ range })}`);
-  }
-
-  /** What lists show of them: for 100,000 nodes that is seconds less. */
-  briefNodes(range?: string): Promise<api.BriefNodesAnswer> {
-    return this.#ask("GET", `/api/nodes${query({ range, brief: "1" })}`);
-  }
-
-  addNodes(request: changes.AddNodesRequest): Promise<changes.ChangeAnswer> {
-    return this.#ask("POST", "/api/nodes", request);
-  }
-
-  setNodes(request: changes.SetNodesRequest): Promise<changes.ChangeAnswer> {
-    return this.#ask("PATCH", "/api/nodes", request);
-  }
-
-  removeNodes(request: changes.RemoveNodesRequest): Promise<changes.ChangeAnswer> {
-    return this.#ask("DELETE", "/api/nodes", request);
-  }
-
-  groups(): Promise<api.GroupsAnswer> {
-    return this.#ask("GET", "/api/groups");
-  }
-
-  addGroup(request: changes.SetGroupRequest): Promise<changes.ChangeAnswer> {
-    return this.#ask("POST", "/api/groups", request);
-  }
-
-  setGroup(request: changes.SetGroupRequest): Promise<changes.ChangeAnswer> {
-    return this.#ask("PATCH", "/api/groups", request);
-  }
-
-  removeGroup(request: { name: string; dryRun?: boolean }): Promise<changes.ChangeAnswer> {
-    return this.#ask("DELETE", "/api/groups", request);
-  }
-
-  leases(): Promise<api.LeasesAnswer> {
-    return this.#ask("GET", "/api/leases");
-  }
-
-  discovered(): Promise<api.DiscoveredAnswer> {
-    return this.#ask("GET", "/api/discovered");
-  }
-
-  check(): Promise<api.CheckAnswer> {
-    return this.#ask("GET", "/api/check");
-  }
-
-  images(): Promise<api.ImagesAnswer> {
-    return this.#ask("GET", "/api/images");
-  }
-
-  promoteImage(request: api.PromoteImageRequest): Promise<api.ImageChangeAnswer> {
-    return this.#ask("POST", "/api/images/promote", request);
-  }
-
-  rollbackImage(request: api.RollbackImageRequest): Promise<api.ImageChangeAnswer> {
-    return this.#ask("POST", "/api/images/rollback", request);
-  }
-
-  removeImage(request: api.RemoveImageRequest): Promise<api.ImageChangeAnswer> {
-    return this.#ask("DELETE", "/api/images", request);
-  }
-
-  collectImages(request: api.CollectImagesRequest): Promise<api.ImageChangeAnswer> {
-    return this.#ask("POST", "/api/images/collect", request);
-  }
-
-  events(range: string | undefined, limit: number): Promise<api.EventsAnswer> {
-    return this.#ask("GET", `/api/events${query({ range, limit: String(limit) })}`);
-  }
-
-  why(subject: string): Promise<api.WhyAnswer> {
-    return this.#ask("GET", `/api/why/${encodeURIComponent(subject)}`);
-  }
-
-  render(node: string): Promise<RenderAnswer> {
-    return this.#ask("GET", `/api/render/${encodeURIComponent(node)}`);
-  }
-
-  wipeDisks(request: WipeDisksRequest): Promise<WipeDisksAnswer> {
-    return this.#ask("POST", "/api/wipe-disks", request);
-  }
-
-  setJobRules(request: JobRulesRequest): Promise<changes.ChangeAnswer> {
-    return this.#ask("POST", "/api/job-rules", request);
-  }
-
-  jobStandings(range: string): Promise<JobStandingsAnswer> {
-    return this.#ask("GET", `/api/job-rules${query({ range })}`);
-  }
-
-  cluster(secrets: boolean): Promise<plans.ClusterAnswer> {
-    return this.#ask("GET", `/api/cluster${secrets ? "?secrets=1" : ""}`);
-  }
-
-  plan(request: plans.PlanRequest): Promise<plans.PlanAnswer> {
-    return this.#ask("POST", "/api/cluster/plan", request);
-  }
-
-  apply(request: plans.ApplyRequest): Promise<plans.PlanAnswer> {
-    return this.#ask("POST", "/api/cluster/apply", request);
-  }
-
-  history(limit: number): Promise<plans.HistoryAnswer> {
-    return this.#ask("GET", `/api/history?limit=${limit}`);
-  }
-
-  rollback(request: plans.RollbackRequest): Promise<plans.PlanAnswer> {
-    return this.#ask("POST", "/api/rollback", request);
-  }
-
-  /** For a twin of the head; the file is the caller's to take away. */
-  snapshot(): Promise<api.SnapshotAnswer> {
-    return this.#ask("POST", "/api/snapshot");
-  }
-
-  /** Events as they happen, from the moment this resolves; ends when the head stops. */
-  async follow(range: string | undefined): Promise<AsyncIterable<api.EventAnswer>> {
-    const path = `/api/events/stream${query({ range })}`;
-    const response = await this.#send("GET", path, undefined, this.#signal);
+  /** Subscribes to an event route. Yields the events from the moment this resolves until the head stops. */
+  async follow<Key extends EventRouteKey>(
+    key: Key,
+    ...[request]: RequestArguments<Key>
+  ): Promise<AsyncIterable<EventAnswer>> {
+    const response = await this.#send(encodeRequest(key, request), this.#signal);
     if (!isSuccess(response)) throw problemOf(response, await textOf(response));
     return eventsOf(response);
   }
 
-  async #ask<T>(method: Method, path: string, body?: object): Promise<T> {
+  /** Calls a route: `head.call("GET /api/why/:subject", { subject })`. @throws AppError as sent by the head */
+  async call<Key extends JsonRouteKey>(
+    key: Key,
+    ...[request]: RequestArguments<Key>
+  ): Promise<RouteResponse<Key>> {
     const timeout = AbortSignal.timeout(silenceMs);
     try {
-      const response = await this.#send(method, path, body, AbortSignal.any([this.#signal, timeout]));
+      const response = await this.#send(
+        encodeRequest(key, request),
+        AbortSignal.any([this.#signal, timeout]),
+      );
       const answer = await textOf(response);
       if (!isSuccess(response)) throw problemOf(response, answer);
-      return JSON.parse(answer) as T;
+      return JSON.parse(answer) as RouteResponse<Key>;
     } catch (error) {
       if (!timeout.aborted || this.#signal.aborted) throw error;
       throw new AppError("unavailable", `the head did not answer within ${silenceMs / 1000} s`, {
@@ -180,12 +63,7 @@ export class HeadClient {
     }
   }
 
-  #send(
-    method: Method,
-    path: string,
-    body: object | undefined,
-    signal: AbortSignal,
-  ): Promise<http.IncomingMessage> {
+  #send({ method, path, body }: HttpRequest, signal: AbortSignal): Promise<http.IncomingMessage> {
     const json = body === undefined ? undefined : JSON.stringify(body);
     const { user, command } = this.#author;
     const headers = {
@@ -229,9 +107,28 @@ function headGone(cause: unknown): AppError {
   return new AppError("unavailable", "the head has just stopped", { hint: "provision status", cause });
 }
 
-function query(values: Readonly<Record<string, string | undefined>>): string {
-  const given = Object.entries(values).filter((pair): pair is [string, string] => pair[1] !== undefined);
-  return given.length === 0 ? "" : `?${new URLSearchParams(given).toString()}`;
+/** Fills the path parameters from the request. The other fields become the query of a GET, or else the body. */
+function encodeRequest(key: string, request: unknown): HttpRequest {
+  const { method, path: pattern, fixedQuery } = parseRouteKey(key);
+  const fields = new Map<string, unknown>(Object.entries(request ?? {}));
+  const path = pattern.replaceAll(/:(\w+)/g, (_, name: string) => {
+    const value = String(fields.get(name));
+    fields.delete(name);
+    return encodeURIComponent(value);
+  });
+  if (method === "GET") return { method, path: path + queryString([...fields, ...fixedQuery]) };
+  const body = request === undefined ? {} : { body: Object.fromEntries(fields) };
+  return { method, path: path + queryString(fixedQuery), ...body };
+}
+
+/** Sends `true` as `1`, and omits `false` and undefined. */
+function queryString(fields: readonly (readonly [string, unknown])[]): string {
+  const query = new URLSearchParams();
+  for (const [name, value] of fields) {
+    if (value === true) query.set(name, "1");
+    else if (typeof value === "string" || typeof value === "number") query.set(name, String(value));
+  }
+  return query.size === 0 ? "" : `?${query.toString()}`;
 }
 
 function isSuccess(response: http.IncomingMessage): boolean {
@@ -267,7 +164,7 @@ function problemOf(response: http.IncomingMessage, body: string): AppError {
   });
 }
 
-function parseProblem(body: string): Partial<api.ProblemAnswer> | undefined {
+function parseProblem(body: string): Partial<ProblemAnswer> | undefined {
   try {
     const value: unknown = JSON.parse(body);
     return typeof value === "object" && value !== null ? value : undefined;
@@ -277,10 +174,10 @@ function parseProblem(body: string): Partial<api.ProblemAnswer> | undefined {
 }
 
 /** The `data:` lines of server-sent events (WHATWG HTML, section 9.2); ours carry one line each. */
-async function* eventsOf(response: http.IncomingMessage): AsyncGenerator<api.EventAnswer> {
+async function* eventsOf(response: http.IncomingMessage): AsyncGenerator<EventAnswer> {
   try {
     for await (const line of createInterface({ input: response })) {
-      if (line.startsWith("data:")) yield JSON.parse(line.slice("data:".length)) as api.EventAnswer;
+      if (line.startsWith("data:")) yield JSON.parse(line.slice("data:".length)) as EventAnswer;
     }
   } catch (error) {
     if (!wasCut(error)) throw error; // being killed is one way for a head to stop

@@ -4,6 +4,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import http from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { createApi } from "../api/server.ts";
 import { openCore } from "../core.ts";
 import type { Config } from "../config/config.ts";
 import { AppError, errnoOf } from "../lib/errors.ts";
@@ -20,7 +21,7 @@ export async function openOffline(config: Config, log: Log): Promise<Offline> {
   checkMayWrite(config.stateDirectory);
   const core = await openCore(config, { log });
   const directory = await mkdtemp(join(privatePlace(), "provision-")); // mode 0700: mkdtemp(3)
-  const server = http.createServer(core.api);
+  const server = http.createServer(createApi(core.services, log));
   const socket = join(directory, "api.sock");
   try {
     server.listen(socket);

@@ -8,45 +8,10 @@ import type { DiscoveredMachine, Group, Lease } from "./node.ts";
 import type { Phase } from "./phase.ts";
 import type { Settings } from "./settings/settings.ts";
 
-/**
- * What the head's API takes and gives, as JSON. The command line is its only client so far; `--json` prints these very
- * shapes. Times are milliseconds since 1970 and end in `Ms`.
- *
- *     GET    /api/status                                   StatusAnswer
- *     GET    /api/check                                    CheckAnswer
- *     GET    /api/nodes?range=RANGE                        NodesAnswer
- *     GET    /api/nodes?range=RANGE&brief=1                BriefNodesAnswer
- *     GET    /api/origins?range=RANGE                      OriginsAnswer
- *     POST   /api/nodes            AddNodesRequest         ChangeAnswer
- *     PATCH  /api/nodes            SetNodesRequest         ChangeAnswer
- *     DELETE /api/nodes            RemoveNodesRequest      ChangeAnswer
- *     GET    /api/groups                                   GroupsAnswer
- *     POST   /api/groups           SetGroupRequest         ChangeAnswer     adds
- *     PATCH  /api/groups           SetGroupRequest         ChangeAnswer
- *     DELETE /api/groups           { name, dryRun? }       ChangeAnswer
- *     GET    /api/leases                                   LeasesAnswer
- *     GET    /api/discovered                               DiscoveredAnswer
- *     GET    /api/images                                   ImagesAnswer
- *     POST   /api/images/promote   PromoteImageRequest     ImageChangeAnswer
- *     POST   /api/images/rollback  RollbackImageRequest    ImageChangeAnswer
- *     POST   /api/images/collect   CollectImagesRequest    ImageChangeAnswer
- *     DELETE /api/images           RemoveImageRequest      ImageChangeAnswer
- *     GET    /api/events?range=RANGE&limit=N               EventsAnswer   newest last
- *     GET    /api/events/stream?range=RANGE                server-sent events, `data:` is an EventAnswer
- *     GET    /api/why/NODE-OR-MAC                          WhyAnswer
- *     GET    /api/render/NODE                              RenderAnswer
- *     POST   /api/wipe-disks       WipeDisksRequest        WipeDisksAnswer
- *     GET    /api/job-rules?range=RANGE                    JobStandingsAnswer
- *     POST   /api/job-rules        JobRulesRequest         ChangeAnswer     (job-rules.ts)
- *     GET    /api/cluster?secrets=1                        ClusterAnswer
- *     POST   /api/cluster/plan     PlanRequest             PlanAnswer
- *     POST   /api/cluster/apply    ApplyRequest            PlanAnswer
- *     GET    /api/history?limit=N                          HistoryAnswer   newest first
- *     POST   /api/rollback         RollbackRequest         PlanAnswer       (plan-answers.ts)
- *     POST   /api/snapshot                                 SnapshotAnswer
- *
- * Every refusal is a ProblemAnswer with the status of its code (lib/errors.ts).
- */
+// Values that the services return and the API sends as JSON (see api/routes.ts). Fields ending in `Ms` are milliseconds;
+// timestamps count from 1970.
+
+/** The body of every error response. Its HTTP status follows from `code` (lib/errors.ts). */
 export type ProblemAnswer = {
   code: string;
   message: string;
@@ -59,9 +24,8 @@ export type SnapshotAnswer = { file: string };
 
 export type NodesAnswer = { nodes: readonly NodeAnswer[] };
 export type BriefNodesAnswer = { nodes: readonly BriefNodeAnswer[] };
-export type OriginsAnswer = {
-  nodes: readonly { name: string; values: readonly OriginAnswer[] }[];
-};
+export type OriginsAnswer = { nodes: readonly NodeOriginsAnswer[] };
+export type NodeOriginsAnswer = { name: string; values: readonly OriginAnswer[] };
 export type GroupsAnswer = { groups: readonly GroupAnswer[] };
 /** What is set and does not fit the configuration of today. */
 export type CheckAnswer = { faults: readonly ErrorDetail[] };
@@ -71,22 +35,22 @@ export type ImagesAnswer = { images: readonly ImageAnswer[] };
 export type ImageAnswer = ImageVersion & { users: ImageUsers };
 export type EventsAnswer = { events: readonly EventAnswer[] };
 
-/** A DHCP option as `--option NAME=VALUE` takes it; `name` is the number where it has none. */
+/** A DHCP option in text form; `name` is the number where it has none. */
 export type OptionAnswer = { code: number; name: string; value: string };
 
 export type GroupAnswer = Omit<Group, "options"> & { options: readonly OptionAnswer[] };
 
-/** A value that holds for a node: `text` as flags take it, `from` who says so: `node`, `group compute > rack1`, `network 10.0.2.0/24`, `site`. */
+/** A value that holds for a node: `text` is its text form, `from` who says so: `node`, `group compute > rack1`, `network 10.0.2.0/24`, `site`. */
 export type OriginAnswer = { place: string; value: unknown; text: string; from: string };
 
-/** `relayPort` as `--relay-port` takes it. */
+/** `relayPort` has the form `REMOTE/CIRCUIT`. */
 export type DiscoveredAnswerMachine = Omit<DiscoveredMachine, "relayPort"> & { relayPort?: string };
 
 export type NodeAnswer = {
   name: string;
   macs: readonly string[];
   uuid?: string;
-  /** As `--client-id` and `--relay-port` take them. */
+  /** In text form, as is `relayPort` (machine-identity.ts). */
   clientIds: readonly string[];
   relayPort?: string;
   ip: string;

@@ -1,3 +1,4 @@
+import { AppError } from "../lib/errors.ts";
 import type { Directory } from "./directory.ts";
 import { expandRange } from "./node-range.ts";
 import type { ClusterNode } from "./node.ts";
@@ -17,4 +18,11 @@ export function nodesOfRange(range: string, directory: Directory): ClusterNode[]
     groupNames: () => directory.groups().map((group) => group.name),
   });
   return names.flatMap((name) => directory.byName(name) ?? []);
+}
+
+/** Returns the node with this name. @throws AppError("not-found") */
+export function nodeNamed(name: string, directory: Directory): ClusterNode {
+  const node = directory.byName(name);
+  if (node !== undefined) return node;
+  throw new AppError("not-found", `there is no node ${name}`, { hint: "provision list-nodes" });
 }

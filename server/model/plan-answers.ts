@@ -1,4 +1,4 @@
-/** What the API takes and gives about the whole inventory; its paths are in answers.ts. */
+/** What the API takes and gives about the whole inventory; its paths are in api/routes.ts. */
 
 /** The whole inventory as a cluster file. */
 export type ClusterAnswer = { text: string };

@@ -1,4 +1,4 @@
-/** What `provision render` shows: GET /api/render/NODE (answers.ts). */
+/** Everything a node receives when it boots. */
 export type RenderAnswer = {
   node: string;
   image: string;

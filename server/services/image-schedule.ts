@@ -1,17 +1,17 @@
 import { execa } from "execa";
 import { schedule, type ScheduledTask } from "node-cron";
 import type { Config } from "../config/config.ts";
-import type { ImageLibrary } from "../image/library.ts";
 import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import { provisionCommand } from "../paths.ts";
+import type { ImageService } from "./images.ts";
 
 /** One build, to its end; rejects with what went wrong. Aborted: it is ended, and leaves nothing. */
 export type BuildImage = (name: string, tag: string, signal: AbortSignal) => Promise<void>;
 
 export type ImageSchedulesParts = {
   config: Pick<Config, "images">;
-  library: Pick<ImageLibrary, "collect">;
+  images: Pick<ImageService, "collect">;
   build: BuildImage;
   log: Log;
   /** Of node-cron, but for tests. */
@@ -36,7 +36,7 @@ export function createImageSchedules(parts: ImageSchedulesParts): {
     try {
       log.info({ image, tag }, "image is built anew, as scheduled");
       await parts.build(image, tag, end.signal);
-      await parts.library.collect(image, keep, false);
+      await parts.images.collect({ name: image, keep });
     } catch (error) {
       if (end.signal.aborted) return;
       log.error({ image, error: messageOf(error) }, "the scheduled build failed: nodes boot what they had");

@@ -1,17 +1,17 @@
-import type { OpenCore } from "../core.ts";
 import type { ImageUses } from "../image/library.ts";
 import type { ImageUsers, ImageVersion } from "../model/image.ts";
 import { parseReference, currentTag } from "../model/image-reference.ts";
 import type { Phase } from "../model/phase.ts";
+import type { ServiceDeps } from "./deps.ts";
+
+export type ImageUseDeps = Pick<ServiceDeps, "config" | "directory" | "tracker" | "bootStore" | "catalog">;
 
 /** A node in one of these has let go of its image; one that is lost may only be silent. */
 const ended: ReadonlySet<Phase> = new Set(["new", "down", "failed"]);
 
 /** Who uses which image: what the site, groups and nodes name, and what the record of boots says that nodes have booted. */
-export async function imageUses(
-  core: Pick<OpenCore, "config" | "directory" | "tracker" | "bootStore" | "catalog">,
-): Promise<ImageUses> {
-  const { config, directory, tracker, bootStore, catalog } = core;
+export async function imageUses(deps: ImageUseDeps): Promise<ImageUses> {
+  const { config, directory, tracker, bootStore, catalog } = deps;
   await tracker.flush();
   const booted = await bootStore.bootedImages();
   // From here on nobody else has a turn: settings are as they are when this is answered.

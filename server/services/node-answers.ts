@@ -6,24 +6,14 @@ import type { Inherited } from "../model/inherited.ts";
 import { jobsWord, type NodeJobsAnswer } from "../model/job-rules.ts";
 import type { Lineage } from "../model/lineage.ts";
 import { optionNameAndText } from "../dhcp/option-text.ts";
-import type {
-  BondAnswer,
-  BriefNodeAnswer,
-  DiscoveredAnswerMachine,
-  EventAnswer,
-  GroupAnswer,
-  LeaseAnswer,
-  NodeAnswer,
-  OptionAnswer,
-} from "../model/answers.ts";
-import type { NodeState, RecordedEvent } from "../model/boot-record.ts";
+import type { BondAnswer, BriefNodeAnswer, GroupAnswer, NodeAnswer, OptionAnswer } from "../model/answers.ts";
+import type { NodeState } from "../model/boot-record.ts";
 import type { Directory } from "../model/directory.ts";
 import { clientIdText, relayPortText } from "../model/machine-identity.ts";
-import type { ClusterNode, DhcpOption, DiscoveredMachine, Group, Lease } from "../model/node.ts";
+import type { ClusterNode, DhcpOption, Group } from "../model/node.ts";
 import type { Settings } from "../model/settings/settings.ts";
 import { bondTrouble, linkTroubles } from "../tracker/bond-changes.ts";
 import { storageWord } from "../model/storage-word.ts";
-import { textOf } from "../tracker/event-text.ts";
 
 /** What is shown of a node besides its settings. */
 export type NodeFacts = {
@@ -117,34 +107,4 @@ function shownSettings(settings: Settings | undefined, lineage: Lineage): { sett
 
 function optionAnswers(options: readonly DhcpOption[] = []): OptionAnswer[] {
   return options.map((option) => ({ code: option.code, ...optionNameAndText(option) }));
-}
-
-export function machineAnswer({ relayPort, ...machine }: DiscoveredMachine): DiscoveredAnswerMachine {
-  return { ...machine, ...(relayPort === undefined ? {} : { relayPort: relayPortText(relayPort) }) };
-}
-
-export function leaseAnswers(leases: readonly Lease[], directory: Directory, nowMs: number): LeaseAnswer[] {
-  return leases.map((lease) => {
-    const { knownBy: _, ...shown } = lease;
-    // Of a machine that is known by something else than its port, the address tells.
-    const node = directory.byMac(lease.mac) ?? directory.byIp(lease.ip);
-    return {
-      ...shown,
-      ...(node === undefined ? {} : { node: node.name }),
-      origin: node?.ip === lease.ip ? "reserved" : "pool",
-      expired: lease.expiresAtMs <= nowMs,
-    };
-  });
-}
-
-export function eventAnswer(recorded: RecordedEvent, directory: Directory): EventAnswer {
-  const { nodeId, ...event } = recorded.event;
-  const node = nodeId === undefined ? directory.byMac(event.mac) : directory.byId(nodeId);
-  return {
-    ...event,
-    sequence: recorded.sequence,
-    boot: recorded.bootId,
-    ...(node === undefined ? {} : { node: node.name }),
-    text: textOf(recorded.event),
-  };
 }

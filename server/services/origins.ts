@@ -1,8 +1,7 @@
 import { planBoot } from "../boot/boot-plan.ts";
-import type { OpenCore } from "../core.ts";
 import { settingsOf } from "../dhcp/option-settings.ts";
 import { optionNameAndText } from "../dhcp/option-text.ts";
-import type { OriginAnswer, OriginsAnswer } from "../model/answers.ts";
+import type { NodeOriginsAnswer, OriginAnswer } from "../model/answers.ts";
 import { settingOrigins } from "../model/settings/effective.ts";
 import { hiddenText, isSecret, secretFiles } from "../model/settings/hidden.ts";
 import { inherited } from "../model/inherited.ts";
@@ -10,14 +9,17 @@ import { networkOf } from "../model/network.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { pathText, shapeAt } from "../model/settings/path.ts";
 import { settingText } from "../model/settings/text.ts";
+import type { ServiceDeps } from "./deps.ts";
 
-/** Every value that holds for nodes, and who says so. */
-export function origins(core: OpenCore, nodes: readonly ClusterNode[]): OriginsAnswer {
-  return { nodes: nodes.map((node) => ({ name: node.name, values: valuesOf(core, node) })) };
+type Deps = Pick<ServiceDeps, "config" | "directory" | "catalog">;
+
+/** Returns every effective value of a node and the level that sets it. */
+export function nodeOrigins(deps: Deps, node: ClusterNode): NodeOriginsAnswer {
+  return { name: node.name, values: valuesOf(deps, node) };
 }
 
-function valuesOf(core: OpenCore, node: ClusterNode): OriginAnswer[] {
-  const { config, directory, catalog } = core;
+function valuesOf(deps: Deps, node: ClusterNode): OriginAnswer[] {
+  const { config, directory, catalog } = deps;
   const loader = inherited("loader", node, directory, config);
   const plan = planBoot(node, directory, catalog, config.image);
   return [
@@ -26,15 +28,15 @@ function valuesOf(core: OpenCore, node: ClusterNode): OriginAnswer[] {
     ...node.groups.map((group) => said("group", group, "node")),
     said("image", plan.reference, plan.from),
     said("loader", loader.value, loader.from),
-    ...kernelArguments(core, node, plan.image?.kernelArguments ?? []),
-    ...dhcpOptions(core, node),
-    ...settings(core, node),
+    ...kernelArguments(deps, node, plan.image?.kernelArguments ?? []),
+    ...dhcpOptions(deps, node),
+    ...settings(deps, node),
   ];
 }
 
 /** In the order of the kernel command line; the kernel takes the last of two that clash. */
 function kernelArguments(
-  { config, directory }: OpenCore,
+  { config, directory }: Deps,
   node: ClusterNode,
   image: readonly string[],
 ): OriginAnswer[] {
@@ -50,7 +52,7 @@ function kernelArguments(
   return layers.flatMap(({ list, from }) => list.map((argument) => said("kernelArgument", argument, from)));
 }
 
-function dhcpOptions({ config, directory }: OpenCore, node: ClusterNode): OriginAnswer[] {
+function dhcpOptions({ config, directory }: Deps, node: ClusterNode): OriginAnswer[] {
   const network = networkOf(node.ip, config.networks);
   if (network === undefined) return [];
   return [...settingsOf(node, network, config, directory)]
@@ -61,7 +63,7 @@ function dhcpOptions({ config, directory }: OpenCore, node: ClusterNode): Origin
     });
 }
 
-function settings({ directory }: OpenCore, node: ClusterNode): OriginAnswer[] {
+function settings({ directory }: Deps, node: ClusterNode): OriginAnswer[] {
   const secret = secretFiles(node.settings, directory.lineage(node.groups));
   return settingOrigins(node, directory).map((origin) => {
     const { path, from } = origin;

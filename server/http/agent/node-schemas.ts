@@ -50,7 +50,7 @@ const disk = z.strictObject({
   path: word.exactOptional(),
 });
 
-const hardware = z.strictObject({
+export const hardwareSchema = z.strictObject({
   cpu: z.strictObject({ model: word, sockets: count, cores: count, threads: count, mhz: size }),
   memoryBytes: size,
   nics: z.array(nic).max(256),
@@ -62,7 +62,7 @@ const hardware = z.strictObject({
   firmware: z.enum(["bios", "uefi"]),
 });
 
-const bond = z.strictObject({
+export const bondReportSchema = z.strictObject({
   name: word,
   mode: word,
   active: word.exactOptional(),
@@ -72,6 +72,14 @@ const bond = z.strictObject({
 });
 
 const reason = z.string().max(storageTextLimit);
+
+export const diskContentSchema = z.strictObject({
+  name: word,
+  content: reason,
+  bytes: size,
+  serial: word.exactOptional(),
+  path: word.exactOptional(),
+});
 
 export const storageReportSchema: z.ZodType<StorageReport> = z.strictObject({
   arrays: z
@@ -101,17 +109,7 @@ export const storageReportSchema: z.ZodType<StorageReport> = z.strictObject({
     .array(z.strictObject({ target: reason, on: word, type: word, mounted: z.boolean() }))
     .max(256),
   refusals: z.array(z.strictObject({ subject: reason, reason })).max(256),
-  disks: z
-    .array(
-      z.strictObject({
-        name: word,
-        content: reason,
-        bytes: size,
-        serial: word.exactOptional(),
-        path: word.exactOptional(),
-      }),
-    )
-    .max(1024),
+  disks: z.array(diskContentSchema).max(1024),
   done: z.array(reason).max(100),
 });
 
@@ -120,23 +118,27 @@ export const wipeRequestSchema: z.ZodType<WipeRequest> = z.strictObject({
   nonce: z.string().min(16).max(100),
 });
 
+export const loadSchema = z.strictObject({
+  average: z.tuple([size, size, size]),
+  runnable: count,
+  memoryAvailableBytes: size,
+  cpuBusy: z.number().min(0).max(1),
+});
+
+export const rebootReportSchema = z.strictObject({ jobsLeft: count, fault: word.exactOptional() });
+
 export const nodeReportSchema: z.ZodType<NodeReport> = z.strictObject({
   uptimeSeconds: size,
-  load: z.strictObject({
-    average: z.tuple([size, size, size]),
-    runnable: count,
-    memoryAvailableBytes: size,
-    cpuBusy: z.number().min(0).max(1),
-  }),
-  hardware: hardware.exactOptional(),
-  bonds: z.array(bond).max(64).exactOptional(),
+  load: loadSchema,
+  hardware: hardwareSchema.exactOptional(),
+  bonds: z.array(bondReportSchema).max(64).exactOptional(),
   missingPorts: z.array(word).max(256).exactOptional(),
   storage: storageReportSchema.exactOptional(),
   jobs: z
     .strictObject({
       guests: count,
       drained: z.boolean(),
-      reboot: z.strictObject({ jobsLeft: count, fault: word.exactOptional() }).exactOptional(),
+      reboot: rebootReportSchema.exactOptional(),
     })
     .exactOptional(),
 });

@@ -11,8 +11,8 @@ function scheduled(build: (name: string, tag: string, signal: AbortSignal) => Pr
   const log: Log = { ...silentLog, error: (fields) => void told.push(`error ${JSON.stringify(fields)}`) };
   const schedules = createImageSchedules({
     config: { images: { "debian-13": nightly, tiny: { ...nightly, schedule: "0 4 * * *" } } },
-    library: {
-      collect: async (name, keep) => {
+    images: {
+      collect: async ({ name, keep }) => {
         told.push(`collect ${name} ${keep}`);
         return { dryRun: false, lines: [], changed: [], freedBytes: 0 };
       },

@@ -4,7 +4,6 @@ import pino from "pino";
 import type { Load } from "../../../common/contract.ts";
 import { parseConfig } from "../../../server/config/load.ts";
 import { openCore } from "../../../server/core.ts";
-import { jobStandings, setJobRules } from "../../../server/services/job-rules.ts";
 import { systemClock } from "../../../server/lib/clock.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
@@ -41,12 +40,12 @@ test("a node is drained once it has said so itself, stays so over restarts, and 
   assert.ok(first && second);
   const says = (node: typeof first, guests: number, drained: boolean): void =>
     core.tracker.heartbeat(node, { uptimeSeconds: 1, load, jobs: { guests, drained } });
-  const settled = (): unknown[] => jobStandings(core, true, "@rack").nodes.map((node) => node.settled);
+  const settled = (): unknown[] => core.services.jobRules.list("@rack").nodes.map((node) => node.settled);
   says(first, 2, false);
   const version = await core.registry.version(0);
 
   const change = { kind: "drain", now: true } as const;
-  const answer = await setJobRules(core, { range: "n[1-2]", change }, "anna");
+  const answer = await core.services.jobRules.change({ range: "n[1-2]", change }, "anna");
   assert.deepEqual([answer.changed, answer.unchanged], [["n1", "n2"], []]);
   assert.deepEqual(settled(), [false, true, undefined], "n2 is not up");
   says(first, 1, true);
@@ -65,14 +64,17 @@ test("a node is drained once it has said so itself, stays so over restarts, and 
       [false, undefined],
     ],
   );
-  await assert.rejects(setJobRules(core, { range: "n9", change }, "anna"), /n9/);
+  await assert.rejects(core.services.jobRules.change({ range: "n9", change }, "anna"), /n9/);
   await close();
 
   const again = await openHead(t, state);
-  const [kept] = jobStandings(again.core, true, "n1").nodes;
+  const [kept] = again.core.services.jobRules.list("n1").nodes;
   assert.equal(kept?.drained?.by, "anna");
   assert.equal(kept?.settled, false, "up as far as is known, and nothing heard since the head began");
-  const undrained = await setJobRules(again.core, { range: "@rack", change: { kind: "undrain" } }, "bert");
+  const undrained = await again.core.services.jobRules.change(
+    { range: "@rack", change: { kind: "undrain" } },
+    "bert",
+  );
   assert.deepEqual([undrained.changed, undrained.unchanged], [["n1", "n2"], ["n3"]]);
 });
 
@@ -83,14 +85,14 @@ test("a drain waits for what a node says after it, also where the head's clock h
   assert.ok(node);
   const says = (): void =>
     core.tracker.heartbeat(node, { uptimeSeconds: 1, load, jobs: { guests: 0, drained: true } });
-  const settled = (): unknown => jobStandings(core, true, "n1").nodes[0]?.settled;
+  const settled = (): unknown => core.services.jobRules.list("n1").nodes[0]?.settled;
   const drain = { range: "n1", change: { kind: "drain", now: false } } as const;
-  await setJobRules(core, drain, "anna");
+  await core.services.jobRules.change(drain, "anna");
   t.mock.method(systemClock, "nowMs", () => Date.now() - 3_600_000);
   says();
   assert.equal(settled(), true);
-  await setJobRules(core, { range: "n1", change: { kind: "undrain" } }, "anna");
-  await setJobRules(core, drain, "anna");
+  await core.services.jobRules.change({ range: "n1", change: { kind: "undrain" } }, "anna");
+  await core.services.jobRules.change(drain, "anna");
   assert.equal(settled(), false);
   says();
   assert.equal(settled(), true);
@@ -102,12 +104,15 @@ test("only nodes that are up are ordered to reboot; a drain outlasts the reboot,
   const nodes = core.directory.nodes();
   const rules = (): string[] => nodes.map(({ id }) => Object.keys(core.jobRules.of(id)).join());
   for (const node of nodes.slice(0, 2)) core.tracker.heartbeat(node, { uptimeSeconds: 1, load });
-  await setJobRules(core, { range: "n1", change: { kind: "drain", now: false } }, "anna");
-  const answer = await setJobRules(core, { range: "all", change: { kind: "reboot", now: false } }, "anna");
+  await core.services.jobRules.change({ range: "n1", change: { kind: "drain", now: false } }, "anna");
+  const answer = await core.services.jobRules.change(
+    { range: "all", change: { kind: "reboot", now: false } },
+    "anna",
+  );
   assert.deepEqual([answer.changed, answer.failed.map(({ name }) => name)], [["n1", "n2"], ["n3"]]);
   assert.deepEqual(rules(), ["drained,rebooting", "rebooting", ""]);
   await core.jobRules.booted(nodes[0]?.id ?? 0);
   assert.deepEqual(rules(), ["drained", "rebooting", ""]);
-  await setJobRules(core, { range: "all", change: { kind: "cancel-reboot" } }, "anna");
+  await core.services.jobRules.change({ range: "all", change: { kind: "cancel-reboot" } }, "anna");
   assert.deepEqual(rules(), ["drained", "", ""]);
 });

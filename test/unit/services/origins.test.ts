@@ -4,7 +4,6 @@ import { test } from "node:test";
 import { parseConfig } from "../../../server/config/load.ts";
 import { openCore } from "../../../server/core.ts";
 import { silentLog } from "../../../server/lib/log.ts";
-import { origins } from "../../../server/services/origins.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
 test("every value that holds for a node, and who says so; no secret among them", async (t) => {
@@ -25,7 +24,7 @@ options: { ntp-servers: 10.9.0.9, tzdb-timezone: Europe/Vienna }
   );
   const core = await openCore(config, { log: silentLog });
   t.after(() => core.close());
-  const { inventory, directory } = core;
+  const { inventory } = core;
   await inventory.addGroup({
     name: "rack1",
     loader: "grub",
@@ -42,7 +41,7 @@ options: { ntp-servers: 10.9.0.9, tzdb-timezone: Europe/Vienna }
     kernelArguments: ["debug"],
     settings: ["files./etc/key.content=new", "root=nfs"],
   });
-  const [answer] = origins(core, directory.nodes()).nodes;
+  const [answer] = await core.services.queries.origins().slice(0, 1);
   assert.deepEqual(
     answer?.values.map(({ place, text, from }) => `${place} = ${text} (${from})`),
     [

@@ -4,6 +4,7 @@ import { request } from "node:http";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import pino from "pino";
+import { createApi } from "../../../server/api/server.ts";
 import { parseConfig } from "../../../server/config/load.ts";
 import { openCore } from "../../../server/core.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
@@ -33,7 +34,7 @@ templates: ${join(state, "templates")}
   const logged: string[] = [];
   const log = pino({ level: "trace" }, { write: (line: string) => void logged.push(line) });
   const core = await openCore(config, { log });
-  const server = core.api.listen(socket);
+  const server = createApi(core.services, log).listen(socket);
   t.after(async () => {
     await new Promise((resolve) => server.close(resolve));
     await core.close();

@@ -30,8 +30,8 @@ export function addApply(program: Command, surroundings: Surroundings): void {
     const request = { text: readTextFile(file), file };
     await carryOut(
       run,
-      (head) => head.plan(request),
-      (head, confirmed) => head.apply({ ...request, ...confirmed }),
+      (head) => head.call("POST /api/cluster/plan", request),
+      (head, confirmed) => head.call("POST /api/cluster/apply", { ...request, ...confirmed }),
     );
   });
 }

@@ -25,7 +25,7 @@ export function addExport(program: Command, surroundings: Surroundings): void {
     .option("--secrets", "with the text of secret files, machine ids and host keys");
   act<{ secrets?: boolean }>(command, text, "reads", surroundings, async (run, file?: string) => {
     const { secrets = false, json = false } = run.options;
-    const answer = await run.head((head) => head.cluster(secrets));
+    const answer = await run.head((head) => head.call("GET /api/cluster", { secrets }));
     if (file === undefined && json) run.json(answer);
     else if (file === undefined || file === "-") run.terminal.out(answer.text.trimEnd());
     else writeTextFile(file, answer.text, secrets ? 0o600 : 0o644);

@@ -22,7 +22,7 @@ export function addHistory(program: Command, surroundings: Surroundings): void {
     .option("--limit <changes>", "how many to list (default: 20)", atLeastOne);
   act<{ limit?: number }>(command, text, "reads", surroundings, async (run, number?: string) => {
     const limit = number === undefined ? (run.options.limit ?? 20) : 100_000;
-    const { changes } = await run.head((head) => head.history(limit));
+    const { changes } = await run.head((head) => head.call("GET /api/history", { limit }));
     const some =
       number === undefined ? changes : changes.filter((change) => String(change.number) === number);
     if (run.options.json === true) run.json({ changes: some });

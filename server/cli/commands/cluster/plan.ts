@@ -30,7 +30,7 @@ export function addPlan(program: Command, surroundings: Surroundings): void {
   const command = define(program, "plan", text).argument("<file>", "cluster file; - reads standard input");
   act(command, text, "reads", surroundings, async (run, file = "") => {
     const request = { text: readTextFile(file), file };
-    const answer = await run.head((head) => head.plan(request));
+    const answer = await run.head((head) => head.call("POST /api/cluster/plan", request));
     if (run.options.json === true) run.json(answer);
     else {
       reportPlan(run, answer);

@@ -25,8 +25,8 @@ export function addRollback(program: Command, surroundings: Surroundings): void 
     const to = Number(number);
     await carryOut(
       run,
-      (head) => head.rollback({ to, dryRun: true }),
-      (head, confirmed) => head.rollback({ to, ...confirmed }),
+      (head) => head.call("POST /api/rollback", { to, dryRun: true }),
+      (head, confirmed) => head.call("POST /api/rollback", { to, ...confirmed }),
     );
   });
 }

@@ -34,9 +34,9 @@ async function printWords(run: Run): Promise<void> {
     if (!(await headListens(socket))) return;
     const head = new HeadClient(socket, run.surroundings.interrupt());
     const [{ nodes }, { groups }, { images }] = await Promise.all([
-      head.briefNodes(),
-      head.groups(),
-      head.images(),
+      head.call("GET /api/nodes?brief=1"),
+      head.call("GET /api/groups"),
+      head.call("GET /api/images"),
     ]);
     const words = [
       ...nodes.map(({ name }) => `node ${name}`),

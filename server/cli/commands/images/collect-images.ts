@@ -24,7 +24,7 @@ export function addCollectImages(program: Command, surroundings: Surroundings): 
       ...(keep === undefined ? {} : { keep }),
       ...dryRunOf(run),
     };
-    const answer = await run.head((head) => head.collectImages(request));
+    const answer = await run.head((head) => head.call("POST /api/images/collect", request));
     reportImageChange(run, "remove", answer);
   });
 }

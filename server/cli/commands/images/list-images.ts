@@ -20,7 +20,7 @@ const text: CommandText = {
 export function addListImages(program: Command, surroundings: Surroundings): void {
   const command = define(program, "list-images", text);
   act(command, text, "reads", surroundings, async (run) => {
-    const answer = await run.head((head) => head.images());
+    const answer = await run.head((head) => head.call("GET /api/images"));
     if (run.options.json === true) run.json(answer);
     else if (answer.images.length === 0) {
       run.terminal.err("no image yet; try: sudo provision build-image debian-13");

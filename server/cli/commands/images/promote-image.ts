@@ -26,7 +26,7 @@ export function addPromoteImage(program: Command, surroundings: Surroundings): v
   act<{ tag?: string }>(command, text, "changes", surroundings, async (run, reference = "") => {
     const { tag } = run.options;
     const request = { reference, ...(tag === undefined ? {} : { tag }), ...dryRunOf(run) };
-    const answer = await run.head((head) => head.promoteImage(request));
+    const answer = await run.head((head) => head.call("POST /api/images/promote", request));
     reportImageChange(run, "move", answer);
   });
 }

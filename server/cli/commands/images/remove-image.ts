@@ -21,7 +21,7 @@ export function addRemoveImage(program: Command, surroundings: Surroundings): vo
   );
   act(command, text, "changes", surroundings, async (run, reference = "") => {
     const request = { reference, ...dryRunOf(run) };
-    const answer = await run.head((head) => head.removeImage(request));
+    const answer = await run.head((head) => head.call("DELETE /api/images", request));
     reportImageChange(run, "remove", answer);
   });
 }

@@ -21,7 +21,7 @@ export function addRollbackImage(program: Command, surroundings: Surroundings): 
   act<{ tag?: string }>(command, text, "changes", surroundings, async (run, name = "") => {
     const { tag } = run.options;
     const request = { name, ...(tag === undefined ? {} : { tag }), ...dryRunOf(run) };
-    const answer = await run.head((head) => head.rollbackImage(request));
+    const answer = await run.head((head) => head.call("POST /api/images/rollback", request));
     reportImageChange(run, "move", answer);
   });
 }

@@ -41,7 +41,8 @@ export function addEvents(program: Command, surroundings: Surroundings): void {
       return;
     }
     const { limit } = run.options;
-    const answer = limit === 0 ? { events: [] } : await run.head((head) => head.events(range, limit));
+    const answer =
+      limit === 0 ? { events: [] } : await run.head((head) => head.call("GET /api/events", { range, limit }));
     if (run.options.json === true) run.json(answer);
     else for (const event of answer.events) run.terminal.out(eventLine(event, run.terminal));
   });
@@ -64,10 +65,10 @@ async function follow(run: Run<Options>, range: string | undefined): Promise<voi
     run.terminal.out(run.options.json === true ? JSON.stringify(event) : eventLine(event, run.terminal));
   };
   // The stream first, so that nothing is lost between the past and it; what is in both is printed once.
-  const stream = await head.follow(range);
+  const stream = await head.follow("GET /api/events/stream", { range });
   let last = -1;
   if (run.options.limit > 0) {
-    const { events } = await head.events(range, run.options.limit);
+    const { events } = await head.call("GET /api/events", { range, limit: run.options.limit });
     for (const event of events) print(event);
     last = events.at(-1)?.sequence ?? -1;
   }

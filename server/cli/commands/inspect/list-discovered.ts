@@ -19,7 +19,7 @@ const text: CommandText = {
 export function addListDiscovered(program: Command, surroundings: Surroundings): void {
   const command = define(program, "list-discovered", text);
   act(command, text, "reads", surroundings, async (run) => {
-    const answer = await run.head((head) => head.discovered());
+    const answer = await run.head((head) => head.call("GET /api/discovered"));
     if (run.options.json === true) run.json(answer);
     else if (answer.machines.length === 0) run.terminal.err("no unknown machine has been seen");
     else

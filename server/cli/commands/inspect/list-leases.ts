@@ -18,7 +18,7 @@ const text: CommandText = {
 export function addListLeases(program: Command, surroundings: Surroundings): void {
   const command = define(program, "list-leases", text);
   act(command, text, "reads", surroundings, async (run) => {
-    const answer = await run.head((head) => head.leases());
+    const answer = await run.head((head) => head.call("GET /api/leases"));
     if (run.options.json === true) run.json(answer);
     else if (answer.leases.length === 0) run.terminal.err("no address has been handed out yet");
     else run.terminal.out(renderTable(leaseColumns(Date.now()), answer.leases, run.terminal));

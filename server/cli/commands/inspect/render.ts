@@ -19,7 +19,7 @@ const text: CommandText = {
 export function addRender(program: Command, surroundings: Surroundings): void {
   const command = define(program, "render", text).argument("<node>", "name of a node");
   act(command, text, "reads", surroundings, async (run, node = "") => {
-    const answer = await run.head((head) => head.render(node));
+    const answer = await run.head((head) => head.call("GET /api/render/:name", { name: node }));
     if (run.options.json === true) run.json(answer);
     else run.terminal.out(sections(answer, run.terminal.paint).join("\n\n"));
   });

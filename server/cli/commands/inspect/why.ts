@@ -26,7 +26,7 @@ const text: CommandText = {
 export function addWhy(program: Command, surroundings: Surroundings): void {
   const command = define(program, "why", text).argument("<node>", "name of a node, or a MAC address");
   act(command, text, "reads", surroundings, async (run, subject = "") => {
-    const answer = await run.head((head) => head.why(subject));
+    const answer = await run.head((head) => head.call("GET /api/why/:subject", { subject }));
     if (run.options.json === true) run.json(answer);
     else run.terminal.out(describe(answer, run.terminal));
   });

@@ -44,7 +44,7 @@ export async function followStandings(
   const endMs = Date.now() + timeout * 1000;
   let shown = "";
   for (;;) {
-    const standings = await head.jobStandings(range).catch((error: unknown) => {
+    const standings = await head.call("GET /api/job-rules", { range }).catch((error: unknown) => {
       terminal.progress?.show("");
       if (signal.aborted) terminal.err(interrupted);
       throw error;

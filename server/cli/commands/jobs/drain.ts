@@ -42,7 +42,7 @@ export function addDrain(program: Command, surroundings: Surroundings): void {
       ...(dryRun === true ? { dryRun } : {}),
     } as const;
     return await run.head(async (head) => {
-      const answer = await head.setJobRules(request);
+      const answer = await head.call("POST /api/job-rules", request);
       const verb = { done: "draining", wouldBe: "would drain" };
       if (dryRun === true || !wait) return reportChange(run, verb, answer);
       if (run.options.json !== true) reportChange(run, verb, answer);

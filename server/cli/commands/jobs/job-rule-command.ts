@@ -14,7 +14,7 @@ export function actOnJobRules(
   act(command, text, "changes", surroundings, async (run, range = "", argument = "") => {
     const change = words.change(argument);
     const request = { range, change, ...(run.options.dryRun === true ? { dryRun: true } : {}) };
-    const answer = await run.head((head) => head.setJobRules(request));
+    const answer = await run.head((head) => head.call("POST /api/job-rules", request));
     return reportChange(run, words, answer);
   });
 }

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { defaultConfigFile } from "../../../config/load.ts";
 import { createImageCatalog } from "../../../image/versions.ts";
 import type { LabContext } from "../../../lab/lab.ts";
-import { HeadClient } from "../../client.ts";
+import { sandboxHead } from "../../sandbox-head.ts";
 import { createLabReport } from "./lab-report.ts";
 import type { Run } from "../../run.ts";
 
@@ -19,7 +19,7 @@ export function labContext(run: Run): LabContext {
   return {
     searchPath: surroundings.env["PATH"] ?? "",
     signal,
-    connectHead: (socket) => new HeadClient(socket, signal),
+    connectHead: (socket) => sandboxHead(socket, signal),
     findImage: (store, reference) => createImageCatalog(store).find(reference),
     ...createLabReport(terminal),
   };

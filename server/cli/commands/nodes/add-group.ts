@@ -25,7 +25,7 @@ export function addAddGroup(program: Command, surroundings: Surroundings): void 
     const values = groupValues(run.options);
 
     const request = { name, ...values, ...(run.options.dryRun === true ? { dryRun: true } : {}) };
-    const answer = await run.head((head) => head.addGroup(request));
+    const answer = await run.head((head) => head.call("POST /api/groups", request));
     return reportChange(run, { done: "added", wouldBe: "would add" }, answer);
   });
 }

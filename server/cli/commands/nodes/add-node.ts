@@ -115,7 +115,7 @@ export function addAddNode(program: Command, surroundings: Surroundings): void {
       ...settingValues(options),
       ...(options.dryRun === true ? { dryRun: true } : {}),
     };
-    const answer = await run.head((head) => head.addNodes(request));
+    const answer = await run.head((head) => head.call("POST /api/nodes", request));
     return reportChange(run, { done: "added", wouldBe: "would add" }, answer);
   });
 }

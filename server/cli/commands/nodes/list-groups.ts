@@ -19,8 +19,8 @@ export function addListGroups(program: Command, surroundings: Surroundings): voi
   const command = define(program, "list-groups", text);
   act(command, text, "reads", surroundings, async (run) => {
     const { answer, nodes } = await run.head(async (head) => ({
-      answer: await head.groups(),
-      nodes: run.options.json === true ? [] : (await head.briefNodes()).nodes,
+      answer: await head.call("GET /api/groups"),
+      nodes: run.options.json === true ? [] : (await head.call("GET /api/nodes?brief=1")).nodes,
     }));
     if (run.options.json === true) {
       run.json(answer);

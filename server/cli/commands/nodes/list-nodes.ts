@@ -34,8 +34,9 @@ export function addListNodes(program: Command, surroundings: Surroundings): void
   act<{ group?: string }>(command, text, "reads", surroundings, async (run, range) => {
     const { group } = run.options;
     const wanted = group === undefined ? range : range === undefined ? `@${group}` : inGroup(range, group);
-    if (run.options.json === true) return run.json(await run.head((head) => head.nodes(wanted)));
-    const answer = await run.head((head) => head.briefNodes(wanted));
+    if (run.options.json === true)
+      return run.json(await run.head((head) => head.call("GET /api/nodes", { range: wanted })));
+    const answer = await run.head((head) => head.call("GET /api/nodes?brief=1", { range: wanted }));
     if (answer.nodes.length > 0) {
       run.terminal.out(renderTable(nodeColumns(Date.now(), answer.nodes), answer.nodes, run.terminal));
     } else if (wanted === undefined) {

@@ -44,16 +44,24 @@ export function addReboot(program: Command, surroundings: Surroundings): void {
       const { now = false, dryRun = false, wait } = run.options;
       return await run.head(async (head) => {
         if (run.options.cancel === true) {
-          const answer = await head.setJobRules({ range, change: { kind: "cancel-reboot" }, dryRun });
+          const answer = await head.call("POST /api/job-rules", {
+            range,
+            change: { kind: "cancel-reboot" },
+            dryRun,
+          });
           return reportChange(run, { done: "cancelled", wouldBe: "would cancel" }, answer);
         }
-        const { running, nodes: before } = await head.jobStandings(range);
+        const { running, nodes: before } = await head.call("GET /api/job-rules", { range });
         if (!running) {
           throw new AppError("unavailable", "no head is running, and nodes cannot boot without it", {
             hint: "provision serve",
           });
         }
-        const answer = await head.setJobRules({ range, change: { kind: "reboot", now }, dryRun });
+        const answer = await head.call("POST /api/job-rules", {
+          range,
+          change: { kind: "reboot", now },
+          dryRun,
+        });
         const verb = { done: "rebooting", wouldBe: "would reboot" };
         if (dryRun || !wait) return reportChange(run, verb, answer);
         if (run.options.json !== true) reportChange(run, verb, answer);

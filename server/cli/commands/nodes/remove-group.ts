@@ -17,7 +17,7 @@ export function addRemoveGroup(program: Command, surroundings: Surroundings): vo
   const command = define(program, "remove-group", text).argument("<name>", "name of the group");
   act(command, text, "changes", surroundings, async (run, name = "") => {
     const request = { name, ...(run.options.dryRun === true ? { dryRun: true } : {}) };
-    const answer = await run.head((head) => head.removeGroup(request));
+    const answer = await run.head((head) => head.call("DELETE /api/groups", request));
     return reportChange(run, { done: "removed", wouldBe: "would remove" }, answer);
   });
 }

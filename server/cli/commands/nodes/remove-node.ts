@@ -24,7 +24,7 @@ export function addRemoveNode(program: Command, surroundings: Surroundings): voi
       ...(force === true ? { force } : {}),
       ...(dryRun === true ? { dryRun } : {}),
     };
-    const answer = await run.head((head) => head.removeNodes(request));
+    const answer = await run.head((head) => head.call("DELETE /api/nodes", request));
     return reportChange(run, { done: "removed", wouldBe: "would remove" }, answer);
   });
 }

@@ -34,7 +34,7 @@ export function addSetGroup(program: Command, surroundings: Surroundings): void 
       throw usageError("", "nothing to change was given", "provision help set-group");
     }
     const request = { name, ...values, ...(run.options.dryRun === true ? { dryRun: true } : {}) };
-    const answer = await run.head((head) => head.setGroup(request));
+    const answer = await run.head((head) => head.call("PATCH /api/groups", request));
     return reportChange(run, { done: "changed", wouldBe: "would change" }, answer);
   });
 }

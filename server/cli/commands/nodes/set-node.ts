@@ -95,7 +95,7 @@ export function addSetNode(program: Command, surroundings: Surroundings): void {
       throw usageError("", "nothing to change was given", "provision help set-node");
     }
     const request = { range, ...changes, ...(run.options.dryRun === true ? { dryRun: true } : {}) };
-    const answer = await run.head((head) => head.setNodes(request));
+    const answer = await run.head((head) => head.call("PATCH /api/nodes", request));
     return reportChange(run, { done: "changed", wouldBe: "would change" }, answer);
   });
 }

@@ -23,8 +23,8 @@ export function addShowGroup(program: Command, surroundings: Surroundings): void
   const command = define(program, "show-group", text).argument("<group>", "name of the group");
   act(command, text, "reads", surroundings, async (run, name = "") => {
     const { groups, nodes } = await run.head(async (head) => ({
-      groups: (await head.groups()).groups,
-      nodes: run.options.json === true ? [] : (await head.briefNodes()).nodes,
+      groups: (await head.call("GET /api/groups")).groups,
+      nodes: run.options.json === true ? [] : (await head.call("GET /api/nodes?brief=1")).nodes,
     }));
     const group = groups.find((each) => each.name === name);
     if (group === undefined) throw unknownGroup(name, groups);

@@ -31,10 +31,10 @@ export function addShowNode(program: Command, surroundings: Surroundings): void 
     .option("--origins", "every value that holds for them, and who says so");
   act<{ origins?: boolean }>(command, text, "reads", surroundings, async (run, range = "") => {
     if (run.options.origins === true) {
-      showOrigins(run, await run.head((head) => head.origins(range)));
+      showOrigins(run, await run.head((head) => head.call("GET /api/origins", { range })));
       return;
     }
-    const answer = await run.head((head) => head.nodes(range));
+    const answer = await run.head((head) => head.call("GET /api/nodes", { range }));
     if (run.options.json === true) {
       run.json(answer);
       return;

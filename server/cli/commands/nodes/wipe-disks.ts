@@ -39,13 +39,15 @@ export function addWipeDisks(program: Command, surroundings: Surroundings): void
       ...(disk === undefined ? {} : { disks: disk }),
       ...(cancel === true ? { cancel } : {}),
     };
-    if (dryRun === true) return show(run, await run.head((head) => head.wipeDisks({ ...request, dryRun })));
-    if (cancel === true) return show(run, await run.head((head) => head.wipeDisks(request)));
-    const would = await run.head((head) => head.wipeDisks({ ...request, dryRun: true }));
+    if (dryRun === true)
+      return show(run, await run.head((head) => head.call("POST /api/wipe-disks", { ...request, dryRun })));
+    if (cancel === true)
+      return show(run, await run.head((head) => head.call("POST /api/wipe-disks", request)));
+    const would = await run.head((head) => head.call("POST /api/wipe-disks", { ...request, dryRun: true }));
     if (yes !== true && !(await isSure(run, would))) return 1;
     // The very disks that were shown: names may be others' by now.
     const disks = would.disks.map(({ serial, path, name }) => serial ?? path ?? name);
-    return show(run, await run.head((head) => head.wipeDisks({ node, disks })));
+    return show(run, await run.head((head) => head.call("POST /api/wipe-disks", { node, disks })));
   });
 }
 

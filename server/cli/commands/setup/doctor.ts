@@ -83,9 +83,9 @@ async function storeOf(run: Run): Promise<HeadFacts["store"]> {
   try {
     return await run.head(async (head) => {
       const [status, { images }, { faults }] = await Promise.all([
-        head.status(),
-        head.images(),
-        head.check(),
+        head.call("GET /api/status"),
+        head.call("GET /api/images"),
+        head.call("GET /api/check"),
       ]);
       return { status, images, faults };
     });

@@ -28,7 +28,7 @@ const text: CommandText = {
 export function addStatus(program: Command, surroundings: Surroundings): void {
   const command = define(program, "status", text);
   act(command, text, "reads", surroundings, async (run) => {
-    const answer = await run.head((head) => head.status());
+    const answer = await run.head((head) => head.call("GET /api/status"));
     if (run.options.json === true) run.json(answer);
     else run.terminal.out(describe(answer, run.terminal));
     return answer.running && answer.parts.every(({ state }) => state === "running") ? 0 : 1;

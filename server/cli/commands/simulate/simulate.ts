@@ -6,7 +6,7 @@ import { parseMac } from "../../../lib/mac.ts";
 import { type WalkFirmware, walkFirmwares } from "../../../simulate/effects.ts";
 import type { SimulateContext, SimulateOptions } from "../../../simulate/simulate.ts";
 import type { WalkSpec } from "../../../simulate/spec.ts";
-import { HeadClient } from "../../client.ts";
+import { sandboxHead } from "../../sandbox-head.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
 import type { Run, Surroundings } from "../../run.ts";
@@ -181,8 +181,8 @@ function contextOf(
   return {
     signal,
     config,
-    connectHead: (socket) => new HeadClient(socket, signal),
-    snapshot: async () => (await run.head((head) => head.snapshot())).file,
+    connectHead: (socket) => sandboxHead(socket, signal),
+    snapshot: async () => (await run.head((head) => head.call("POST /api/snapshot"))).file,
     findImage: (store) => (reference) => createImageCatalog(store).find(reference),
     heard: display.heard,
     say: display.say,

@@ -4,7 +4,8 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test, type TestContext } from "node:test";
 import express from "express";
-import { streamList } from "../../../server/api/list-answer.ts";
+import { streamList } from "../../../server/api/list-stream.ts";
+import { lazyList } from "../../../server/lib/lazy-list.ts";
 
 async function answerOf(
   t: TestContext,
@@ -13,7 +14,7 @@ async function answerOf(
 ): Promise<{ status: number; body: Promise<unknown> }> {
   const app = express();
   const items = Array.from({ length: count }, (_, index) => index);
-  app.get("/", (_, response) => streamList(response, "things", items, answersOf));
+  app.get("/", (_, response) => streamList(response, "things", lazyList(items, answersOf)));
   const server = createServer(app).listen(0, "127.0.0.1");
   t.after(() => server.close());
   await once(server, "listening");

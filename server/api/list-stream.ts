@@ -1,4 +1,5 @@
 import type { Response } from "express";
+import type { LazyList } from "../lib/lazy-list.ts";
 
 /** Items made at a time: packets are answered in between, and the text stays small enough for the young generation. */
 const itemsAtOnce = 50;
@@ -7,19 +8,14 @@ const itemsAtOnce = 50;
  * Sends `{"NAME":[…]}` piece by piece, no faster than it is read: made in one go, a list of 100,000 would keep everybody
  * waiting and take hundreds of megabytes. Cut off when an item cannot be made: half a list must not pass for a whole.
  */
-export async function streamList<Item>(
-  response: Response,
-  name: string,
-  items: readonly Item[],
-  answersOf: (items: readonly Item[]) => Promise<readonly unknown[]>,
-): Promise<void> {
-  const first = await answersOf(items.slice(0, itemsAtOnce)); // what fails, fails mostly here: in time for an error answer
+export async function streamList(response: Response, name: string, items: LazyList<unknown>): Promise<void> {
+  const first = await items.slice(0, itemsAtOnce); // what fails, fails mostly here: in time for an error answer
   response.type("json").write(`{${JSON.stringify(name)}:[`);
   try {
     await writeItems(response, first, "");
     for (let at = itemsAtOnce; at < items.length; at += itemsAtOnce) {
       await new Promise((resolve) => setImmediate(resolve));
-      await writeItems(response, await answersOf(items.slice(at, at + itemsAtOnce)), ",");
+      await writeItems(response, await items.slice(at, at + itemsAtOnce), ",");
     }
     response.end("]}");
   } catch {

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { AppError } from "../lib/errors.ts";
 import type { ApplyRequest, PlanRequest, RollbackRequest } from "../model/plan-answers.ts";
 import type {
   CollectImagesRequest,
@@ -15,7 +16,34 @@ import type {
 import type { JobRulesRequest } from "../model/job-rules.ts";
 import type { WipeDisksRequest } from "../model/wipe-orders.ts";
 
-/** The shapes of changing requests; what their texts mean is checked by the inventory, all faults together. */
+// Query parameters. An empty or repeated one counts as absent, and unknown ones are ignored.
+
+const queryText = z.string().min(1).optional().catch(undefined);
+const queryFlag = z
+  .unknown()
+  .transform((value) => value === "1")
+  .optional();
+
+/** Number of events or history entries returned when the request sets no limit. */
+const defaultLimit = 100;
+
+function parseLimit(value: unknown): number {
+  const limit = Number(value ?? defaultLimit);
+  if (Number.isInteger(limit) && limit >= 1 && limit <= 100_000) return limit;
+  throw new AppError("invalid", "limit is 1 to 100000");
+}
+
+export const rangeQuerySchema = z.object({ range: queryText });
+export const eventsQuerySchema = z.object({ range: queryText, limit: queryText.transform(parseLimit) });
+export const historyQuerySchema = z.object({ limit: z.unknown().optional().transform(parseLimit) });
+export const clusterQuerySchema = z.object({ secrets: queryFlag });
+
+// Path parameters.
+
+export const subjectPathSchema = z.object({ subject: z.string() });
+export const namePathSchema = z.object({ name: z.string() });
+
+// Bodies. These schemas check only the shape; the services validate the values and report all errors together.
 
 const text = z.string().max(100_000);
 const texts = z.array(text).max(10_000);

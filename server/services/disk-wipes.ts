@@ -1,47 +1,57 @@
 import { randomBytes } from "node:crypto";
 import type { DiskContent, DiskIdentity } from "../../common/contract.ts";
-import type { OpenCore } from "../core.ts";
 import { systemClock } from "../lib/clock.ts";
 import { AppError } from "../lib/errors.ts";
 import type { WipeDisksAnswer, WipeDisksRequest } from "../model/wipe-orders.ts";
 import type { StorageChange } from "../model/boot-event.ts";
 import type { ClusterNode } from "../model/node.ts";
+import { nodeNamed } from "../model/node-lookup.ts";
+import type { ServiceDeps } from "./deps.ts";
 
-type Parts = Pick<OpenCore, "directory" | "tracker" | "storage" | "wipeOrders">;
+type Deps = Pick<ServiceDeps, "directory" | "tracker" | "storage" | "wipeOrders">;
 
-/** Orders disks of a node to be emptied by its next boot, or takes that back. @throws AppError, and nothing is ordered */
-export async function wipeDisks(core: Parts, request: WipeDisksRequest): Promise<WipeDisksAnswer> {
-  const { directory, wipeOrders } = core;
-  const node = directory.byName(request.node);
-  if (node === undefined)
-    throw new AppError("not-found", `there is no node ${request.node}`, { hint: "provision list-nodes" });
-  const dryRun = request.dryRun === true;
-  if (request.cancel === true) {
-    const disks = wipeOrders.pending(node.id)?.disks ?? [];
-    if (disks.length === 0) throw new AppError("not-found", `nothing is ordered to be wiped on ${node.name}`);
-    if (!dryRun && (await wipeOrders.cancel(node.id)))
-      record(core, node, { change: "wipe-cancelled", message: "no disk is to be wiped any more" });
-    return { node: node.name, dryRun, cancelled: true, disks: [] };
+/** Schedules a node's disks to be wiped at its next boot. */
+export class DiskWipeService {
+  readonly #deps: Deps;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
   }
-  const disks = chosenDisks(await knownDisks(core, node), request.disks ?? [], node.name);
-  if (!dryRun) {
-    const id = randomBytes(8).toString("hex");
-    const identities = disks.map(({ bytes, serial, path }): DiskIdentity => ({
-      bytes,
-      ...(serial === undefined ? {} : { serial }),
-      ...(path === undefined ? {} : { path }),
-    }));
-    await wipeOrders.order(node.id, { id, disks: identities, nowMs: systemClock.nowMs() });
-    const names = disks
-      .map(({ name, serial }) => (serial === undefined ? name : `${name} (${serial})`))
-      .join(", ");
-    record(core, node, { change: "wipe-ordered", message: `to be wiped by its next boot: ${names}` });
+
+  /** Schedules a wipe, or cancels the pending one. @throws AppError, and nothing is changed */
+  async request(request: WipeDisksRequest): Promise<WipeDisksAnswer> {
+    const deps = this.#deps;
+    const { directory, wipeOrders } = deps;
+    const node = nodeNamed(request.node, directory);
+    const dryRun = request.dryRun === true;
+    if (request.cancel === true) {
+      const disks = wipeOrders.pending(node.id)?.disks ?? [];
+      if (disks.length === 0)
+        throw new AppError("not-found", `nothing is ordered to be wiped on ${node.name}`);
+      if (!dryRun && (await wipeOrders.cancel(node.id)))
+        record(deps, node, { change: "wipe-cancelled", message: "no disk is to be wiped any more" });
+      return { node: node.name, dryRun, cancelled: true, disks: [] };
+    }
+    const disks = chosenDisks(await knownDisks(deps, node), request.disks ?? [], node.name);
+    if (!dryRun) {
+      const id = randomBytes(8).toString("hex");
+      const identities = disks.map(({ bytes, serial, path }): DiskIdentity => ({
+        bytes,
+        ...(serial === undefined ? {} : { serial }),
+        ...(path === undefined ? {} : { path }),
+      }));
+      await wipeOrders.order(node.id, { id, disks: identities, nowMs: systemClock.nowMs() });
+      const names = disks
+        .map(({ name, serial }) => (serial === undefined ? name : `${name} (${serial})`))
+        .join(", ");
+      record(deps, node, { change: "wipe-ordered", message: `to be wiped by its next boot: ${names}` });
+    }
+    return { node: node.name, dryRun, cancelled: false, disks };
   }
-  return { node: node.name, dryRun, cancelled: false, disks };
 }
 
 /** As last told: by what minds the disks, or with the hardware. */
-async function knownDisks({ storage, tracker }: Parts, node: ClusterNode): Promise<readonly DiskContent[]> {
+async function knownDisks({ storage, tracker }: Deps, node: ClusterNode): Promise<readonly DiskContent[]> {
   const report = await storage.reportOf(node.id);
   if (report !== undefined && report.disks.length > 0) return report.disks;
   const hardware = (await tracker.hardwareOf([node.id])).get(node.id);
@@ -82,7 +92,7 @@ function chosenDisks(known: readonly DiskContent[], wanted: readonly string[], n
   return chosen;
 }
 
-function record({ tracker }: Parts, node: ClusterNode, change: StorageChange): void {
+function record({ tracker }: Deps, node: ClusterNode, change: StorageChange): void {
   const subject = tracker.subjectOf(node);
   if (subject !== undefined)
     tracker.record({ kind: "storage", ...subject, atMs: systemClock.nowMs(), ...change });

@@ -1,0 +1,207 @@
+import type { z } from "zod";
+import { readClusterAside } from "../inventory/file/read-aside.ts";
+import { writeCluster } from "../inventory/file/write-cluster.ts";
+import type { Described } from "../inventory/former.ts";
+import { toErrorDetail } from "../lib/errors.ts";
+import * as requests from "./request-schemas.ts";
+import * as responses from "./response-schemas.ts";
+import type { RouteKey } from "./route-key.ts";
+import { eventRoute, jsonRoute, listRoute, type Route } from "./route.ts";
+
+/** The admin API. `server.ts` registers these routes with express, and the CLI's client takes its types from them. */
+export const routes = {
+  "GET /api/status": jsonRoute({
+    response: responses.statusSchema,
+    handler: (_, { status }) => status.get(),
+  }),
+  "GET /api/check": jsonRoute({
+    response: responses.checkSchema,
+    handler: async (_, { inventory }) => ({ faults: (await inventory.faults()).map(toErrorDetail) }),
+  }),
+  "POST /api/snapshot": jsonRoute({
+    response: responses.snapshotSchema,
+    handler: (_, { snapshots }) => snapshots.create(),
+  }),
+
+  // Nodes and groups
+  "GET /api/nodes": listRoute({
+    request: requests.rangeQuerySchema,
+    field: "nodes",
+    item: responses.nodeSchema,
+    handler: ({ range }, { queries }) => queries.nodes(range),
+  }),
+  "GET /api/nodes?brief=1": listRoute({
+    request: requests.rangeQuerySchema,
+    field: "nodes",
+    item: responses.briefNodeSchema,
+    handler: ({ range }, { queries }) => queries.briefNodes(range),
+  }),
+  "GET /api/origins": listRoute({
+    request: requests.rangeQuerySchema,
+    field: "nodes",
+    item: responses.nodeOriginsSchema,
+    handler: ({ range }, { queries }) => queries.origins(range),
+  }),
+  "GET /api/groups": jsonRoute({
+    response: responses.groupsSchema,
+    handler: (_, { queries }) => ({ groups: queries.groups() }),
+  }),
+  "POST /api/nodes": jsonRoute({
+    request: requests.addNodesSchema,
+    response: responses.changeSchema,
+    handler: (request, { inventory, author }) => inventory.addNodes(request, author),
+  }),
+  "PATCH /api/nodes": jsonRoute({
+    request: requests.setNodesSchema,
+    response: responses.changeSchema,
+    handler: (request, { inventory, author }) => inventory.setNodes(request, author),
+  }),
+  "DELETE /api/nodes": jsonRoute({
+    request: requests.removeNodesSchema,
+    response: responses.changeSchema,
+    handler: (request, { inventory, author }) => inventory.removeNodes(request, author),
+  }),
+  "POST /api/groups": jsonRoute({
+    request: requests.setGroupSchema,
+    response: responses.changeSchema,
+    handler: (request, { inventory, author }) => inventory.addGroup(request, author),
+  }),
+  "PATCH /api/groups": jsonRoute({
+    request: requests.setGroupSchema,
+    response: responses.changeSchema,
+    handler: (request, { inventory, author }) => inventory.setGroup(request, author),
+  }),
+  "DELETE /api/groups": jsonRoute({
+    request: requests.removeGroupSchema,
+    response: responses.changeSchema,
+    handler: (request, { inventory, author }) => inventory.removeGroup(request, author),
+  }),
+
+  // The cluster file and the history
+  "GET /api/cluster": jsonRoute({
+    request: requests.clusterQuerySchema,
+    response: responses.clusterSchema,
+    handler: async ({ secrets = false }, { inventory }) => ({
+      text: writeCluster(await inventory.describe(), { secrets }),
+    }),
+  }),
+  "POST /api/cluster/plan": jsonRoute({
+    request: requests.planSchema,
+    response: responses.planSchema,
+    handler: (request, { inventory }) => inventory.plan(described(request)),
+  }),
+  "POST /api/cluster/apply": jsonRoute({
+    request: requests.applySchema,
+    response: responses.planSchema,
+    handler: ({ text, file, ...options }, { inventory, author }) =>
+      inventory.apply(described({ text, file }), options, author),
+  }),
+  "GET /api/history": jsonRoute({
+    request: requests.historyQuerySchema,
+    response: responses.historySchema,
+    handler: async ({ limit }, { history }) => ({ changes: await history.list(limit) }),
+  }),
+  "POST /api/rollback": jsonRoute({
+    request: requests.rollbackSchema,
+    response: responses.planSchema,
+    handler: (request, { inventory, author }) => inventory.rollback(request, author),
+  }),
+
+  // Images
+  "GET /api/images": jsonRoute({
+    response: responses.imagesSchema,
+    handler: async (_, { images }) => ({ images: await images.list() }),
+  }),
+  "POST /api/images/promote": jsonRoute({
+    request: requests.promoteImageSchema,
+    response: responses.imageChangeSchema,
+    handler: (request, { images }) => images.promote(request),
+  }),
+  "POST /api/images/rollback": jsonRoute({
+    request: requests.rollbackImageSchema,
+    response: responses.imageChangeSchema,
+    handler: (request, { images }) => images.rollback(request),
+  }),
+  "POST /api/images/collect": jsonRoute({
+    request: requests.collectImagesSchema,
+    response: responses.imageChangeSchema,
+    handler: (request, { images }) => images.collect(request),
+  }),
+  "DELETE /api/images": jsonRoute({
+    request: requests.removeImageSchema,
+    response: responses.imageChangeSchema,
+    handler: (request, { images }) => images.remove(request),
+  }),
+
+  // Jobs and disks
+  "GET /api/job-rules": jsonRoute({
+    request: requests.rangeQuerySchema,
+    response: responses.jobRulesSchema,
+    handler: ({ range }, { jobRules }) => jobRules.list(range),
+  }),
+  "POST /api/job-rules": jsonRoute({
+    request: requests.jobRulesSchema,
+    response: responses.changeSchema,
+    handler: (request, { jobRules, author }) => jobRules.change(request, author.user),
+  }),
+  "POST /api/wipe-disks": jsonRoute({
+    request: requests.wipeDisksSchema,
+    response: responses.wipeDisksSchema,
+    handler: (request, { diskWipes }) => diskWipes.request(request),
+  }),
+
+  // Boots
+  "GET /api/leases": listRoute({
+    field: "leases",
+    item: responses.leaseSchema,
+    handler: (_, { leases }) => leases.list(),
+  }),
+  "GET /api/discovered": jsonRoute({
+    response: responses.discoveredSchema,
+    handler: (_, { discovery }) => ({ machines: discovery.list() }),
+  }),
+  "GET /api/events": jsonRoute({
+    request: requests.eventsQuerySchema,
+    response: responses.eventsSchema,
+    handler: async ({ limit, range }, { events }) => ({ events: await events.recent(limit, range) }),
+  }),
+  "GET /api/events/stream": eventRoute({
+    request: requests.rangeQuerySchema,
+    response: responses.eventSchema,
+    handler: ({ range }, { events }) => events.feed(range),
+  }),
+  "GET /api/why/:subject": jsonRoute({
+    request: requests.subjectPathSchema,
+    response: responses.whySchema,
+    handler: ({ subject }, { diagnose }) => diagnose.why(subject),
+  }),
+  "GET /api/render/:name": jsonRoute({
+    request: requests.namePathSchema,
+    response: responses.renderSchema,
+    handler: ({ name }, { render }) => render.node(name),
+  }),
+} satisfies Record<RouteKey, Route>;
+
+function described({ text, file }: { text: string; file: string }): Described {
+  return { text, read: () => readClusterAside(text, file) };
+}
+
+type Routes = typeof routes;
+
+export type EventRouteKey = {
+  [Key in keyof Routes]: Routes[Key]["kind"] extends "events" ? Key : never;
+}[keyof Routes];
+
+export type JsonRouteKey = Exclude<keyof Routes, EventRouteKey>;
+
+export type RouteRequest<Key extends keyof Routes> = z.output<NonNullable<Routes[Key]["request"]>>;
+
+export type RouteResponse<Key extends keyof Routes> = z.output<Routes[Key]["response"]>;
+
+/** The argument list for a route's request: empty if it takes none, optional if all its fields are. */
+export type RequestArguments<Key extends keyof Routes> =
+  RouteRequest<Key> extends undefined
+    ? []
+    : Record<string, never> extends RouteRequest<Key>
+      ? [request?: RouteRequest<Key>]
+      : [request: RouteRequest<Key>];

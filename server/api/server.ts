@@ -1,0 +1,71 @@
+import express, { type Express, json, type Request, type Response, Router } from "express";
+import { checked } from "../http/checked.ts";
+import { problemHandler } from "../http/problem.ts";
+import { AppError } from "../lib/errors.ts";
+import type { Log } from "../lib/log.ts";
+import type { Services } from "../services/services.ts";
+import type { Author } from "../store/history-store.ts";
+import { streamEvents } from "./event-stream.ts";
+import { streamList } from "./list-stream.ts";
+import { type Method, parseRouteKey } from "./route-key.ts";
+import type { Route, RouteContext } from "./route.ts";
+import { routes } from "./routes.ts";
+
+/** Creates the express application for the route table. It has no authentication: serve it on a local socket only. */
+export function createApi(services: Services, log: Log): Express {
+  const app = express();
+  app.disable("x-powered-by");
+  app.use(json({ limit: "32mb" }));
+  app.use(createRouter(services));
+  app.use((request) => {
+    throw new AppError("not-found", `there is no ${request.method} ${request.path}`);
+  });
+  app.use(problemHandler(log));
+  return app;
+}
+
+function createRouter(services: Services): Router {
+  const router = Router();
+  const entries = Object.entries<Route>(routes)
+    .map(([key, route]) => ({ ...parseRouteKey(key), route }))
+    .toSorted((left, right) => right.fixedQuery.length - left.fixedQuery.length);
+  for (const { method, path, fixedQuery, route } of entries) {
+    router[method.toLowerCase() as Lowercase<Method>](path, async (request, response, next) => {
+      if (fixedQuery.some(([name, value]) => request.query[name] !== value)) return next();
+      const input =
+        route.request === undefined ? undefined : checked(route.request, rawInput(method, request));
+      await respond(route, input, { ...services, author: requestAuthor(request) }, response);
+    });
+  }
+  return router;
+}
+
+async function respond(
+  route: Route,
+  input: unknown,
+  context: RouteContext,
+  response: Response,
+): Promise<void> {
+  switch (route.kind) {
+    case "json":
+      return void response.json(await route.handler(input, context));
+    case "list":
+      return streamList(response, route.field, await route.handler(input, context));
+    case "events":
+      return streamEvents(response, await route.handler(input, context));
+  }
+}
+
+function rawInput(method: Method, { query, body, params }: Request): unknown {
+  const fields: unknown = method === "GET" ? query : body;
+  return Object.keys(params).length === 0 ? fields : { ...(fields as object), ...params };
+}
+
+/** Returns the user and command that the client reports. Only root and one group can open the socket. */
+function requestAuthor(request: Request): Author {
+  const header = (name: string): string => {
+    const value = request.get(name) ?? "";
+    return /^[ -~]{1,100}$/.test(value) ? value : "unknown";
+  };
+  return { user: header("x-provision-user"), command: header("x-provision-command") };
+}

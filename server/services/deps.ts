@@ -1,0 +1,52 @@
+import type { BootDesk } from "../boot/boot-desk.ts";
+import type { BootUrls } from "../boot/boot-urls.ts";
+import type { Config } from "../config/config.ts";
+import type { Inventory } from "../inventory/inventory.ts";
+import type { PartStatus } from "../model/answers.ts";
+import type { LoaderKind } from "../model/arch.ts";
+import type { Directory } from "../model/directory.ts";
+import type { HeadFault } from "../model/head-fault.ts";
+import type { ImageCatalog } from "../model/image.ts";
+import type { ClusterNode, Lease } from "../model/node.ts";
+import type { OverlayFile } from "../nodeconfig/overlay-file.ts";
+import type { BootStore } from "../store/boot-store.ts";
+import type { Database } from "../store/database.ts";
+import type { HistoryStore } from "../store/history-store.ts";
+import type { JobRulesTable } from "../store/job-rules-table.ts";
+import type { LeaseLog } from "../store/leases/lease-log.ts";
+import type { WipeOrders } from "../store/wipe-orders.ts";
+import type { StorageWatch } from "../tracker/storage-watch.ts";
+import type { Tracker } from "../tracker/tracker.ts";
+
+/** State that exists only while the head's network servers run. */
+export type RunningHead = {
+  startedAtMs: number;
+  parts: () => readonly PartStatus[];
+  leases: () => readonly Lease[];
+  /** Returns the problems of the head's servers that would stop a boot. */
+  faults: () => readonly HeadFault[];
+};
+
+/** The components that services are built on. Each service picks the ones it uses. */
+export type ServiceDeps = {
+  config: Config;
+  database: Database;
+  directory: Directory;
+  inventory: Inventory;
+  history: HistoryStore;
+  tracker: Tracker;
+  catalog: ImageCatalog;
+  desk: BootDesk;
+  urls: BootUrls;
+  leaseLog: LeaseLog;
+  bootStore: BootStore;
+  storage: StorageWatch;
+  wipeOrders: WipeOrders;
+  jobRules: JobRulesTable;
+  /** Returns the loader of a node, or the one for unknown machines. */
+  loaderFor: (node: ClusterNode | undefined) => LoaderKind;
+  /** Renders a node's overlay. Without a boot token the result is a preview that cannot be booted. */
+  overlay: (node: ClusterNode, token?: string) => Promise<readonly OverlayFile[]>;
+  /** Returns undefined when a command has opened the store because no head is running. */
+  running: () => RunningHead | undefined;
+};

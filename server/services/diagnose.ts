@@ -1,0 +1,75 @@
+import { diskFaults } from "../boot/head-faults.ts";
+import { systemClock } from "../lib/clock.ts";
+import { AppError } from "../lib/errors.ts";
+import { parseMac } from "../lib/mac.ts";
+import type { WhyAnswer } from "../model/answers.ts";
+import { debianLoaderDirectories } from "../model/arch.ts";
+import { storageFindings } from "../model/storage-word.ts";
+import { linkTroubles } from "../tracker/bond-changes.ts";
+import { diagnose } from "../tracker/diagnosis.ts";
+import type { ServiceDeps } from "./deps.ts";
+
+type Deps = Pick<
+  ServiceDeps,
+  "config" | "directory" | "tracker" | "bootStore" | "desk" | "storage" | "loaderFor" | "running"
+>;
+
+/** Explains how far a boot got and why it stopped. */
+export class DiagnoseService {
+  readonly #deps: Deps;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Diagnoses the last boot of a node or an unknown machine. `subject` is a node name or a MAC address.
+   * @throws AppError("not-found") if it is neither
+   */
+  async why(subject: string): Promise<WhyAnswer> {
+    const deps = this.#deps;
+    const running = deps.running();
+    const { directory, tracker } = deps;
+    const mac = parseMac(subject);
+    const node = directory.byName(subject) ?? (mac === undefined ? undefined : directory.byMac(mac));
+    if (node === undefined && mac === undefined) {
+      throw new AppError("not-found", `there is no node ${subject}, and it is no MAC address`, {
+        hint: "provision list-nodes",
+      });
+    }
+    await tracker.flush();
+    const boot = node === undefined ? tracker.lastBootOf(mac ?? ("" as never)) : tracker.lastBootOf(node);
+    const events = boot === undefined ? [] : await deps.bootStore.eventsOfBoot(boot.id);
+    const state = node === undefined ? undefined : tracker.stateOf(node);
+    const before = node === undefined ? undefined : deps.desk.placeOf(node);
+    const machine = tracker.discovered().find((seen) => seen.mac === mac);
+    const answer = diagnose({
+      subject: node?.name ?? mac ?? subject,
+      phase: state?.phase ?? (mac === undefined ? "new" : tracker.phaseOfMachine(mac)),
+      phaseSinceMs: state?.phaseSinceMs ?? 0,
+      ...(node === undefined
+        ? {}
+        : { node, linkTroubles: linkTroubles(tracker.bondsOf(node), tracker.missingPortsOf(node)) }),
+      ...(machine === undefined ? {} : { machine }),
+      ...(state?.lastHeartbeatMs === undefined ? {} : { lastHeartbeatMs: state.lastHeartbeatMs }),
+      ...(before === undefined ? {} : { before }),
+      events: events.map((recorded) => recorded.event),
+      headFaults: [
+        ...(running?.faults() ?? []),
+        ...(node === undefined
+          ? []
+          : diskFaults(
+              deps.desk.planOf(node),
+              [deps.config.loaderDirectory, ...debianLoaderDirectories],
+              deps.loaderFor(node),
+            )),
+      ],
+      unknownMachines: tracker.discovered(),
+      headRuns: running !== undefined,
+      nowMs: systemClock.nowMs(),
+    });
+    const standing = node === undefined ? undefined : deps.storage.standingOf(node.id);
+    if (standing === undefined) return answer;
+    return { ...answer, findings: [...answer.findings, ...storageFindings(standing)] };
+  }
+}

@@ -1,0 +1,23 @@
+import type { DiscoveredAnswerMachine } from "../model/answers.ts";
+import { relayPortText } from "../model/machine-identity.ts";
+import type { DiscoveredMachine } from "../model/node.ts";
+import type { ServiceDeps } from "./deps.ts";
+
+type Deps = Pick<ServiceDeps, "tracker">;
+
+/** Lists the machines that tried to boot and are not in the inventory. */
+export class DiscoveryService {
+  readonly #deps: Deps;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  list(): DiscoveredAnswerMachine[] {
+    return this.#deps.tracker.discovered().map(machineAnswer);
+  }
+}
+
+function machineAnswer({ relayPort, ...machine }: DiscoveredMachine): DiscoveredAnswerMachine {
+  return { ...machine, ...(relayPort === undefined ? {} : { relayPort: relayPortText(relayPort) }) };
+}

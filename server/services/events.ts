@@ -1,0 +1,56 @@
+import type { EventAnswer } from "../model/answers.ts";
+import type { RecordedEvent } from "../model/boot-record.ts";
+import type { Directory } from "../model/directory.ts";
+import { nodesOfRange } from "../model/node-lookup.ts";
+import { textOf } from "../tracker/event-text.ts";
+import type { ServiceDeps } from "./deps.ts";
+
+type Deps = Pick<ServiceDeps, "directory" | "tracker" | "bootStore">;
+
+/** Calls `listener` for each new event. Returns a function that unsubscribes. */
+export type EventFeed = (listener: (event: EventAnswer) => void) => () => void;
+
+/** Reads boot events. Without a range, the events of all machines are included, unknown ones too. */
+export class EventService {
+  readonly #deps: Deps;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /** Returns the last `limit` events, oldest first. @throws AppError if the range is invalid */
+  async recent(limit: number, range?: string): Promise<EventAnswer[]> {
+    const { directory, tracker, bootStore } = this.#deps;
+    const nodeIds = this.#nodeIds(range);
+    await tracker.flush();
+    const events = await bootStore.newestEvents(limit, nodeIds);
+    return events.map((recorded) => eventAnswer(recorded, directory));
+  }
+
+  /** Returns a feed of future events. The range is resolved once, now. @throws AppError if it is invalid */
+  feed(range?: string): EventFeed {
+    const { directory, tracker } = this.#deps;
+    const nodeIds = this.#nodeIds(range);
+    const wanted = nodeIds === undefined ? undefined : new Set<number | undefined>(nodeIds);
+    return (listener) =>
+      tracker.subscribe((recorded) => {
+        if (wanted === undefined || wanted.has(recorded.nodeId)) listener(eventAnswer(recorded, directory));
+      });
+  }
+
+  #nodeIds(range: string | undefined): number[] | undefined {
+    return range === undefined ? undefined : nodesOfRange(range, this.#deps.directory).map(({ id }) => id);
+  }
+}
+
+function eventAnswer(recorded: RecordedEvent, directory: Directory): EventAnswer {
+  const { nodeId, ...event } = recorded.event;
+  const node = nodeId === undefined ? directory.byMac(event.mac) : directory.byId(nodeId);
+  return {
+    ...event,
+    sequence: recorded.sequence,
+    boot: recorded.bootId,
+    ...(node === undefined ? {} : { node: node.name }),
+    text: textOf(recorded.event),
+  };
+}

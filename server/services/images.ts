@@ -1,0 +1,57 @@
+import { ImageLibrary } from "../image/library.ts";
+import { systemClock } from "../lib/clock.ts";
+import type {
+  CollectImagesRequest,
+  ImageAnswer,
+  ImageChangeAnswer,
+  PromoteImageRequest,
+  RemoveImageRequest,
+  RollbackImageRequest,
+} from "../model/answers.ts";
+import { currentTag } from "../model/image-reference.ts";
+import { type ImageUseDeps, imageUses } from "./image-uses.ts";
+
+/** Number of untagged versions of each image that `collect` retains by default. */
+const defaultKeep = 3;
+
+/** Lists, tags and removes the versions in the image store. */
+export class ImageService {
+  readonly #deps: ImageUseDeps;
+  readonly #library: ImageLibrary;
+
+  constructor(deps: ImageUseDeps) {
+    this.#deps = deps;
+    this.#library = new ImageLibrary({
+      store: deps.config.imageStore,
+      catalog: deps.catalog,
+      clock: systemClock,
+      uses: () => imageUses(deps),
+    });
+  }
+
+  /** Returns every version with the groups and nodes that use it. */
+  async list(): Promise<ImageAnswer[]> {
+    const uses = await imageUses(this.#deps);
+    return this.#deps.catalog.list().map((image) => ({ ...image, users: uses.ofVersion(image) }));
+  }
+
+  /** Moves a tag to a version. */
+  promote({ reference, tag = currentTag, dryRun = false }: PromoteImageRequest): ImageChangeAnswer {
+    return this.#library.promote(reference, tag, dryRun);
+  }
+
+  /** Moves a tag back to its previous version. */
+  rollback({ name, tag = currentTag, dryRun = false }: RollbackImageRequest): ImageChangeAnswer {
+    return this.#library.rollback(name, tag, dryRun);
+  }
+
+  /** Removes an image, a version or a tag. */
+  remove({ reference, dryRun = false }: RemoveImageRequest): Promise<ImageChangeAnswer> {
+    return this.#library.remove(reference, dryRun);
+  }
+
+  /** Removes old versions that are neither tagged nor in use. */
+  collect({ name, keep = defaultKeep, dryRun = false }: CollectImagesRequest): Promise<ImageChangeAnswer> {
+    return this.#library.collect(name, keep, dryRun);
+  }
+}

@@ -1,0 +1,92 @@
+import { isUtf8 } from "node:buffer";
+import { type Asker, ipxeAsker } from "../boot/boot-script.ts";
+import { previewOptions, previewProxy } from "../dhcp/preview.ts";
+import { formatSubnet } from "../lib/ipv4.ts";
+import { parseMac } from "../lib/mac.ts";
+import type { LoaderKind } from "../model/arch.ts";
+import { networkOf } from "../model/network.ts";
+import { nodeNamed } from "../model/node-lookup.ts";
+import type { ClusterNode } from "../model/node.ts";
+import type { RenderAnswer } from "../model/render-answer.ts";
+import type { ServiceDeps } from "./deps.ts";
+
+type Deps = Pick<ServiceDeps, "config" | "directory" | "desk" | "urls" | "loaderFor" | "overlay">;
+
+/** Previews what a node receives when it boots. */
+export class RenderService {
+  readonly #deps: Deps;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /** Returns the DHCP options, boot script, kernel arguments and overlay files of a node. @throws AppError("not-found") */
+  async node(name: string): Promise<RenderAnswer> {
+    const deps = this.#deps;
+    const { directory, desk } = deps;
+    const node = nodeNamed(name, directory);
+    const { reference, image, root } = desk.planOf(node);
+    const [mac = parseMac("00:00:00:00:00:00") ?? ("" as never)] = node.macs;
+    const files = await deps.overlay(node);
+    return {
+      node: node.name,
+      image: image === undefined ? reference : `${image.name}@${image.version}`,
+      ...networkText(node, deps),
+      dhcp: dhcpPreviews(node, deps),
+      bootScript: desk.preview(node, askerOf(deps.loaderFor(node))),
+      kernelArguments: image === undefined ? "" : desk.argumentsOf({ mac }, node, { image, root }).join(" "),
+      files: files.map((file) => ({
+        path: file.place === "root" ? file.path : `initrd:${file.path}`,
+        mode: file.mode.toString(8).padStart(4, "0"),
+        bytes: file.content.length,
+        secret: file.secret,
+        ...(file.secret || file.path.endsWith(".mjs") || !isUtf8(file.content)
+          ? {}
+          : { text: Buffer.from(file.content).toString("utf8") }),
+      })),
+    };
+  }
+}
+
+/** As whom a node's loader asks when it came by TFTP, as most do. */
+function askerOf(kind: LoaderKind): Asker {
+  switch (kind) {
+    case "ipxe": {
+      return ipxeAsker;
+    }
+    case "grub":
+    case "shim": {
+      return { ...ipxeAsker, dialect: "grub", via: "tftp" };
+    }
+    case "pxelinux": {
+      return { ...ipxeAsker, dialect: "pxelinux" };
+    }
+  }
+}
+
+function networkText(node: ClusterNode, { config }: Deps): { network?: string } {
+  const network = networkOf(node.ip, config.networks);
+  return network === undefined ? {} : { network: `${formatSubnet(network.subnet)} on ${network.wire}` };
+}
+
+/**
+ * What DHCP gives to each client of a node: both kinds of PC firmware, iPXE, and, where the head gives out addresses, the
+ * running system.
+ */
+function dhcpPreviews(node: ClusterNode, { config, urls, loaderFor, directory }: Deps): RenderAnswer["dhcp"] {
+  const site = { ...config, urls, loaderFor };
+  const [bios = [], uefi = []] = ["bios", "uefi-x64"].map((firmware) =>
+    (config.dhcp.mode === "proxy"
+      ? previewProxy(node, site, firmware)
+      : previewOptions(node, { site, directory }, firmware)
+    ).map(({ client, options }) => ({
+      client: client === "firmware" ? `firmware (${firmware})` : client,
+      options: options.map(({ code, name, value, from }) => ({
+        name: code === undefined ? name : `${code} ${name}`,
+        value,
+        ...(from === undefined ? {} : { from }),
+      })),
+    })),
+  );
+  return [...bios.slice(0, 1), ...uefi];
+}

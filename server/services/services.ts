@@ -1,0 +1,50 @@
+import type { Inventory } from "../inventory/inventory.ts";
+import type { HistoryStore } from "../store/history-store.ts";
+import type { ServiceDeps } from "./deps.ts";
+import { DiagnoseService } from "./diagnose.ts";
+import { DiscoveryService } from "./discovery.ts";
+import { DiskWipeService } from "./disk-wipes.ts";
+import { EventService } from "./events.ts";
+import { ImageService } from "./images.ts";
+import { InventoryQueryService } from "./inventory-queries.ts";
+import { JobRuleService } from "./job-rules.ts";
+import { LeaseService } from "./leases.ts";
+import { RenderService } from "./render.ts";
+import { SnapshotService } from "./snapshots.ts";
+import { StatusService } from "./status.ts";
+
+/** Every use case of the head. Services take and return typed values and know nothing of flags, HTTP or terminals. */
+export type Services = {
+  inventory: Inventory;
+  history: HistoryStore;
+  queries: InventoryQueryService;
+  status: StatusService;
+  diagnose: DiagnoseService;
+  render: RenderService;
+  images: ImageService;
+  jobRules: JobRuleService;
+  diskWipes: DiskWipeService;
+  leases: LeaseService;
+  discovery: DiscoveryService;
+  events: EventService;
+  snapshots: SnapshotService;
+};
+
+export function createServices(deps: ServiceDeps): Services {
+  const leases = new LeaseService(deps);
+  return {
+    inventory: deps.inventory,
+    history: deps.history,
+    queries: new InventoryQueryService(deps),
+    status: new StatusService(deps, leases),
+    diagnose: new DiagnoseService(deps),
+    render: new RenderService(deps),
+    images: new ImageService(deps),
+    jobRules: new JobRuleService(deps),
+    diskWipes: new DiskWipeService(deps),
+    leases,
+    discovery: new DiscoveryService(deps),
+    events: new EventService(deps),
+    snapshots: new SnapshotService(deps),
+  };
+}
