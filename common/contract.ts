@@ -1,5 +1,5 @@
 /**
- * What a node and the head say to each other over HTTP. The only file of the agent that the head may import.
+ * What a node and the head say to each other over HTTP.
  *
  * Every request of a node goes below `PROVISION_URL` (`http://HEAD:PORT/node/ID`, whatever the node is called by then) and carries
  * `Authorization: Bearer SECRET`.
@@ -151,15 +151,15 @@ export type AgentConfig = {
 export type StorageConfig = {
   /** 64 hexadecimal digits, of this node of this cluster: all that is made on its disks carries values derived from it. */
   mark: string;
-  disks: Readonly<Record<string, DiskWanted>>;
+  disks: Readonly<Record<string, DiskSelector>>;
   arrays: Readonly<Record<string, ArrayWanted>>;
   /** By mount point, or by a name for swap. */
   filesystems: Readonly<Record<string, FileSystemWanted>>;
   wipe?: WipeOrder;
 };
 
-/** Disks: all that fit every word. */
-export type DiskWanted = {
+/** Selects the disks that match every given field. `count` is the number that must match. */
+export type DiskSelector = {
   /** As in /dev/disk/by-path, `*` and `?` as wildcards. */
   path?: string;
   serial?: string;

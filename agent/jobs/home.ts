@@ -5,7 +5,7 @@ import { type LocalRequest, refuse } from "../local/server.ts";
 import type { Peers } from "../peers/channel.ts";
 import type { PlacementRequest } from "../placement/request.ts";
 import { type HeldPlace, type JobHost, noPlace } from "./host.ts";
-import { namesInRange, UnknownMembers } from "./member-range.ts";
+import { MemberRangeError, namesInRange } from "./member-range.ts";
 import { decodeProcessSpec } from "./process-spec.ts";
 import {
   type JobListener,
@@ -32,6 +32,8 @@ export type HomeParts = {
   /** What a job of this command took at most, of which its user had not said what it needs. */
   learn: (uid: number, command: string, peakMiB: number) => void;
   members: () => readonly Member[];
+  /** Includes the members that are down. */
+  allMembers: () => readonly Member[];
   /** Whether a directory is the same one on every node. */
   isShared: (directory: string) => boolean;
   /** Keeps the place up to date with what the process has taken, and ends it when that is no more. */
@@ -105,10 +107,13 @@ export class JobHome {
     try {
       const members = this.#parts.members();
       if (nodes === undefined && exclude.length === 0) return null;
-      const names = nodes === undefined ? members.map(({ name }) => name) : namesInRange(nodes, members);
+      const names =
+        nodes === undefined
+          ? members.map(({ name }) => name)
+          : namesInRange(nodes, members, this.#parts.allMembers());
       return names.filter((name) => !exclude.includes(name));
     } catch (error) {
-      if (!(error instanceof UnknownMembers)) throw error;
+      if (!(error instanceof MemberRangeError)) throw error;
       refuse(connection, error.message);
       return undefined;
     }

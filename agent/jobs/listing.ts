@@ -1,12 +1,13 @@
+import { foldNames } from "../../common/fold-names.ts";
 import type { Member } from "../../common/membership.ts";
+import { formatClockDuration } from "../../common/time.ts";
 import type { JobRecord } from "./job-record.ts";
 import { frame } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
 import { type LocalRequest, refuse } from "../local/server.ts";
 import type { Channel, Peers } from "../peers/channel.ts";
-import { foldMembers } from "./fold.ts";
 import type { JobHost } from "./host.ts";
-import { namesInRange, UnknownMembers } from "./member-range.ts";
+import { MemberRangeError, namesInRange } from "./member-range.ts";
 
 export type ListingParts = {
   node: string;
@@ -14,6 +15,8 @@ export type ListingParts = {
   peers: Peers;
   /** Those that may be alive. */
   members: () => readonly Member[];
+  /** Includes the members that are down. */
+  allMembers: () => readonly Member[];
   /** Rejects when the signal aborts. */
   sleep: (ms: number) => Promise<unknown>;
   nowMs: () => number;
@@ -36,15 +39,17 @@ export class JobListing {
   }
 
   async list(connection: LocalConnection, request: LocalRequest): Promise<void> {
-    const { node, host, members, nowMs } = this.#parts;
+    const { node, host, members, allMembers, nowMs } = this.#parts;
     const { uid } = connection.caller;
     let asked = members();
     try {
       const names =
-        typeof request["nodes"] === "string" ? new Set(namesInRange(request["nodes"], asked)) : undefined;
+        typeof request["nodes"] === "string"
+          ? new Set(namesInRange(request["nodes"], asked, allMembers()))
+          : undefined;
       asked = asked.filter(({ name }) => names?.has(name) ?? true);
     } catch (error) {
-      if (!(error instanceof UnknownMembers)) throw error;
+      if (!(error instanceof MemberRangeError)) throw error;
       refuse(connection, error.message);
       return;
     }
@@ -62,7 +67,7 @@ export class JobListing {
       frame.text,
       request["json"] === true ? `${JSON.stringify(jobs)}\n` : jobTable(jobs, nowMs()),
     );
-    if (silent.length > 0) connection.send(frame.note, `mps: no answer from ${foldMembers(silent)}\n`);
+    if (silent.length > 0) connection.send(frame.note, `mps: no answer from ${foldNames(silent)}\n`);
     connection.send(frame.done, Uint8Array.of(0));
     connection.hangUp();
   }
@@ -158,8 +163,8 @@ export function jobTable(jobs: readonly JobRecord[], nowMs: number): string {
     id,
     user,
     home,
-    durationText(Math.max(0, nowMs - startedAtMs) / 1000),
-    durationText(cpuSeconds),
+    formatClockDuration(Math.max(0, nowMs - startedAtMs) / 1000),
+    formatClockDuration(cpuSeconds),
     memoryBytes === 0 ? "-" : `${Math.ceil(memoryBytes / 2 ** 20)}M`,
     // A terminal is not to be told anything by somebody's arguments.
     command.join(" ").replaceAll(/\p{Cc}/gu, "?"),
@@ -175,18 +180,4 @@ export function jobTable(jobs: readonly JobRecord[], nowMs: number): string {
           .trimEnd()}\n`,
     )
     .join("");
-}
-
-/** `59s`, `59:59`, `23:59:59`, `4d 03:00`. */
-function durationText(seconds: number): string {
-  const whole = Math.floor(seconds);
-  const two = (number: number): string => String(number).padStart(2, "0");
-  const [minutes, hours, days] = [
-    Math.floor(whole / 60) % 60,
-    Math.floor(whole / 3600) % 24,
-    Math.floor(whole / 86_400),
-  ];
-  if (whole < 60) return `${seconds < 10 ? seconds.toFixed(1) : whole}s`;
-  if (days > 0) return `${days}d ${two(hours)}:${two(minutes)}`;
-  return hours > 0 ? `${hours}:${two(minutes)}:${two(whole % 60)}` : `${minutes}:${two(whole % 60)}`;
 }

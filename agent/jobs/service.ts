@@ -14,6 +14,8 @@ export type JobServiceParts = {
   peers: Peers;
   /** Everybody in the cluster, as far as they are not known to be dead. */
   members: () => readonly Member[];
+  /** Includes the members that are down. */
+  allMembers: () => readonly Member[];
   place: Placer;
   /** What a job of this command took at most, in MiB. */
   learn: (uid: number, command: string, peakMiB: number) => void;
@@ -33,7 +35,7 @@ export type JobServiceParts = {
 
 /** Jobs of this machine's users, wherever they run, and of the others' that run here: answers to mexec, mps and mkill. */
 export function serveJobs(parts: JobServiceParts): JobHost {
-  const { node, local, peers, members, place, learn, shared, say, nowMs, sleep } = parts;
+  const { node, local, peers, members, allMembers, place, learn, shared, say, nowMs, sleep } = parts;
   const host = new JobHost({
     node,
     native: () => local.native,
@@ -52,10 +54,11 @@ export function serveJobs(parts: JobServiceParts): JobHost {
     place,
     learn,
     members,
+    allMembers,
     isShared,
     watchProcess: parts.watchProcess,
   });
-  const listing = new JobListing({ node, host, peers, members, sleep, nowMs });
+  const listing = new JobListing({ node, host, peers, members, allMembers, sleep, nowMs });
   peers.handle("job", (channel, hello, from) => host.take(channel, hello, from));
   local.handle("run", (connection, words) =>
     home.run(connection, words, (request, names, job) => {

@@ -96,6 +96,7 @@ export class ClusterMember {
       local,
       peers,
       members: () => this.#alive(),
+      allMembers: () => members.current?.members ?? [],
       place: placerOf(this.#placement),
       learn: (uid, command, peakMiB) => this.#placement.remember(uid, command, peakMiB),
       claim: (reservation, from) => {

@@ -1,3 +1,5 @@
+import { formatCompactBytes } from "../../common/sizes.ts";
+import { formatClockDuration } from "../../common/time.ts";
 import type { Canvas } from "./canvas.ts";
 import { isRecord, type Sample } from "./sample.ts";
 
@@ -55,9 +57,13 @@ const columns: readonly Column[] = [
   { title: "JOB", of: ({ id }) => id },
   { title: "USER", of: ({ user }) => user },
   { title: "HOME", of: ({ home }) => home },
-  { title: "AGE", right: true, of: ({ startedAtMs }, nowMs) => durationText((nowMs - startedAtMs) / 1000) },
-  { title: "CPU", right: true, of: ({ cpuSeconds }) => durationText(cpuSeconds) },
-  { title: "MEM", right: true, of: ({ memoryBytes }) => sizeText(memoryBytes) },
+  {
+    title: "AGE",
+    right: true,
+    of: ({ startedAtMs }, nowMs) => formatClockDuration(Math.max(0, nowMs - startedAtMs) / 1000),
+  },
+  { title: "CPU", right: true, of: ({ cpuSeconds }) => formatClockDuration(cpuSeconds) },
+  { title: "MEM", right: true, of: ({ memoryBytes }) => formatCompactBytes(memoryBytes) },
   { title: "STATE", of: ({ state }) => state },
 ];
 
@@ -92,24 +98,4 @@ function drawTable(canvas: Canvas, jobs: readonly Job[], nowMs: number): void {
   }
   canvas.put(x, 1, "COMMAND", "b");
   for (const [row, { command }] of jobs.entries()) canvas.put(x, row + 2, command);
-}
-
-/** `4.2s`, `3:07`, `2:03:09`, `5d3h` */
-export function durationText(seconds: number): string {
-  const whole = Math.max(0, Math.floor(seconds));
-  const two = (value: number): string => String(value).padStart(2, "0");
-  if (seconds < 9.95) return `${Math.max(0, seconds).toFixed(1)}s`;
-  if (whole < 60) return `${whole}s`;
-  if (whole < 3600) return `${Math.floor(whole / 60)}:${two(whole % 60)}`;
-  const hours = Math.floor(whole / 3600);
-  return hours < 24
-    ? `${hours}:${two(Math.floor(whole / 60) % 60)}:${two(whole % 60)}`
-    : `${Math.floor(hours / 24)}d${hours % 24}h`;
-}
-
-/** `812K`, `41M`, `1.3G` */
-export function sizeText(bytes: number): string {
-  if (bytes < 1024 * 1024) return `${Math.ceil(bytes / 1024)}K`;
-  if (bytes < 1000 * 1024 * 1024) return `${Math.round(bytes / 1024 / 1024)}M`;
-  return `${(bytes / 1024 ** 3).toFixed(1)}G`;
 }

@@ -1,3 +1,4 @@
+import { formatDiskSize } from "../../common/sizes.ts";
 import type { Chosen } from "./chosen.ts";
 import { refOf } from "./blank.ts";
 import { wantedContent } from "./decide-files.ts";
@@ -8,7 +9,6 @@ import { addingPrefix, arrayUuid, isPartitionOf, partitionGuid, partitionPrefix 
 import type { ObservedDisk, ObservedPartition } from "./observed.ts";
 import { emptyPlan, joinPlans, type Plan, refuse, type Scene } from "./plan.ts";
 import { type Unit, unitSubject } from "./sets.ts";
-import { bytesText } from "./sizes.ts";
 import { type Step, stepKey } from "./steps.ts";
 
 /**
@@ -104,7 +104,7 @@ function buildSteps(
       const [disk = disks[0]] = [short];
       const takes = bytes === undefined || bytes < leastPartition ? leastPartition : bytes;
       return {
-        fault: `its disks were made without it, and ${disk?.name} has ${bytesText(disk === undefined ? 0 : freeBytes(disk))} left where it takes ${bytesText(takes)}`,
+        fault: `its disks were made without it, and ${disk?.name} has ${formatDiskSize(disk === undefined ? 0 : freeBytes(disk))} left where it takes ${formatDiskSize(takes)}`,
       };
     }
     return rest.map((disk) => ({

@@ -1,4 +1,5 @@
 import type { StorageRefusal } from "../../common/contract.ts";
+import { parseSize } from "../../common/sizes.ts";
 import type { Chosen } from "./chosen.ts";
 import { wantedContent } from "./decide-files.ts";
 import { refOf } from "./blank.ts";
@@ -8,7 +9,6 @@ import type { ObservedDisk } from "./observed.ts";
 import { emptyPlan, type Plan, type Scene } from "./plan.ts";
 import { diskText, unfit } from "./selection.ts";
 import { type DiskSet, type Unit, unitSubject } from "./sets.ts";
-import { parseBytes } from "./sizes.ts";
 import type { Step } from "./steps.ts";
 
 /** Members that a level needs at least. */
@@ -161,7 +161,7 @@ export function createStep(
     disks.filter((disk) => meant.has(disk)).length,
     Math.max(0, partitions.length - leastDisks[unit.array?.level ?? 0]),
   );
-  const chunkBytes = parseBytes(unit.array?.chunk ?? "");
+  const chunkBytes = parseSize(unit.array?.chunk ?? "");
   return {
     kind: "create",
     array: unit.name,

@@ -1,8 +1,8 @@
+import { parseSize } from "../../common/sizes.ts";
 import { firstPartition } from "./claim.ts";
 import { addingGuid, isPartitionOf, partitionGuid, partitionPrefix } from "./marks.ts";
 import type { ObservedDisk } from "./observed.ts";
 import type { Unit } from "./sets.ts";
-import { parseBytes } from "./sizes.ts";
 import type { NewPartition } from "./steps.ts";
 
 const mebibyte = 1024 * 1024;
@@ -96,7 +96,7 @@ export function unitSizes(units: readonly UnitOnDisks[]): Map<string, number> | 
 function shareOf(size: string | undefined, usable: number): number | "rest" | undefined {
   if (size === undefined || size === "rest") return "rest";
   const percent = /^(\d+(?:\.\d+)?)\s*%$/.exec(size)?.[1];
-  return percent === undefined ? parseBytes(size) : (usable * Number(percent)) / 100;
+  return percent === undefined ? parseSize(size) : (usable * Number(percent)) / 100;
 }
 
 /** The partitions of one disk: by name, so that the order in a description does not matter; what takes the rest comes last. */

@@ -1,7 +1,7 @@
-import type { DiskWanted, StorageRefusal } from "../../common/contract.ts";
+import type { DiskSelector, StorageRefusal } from "../../common/contract.ts";
+import { formatDiskSize, parseSizeRange } from "../../common/sizes.ts";
 import { notBlank } from "./blank.ts";
 import type { ObservedDisk } from "./observed.ts";
-import { bytesText, sizeRange } from "./sizes.ts";
 
 /** Which disks a name of the description means. */
 export type Selection = {
@@ -12,7 +12,7 @@ export type Selection = {
   near: readonly { disk: ObservedDisk; reason: string }[];
 };
 
-export function selectDisks(wanted: DiskWanted, disks: readonly ObservedDisk[]): Selection {
+export function selectDisks(wanted: DiskSelector, disks: readonly ObservedDisk[]): Selection {
   const named = disks.filter((disk) => isNamed(wanted, disk));
   const near = named.flatMap((disk) => {
     const reason = sizeFault(wanted.size, disk);
@@ -28,7 +28,7 @@ export function selectDisks(wanted: DiskWanted, disks: readonly ObservedDisk[]):
   };
 }
 
-function isNamed(wanted: DiskWanted, disk: ObservedDisk): boolean {
+function isNamed(wanted: DiskSelector, disk: ObservedDisk): boolean {
   const { path, serial, model, bus, rotational } = wanted;
   return (
     (path === undefined || disk.paths.some((each) => matches(path, each))) &&
@@ -41,9 +41,9 @@ function isNamed(wanted: DiskWanted, disk: ObservedDisk): boolean {
 
 function sizeFault(size: string | undefined, disk: ObservedDisk): string | undefined {
   if (size === undefined) return undefined;
-  const range = sizeRange(size);
+  const range = parseSizeRange(size);
   if (range === undefined) return `the size ${size} is not understood`;
-  const has = `it has ${bytesText(disk.bytes)}, described is ${size}`;
+  const has = `it has ${formatDiskSize(disk.bytes)}, described is ${size}`;
   if (disk.bytes < range.least) return `too small: ${has}`;
   return disk.bytes > range.most ? `too large: ${has}` : undefined;
 }

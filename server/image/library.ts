@@ -1,11 +1,11 @@
 import { accessSync, constants } from "node:fs";
 import path from "node:path";
+import { foldNames } from "../../common/fold-names.ts";
 import type { Clock } from "../lib/clock.ts";
 import { AppError, errnoOf } from "../lib/errors.ts";
 import type { ImageChangeAnswer as ImageChange } from "../model/answers.ts";
 import type { ImageCatalog, ImageUsers, ImageVersion } from "../model/image.ts";
 import { currentTag, imageNameOf, isTagName, parseReference } from "../model/image-reference.ts";
-import { foldNames } from "../model/node-range.ts";
 import { nearestName } from "../model/nearest-name.ts";
 import { removeVersions, sweepRemovals } from "./removal.ts";
 import { collectable } from "./retention.ts";

@@ -8,7 +8,7 @@ import {
   isVersionName,
   parseReference,
 } from "../model/image-reference.ts";
-import { naturalOrder } from "../model/natural-order.ts";
+import { naturalOrder } from "../../common/natural-order.ts";
 import { type Manifest, manifestSchema, versionFiles } from "./manifest.ts";
 
 /**

@@ -1,9 +1,9 @@
+import { foldNames } from "../../common/fold-names.ts";
 import { summarizeErrors } from "../model/inventory-errors.ts";
 import { checkInventory } from "./validate/inventory.ts";
 import { AppError, type ValidationError } from "../lib/errors.ts";
 import type { SetGroupRequest } from "../model/change-requests.ts";
 import { lineagesOf } from "../model/lineage.ts";
-import { foldNames } from "../model/node-range.ts";
 import { type Group, isNodeName } from "../model/node.ts";
 import { readInherited } from "./inherited-values.ts";
 import { checkKernelArguments, Faults } from "./node-values.ts";

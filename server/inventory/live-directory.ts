@@ -3,7 +3,7 @@ import type { Mac } from "../lib/mac.ts";
 import type { Directory } from "../model/directory.ts";
 import { type Lineage, lineagesOf } from "../model/lineage.ts";
 import type { Identifier } from "../model/machine-identity.ts";
-import { naturalOrder } from "../model/natural-order.ts";
+import { naturalOrder } from "../../common/natural-order.ts";
 import type { ClusterNode, Group } from "../model/node.ts";
 
 /** The inventory in memory: what the servers read, changed only after the database has been. */

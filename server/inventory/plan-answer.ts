@@ -1,12 +1,12 @@
 import { createHash } from "node:crypto";
+import { foldNames } from "../../common/fold-names.ts";
 import { AppError } from "../lib/errors.ts";
 import { mapInSteps, type Steps } from "../lib/steps.ts";
 import type { PlanAnswer, PlannedChange } from "../model/plan-answers.ts";
 import type { Directory } from "../model/directory.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
 import { inherited } from "../model/inherited.ts";
-import { naturalOrder } from "../model/natural-order.ts";
-import { foldNames } from "../model/node-range.ts";
+import { naturalOrder } from "../../common/natural-order.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { Before, FormerNode } from "../store/history-store.ts";
 import type { Target } from "./target.ts";

@@ -1,6 +1,6 @@
+import { foldNames } from "../../common/fold-names.ts";
 import type { Directory } from "../model/directory.ts";
 import { clientIdText, relayPortText } from "../model/machine-identity.ts";
-import { foldNames } from "../model/node-range.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { Faults } from "./node-values.ts";
 

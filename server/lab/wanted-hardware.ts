@@ -1,5 +1,5 @@
+import { parseSize } from "../../common/sizes.ts";
 import type { Mac } from "../lib/mac.ts";
-import { parseSize } from "../model/settings/words.ts";
 import { machineMac } from "./addresses.ts";
 import type { Firmware } from "./firmware.ts";
 import {

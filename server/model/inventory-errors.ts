@@ -1,5 +1,5 @@
+import { foldNames } from "../../common/fold-names.ts";
 import type { ValidationError } from "../lib/errors.ts";
-import { foldNames } from "./node-range.ts";
 import { pathText } from "./settings/path.ts";
 
 /**

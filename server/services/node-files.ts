@@ -1,6 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { hostname } from "node:os";
 import { join } from "node:path";
+import { foldNames } from "../../common/fold-names.ts";
 import type { Config } from "../config/config.ts";
 import { resolverOf } from "../dhcp/option-settings.ts";
 import { AppError, formatError, type ValidationError } from "../lib/errors.ts";
@@ -8,7 +9,6 @@ import { inSlices, mapInSteps } from "../lib/steps.ts";
 import type { Owner } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
 import { effectiveSettings, settingOrigins } from "../model/settings/effective.ts";
-import { foldNames } from "../model/node-range.ts";
 import { type ClusterNode, isNodeName } from "../model/node.ts";
 import { exportsOf, sharedMount } from "../nfs/exports.ts";
 import { type Bundles, bundlePrograms, type NodePrograms } from "../nodeconfig/agent-bundle.ts";

@@ -1,4 +1,4 @@
-import { foldNames } from "../model/node-range.ts";
+import { foldNames } from "../../common/fold-names.ts";
 import { type WalkFirmware, walkFirmwares, type WalkPhase, walkPhases } from "./effects.ts";
 import type { WalkOutcome } from "./spec.ts";
 

@@ -1,8 +1,8 @@
+import { foldNames } from "../../common/fold-names.ts";
 import { AppError } from "../lib/errors.ts";
 import { parseIpv4 } from "../lib/ipv4.ts";
 import type { NodeAnswer } from "../model/answers.ts";
 import { networkOf, type Network, onWireOf } from "../model/network.ts";
-import { foldNames } from "../model/node-range.ts";
 import type { WalkFirmware } from "./effects.ts";
 import type { WalkMachine } from "./spec.ts";
 

@@ -1,12 +1,12 @@
 import { createInterface } from "node:readline";
 import { execa } from "execa";
+import { foldNames } from "../../common/fold-names.ts";
 import type { Config } from "../config/config.ts";
 import { AppError } from "../lib/errors.ts";
 import { parseMac } from "../lib/mac.ts";
 import type { EventAnswer, NodeAnswer, StatusAnswer, WhyAnswer } from "../model/answers.ts";
 import type { AddNodesRequest } from "../model/change-requests.ts";
 import type { ImageCatalog } from "../model/image.ts";
-import { foldNames } from "../model/node-range.ts";
 import { pinnedNode, workerEntryPoints } from "../paths.ts";
 import { inNamespace } from "../system/namespace.ts";
 import { readProcessUse, resetPeak } from "./process-cost.ts";

@@ -1,3 +1,4 @@
+import { formatRoundedDuration } from "../../common/time.ts";
 import type { WhyAnswer } from "../model/answers.ts";
 import type { BootEvent } from "../model/boot-event.ts";
 import type { HeadFault } from "../model/head-fault.ts";
@@ -172,7 +173,7 @@ function isUp(given: Case): Verdict {
   const refused = given.events.findLast((event) => event.kind === "refused" && event.step === "offered");
   const troubles = given.linkTroubles ?? [];
   return {
-    summary: `${given.subject} is up: it booted in ${seconds(up - started)}, ${ago(up, given)}${heard}`,
+    summary: `${given.subject} is up: it booted in ${formatRoundedDuration(up - started)}, ${ago(up, given)}${heard}`,
     findings: [
       ...(losses === 0
         ? []
@@ -267,14 +268,7 @@ function isBooting(given: Case): Verdict {
 }
 
 function ago(atMs: number, given: Case): string {
-  return `${seconds(Math.max(0, given.nowMs - atMs))} ago`;
-}
-
-function seconds(ms: number): string {
-  const s = ms / 1000;
-  if (s < 120) return `${s < 10 ? s.toFixed(1) : s.toFixed(0)} s`;
-  if (s < 7200) return `${Math.round(s / 60)} min`;
-  return s < 172_800 ? `${Math.round(s / 3600)} h` : `${Math.round(s / 86_400)} days`;
+  return `${formatRoundedDuration(Math.max(0, given.nowMs - atMs))} ago`;
 }
 
 /** What usually stops a boot after each step. */

@@ -1,3 +1,4 @@
+import { formatBytes } from "../../common/sizes.ts";
 import { assertNever } from "../lib/assert.ts";
 import type { BootEvent, Transfer } from "../model/boot-event.ts";
 
@@ -78,15 +79,9 @@ export function turnText(before: number): string {
 }
 
 function transferText({ file, bytes, durationMs, via }: Transfer): string {
-  return `${file} by ${via.toUpperCase()}, ${bytesText(bytes)} in ${(durationMs / 1000).toFixed(1)} s`;
+  return `${file} by ${via.toUpperCase()}, ${formatBytes(bytes)} in ${(durationMs / 1000).toFixed(1)} s`;
 }
 
 function uptimeText(seconds: number | undefined): string {
   return seconds === undefined ? "" : `, ${seconds.toFixed(0)} s after its kernel started`;
-}
-
-/** `312 bytes`, `11.8 MiB` */
-export function bytesText(bytes: number): string {
-  if (bytes < 10_000) return `${bytes} bytes`;
-  return bytes < 1_000_000 ? `${(bytes / 1024).toFixed(1)} KiB` : `${(bytes / 1_048_576).toFixed(1)} MiB`;
 }

@@ -171,6 +171,25 @@ describe("a command on another node", () => {
     assert.equal(apart.exitCode, 3);
     assert.equal((await mexec(["-n", "n099", "true"])).exitCode, 255);
   });
+
+  it("mexec and mps accept ranges with exclusions, steps and intersections", async () => {
+    const [client] = await longJob(61_310, ["-n", "n002"]);
+    const cases = [
+      { range: "all,!n001", nodes: "n[002-003] (2)", listed: true },
+      { range: "n[001-003/2]", nodes: "n[001,003] (2)", listed: false },
+      { range: "@compute&n[001-002]!n001", nodes: "n002", listed: true },
+    ];
+    for (const { range, nodes, listed } of cases) {
+      const ran = await mexec(["-a", "-n", range, "echo", "same"]);
+      assert.equal(ran.stdout, `---------------\n${nodes}\n---------------\nsame`, ran.stderr);
+      const shown = await command("mps", ["-n", range]);
+      assert.equal(shown.exitCode, 0, shown.stderr);
+      assert.equal(shown.stdout.includes("sleep 61310"), listed, range);
+    }
+    client?.kill("SIGKILL");
+    await client;
+    await gone("sleep 6131[0]");
+  });
 });
 
 describe("users", () => {

@@ -125,6 +125,7 @@ serveJobs({
   local,
   peers,
   members: () => members,
+  allMembers: () => members,
   place,
   learn: () => undefined,
   claim: () => ({ usedMiB: 0, end: () => undefined }),

@@ -1,5 +1,5 @@
+import { foldNames } from "../../../common/fold-names.ts";
 import type { ChangeAnswer } from "../../model/change-requests.ts";
-import { foldNames } from "../../model/node-range.ts";
 import type { Run } from "../run.ts";
 
 /** More lines than this are a flood; --json has them all. */

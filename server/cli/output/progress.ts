@@ -1,5 +1,5 @@
 import type { Clock } from "../../lib/clock.ts";
-import { formatDuration } from "./format.ts";
+import { formatDuration } from "../../../common/time.ts";
 import type { Terminal } from "./terminal.ts";
 
 type Progress = { phase: string; percent: number };

@@ -1,10 +1,11 @@
+import { foldNames } from "../../../common/fold-names.ts";
 import { optionText } from "../../dhcp/option-text.ts";
 import { type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../../lib/ipv4.ts";
 import { nextMac } from "../../lib/mac.ts";
 import type { DescribedNode } from "../../model/description.ts";
 import { nextRelayPort } from "../../model/machine-identity.ts";
-import { naturalOrder } from "../../model/natural-order.ts";
-import { expandNewNames, foldNames } from "../../model/node-range.ts";
+import { naturalOrder } from "../../../common/natural-order.ts";
+import { expandNewNames } from "../../model/node-range.ts";
 
 /** Nodes that are written as one: `range` is `n[001-016]`, the first is the one that the others count up from. */
 export type NodeRun = { range: string; first: DescribedNode; count: number };

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { AppError, messageOf, type ValidationError } from "../../lib/errors.ts";
 import { type PlacedYaml, parsePlacedYaml } from "../../lib/placed-yaml.ts";
 import type { DescribedNode, Description } from "../../model/description.ts";
-import { naturalOrder } from "../../model/natural-order.ts";
+import { naturalOrder } from "../../../common/natural-order.ts";
 import { expandNewNames } from "../../model/node-range.ts";
 import type { Group } from "../../model/node.ts";
 import { nodesOfEntry, readGroupEntry } from "./read-entry.ts";

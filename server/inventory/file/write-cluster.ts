@@ -2,7 +2,7 @@ import { Document, isCollection, isScalar, visit } from "yaml";
 import { optionNameAndText, readOptionValue } from "../../dhcp/option-text.ts";
 import type { DescribedNode, Description } from "../../model/description.ts";
 import { clientIdText, relayPortText } from "../../model/machine-identity.ts";
-import { naturalOrder } from "../../model/natural-order.ts";
+import { naturalOrder } from "../../../common/natural-order.ts";
 import type { DhcpOption, Group } from "../../model/node.ts";
 import { secretPathsOf, withoutSecrets } from "../../model/settings/secret-files.ts";
 import type { Settings } from "../../model/settings/settings.ts";

@@ -1,9 +1,9 @@
+import { foldNames } from "../../../common/fold-names.ts";
 import type { FieldPath, ValidationError } from "../../lib/errors.ts";
 import { atOnce, type Steps } from "../../lib/steps.ts";
 import type { Owner } from "../../model/description.ts";
 import { effectiveSettings, settingOrigins } from "../../model/settings/effective.ts";
 import { type Lineage, lineagesOf, loopFrom } from "../../model/lineage.ts";
-import { foldNames } from "../../model/node-range.ts";
 import type { ClusterNode, Group } from "../../model/node.ts";
 import type { EffectiveSettings } from "../../model/settings/settings.ts";
 import { saidAddresses } from "./addresses.ts";

@@ -1,3 +1,5 @@
+import type { DiskSelector } from "../../../common/contract.ts";
+
 /**
  * What a node is to be besides its identity: network, disks, files, services. The same shape is set on nodes and on groups, written in the
  * cluster file (YAML) and kept in the database as JSON. Every part may be absent. Maps merge by name and, within a name, by field: the node
@@ -94,19 +96,6 @@ export type BondOption = string | number | readonly string[];
 export type Vlan = LinkAddressing & { parent?: string; id?: number };
 /** `ports`: interfaces, bonds or VLANs. */
 export type Bridge = LinkAddressing & { ports?: readonly string[]; stp?: boolean };
-
-/** Which disks: all that fit every word that is said. `count`: how many there must be. */
-export type DiskSelector = {
-  /** As in /dev/disk/by-path, `*` and `?` as wildcards. */
-  path?: string;
-  serial?: string;
-  model?: string;
-  /** `18GB`, `17GB-19GB`. */
-  size?: string;
-  bus?: "scsi" | "sata" | "nvme" | "virtio";
-  rotational?: boolean;
-  count?: number;
-};
 
 export type RaidArray = {
   level?: 0 | 1 | 5 | 6 | 10;

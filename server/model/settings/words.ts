@@ -1,3 +1,4 @@
+import { parseSize, parseSizeRange } from "../../../common/sizes.ts";
 import { type Ipv4, ipv4ToNumber, parseIpv4 } from "../../lib/ipv4.ts";
 import { type Ip, parseIpv6 } from "../../lib/ipv6.ts";
 
@@ -35,35 +36,13 @@ export function linkNameFault(name: string): string | undefined {
   return undefined;
 }
 
-const units: Readonly<Record<string, number>> = {
-  B: 1,
-  KB: 1e3,
-  MB: 1e6,
-  GB: 1e9,
-  TB: 1e12,
-  KIB: 2 ** 10,
-  MIB: 2 ** 20,
-  GIB: 2 ** 30,
-  TIB: 2 ** 40,
-};
-
-/** Bytes of `18GB` (10⁹), `64KiB` (2¹⁰), `1.5TB`. */
-export function parseSize(text: string): number | undefined {
-  const [, digits = "", unit = ""] = /^(\d{1,6}(?:\.\d{1,3})?) ?([KMGT]?i?B)$/i.exec(text) ?? [];
-  const bytes = Math.round(Number(digits) * (units[unit.toUpperCase()] ?? Number.NaN));
-  return bytes > 0 ? bytes : undefined;
-}
-
 export function isSize(text: string): boolean {
   return parseSize(text) !== undefined;
 }
 
 /** True for `18GB`, and `17GB-19GB` the right way round. */
 export function isSizeRange(text: string): boolean {
-  const [from = Number.NaN, to = from, ...rest] = text
-    .split("-")
-    .map((part) => parseSize(part.trim()) ?? Number.NaN);
-  return rest.length === 0 && from <= to;
+  return parseSizeRange(text) !== undefined;
 }
 
 /** An absolute path of which every name is what it says. */

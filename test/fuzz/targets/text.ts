@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { foldNames } from "../../../common/fold-names.ts";
 import { readGrubConfig, readOwnPath, readPxelinuxConfig } from "../../../server/boot/boot-urls.ts";
 import { checkConfig } from "../../../server/config/schema.ts";
 import { AppError, DecodeError } from "../../../server/lib/errors.ts";
@@ -10,7 +11,7 @@ import {
   parseUuid,
   relayPortText,
 } from "../../../server/model/machine-identity.ts";
-import { expandNewNames, expandRange, foldNames } from "../../../server/model/node-range.ts";
+import { expandNewNames, expandRange } from "../../../server/model/node-range.ts";
 import type { DhcpOption } from "../../../server/model/node.ts";
 import { decodeNullReply, decodeWalkReply, encodeNullCall, replyBytes } from "../../../server/nfs/rpc.ts";
 import { parse } from "yaml";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
 import { LiveDirectory } from "../../../server/inventory/live-directory.ts";
-import { naturalOrder } from "../../../server/model/natural-order.ts";
+import { naturalOrder } from "../../../common/natural-order.ts";
 import type { ClusterNode } from "../../../server/model/node.ts";
 
 const change = fc.record({

@@ -1,14 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { foldNames } from "../../../common/fold-names.ts";
 import { fc } from "../../support/fast-check.ts";
 import { AppError } from "../../../server/lib/errors.ts";
-import {
-  expandNewNames,
-  expandRange,
-  foldNames,
-  type RangeLookup,
-} from "../../../server/model/node-range.ts";
-import { parseRange } from "../../../server/model/node-range-parser.ts";
+import { expandNewNames, expandRange, type RangeLookup } from "../../../server/model/node-range.ts";
 
 const anyName: RangeLookup = { hasNode: () => true, group: () => [], all: () => [] };
 
@@ -129,7 +124,7 @@ describe("malformed ranges", () => {
   ];
   for (const [range, character, text] of cases) {
     it(JSON.stringify(range), () => {
-      const error = refusal(() => parseRange(range));
+      const error = refusal(() => expandNewNames(range));
       assert.equal(error.code, "invalid");
       assert.ok(error.message.includes(text), error.message);
       assert.ok(error.message.endsWith(`at character ${character}`), error.message);
@@ -138,18 +133,18 @@ describe("malformed ranges", () => {
     });
   }
   it("only exclusions", () => {
-    const error = refusal(() => parseRange("!n5"));
+    const error = refusal(() => expandNewNames("!n5"));
     assert.match(error.message, /nothing to take !n5 from; all but that is all,!n5/);
   });
   it("a long range is shown only around the fault", () => {
-    const error = refusal(() => parseRange(`${"n1,".repeat(100)}?${",n2".repeat(100)}`));
+    const error = refusal(() => expandNewNames(`${"n1,".repeat(100)}?${",n2".repeat(100)}`));
     const [line = "", caret = ""] = error.faults[0]?.message.split("\n") ?? [];
     assert.ok(line.length < 80);
     assert.equal(line[caret.length - 1], "?");
   });
   for (const range of ["n[1-100001]", "n[1-400]x[1-400]", "n[0-999999999999999]", "a[1-60000],b[1-60000]"]) {
     it(`${range} gives too many names`, () => {
-      assert.match(refusal(() => parseRange(range)).message, /more than 100,000 names/);
+      assert.match(refusal(() => expandNewNames(range)).message, /more than 100,000 names/);
     });
   }
   it("100,000 names are not too many", () => assert.equal(expand("n[1-100000]").length, 100_000));

@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError } from "commander";
 import type { HistoryEntryAnswer } from "../../../model/plan-answers.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { formatTime } from "../../output/format.ts";
+import { formatTime } from "../../../../common/time.ts";
 import type { Surroundings } from "../../run.ts";
 import { renderTable } from "../../output/table.ts";
 

@@ -1,4 +1,4 @@
-import { foldNames } from "../../../model/node-range.ts";
+import { foldNames } from "../../../../common/fold-names.ts";
 import type { PlanAnswer, PlannedChange, ValueChange } from "../../../model/plan-answers.ts";
 import type { Run } from "../../run.ts";
 import type { Style } from "../../output/terminal.ts";

@@ -1,8 +1,9 @@
 import type { Command } from "commander";
+import { formatBytes } from "../../../../common/sizes.ts";
 import type { BuildResult } from "../../../image/build.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { formatBytes, formatDuration } from "../../output/format.ts";
+import { formatDuration } from "../../../../common/time.ts";
 import {
   addNodeImageFlags,
   type NodeImageFlags,

@@ -1,5 +1,5 @@
+import { formatBytes } from "../../../../common/sizes.ts";
 import type { ImageChangeAnswer } from "../../../model/answers.ts";
-import { formatBytes } from "../../output/format.ts";
 import type { Run } from "../../run.ts";
 
 /** Prints what was done to the image store, or would be: a line each, and what it has freed. */

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
+import { formatBytes } from "../../../../common/sizes.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { AppError } from "../../../lib/errors.ts";
 import { isImageName } from "../../../model/image-reference.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { formatBytes } from "../../output/format.ts";
 import { addNodeImageFlags, type NodeImageFlags, nodeImageSettings } from "./node-image-flags.ts";
 import { createProgressReport } from "../../output/progress.ts";
 import type { Surroundings } from "../../run.ts";

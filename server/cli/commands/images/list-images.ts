@@ -1,9 +1,10 @@
 import type { Command } from "commander";
+import { foldNames } from "../../../../common/fold-names.ts";
+import { formatBytes } from "../../../../common/sizes.ts";
 import type { ImageAnswer } from "../../../model/answers.ts";
 import type { ImageUsers } from "../../../model/image.ts";
-import { foldNames } from "../../../model/node-range.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { formatAge, formatBytes } from "../../output/format.ts";
+import { formatAge } from "../../../../common/time.ts";
 import type { Surroundings } from "../../run.ts";
 import { type Column, renderTable } from "../../output/table.ts";
 

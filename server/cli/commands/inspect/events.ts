@@ -3,7 +3,7 @@ import { AppError } from "../../../lib/errors.ts";
 import type { EventAnswer } from "../../../model/answers.ts";
 import { HeadClient, headListens } from "../../client.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { formatTime } from "../../output/format.ts";
+import { formatTime } from "../../../../common/time.ts";
 import type { Run, Surroundings } from "../../run.ts";
 import type { Style, Terminal } from "../../output/terminal.ts";
 

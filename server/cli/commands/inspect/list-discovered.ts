@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { DiscoveredAnswerMachine } from "../../../model/answers.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { formatAge } from "../../output/format.ts";
+import { formatAge } from "../../../../common/time.ts";
 import type { Surroundings } from "../../run.ts";
 import { type Column, renderTable } from "../../output/table.ts";
 

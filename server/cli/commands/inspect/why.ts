@@ -1,7 +1,8 @@
 import type { Command } from "commander";
+import { formatBytes } from "../../../../common/sizes.ts";
 import type { WhyAnswer, WhyStep } from "../../../model/answers.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { formatBytes, formatDuration, formatTime } from "../../output/format.ts";
+import { formatDuration, formatTime } from "../../../../common/time.ts";
 import { phaseStyle } from "../../output/phase-style.ts";
 import type { Surroundings } from "../../run.ts";
 import { type Column, renderTable } from "../../output/table.ts";

@@ -1,8 +1,8 @@
 import type { Command } from "commander";
+import { foldNames } from "../../../../common/fold-names.ts";
 import { AppError } from "../../../lib/errors.ts";
 import type { ChangeAnswer } from "../../../model/change-requests.ts";
 import { jobsOf, type JobStandingsAnswer, type NodeJobsAnswer } from "../../../model/job-rules.ts";
-import { foldNames } from "../../../model/node-range.ts";
 import { reportChange } from "../../output/changes.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { addDrainOptions, type DrainOptions, followStandings } from "./drain-wait.ts";

@@ -1,3 +1,4 @@
+import { foldNames } from "../../../../common/fold-names.ts";
 import { checkFaults, readCluster } from "../../../inventory/file/read-cluster.ts";
 import { maxMachines } from "../../../lab/addresses.ts";
 import { chooseMachines } from "../../../lab/chosen-machines.ts";
@@ -8,7 +9,7 @@ import type { WantedMachine } from "../../../lab/machines.ts";
 import type { DescribedNode, Description } from "../../../model/description.ts";
 import { mergedSettings } from "../../../model/settings/effective.ts";
 import { type Lineage, lineagesOf } from "../../../model/lineage.ts";
-import { expandRange, foldNames } from "../../../model/node-range.ts";
+import { expandRange } from "../../../model/node-range.ts";
 
 /** What the command line says beside the file. */
 export type ClusterLabOptions = {

@@ -2,7 +2,7 @@ import { describeHardware } from "../../../lab/hardware.ts";
 import type { LabNode, LabStatus, MachineState } from "../../../lab/status.ts";
 import { stepsDone } from "../../../lab/status.ts";
 import { bootSteps } from "../../../model/phase.ts";
-import { formatDuration } from "../../output/format.ts";
+import { formatDuration } from "../../../../common/time.ts";
 import { phaseStyle } from "../../output/phase-style.ts";
 import { type Column, renderTable } from "../../output/table.ts";
 import type { Style, Terminal } from "../../output/terminal.ts";

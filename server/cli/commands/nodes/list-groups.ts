@@ -1,9 +1,9 @@
 import type { Command } from "commander";
+import { foldNames } from "../../../../common/fold-names.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { Surroundings } from "../../run.ts";
 import { renderTable } from "../../output/table.ts";
 import { lineagesOf } from "../../../model/lineage.ts";
-import { foldNames } from "../../../model/node-range.ts";
 
 const text: CommandText = {
   summary: "list groups, what they set and who is in them",

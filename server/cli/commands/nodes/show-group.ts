@@ -1,9 +1,9 @@
 import type { Command } from "commander";
+import { foldNames } from "../../../../common/fold-names.ts";
 import { AppError } from "../../../lib/errors.ts";
 import type { GroupAnswer } from "../../../model/answers.ts";
 import { lineagesOf } from "../../../model/lineage.ts";
 import { nearestName } from "../../../model/nearest-name.ts";
-import { foldNames } from "../../../model/node-range.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { settingLines } from "../../output/setting-lines.ts";
 import type { Surroundings } from "../../run.ts";

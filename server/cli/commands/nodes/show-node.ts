@@ -1,10 +1,11 @@
 import type { Command } from "commander";
+import { formatBytes } from "../../../../common/sizes.ts";
 import type { BondAnswer, NodeAnswer, OriginAnswer, OriginsAnswer } from "../../../model/answers.ts";
 import { jobsOf, jobsWord, type NodeJobsAnswer } from "../../../model/job-rules.ts";
 import { arrayText } from "../../../model/storage-word.ts";
 import type { DiskReport, Hardware, NicReport, StorageReport } from "../../../../common/contract.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { formatAge, formatBytes, formatTime } from "../../output/format.ts";
+import { formatAge, formatTime } from "../../../../common/time.ts";
 import { phaseStyle } from "../../output/phase-style.ts";
 import type { Run, Surroundings } from "../../run.ts";
 import { oneLine, settingLines } from "../../output/setting-lines.ts";

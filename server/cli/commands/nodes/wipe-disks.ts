@@ -1,8 +1,8 @@
 import type { Command } from "commander";
+import { formatBytes } from "../../../../common/sizes.ts";
 import type { WipeDisksAnswer } from "../../../model/wipe-orders.ts";
 import { ask } from "../../ask.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { formatBytes } from "../../output/format.ts";
 import { usageError } from "../../output/problem.ts";
 import type { Run, Surroundings } from "../../run.ts";
 

@@ -1,8 +1,8 @@
 import type { Command } from "commander";
+import { foldNames } from "../../../../common/fold-names.ts";
 import type { PartStatus, StatusAnswer } from "../../../model/answers.ts";
-import { foldNames } from "../../../model/node-range.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { formatAge, formatTime } from "../../output/format.ts";
+import { formatAge, formatTime } from "../../../../common/time.ts";
 import type { Surroundings } from "../../run.ts";
 import { type Column, renderFields, renderTable } from "../../output/table.ts";
 import type { Style, Terminal } from "../../output/terminal.ts";

@@ -1,9 +1,10 @@
+import { formatBytes } from "../../../../common/sizes.ts";
 import { type Clock, systemClock } from "../../../lib/clock.ts";
 import { type WalkPhase, walkPhases } from "../../../simulate/effects.ts";
 import type { SimulationReport } from "../../../simulate/report.ts";
 import type { Simulation } from "../../../simulate/simulate.ts";
 import type { TranscriptEntry, WalkLine } from "../../../simulate/spec.ts";
-import { formatBytes, formatDuration } from "../../output/format.ts";
+import { formatDuration } from "../../../../common/time.ts";
 import { type Column, renderFields, renderTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
 

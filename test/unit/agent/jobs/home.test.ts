@@ -46,6 +46,7 @@ function scene(place: Placer, take: (channel: Channel) => void, detached = false
     peers: first,
     place,
     members: () => [],
+    allMembers: () => [],
     isShared: () => true,
     watchProcess: () => undefined,
     learn: () => undefined,

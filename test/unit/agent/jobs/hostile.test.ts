@@ -42,6 +42,7 @@ function listingOf(peers: Peers, sleep: () => Promise<unknown>) {
     host: { list: async () => [], signal: () => undefined } as unknown as JobHost,
     peers,
     members: () => [testMember(1), testMember(2)],
+    allMembers: () => [testMember(1), testMember(2)],
     sleep,
     nowMs: () => 0,
   });
@@ -98,6 +99,7 @@ test("one connection has one job, however many it asks for", () => {
       return await new Promise(() => undefined);
     },
     members: () => [],
+    allMembers: () => [],
     isShared: () => true,
     watchProcess: () => undefined,
     learn: () => undefined,

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { foldNames } from "../../../../common/fold-names.ts";
 import { fc } from "../../../support/fast-check.ts";
-import { foldMembers, foldOutputs } from "../../../../agent/jobs/fold.ts";
-import { namesInRange, UnknownMembers } from "../../../../agent/jobs/member-range.ts";
+import { foldOutputs } from "../../../../agent/jobs/fold.ts";
+import { MemberRangeError, namesInRange } from "../../../../agent/jobs/member-range.ts";
 import { testMember } from "../../../support/peer-pair.ts";
 
 const members = [
@@ -10,24 +11,62 @@ const members = [
   ...[1, 2, 3, 4, 12].map((id) => testMember(id, { groups: id % 2 === 0 ? ["even", "all-even"] : [] })),
 ];
 
+function expand(text: string, down: readonly string[] = []): string[] {
+  return namesInRange(
+    text,
+    members.filter(({ name }) => !down.includes(name)),
+    members,
+  );
+}
+
 describe("a range of members", () => {
+  it("supports exclusion, intersection and steps", () => {
+    assert.deepEqual(expand("all,!n003"), ["n001", "n002", "n004", "n012"]);
+    assert.deepEqual(expand("!@even,all"), ["n001", "n003"]);
+    assert.deepEqual(expand("@even!n004"), ["n002", "n012"]);
+    assert.deepEqual(expand("@even&n[001-004]"), ["n002", "n004"]);
+    assert.deepEqual(expand("n[001-004/2]"), ["n001", "n003"]);
+  });
+
+  it("may exclude a member that is down, but not select it by name", () => {
+    const even = ["n002", "n004", "n012"];
+    assert.deepEqual(expand("all,!n003", ["n003"]), ["n001", ...even]);
+    assert.deepEqual(expand("n[002-004]!n003", ["n003"]), ["n002", "n004"]);
+    assert.deepEqual(expand("all,!@even", even), ["n001", "n003"]);
+    assert.deepEqual(expand("@even", ["n004"]), ["n002", "n012"]);
+    assert.throws(() => expand("n[002-004]", ["n003"]), { message: "there is no n003" });
+    assert.throws(() => expand("n001,@even", even), { message: "there is no @even" });
+  });
+
+  it("rejects a misspelt exclusion, a range that only excludes, and an empty result", () => {
+    assert.throws(() => expand("all,!n03"), { message: "there is no n03" });
+    assert.throws(() => expand("!n003"), { name: "MemberRangeError", message: /all,!n003/ });
+    assert.throws(() => expand("n001&n002"), { message: "no node is named" });
+  });
+
+  it("accepts empty items, blanks and bounds of unequal width", () => {
+    for (const text of [",n001,,n002,", " n001 , n002 , ", "n[ 001 , 002 ]", "n[001-2]", "n00[1-02]"]) {
+      assert.deepEqual(expand(text), ["n001", "n002"], text);
+    }
+  });
+
   it("names them once each, in the order they are said", () => {
-    assert.deepEqual(namesInRange("n003,n[001-002,012],n003", members), ["n003", "n001", "n002", "n012"]);
-    assert.deepEqual(namesInRange("@even", members), ["n002", "n004", "n012"]);
-    assert.deepEqual(namesInRange("head, n001", members), ["head", "n001"]);
-    for (const word of ["all", "@all", "@*"]) assert.equal(namesInRange(word, members).length, 5, word);
+    assert.deepEqual(expand("n003,n[001-002,012],n003"), ["n003", "n001", "n002", "n012"]);
+    assert.deepEqual(expand("@even"), ["n002", "n004", "n012"]);
+    assert.deepEqual(expand("head, n001"), ["head", "n001"]);
+    for (const word of ["all", "@all", "@*"]) assert.equal(expand(word).length, 5, word);
   });
 
   it("says who is not there, all at once", () => {
-    assert.throws(() => namesInRange("n001,x,n[005-006],@none", members), {
-      name: "UnknownMembers",
+    assert.throws(() => expand("n001,x,n[005-006],@none"), {
+      name: "MemberRangeError",
       message: "there is no x, n005, n006, @none",
     });
   });
 
   it("is refused where it is none", () => {
     for (const text of ["", ",", "n[", "n]1", "n[1-]", "n[a]", "n[3-1]", "n[0-99999999]", "n[1][1-999999]"])
-      assert.throws(() => namesInRange(text, members), UnknownMembers, text);
+      assert.throws(() => expand(text), MemberRangeError, text);
   });
 
   it("is what names are folded to", () => {
@@ -36,10 +75,10 @@ describe("a range of members", () => {
       fc.property(some, (ids) => {
         const all = ids.map((id) => testMember(id));
         const names = all.map(({ name }) => name);
-        assert.deepEqual(namesInRange(foldMembers(names), all).toSorted(), names.toSorted());
+        assert.deepEqual(namesInRange(foldNames(names), all, all).toSorted(), names.toSorted());
       }),
     );
-    assert.equal(foldMembers(["n003", "n001", "n002", "n007", "head"]), "n[001-003,007],head");
+    assert.equal(foldNames(["n003", "n001", "n002", "n007", "head"]), "head,n[001-003,007]");
   });
 });
 

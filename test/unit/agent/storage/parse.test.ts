@@ -12,8 +12,8 @@ import {
   parseWipefs,
   signatureOf,
 } from "../../../../agent/storage/parse.ts";
-import { parseBytes, sizeRange } from "../../../../agent/storage/sizes.ts";
 import { arrayNow } from "../../../../agent/storage/status.ts";
+import { parseSize, parseSizeRange } from "../../../../common/sizes.ts";
 
 test("members of arrays, as mdadm 4.4 tells of them", () => {
   const text = `/dev/sda2:
@@ -105,13 +105,13 @@ test("the bus of a disk", () => {
 });
 
 test("sizes, and what makers mean by them", () => {
-  assert.equal(parseBytes("64KiB"), 65_536);
-  assert.equal(parseBytes("1.5 GB"), 1.5e9);
-  assert.equal(parseBytes("ten"), undefined);
-  assert.deepEqual(sizeRange("17GB-19GB"), { least: 17e9, most: 19e9 });
-  const around = sizeRange("18GB");
+  assert.equal(parseSize("64KiB"), 65_536);
+  assert.equal(parseSize("1.5 GB"), 1.5e9);
+  assert.equal(parseSize("ten"), undefined);
+  assert.deepEqual(parseSizeRange("17GB-19GB"), { least: 17e9, most: 19e9 });
+  const around = parseSizeRange("18GB");
   assert.ok(around !== undefined && around.least < 17.5e9 && around.most > 18.4e9);
-  assert.equal(sizeRange("19GB-17GB"), undefined);
+  assert.equal(parseSizeRange("19GB-17GB"), undefined);
 });
 
 test("cron's times as systemd's", () => {

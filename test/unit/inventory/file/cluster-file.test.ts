@@ -5,7 +5,7 @@ import { checkFaults, readCluster } from "../../../../server/inventory/file/read
 import { writeCluster } from "../../../../server/inventory/file/write-cluster.ts";
 import { AppError, formatError } from "../../../../server/lib/errors.ts";
 import type { Description } from "../../../../server/model/description.ts";
-import { naturalOrder } from "../../../../server/model/natural-order.ts";
+import { naturalOrder } from "../../../../common/natural-order.ts";
 import { anyDescription } from "../../../support/descriptions.ts";
 
 function sorted({ groups, nodes }: Description): unknown {

@@ -1,5 +1,3 @@
-import { AppError } from "../lib/errors.ts";
-
 /**
  * The one grammar for sets of nodes, ClusterShell's and xCAT's common ground:
  *
@@ -12,9 +10,7 @@ import { AppError } from "../lib/errors.ts";
  * Blanks around items and operators do not matter. A range without a plain item is refused rather than taken as "all
  * but": `remove-node '!n5'` must not remove a rack.
  */
-export type RangeTree = { items: readonly RangeItem[] };
-
-export type RangeItem = {
+type RangeItem = {
   remove: boolean;
   first: Operand;
   rest: readonly { operator: "!" | "&"; operand: Operand }[];
@@ -29,27 +25,65 @@ export type Operand =
 const maxNames = 100_000;
 const maxDigits = 15;
 
-/** Throws AppError "invalid" with the place of the fault and what was expected there. */
-export function parseRange(text: string): RangeTree {
-  const parser = new Parser(text);
-  return { items: parser.range() };
+export class RangeSyntaxError extends Error {
+  override name = "RangeSyntaxError";
+  /** Two lines: the range, and a caret below the error. */
+  readonly excerpt: string;
+
+  constructor(message: string, excerpt: string) {
+    super(`malformed node range: ${message}`);
+    this.excerpt = excerpt;
+  }
+}
+
+/** Returns the names of an operand. `role` is "filter" if the operand only removes or intersects. */
+export type OperandResolver = (operand: Operand, role: "select" | "filter") => readonly string[];
+
+export type RangeOptions = {
+  /** Also accepts empty items (`n1,,n2,`) and bounds of unequal width (`n[1-03]`), as mexec and mps always have. */
+  lenient?: boolean;
+};
+
+/**
+ * Returns the names in a range, each once, in the order of first mention. Items that start with `!` are removed last,
+ * wherever they are written.
+ * @throws RangeSyntaxError
+ */
+export function evaluateRange(text: string, resolve: OperandResolver, options: RangeOptions = {}): string[] {
+  const selected = new Set<string>();
+  const removed = new Set<string>();
+  for (const { remove, first, rest } of new Parser(text, options).range()) {
+    let names = resolve(first, remove ? "filter" : "select");
+    for (const { operator, operand } of rest) {
+      const others = new Set(resolve(operand, "filter"));
+      names = names.filter((name) => others.has(name) === (operator === "&"));
+    }
+    for (const name of names) (remove ? removed : selected).add(name);
+  }
+  return [...selected].filter((name) => !removed.has(name));
 }
 
 class Parser {
   readonly #text: string;
+  readonly #lenient: boolean;
   #at = 0;
   /** Names made so far, over all items. */
   #count = 0;
 
-  constructor(text: string) {
+  constructor(text: string, { lenient = false }: RangeOptions) {
     this.#text = text;
+    this.#lenient = lenient;
   }
 
   range(): readonly RangeItem[] {
-    const items = [this.#item()];
-    while (this.#take(",")) items.push(this.#item());
+    const items: RangeItem[] = [];
+    do {
+      this.#blanks();
+      const isEmpty = (this.#peek() ?? ",") === ",";
+      if (!(isEmpty && this.#lenient)) items.push(this.#item());
+    } while (this.#take(","));
     if (this.#at < this.#text.length) this.#fail('"," or the end of the range');
-    if (items.every((item) => item.remove)) {
+    if (items.length > 0 && items.every((item) => item.remove)) {
       this.#refuse(`nothing to take ${this.#text.trim()} from; all but that is all,${this.#text.trim()}`, 0);
     }
     return items;
@@ -125,7 +159,7 @@ class Parser {
     if (step === 0) this.#fail("a step of at least 1", stepAt);
     if (Number(to) < Number(from)) this.#fail(`a number not below ${from}`, toAt);
     const padded = from.length > 1 && from.startsWith("0");
-    if (to.length > 1 && to.startsWith("0") && to.length !== from.length) {
+    if (!this.#lenient && to.length > 1 && to.startsWith("0") && to.length !== from.length) {
       this.#fail(`as many digits as in ${to}`, fromAt);
     }
     const width = padded ? from.length : 1;
@@ -177,10 +211,7 @@ class Parser {
   }
 
   #refuse(message: string, at: number): never {
-    throw new AppError("invalid", `malformed node range: ${message}`, {
-      faults: [{ path: ["range"], message: pointAt(this.#text, at) }],
-      hint: "provision help ranges",
-    });
+    throw new RangeSyntaxError(message, pointAt(this.#text, at));
   }
 }
 

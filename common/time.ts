@@ -1,14 +1,3 @@
-const kibi = 1024;
-
-/** `33.1 MiB`; what is smaller than one MiB in KiB or bytes, what is large in GiB. */
-export function formatBytes(bytes: number): string {
-  if (bytes < kibi) return `${bytes} B`;
-  if (bytes < kibi ** 2) return `${(bytes / kibi).toFixed(0)} KiB`;
-  const mebibytes = bytes / kibi ** 2;
-  if (mebibytes < 10 * kibi) return `${mebibytes.toFixed(mebibytes < 100 ? 1 : 0)} MiB`;
-  return `${(mebibytes / kibi).toFixed(1)} GiB`;
-}
-
 /** `80 ms`, `1.4 s`, `2 min 3 s`, `4 h 5 min`, `3 d 2 h`. */
 export function formatDuration(durationMs: number): string {
   if (durationMs < 1000) return `${Math.round(durationMs)} ms`;
@@ -20,6 +9,14 @@ export function formatDuration(durationMs: number): string {
   const hours = Math.floor(minutes / 60);
   if (hours < 24) return `${hours} h ${minutes % 60} min`;
   return `${Math.floor(hours / 24)} d ${hours % 24} h`;
+}
+
+/** Formats a duration with one unit, for a sentence: `3.0 s`, `5 min`, `3 days`. */
+export function formatRoundedDuration(ms: number): string {
+  const s = ms / 1000;
+  if (s < 120) return `${s < 10 ? s.toFixed(1) : s.toFixed(0)} s`;
+  if (s < 7200) return `${Math.round(s / 60)} min`;
+  return s < 172_800 ? `${Math.round(s / 3600)} h` : `${Math.round(s / 86_400)} days`;
 }
 
 /** `3 s ago`, `in 59 min`: one unit, for columns. */
@@ -39,7 +36,23 @@ function coarse(seconds: number): string {
 /** Local time as `2026-11-22 12:56:35`. */
 export function formatTime(atMs: number): string {
   const time = new Date(atMs);
-  const two = (value: number): string => String(value).padStart(2, "0");
   const date = `${time.getFullYear()}-${two(time.getMonth() + 1)}-${two(time.getDate())}`;
   return `${date} ${two(time.getHours())}:${two(time.getMinutes())}:${two(time.getSeconds())}`;
+}
+
+/** Formats the run time of a job: `4.2s`, `59:59`, `23:59:59`, `4d 03:00`. */
+export function formatClockDuration(seconds: number): string {
+  const whole = Math.floor(seconds);
+  const [minutes, hours, days] = [
+    Math.floor(whole / 60) % 60,
+    Math.floor(whole / 3600) % 24,
+    Math.floor(whole / 86_400),
+  ];
+  if (whole < 60) return `${seconds < 10 ? seconds.toFixed(1) : whole}s`;
+  if (days > 0) return `${days}d ${two(hours)}:${two(minutes)}`;
+  return hours > 0 ? `${hours}:${two(minutes)}:${two(whole % 60)}` : `${minutes}:${two(whole % 60)}`;
+}
+
+function two(value: number): string {
+  return String(value).padStart(2, "0");
 }
