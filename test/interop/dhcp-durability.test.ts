@@ -110,7 +110,7 @@ test(`killed ${kills} times under ${exchangesPerSecond} exchanges a second, the 
     await delay(lateMs);
     const disk = await leasesOnDisk(head);
     assert.deepEqual(lost(seen.byIp.values(), disk).slice(0, 5), [], `after kill ${kill}`);
-    // With one core the head waits for the disk in another way (inventory/disk-sync.ts): every other life is such a one.
+    // With one core the head waits for the disk in another way (store/disk-sync.ts): every other life is such a one.
     await head.start(kill % 2 === 0 ? {} : { core: 0 });
   }
   seen.stop();

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { globSync, readFileSync } from "node:fs";
+import { existsSync, globSync, readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { test } from "node:test";
 
@@ -185,6 +185,16 @@ function findCycles(graph: readonly Pick<Source, "file" | "imports">[]): string[
   return cycles;
 }
 
+/** Returns the paths in the map of ARCHITECTURE.md, which nests them by two spaces. */
+function pathsInMap(): string[] {
+  const map = /^## Map\n([^]*?)^## /m.exec(readFileSync(join(root, "ARCHITECTURE.md"), "utf8"))?.[1] ?? "";
+  const parents: string[] = [];
+  return [...map.matchAll(/^ {4}( *)(\S+)/gm)].map(([, indent = "", name = ""]) => {
+    parents.splice(indent.length / 2, Infinity, name.replace(/\/$/, ""));
+    return parents.join("/");
+  });
+}
+
 test("the sources and their imports are found", () => {
   assert.ok(sources.length > 50, `${sources.length} files`);
   assert.ok(sources.flatMap((source) => source.imports).length > 200);
@@ -282,4 +292,17 @@ test("there are no barrel files, catch-all files or deeply nested folders", () =
     ...(dirname(file).split("/").length > 4 ? [`${file} is nested too deeply`] : []),
   ]);
   assert.deepEqual(violations, []);
+});
+
+test("every path in the map of ARCHITECTURE.md exists", () => {
+  assert.deepEqual(
+    pathsInMap().filter((path) => !existsSync(join(root, path))),
+    [],
+  );
+});
+
+test("every module, source folder and kind of test is in the map of ARCHITECTURE.md", () => {
+  const files = globSync(["{common,server,agent}/**/*.{ts,c}", "test/*/*.ts"], { cwd: root });
+  const paths = new Set([...files.map(dirname), ...sources.map(({ file }) => moduleOf(file))]);
+  assert.deepEqual([...paths.difference(new Set(pathsInMap()))], []);
 });
