@@ -5,31 +5,29 @@ import { type BootUrls, bootUrls } from "./boot/boot-urls.ts";
 import { Credentials } from "./boot/credentials.ts";
 import type { Config } from "./config/config.ts";
 import { createImageCatalog } from "./image/versions.ts";
+import { Inventory } from "./inventory/inventory.ts";
+import { LiveDirectory } from "./inventory/live-directory.ts";
+import { systemClock as clock } from "./lib/clock.ts";
+import { messageOf } from "./lib/errors.ts";
+import type { Log } from "./lib/log.ts";
+import { inherited } from "./model/inherited.ts";
+import { exportsOf, rootMount } from "./nfs/exports.ts";
+import { generateSshHostKey } from "./nodeconfig/ssh-host-key.ts";
+import { templateDirectory } from "./paths.ts";
+import type { RunningHead, ServiceDeps } from "./services/deps.ts";
+import { headName, NodeFiles, type Programs } from "./services/node-files.ts";
+import { createServices, type Services } from "./services/services.ts";
 import { BootStore } from "./store/boot-store.ts";
 import { type Database, openDatabase } from "./store/database.ts";
-import { Inventory } from "./inventory/inventory.ts";
 import { HistoryStore } from "./store/history-store.ts";
 import { JobRulesTable } from "./store/job-rules-table.ts";
 import { LeaseLog } from "./store/leases/lease-log.ts";
-import { LiveDirectory } from "./inventory/live-directory.ts";
 import { NodeStore } from "./store/node-store.ts";
 import { NodeValuesStore } from "./store/node-values-store.ts";
 import { SecretStore } from "./store/secret-store.ts";
 import { StorageStore } from "./store/storage-store.ts";
 import { TrustStore } from "./store/trust-store.ts";
 import { WipeOrders } from "./store/wipe-orders.ts";
-import { systemClock } from "./lib/clock.ts";
-import { messageOf } from "./lib/errors.ts";
-import type { Log } from "./lib/log.ts";
-import { inherited } from "./model/inherited.ts";
-import type { ClusterNode } from "./model/node.ts";
-import type { OverlayFile } from "./nodeconfig/overlay-file.ts";
-import { headName, NodeFiles, type Programs } from "./services/node-files.ts";
-import { generateSshHostKey } from "./nodeconfig/ssh-host-key.ts";
-import { exportsOf, rootMount } from "./nfs/exports.ts";
-import { templateDirectory } from "./paths.ts";
-import type { RunningHead, ServiceDeps } from "./services/deps.ts";
-import { createServices, type Services } from "./services/services.ts";
 import { createTemplates } from "./template/engine.ts";
 import { StorageWatch } from "./tracker/storage-watch.ts";
 import { Tracker } from "./tracker/tracker.ts";
@@ -49,7 +47,7 @@ export type Core = ServiceDeps & {
   close: () => Promise<void>;
 };
 
-/** Opens the store for this process alone. @throws AppError when another process has it, or it is not sound. */
+/** Opens and locks the store. @throws AppError if another process holds it or it is corrupt */
 export async function openCore(config: Config, { log }: { log: Log }): Promise<Core> {
   const database = await openDatabase(config.stateDirectory);
   try {
@@ -61,45 +59,93 @@ export async function openCore(config: Config, { log }: { log: Log }): Promise<C
 }
 
 async function compose(config: Config, database: Database, log: Log): Promise<Core> {
-  const clock = systemClock;
-  const directory = new LiveDirectory();
-  const catalog = createImageCatalog(config.imageStore);
-  const bootStore = new BootStore(database, { bootsKept: () => bootsKept(directory.count()) });
-  const leaseLog = new LeaseLog(config.stateDirectory, log);
-  const nodeStore = new NodeStore(database);
-  const tracker = new Tracker({ directory, store: bootStore, clock, log });
-  const credentials = new Credentials(new SecretStore(database), (error) =>
-    log.error({ error: messageOf(error) }, "the numbers of boots could not be written, trying again"),
-  );
-  const templatesOf = (room: string) => createTemplates(templateDirectory(room), `templates/${room}`);
-  const urls = bootUrls(config.address, config.ports.http);
-  const urls6 = config.ipv6 === undefined ? undefined : bootUrls(config.ipv6.address, config.ports.http);
-  const nfsExports = exportsOf(config);
-  const desk = new BootDesk({
-    directory,
-    nodeSeenAt: (mac) => tracker.nodeSeenAt(mac),
-    catalog,
+  const state = createState(config, database, log);
+  const { directory, tracker, credentials, storage, wipeOrders, jobRules, leaseLog } = state;
+  const inventory = createInventory(state);
+  const registry = createRegistry(state);
+  for (const each of [inventory, credentials, tracker, storage, wipeOrders, jobRules, registry])
+    await each.load();
+
+  let running: RunningHead | undefined;
+  const deps: ServiceDeps = {
+    ...state,
+    inventory,
+    desk: createBootDesk(state),
+    loaderFor: (node) => inherited("loader", node, directory, config).value,
+    overlay: createOverlayRenderer(state),
+    running: () => running,
+  };
+  return {
+    ...deps,
+    services: createServices(deps),
     credentials,
-    urls: { ipv4: urls, ipv6: urls6 },
-    clock,
-    templates: {
-      ipxe: templatesOf("ipxe"),
-      grub: templatesOf("grub"),
-      pxelinux: templatesOf("pxelinux"),
+    urls6: state.urls6,
+    registry,
+    programs: state.nodeFiles.programs,
+    setRunning: (value) => {
+      running = value;
     },
-    record: tracker.record,
-    admission: new Admission({ ...defaultTurnLimits, machines: config.boot.concurrent }),
-    elapsedMs: () => performance.now(),
-    image: config.image,
-    kernelArguments: config.kernelArguments,
-    rootArgument: (image) => {
-      const { source, options } = rootMount(nfsExports, image.root);
-      return `nfs4:${source}:${options}`;
+    close: async () => {
+      await tracker.flush();
+      await credentials.stop();
+      await leaseLog.close();
+      await database.close();
     },
-  });
-  const nodeFiles = new NodeFiles(config, urls.base);
-  const history = new HistoryStore(database);
-  const inventory = new Inventory({
+  };
+}
+
+/** The stores and their in-memory views, not yet loaded. */
+type State = Omit<ServiceDeps, "inventory" | "desk" | "loaderFor" | "overlay" | "running"> &
+  Pick<Core, "credentials" | "urls6"> & {
+    directory: LiveDirectory;
+    nodeStore: NodeStore;
+    nodeFiles: NodeFiles;
+  };
+
+function createState(config: Config, database: Database, log: Log): State {
+  const directory = new LiveDirectory();
+  const bootStore = new BootStore(database, { bootsKept: () => bootsKept(directory.count()) });
+  const tracker = new Tracker({ directory, store: bootStore, clock, log });
+  const storageStore = new StorageStore(database);
+  const urls = bootUrls(config.address, config.ports.http);
+  return {
+    config,
+    database,
+    directory,
+    bootStore,
+    tracker,
+    urls,
+    urls6: config.ipv6 === undefined ? undefined : bootUrls(config.ipv6.address, config.ports.http),
+    catalog: createImageCatalog(config.imageStore),
+    leaseLog: new LeaseLog(config.stateDirectory, log),
+    nodeStore: new NodeStore(database),
+    nodeFiles: new NodeFiles(config, urls.base),
+    history: new HistoryStore(database),
+    credentials: new Credentials(new SecretStore(database), (error) =>
+      log.error({ error: messageOf(error) }, "the numbers of boots could not be written, trying again"),
+    ),
+    wipeOrders: new WipeOrders(storageStore),
+    storage: new StorageWatch({
+      store: storageStore,
+      record: tracker.record,
+      subjectOf: (node) => tracker.subjectOf(node),
+      clock,
+      log,
+    }),
+    jobRules: new JobRulesTable(new NodeValuesStore(database, "job_rules")),
+  };
+}
+
+function createInventory({
+  config,
+  directory,
+  nodeStore,
+  nodeFiles,
+  history,
+  tracker,
+  catalog,
+}: State): Inventory {
+  return new Inventory({
     store: nodeStore,
     directory,
     history,
@@ -117,17 +163,10 @@ async function compose(config: Config, database: Database, log: Log): Promise<Co
       makeSshHostKey: () => generateSshHostKey("provision"),
     }),
   });
-  const storageStore = new StorageStore(database);
-  const wipeOrders = new WipeOrders(storageStore);
-  const storage = new StorageWatch({
-    store: storageStore,
-    record: tracker.record,
-    subjectOf: (node) => tracker.subjectOf(node),
-    clock,
-    log,
-  });
-  const jobRules = new JobRulesTable(new NodeValuesStore(database, "job_rules"));
-  const registry = new Registry({
+}
+
+function createRegistry({ config, database, directory, jobRules }: State): Registry {
+  return new Registry({
     store: new TrustStore(database),
     nodes: directory.nodes,
     jobRules: jobRules.of,
@@ -136,7 +175,43 @@ async function compose(config: Config, database: Database, log: Log): Promise<Co
     head: { name: headName(), address: config.address },
     ...config.cluster,
   });
-  const overlay = async (node: ClusterNode, token?: string): Promise<readonly OverlayFile[]> =>
+}
+
+function createBootDesk({ config, directory, tracker, catalog, credentials, urls, urls6 }: State): BootDesk {
+  const nfsExports = exportsOf(config);
+  const loaderTemplates = (name: string) => createTemplates(templateDirectory(name), `templates/${name}`);
+  return new BootDesk({
+    directory,
+    nodeSeenAt: (mac) => tracker.nodeSeenAt(mac),
+    catalog,
+    credentials,
+    urls: { ipv4: urls, ipv6: urls6 },
+    clock,
+    templates: {
+      ipxe: loaderTemplates("ipxe"),
+      grub: loaderTemplates("grub"),
+      pxelinux: loaderTemplates("pxelinux"),
+    },
+    record: tracker.record,
+    admission: new Admission({ ...defaultTurnLimits, machines: config.boot.concurrent }),
+    elapsedMs: () => performance.now(),
+    image: config.image,
+    kernelArguments: config.kernelArguments,
+    rootArgument: (image) => {
+      const { source, options } = rootMount(nfsExports, image.root);
+      return `nfs4:${source}:${options}`;
+    },
+  });
+}
+
+function createOverlayRenderer({
+  directory,
+  nodeFiles,
+  nodeStore,
+  credentials,
+  wipeOrders,
+}: State): ServiceDeps["overlay"] {
+  return async (node, token) =>
     nodeFiles.of(node, directory, {
       token: token ?? "0".repeat(64),
       sshHostKey: await nodeStore.sshHostKey(node.id),
@@ -145,54 +220,9 @@ async function compose(config: Config, database: Database, log: Log): Promise<Co
         wipe: token === undefined ? undefined : await wipeOrders.carry(node.id, token),
       },
     });
-  await inventory.load();
-  await credentials.load();
-  await tracker.load();
-  await storage.load();
-  await wipeOrders.load();
-  await jobRules.load();
-  await registry.load();
-
-  let running: RunningHead | undefined;
-  const core = {
-    config,
-    database,
-    directory,
-    inventory,
-    history,
-    tracker,
-    credentials,
-    catalog,
-    desk,
-    urls,
-    urls6,
-    loaderFor: (node: ClusterNode | undefined) => inherited("loader", node, directory, config).value,
-    leaseLog,
-    bootStore,
-    storage,
-    wipeOrders,
-    jobRules,
-    registry,
-    programs: nodeFiles.programs,
-    overlay,
-    running: () => running,
-  };
-  return {
-    ...core,
-    services: createServices(core),
-    setRunning: (value) => {
-      running = value;
-    },
-    close: async () => {
-      await tracker.flush();
-      await credentials.stop();
-      await leaseLog.close();
-      await database.close();
-    },
-  };
 }
 
-/** Boots kept of each machine: twenty, in a large cluster fewer, or the record would outgrow everything else. */
+/** Returns how many boots are retained per machine: 20, or fewer in a large cluster to bound the database. */
 function bootsKept(nodes: number): number {
   return Math.max(3, Math.min(20, Math.floor(100_000 / Math.max(1, nodes))));
 }

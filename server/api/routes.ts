@@ -200,7 +200,7 @@ export type RouteResponse<Key extends keyof Routes> = z.output<Routes[Key]["resp
 
 /** The argument list for a route's request: empty if it takes none, optional if all its fields are. */
 export type RequestArguments<Key extends keyof Routes> =
-  RouteRequest<Key> extends undefined
+  undefined extends RouteRequest<Key>
     ? []
     : Record<string, never> extends RouteRequest<Key>
       ? [request?: RouteRequest<Key>]

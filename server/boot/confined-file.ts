@@ -1,6 +1,7 @@
 import { type BigIntStats, constants } from "node:fs";
 import { type FileHandle, open, readlink } from "node:fs/promises";
 import { AppError, errnoOf } from "../lib/errors.ts";
+import { placesOfLoader } from "../model/arch.ts";
 
 /** A regular file below a root directory, open for reading. Whoever gets it closes it. */
 export type ConfinedFile = {
@@ -137,4 +138,16 @@ function absentOrThrow(error: unknown): undefined {
     default:
       throw error;
   }
+}
+
+/** Opens a loader from the first directory that has it. */
+export async function openLoader(
+  directories: readonly string[],
+  path: string,
+): ReturnType<typeof openConfined> {
+  for (const { directory, file } of placesOfLoader(path, directories)) {
+    const opened = await openConfined(directory, file);
+    if (opened !== undefined) return opened;
+  }
+  return undefined;
 }

@@ -3,14 +3,14 @@ import type { Log } from "../lib/log.ts";
 import type { PartStatus } from "../model/answers.ts";
 
 /** `stop` also ends what a start that failed has left open. */
-type Service = { start: () => Promise<void>; stop: () => Promise<void> };
+export type Lifecycle = { start: () => Promise<void>; stop: () => Promise<void> };
 
 const unseen = ["api", "tracker", "loaders"] as const;
 
 type Unseen = (typeof unseen)[number];
 
 /** A long-lived part of the head. */
-export type Part = Service & {
+export type Part = Lifecycle & {
   name: PartStatus["name"] | Unseen;
   /** In place of `stop` when a later part could not start: what a head before had running for nodes goes on. */
   leave?: () => Promise<void>;
