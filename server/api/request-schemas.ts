@@ -25,17 +25,21 @@ const queryFlag = z
   .optional();
 
 /** Number of events or history entries returned when the request sets no limit. */
-const defaultLimit = 100;
+export const defaultLimit = 100;
 
-function parseLimit(value: unknown): number {
-  const limit = Number(value ?? defaultLimit);
+function parseLimit(value: unknown): number | undefined {
+  if (value === undefined) return undefined;
+  const limit = Number(value);
   if (Number.isInteger(limit) && limit >= 1 && limit <= 100_000) return limit;
   throw new AppError("invalid", "limit is 1 to 100000");
 }
 
 export const rangeQuerySchema = z.object({ range: queryText });
-export const eventsQuerySchema = z.object({ range: queryText, limit: queryText.transform(parseLimit) });
-export const historyQuerySchema = z.object({ limit: z.unknown().optional().transform(parseLimit) });
+export const eventsQuerySchema = z.object({
+  range: queryText,
+  limit: queryText.transform(parseLimit).optional(),
+});
+export const historyQuerySchema = z.object({ limit: z.unknown().transform(parseLimit).optional() });
 export const clusterQuerySchema = z.object({ secrets: queryFlag });
 
 // Path parameters.

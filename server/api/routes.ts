@@ -3,6 +3,7 @@ import { readClusterAside } from "../inventory/file/read-aside.ts";
 import { writeCluster } from "../inventory/file/write-cluster.ts";
 import type { Described } from "../inventory/former.ts";
 import { toErrorDetail } from "../lib/errors.ts";
+import { renameFields } from "../lib/rename-fields.ts";
 import * as requests from "./request-schemas.ts";
 import * as responses from "./response-schemas.ts";
 import type { RouteKey } from "./route-key.ts";
@@ -99,7 +100,9 @@ export const routes = {
   "GET /api/history": jsonRoute({
     request: requests.historyQuerySchema,
     response: responses.historySchema,
-    handler: async ({ limit }, { history }) => ({ changes: await history.list(limit) }),
+    handler: async ({ limit = requests.defaultLimit }, { history }) => ({
+      changes: await history.list(limit),
+    }),
   }),
   "POST /api/rollback": jsonRoute({
     request: requests.rollbackSchema,
@@ -147,7 +150,8 @@ export const routes = {
   "POST /api/wipe-disks": jsonRoute({
     request: requests.wipeDisksSchema,
     response: responses.wipeDisksSchema,
-    handler: (request, { diskWipes }) => diskWipes.request(request),
+    // Released clients expect the flag as the place of an unknown disk.
+    handler: (request, { diskWipes }) => renameFields({ disks: "--disk" }, () => diskWipes.request(request)),
   }),
 
   // Boots
@@ -163,7 +167,9 @@ export const routes = {
   "GET /api/events": jsonRoute({
     request: requests.eventsQuerySchema,
     response: responses.eventsSchema,
-    handler: async ({ limit, range }, { events }) => ({ events: await events.recent(limit, range) }),
+    handler: async ({ limit = requests.defaultLimit, range }, { events }) => ({
+      events: await events.recent(limit, range),
+    }),
   }),
   "GET /api/events/stream": eventRoute({
     request: requests.rangeQuerySchema,

@@ -33,7 +33,7 @@ export function labPaths(name: string): LabPaths {
     throw new AppError("invalid", "a lab cannot be called so", {
       faults: [
         {
-          path: ["--name"],
+          path: ["labName"],
           message: `${JSON.stringify(name)}: expected 1 to 20 of a-z, 0-9 and inner hyphens`,
         },
       ],

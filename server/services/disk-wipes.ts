@@ -79,7 +79,7 @@ function chosenDisks(known: readonly DiskContent[], wanted: readonly string[], n
         (word) =>
           !chosen.some(({ name, serial, path }) => [name, serial, path, `/dev/${name}`].includes(word)),
       )
-      .map((word) => ({ path: ["--disk"], message: `${node} has no disk ${word}` })),
+      .map((word) => ({ path: ["disks"], message: `${node} has no disk ${word}` })),
     // A name like sda is another disk's after the next boot.
     ...chosen
       .filter(({ serial, path }) => serial === undefined && path === undefined)

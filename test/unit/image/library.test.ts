@@ -8,6 +8,7 @@ import { moveTag } from "../../../server/image/tags.ts";
 import { createImageCatalog } from "../../../server/image/versions.ts";
 import { AppError } from "../../../server/lib/errors.ts";
 import type { ImageUsers } from "../../../server/model/image.ts";
+import { writeImageVersions } from "../../support/image-versions.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
 const versions = ["20260101-aaaaaaaa", "20260102-bbbbbbbb", "20260103-cccccccc", "20260104-dddddddd"];
@@ -17,28 +18,7 @@ const nobody: ImageUsers = { site: false, groups: [], nodes: [], running: [] };
 /** Four versions of debian-13, the second of them current. */
 function libraryFor(t: TestContext, users: Readonly<Record<string, Partial<ImageUsers>>> = {}) {
   const store = temporaryDirectory(t);
-  for (const [index, version] of versions.entries()) {
-    const place = path.join(store, "debian-13", version);
-    mkdirSync(path.join(place, "rootfs/usr"), { recursive: true });
-    for (const file of ["vmlinuz", "initrd.img"]) writeFileSync(path.join(place, file), "x");
-    writeFileSync(
-      path.join(place, "manifest.json"),
-      JSON.stringify({
-        name: "debian-13",
-        version,
-        architecture: "amd64",
-        suite: "trixie",
-        kernelVersion: "6.12.1",
-        kernelArguments: [],
-        builtAtMs: index,
-        inputsDigest: "abc",
-        rootDigest: "def",
-        bytes: 10,
-        node: { sha256: "0" },
-        packages: {},
-      }),
-    );
-  }
+  writeImageVersions(store, versions);
   const catalog = createImageCatalog(store);
   let nowMs = 100;
   const library = new ImageLibrary({

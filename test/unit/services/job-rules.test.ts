@@ -2,25 +2,15 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import pino from "pino";
 import type { Load } from "../../../common/contract.ts";
-import { parseConfig } from "../../../server/config/load.ts";
 import { openCore } from "../../../server/core.ts";
 import { systemClock } from "../../../server/lib/clock.ts";
+import { configIn } from "../../support/head-config.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
 const load: Load = { average: [0, 0, 0], runnable: 0, memoryAvailableBytes: 1, cpuBusy: 0 };
 
 async function openHead(t: TestContext, state: string) {
-  const config = parseConfig(
-    `interface: eth9
-address: 10.9.0.1
-subnet: 10.9.0.0/24
-pool: 10.9.0.200-10.9.0.250
-stateDirectory: ${state}
-imageStore: ${state}/images
-sharedDirectory: ${state}/shared
-`,
-    "provision.yaml",
-  );
+  const config = configIn(state);
   const core = await openCore(config, { log: pino({ level: "silent" }) });
   let open = true;
   const close = async (): Promise<void> => {

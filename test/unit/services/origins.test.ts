@@ -1,26 +1,15 @@
 import assert from "node:assert/strict";
-import { join } from "node:path";
 import { test } from "node:test";
-import { parseConfig } from "../../../server/config/load.ts";
 import { openCore } from "../../../server/core.ts";
 import { silentLog } from "../../../server/lib/log.ts";
+import { configIn } from "../../support/head-config.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
 test("every value that holds for a node, and who says so; no secret among them", async (t) => {
   const state = temporaryDirectory(t);
-  const config = parseConfig(
-    `interface: eth9
-address: 10.9.0.1
-subnet: 10.9.0.0/24
-pool: 10.9.0.200-10.9.0.250
-socket: ${join(state, "api.sock")}
-stateDirectory: ${state}
-imageStore: ${join(state, "images")}
-sharedDirectory: ${join(state, "shared")}
-kernelArguments: [quiet]
-options: { ntp-servers: 10.9.0.9, tzdb-timezone: Europe/Vienna }
-`,
-    "provision.yaml",
+  const config = configIn(
+    state,
+    "kernelArguments: [quiet]\noptions: { ntp-servers: 10.9.0.9, tzdb-timezone: Europe/Vienna }",
   );
   const core = await openCore(config, { log: silentLog });
   t.after(() => core.close());

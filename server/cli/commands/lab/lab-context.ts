@@ -1,11 +1,13 @@
-import { Option } from "commander";
+import { type Command, Option } from "commander";
 import { existsSync } from "node:fs";
 import { defaultConfigFile } from "../../../config/load.ts";
 import { createImageCatalog } from "../../../image/versions.ts";
 import type { LabContext } from "../../../lab/lab.ts";
+import { renameFields } from "../../../lib/rename-fields.ts";
+import { act, type CommandKind, type CommandText } from "../../define.ts";
 import { sandboxHead } from "../../sandbox-head.ts";
 import { createLabReport } from "./lab-report.ts";
-import type { Run } from "../../run.ts";
+import type { Run, Surroundings } from "../../run.ts";
 
 const defaultStore = "/var/lib/provision/images";
 
@@ -37,4 +39,17 @@ export function labName(): Option {
     "--name <lab>",
     "which lab, where there are several (default: the one without a name)",
   ).default("");
+}
+
+/** Like `act`, and reports an invalid lab name under its flag. */
+export function actOnLab<Options extends LabOptions>(
+  command: Command,
+  text: CommandText,
+  kind: CommandKind,
+  surroundings: Surroundings,
+  handler: (run: Run<Options>, ...args: string[]) => Promise<number | void>,
+): void {
+  act<Options>(command, text, kind, surroundings, (run, ...args) =>
+    renameFields({ labName: "--name" }, () => handler(run, ...args)),
+  );
 }

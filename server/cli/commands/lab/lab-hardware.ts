@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { portName } from "../../../lab/hardware.ts";
-import { act, type CommandText, define } from "../../define.ts";
-import { labName, type LabOptions } from "./lab-context.ts";
+import { type CommandText, define } from "../../define.ts";
+import { actOnLab, labName, type LabOptions } from "./lab-context.ts";
 import type { Surroundings } from "../../run.ts";
 
 /** The commands about the cables and disks of one machine of a lab. */
@@ -41,7 +41,7 @@ function addCable(lab: Command, action: "cut" | "mend", surroundings: Surroundin
     .argument("<machine>", "name of a machine (lab status)")
     .argument("<port>", "which of its ports")
     .addOption(labName());
-  act<LabOptions>(command, text, "other", surroundings, async (run, machine = "", word = "") => {
+  actOnLab<LabOptions>(command, text, "other", surroundings, async (run, machine = "", word = "") => {
     const { labCable } = await import("../../../lab/cables.ts");
     const port = await labCable(run.options.name, machine, word, action);
     run.terminal.out(`${machine}: ${portName(port)} (${port.mac}) is ${port.cut ? "cut" : "plugged in"}`);
@@ -64,7 +64,7 @@ function addBootPort(lab: Command, surroundings: Surroundings): void {
     .argument("<machine>", "name of a machine (lab status)")
     .argument("<port...>", "its ports, the first to try first")
     .addOption(labName());
-  act<LabOptions>(command, bootPortText, "other", surroundings, async (run, machine = "", ...words) => {
+  actOnLab<LabOptions>(command, bootPortText, "other", surroundings, async (run, machine = "", ...words) => {
     const { labBootPort } = await import("../../../lab/cables.ts");
     const { bootPorts } = await labBootPort(run.options.name, machine, words);
     run.terminal.out(`${machine} boots from ${bootPorts.join(", then ")} when it is next switched on`);
@@ -89,7 +89,7 @@ function addPullDisk(lab: Command, surroundings: Surroundings): void {
     .argument("<machine>", "name of a machine (lab status)")
     .argument("<disk>", "which of its disks")
     .addOption(labName());
-  act<LabOptions>(command, pullText, "other", surroundings, async (run, machine = "", word = "") => {
+  actOnLab<LabOptions>(command, pullText, "other", surroundings, async (run, machine = "", word = "") => {
     const { labPullDisk } = await import("../../../lab/disks.ts");
     const disk = await labPullDisk(run.options.name, machine, word);
     run.terminal.out(`${machine}: ${disk.name} (${disk.serial}) is out`);
@@ -113,7 +113,7 @@ function addInsertDisk(lab: Command, surroundings: Surroundings): void {
     .argument("<disk>", "which of its disks")
     .option("--blank", "a new disk; the old one's contents are lost")
     .addOption(labName());
-  act<LabOptions & { blank?: boolean }>(
+  actOnLab<LabOptions & { blank?: boolean }>(
     command,
     insertText,
     "other",

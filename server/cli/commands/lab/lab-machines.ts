@@ -1,8 +1,8 @@
 import { type Command, Option } from "commander";
 import { type Firmware, firmwares } from "../../../lab/firmware.ts";
-import { act, type CommandText, define } from "../../define.ts";
+import { type CommandText, define } from "../../define.ts";
 import { addHardwareFlags, type HardwareOptions, wantedHardware } from "./hardware-flags.ts";
-import { labContext, labName, type LabOptions } from "./lab-context.ts";
+import { actOnLab, labContext, labName, type LabOptions } from "./lab-context.ts";
 import { usageError } from "../../output/problem.ts";
 import type { Surroundings } from "../../run.ts";
 import { addLabHardwareCommands } from "./lab-hardware.ts";
@@ -27,7 +27,7 @@ function addConsole(lab: Command, surroundings: Surroundings): void {
   const command = define(lab, "console", consoleText)
     .argument("<machine>", "name of a machine (lab status)")
     .addOption(labName());
-  act<LabOptions>(command, consoleText, "other", surroundings, async (run, machine = "") => {
+  actOnLab<LabOptions>(command, consoleText, "other", surroundings, async (run, machine = "") => {
     const { labConsole } = await import("../../../lab/console.ts");
     run.terminal.err(`${machine}'s console; Ctrl-] leaves`);
     const { stdin, stdout } = process;
@@ -55,7 +55,7 @@ function addSsh(lab: Command, surroundings: Surroundings): void {
     .argument("<node>", "name of a node")
     .argument("[command...]", "what to run there; put -- before it")
     .addOption(labName());
-  act<LabOptions>(command, sshText, "other", surroundings, async (run, node = "", ...words) => {
+  actOnLab<LabOptions>(command, sshText, "other", surroundings, async (run, node = "", ...words) => {
     const { labSsh } = await import("../../../lab/ssh.ts");
     return labSsh(run.options.name, node, words, labContext(run).connectHead);
   });
@@ -75,7 +75,7 @@ function addPower(lab: Command, surroundings: Surroundings): void {
     .argument("<machine>", "name of a machine (lab status)")
     .argument("<action>", "on, off or reset")
     .addOption(labName());
-  act<LabOptions>(command, powerText, "other", surroundings, async (run, machine = "", word = "") => {
+  actOnLab<LabOptions>(command, powerText, "other", surroundings, async (run, machine = "", word = "") => {
     const { labPower, powerActions } = await import("../../../lab/machines.ts");
     const action = powerActions.find((known) => known === word);
     if (action === undefined) throw usageError("action", `${word}: expected ${powerActions.join(", ")}`);
@@ -104,7 +104,7 @@ function addAdd(lab: Command, surroundings: Surroundings): void {
     )
     .option("--stranger", "do not make it a node")
     .addOption(labName());
-  act<AddOptions>(command, addText, "other", surroundings, async (run, machine) => {
+  actOnLab<AddOptions>(command, addText, "other", surroundings, async (run, machine) => {
     const { labAdd } = await import("../../../lab/machines.ts");
     const { name, firmware, stranger } = run.options;
     const wanted = {
@@ -130,7 +130,7 @@ const headText: CommandText = {
 
 function addHead(lab: Command, surroundings: Surroundings): void {
   const command = define(lab, "head", headText).argument("<action>", "kill or start").addOption(labName());
-  act<LabOptions>(command, headText, "other", surroundings, async (run, action = "") => {
+  actOnLab<LabOptions>(command, headText, "other", surroundings, async (run, action = "") => {
     const { labKillHead, labStartHead } = await import("../../../lab/lab.ts");
     const { name } = run.options;
     if (action === "kill") await labKillHead(name);

@@ -4,7 +4,7 @@ import { type Firmware, firmwareOf, firmwares } from "../../../lab/firmware.ts";
 import { maxMachines } from "../../../lab/addresses.ts";
 import type { LabUpOptions } from "../../../lab/lab.ts";
 import { usageError } from "../../output/problem.ts";
-import { act, type CommandText, define } from "../../define.ts";
+import { type CommandText, define } from "../../define.ts";
 import {
   addHardwareFlags,
   describedFlags,
@@ -12,7 +12,7 @@ import {
   wantedHardware,
   wholeNumber,
 } from "./hardware-flags.ts";
-import { labContext, labName, type LabOptions, storeOf } from "./lab-context.ts";
+import { actOnLab, labContext, labName, type LabOptions, storeOf } from "./lab-context.ts";
 import { describeLab } from "./lab-report.ts";
 import type { Run, Surroundings } from "../../run.ts";
 import { readTextFile } from "../../text-file.ts";
@@ -113,7 +113,7 @@ function addUp(lab: Command, surroundings: Surroundings): void {
     .option("--no-wait", "switch all on at once, and come back as soon as they run")
     .option("--keep", "leave a lab that failed as it is; Ctrl-C removes it all the same")
     .addOption(labName());
-  act<UpOptions>(command, upText, "other", surroundings, async (run, file) => {
+  actOnLab<UpOptions>(command, upText, "other", surroundings, async (run, file) => {
     surroundings.finishUnread();
     const { labUp } = await import("../../../lab/lab.ts");
     const { options } = run;
@@ -200,7 +200,7 @@ STATE is the node's phase as in list-nodes; or off (its QEMU does not run), unre
 
 function addStatus(lab: Command, surroundings: Surroundings): void {
   const command = define(lab, "status", statusText).addOption(labName());
-  act<LabOptions>(command, statusText, "reads", surroundings, async (run) => {
+  actOnLab<LabOptions>(command, statusText, "reads", surroundings, async (run) => {
     const { labStatus } = await import("../../../lab/lab.ts");
     const status = await labStatus(run.options.name, labContext(run).connectHead);
     if (run.options.json === true) run.json(status);
@@ -219,7 +219,7 @@ const downText: CommandText = {
 
 function addDown(lab: Command, surroundings: Surroundings): void {
   const command = define(lab, "down", downText).addOption(labName());
-  act<LabOptions>(command, downText, "other", surroundings, async (run: Run<LabOptions>) => {
+  actOnLab<LabOptions>(command, downText, "other", surroundings, async (run: Run<LabOptions>) => {
     const { labDown } = await import("../../../lab/lab.ts");
     const removed = await labDown(run.options.name);
     run.terminal.out(removed ? "the lab is gone" : "there is no lab");

@@ -1,0 +1,75 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { AppError } from "../../../server/lib/errors.ts";
+import { serveApi } from "./api-fixture.ts";
+
+const node = { range: "n1", macs: ["52:54:00:00:00:01"] };
+
+test("an empty, repeated or unknown query parameter is ignored", async (t) => {
+  const { client, send } = await serveApi(t);
+  await client.call("POST /api/nodes", node);
+  const all = await send("GET", "/api/nodes");
+  for (const query of ["range=", "range=n8&range=n9", "brief=0", "colour=red"]) {
+    assert.deepEqual(await send("GET", `/api/nodes?${query}`), all, query);
+  }
+  assert.equal((await send("GET", "/api/events?limit=")).status, 200);
+});
+
+test("a limit out of range is rejected", async (t) => {
+  const { send } = await serveApi(t);
+  const body = { code: "invalid", message: "limit is 1 to 100000", faults: [] };
+  for (const route of ["events", "history"]) {
+    for (const limit of ["0", "100001", "1.5", "many"]) {
+      assert.deepEqual(await send("GET", `/api/${route}?limit=${limit}`), { status: 400, body });
+    }
+  }
+});
+
+test("a malformed body is rejected with the path of each error", async (t) => {
+  const { send } = await serveApi(t);
+  const { status, body } = await send("POST", "/api/job-rules", {
+    range: 1,
+    change: { kind: "limit", limit: -1 },
+  });
+  assert.equal(status, 400);
+  assert.deepEqual(
+    (body as { faults: { place: string }[] }).faults.map(({ place }) => place),
+    ["range", "change.limit"],
+  );
+});
+
+test("an unknown route is not found, and neither is a stream for an unknown node", async (t) => {
+  const { client, send } = await serveApi(t);
+  assert.deepEqual(await send("PUT", "/api/nodes"), {
+    status: 404,
+    body: { code: "not-found", message: "there is no PUT /api/nodes", faults: [] },
+  });
+  await assert.rejects(client.follow("GET /api/events/stream", { range: "n9" }), { code: "not-found" });
+});
+
+test("the client escapes path parameters", async (t) => {
+  const { client } = await serveApi(t);
+  await assert.rejects(client.call("GET /api/render/:name", { name: "a/b?c" }), {
+    message: "there is no node a/b?c",
+  });
+});
+
+test("an unknown disk is reported by field path by the service, and by flag by the released route", async (t) => {
+  const { core, client, send } = await serveApi(t);
+  await client.call("POST /api/nodes", node);
+  const [added] = core.directory.nodes();
+  assert.ok(added);
+  const disks = [{ name: "sda", bytes: 1, serial: "A1", content: "blank" }];
+  core.storage.heard(added, { arrays: [], filesystems: [], refusals: [], disks, done: [] });
+  const request = { node: "n1", disks: ["sdb"] };
+  const message = "n1 has no disk sdb";
+  await assert.rejects(core.services.diskWipes.request(request), (error) => {
+    assert.ok(error instanceof AppError);
+    assert.deepEqual(error.faults, [{ path: ["disks"], message }]);
+    return true;
+  });
+  assert.deepEqual(await send("POST", "/api/wipe-disks", request), {
+    status: 400,
+    body: { code: "invalid", message: "nothing was ordered", faults: [{ place: "--disk", message }] },
+  });
+});

@@ -1,0 +1,173 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Hardware, NodeReport, StorageReport } from "../../../common/contract.ts";
+import { routes } from "../../../server/api/routes.ts";
+import type { HeadClient } from "../../../server/cli/client.ts";
+import type { Core } from "../../../server/core.ts";
+import type { Ipv4 } from "../../../server/lib/ipv4.ts";
+import type { Mac } from "../../../server/lib/mac.ts";
+import type { BootEvent } from "../../../server/model/boot-event.ts";
+import type { Uuid } from "../../../server/model/machine-identity.ts";
+import { writeImageVersions } from "../../support/image-versions.ts";
+import { serveApi } from "./api-fixture.ts";
+
+const versions = ["20260101-aaaaaaaa", "20260102-bbbbbbbb", "20260103-cccccccc", "20260104-dddddddd"];
+const mac = "52:54:00:00:00:01" as Mac;
+const unknownMac = "52:54:00:00:00:99" as Mac;
+const ip = "10.9.0.11" as Ipv4;
+
+const hardware: Hardware = {
+  cpu: { model: "Pentium III", sockets: 1, cores: 1, threads: 1, mhz: 650 },
+  memoryBytes: 2 ** 29,
+  nics: [{ name: "eth0", mac, driver: "tulip", port: 0, linkUp: true, speedMbps: 100 }],
+  disks: [{ name: "sda", bytes: 18e9, serial: "A1", rotational: true }],
+  kernel: "6.12.1",
+  firmware: "bios",
+};
+
+const storage: StorageReport = {
+  arrays: [
+    { name: "data", level: 5, state: "degraded", devices: 3, working: 2, bytes: 36e9, created: false },
+  ],
+  filesystems: [{ target: "/data", on: "data", type: "ext4", mounted: true }],
+  refusals: [],
+  disks: [{ name: "sda", bytes: 18e9, serial: "A1", content: "ext4" }],
+  done: [],
+};
+
+const report: NodeReport = {
+  uptimeSeconds: 20,
+  load: { average: [1, 1, 1], runnable: 1, memoryAvailableBytes: 2 ** 28, cpuBusy: 0.5 },
+  hardware,
+  bonds: [
+    {
+      name: "bond0",
+      mode: "active-backup",
+      up: true,
+      failovers: 1,
+      ports: [{ name: "eth0", up: false, failures: 1 }],
+    },
+  ],
+  missingPorts: ["eth1"],
+  jobs: { guests: 2, drained: false },
+};
+
+/** Records a boot of n1 and a visit of an unknown machine, so that the optional fields of responses are present. */
+async function recordActivity({ directory, tracker, storage: watch, ...core }: Core): Promise<void> {
+  const node = directory.byName("n1");
+  assert.ok(node);
+  const atMs = Date.now();
+  const subject = { mac, atMs };
+  const transfer = { ...subject, file: "file", bytes: 1, durationMs: 1, via: "http" } as const;
+  const offer = {
+    kind: "offered",
+    atMs,
+    client: "firmware",
+    firmware: "bios",
+    vendorClass: "PXEClient",
+  } as const;
+  const events: BootEvent[] = [
+    {
+      ...offer,
+      mac: unknownMac,
+      ip: "10.9.0.200" as Ipv4,
+      uuid: "12345678-0000-0000-0000-000000000001" as Uuid,
+    },
+    { ...offer, mac, ip, bootFile: "undionly.kpxe" },
+    { kind: "loader", ...transfer },
+    { kind: "waiting", ...subject, before: 1 },
+    { kind: "script", ...subject, bytes: 1, known: true },
+    { kind: "refused", ...subject, step: "kernel", message: "no such file" },
+    ...(["kernel", "initrd", "overlay", "image"] as const).map((kind) => ({ kind, ...transfer })),
+    ...(["starting", "root", "up"] as const).map((kind) => ({ kind, ...subject, uptimeSeconds: 5 })),
+  ];
+  for (const event of events) tracker.record(event);
+  tracker.heartbeat(node, report);
+  watch.heard(node, storage);
+  await tracker.flush();
+  core.setRunning({
+    startedAtMs: atMs,
+    parts: () => [{ name: "dhcp", state: "running", detail: "10.9.0.1:67", counters: { offers: 2 } }],
+    leases: () => [
+      {
+        ip,
+        mac,
+        client: `mac:${mac}`,
+        knownBy: "port",
+        state: "bound",
+        startedAtMs: atMs,
+        expiresAtMs: atMs + 1,
+      },
+    ],
+    faults: () => [],
+  });
+}
+
+test("the real response of every route matches its schema", async (t) => {
+  const { core, client } = await serveApi(t);
+  const checked = new Set<string>();
+  const check = (key: keyof typeof routes, response: unknown): void => {
+    const { error } = routes[key].response.safeParse(response);
+    assert.deepEqual(error?.issues ?? [], [], key);
+    checked.add(key);
+  };
+  const call: HeadClient["call"] = async (key, ...request) => {
+    const response = await client.call(key, ...request);
+    check(key, response);
+    return response;
+  };
+
+  writeImageVersions(core.config.imageStore, versions);
+  for (const version of versions.slice(0, 2))
+    await call("POST /api/images/promote", { reference: `debian-13@${version}` });
+  await call("POST /api/images/rollback", { name: "debian-13" });
+  await call("DELETE /api/images", { reference: `debian-13@${versions[3]}` });
+  await call("POST /api/images/collect", { keep: 0, dryRun: true });
+
+  await call("POST /api/groups", { name: "rack", loader: "grub", options: ["ntp-servers=10.9.0.8"] });
+  await call("PATCH /api/groups", {
+    name: "rack",
+    settings: ["files./etc/key.secret=true", "files./etc/key.content=x"],
+  });
+  await call("POST /api/nodes", { range: "n[1-2]", macs: [`${mac}+`], ip: `${ip}+`, groups: ["rack"] });
+  await call("PATCH /api/nodes", { range: "n1", relayPort: "switch1/port1", settings: ["root=nfs"] });
+
+  const stream = (await client.follow("GET /api/events/stream", { range: "n1" }))[Symbol.asyncIterator]();
+  await recordActivity(core);
+  check("GET /api/events/stream", (await stream.next()).value);
+
+  await call("POST /api/job-rules", { range: "n1", change: { kind: "drain", now: false } });
+  await call("POST /api/wipe-disks", { node: "n1", disks: ["sda"] });
+  const [node] = (await call("GET /api/nodes")).nodes;
+  assert.ok(node?.hardware && node.load && node.bonds && node.storage && node.toBeWiped && node.jobs.drained);
+  assert.ok((await call("GET /api/nodes?brief=1", { range: "n1" })).nodes[0]?.linkTroubles);
+  assert.equal((await call("GET /api/origins")).nodes.length, 2);
+  assert.ok((await call("GET /api/groups")).groups.some(({ settings }) => settings !== undefined));
+  assert.equal((await call("GET /api/job-rules")).nodes[0]?.drained?.by, "anna");
+  assert.equal((await call("GET /api/leases")).leases[0]?.node, "n1");
+  assert.equal((await call("GET /api/discovered")).machines[0]?.mac, unknownMac);
+  assert.equal((await call("GET /api/images")).images.length, 3);
+  assert.ok(new Set((await call("GET /api/events")).events.map(({ kind }) => kind)).size >= 12);
+  assert.equal((await call("GET /api/status")).leases, 1);
+  for (const subject of ["n1", "n2", unknownMac]) await call("GET /api/why/:subject", { subject });
+  await call("GET /api/render/:name", { name: "n1" });
+  await call("GET /api/check");
+  await call("POST /api/snapshot");
+
+  const { text } = await call("GET /api/cluster", { secrets: true });
+  const edited = { text: text.replace("grub", "shim"), file: "cluster.yaml" };
+  assert.equal((await call("POST /api/cluster/plan", edited)).groups.length, 1);
+  await call("POST /api/cluster/apply", edited);
+  const [, previous] = (await call("GET /api/history")).changes;
+  assert.ok(previous);
+  await call("POST /api/rollback", { to: previous.number });
+  assert.equal((await call("DELETE /api/nodes", { range: "all" })).failed.length, 1, "n1 is up");
+  await call("POST /api/groups", { name: "spare" });
+  await call("DELETE /api/groups", { name: "spare" });
+
+  assert.deepEqual(
+    Object.keys(routes).filter((key) => !checked.has(key)),
+    [],
+    "routes that this test does not call",
+  );
+});
