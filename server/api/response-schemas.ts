@@ -17,7 +17,6 @@ import type { JobStandingsAnswer } from "../model/job-rules.ts";
 import type { RelayPort, Uuid } from "../model/machine-identity.ts";
 import { bootSteps } from "../model/phase.ts";
 import type { ClusterAnswer, HistoryAnswer, PlanAnswer } from "../model/plan-answers.ts";
-import type { RenderAnswer } from "../model/render-answer.ts";
 import { settingsSchema } from "../model/settings/schema.ts";
 import type { WipeDisksAnswer } from "../model/wipe-orders.ts";
 import { schemaFor } from "./schema-for.ts";
@@ -394,7 +393,7 @@ export const whySchema = schemaFor<answers.WhyAnswer>()(
   }),
 );
 
-export const renderSchema = schemaFor<RenderAnswer>()(
+export const renderSchema = schemaFor<answers.RenderAnswer>()(
   z.strictObject({
     node: text,
     image: text,

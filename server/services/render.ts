@@ -7,7 +7,7 @@ import type { LoaderKind } from "../model/arch.ts";
 import { networkOf } from "../model/network.ts";
 import { nodeNamed } from "../model/node-lookup.ts";
 import type { ClusterNode } from "../model/node.ts";
-import type { RenderAnswer } from "../model/render-answer.ts";
+import type { RenderAnswer } from "../model/answers.ts";
 import type { ServiceDeps } from "./deps.ts";
 
 type Deps = Pick<ServiceDeps, "config" | "directory" | "desk" | "urls" | "loaderFor" | "overlay">;

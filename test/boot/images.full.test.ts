@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import type { EventsAnswer, ImageChangeAnswer, ImagesAnswer } from "../../server/model/answers.ts";
-import type { RenderAnswer } from "../../server/model/render-answer.ts";
+import type { RenderAnswer } from "../../server/model/answers.ts";
 import { bootLab, expectSuccess } from "../support/boot-lab.ts";
 import { type BrokenImages, brokenImages, removeOldStores } from "../support/broken-images.ts";
 

@@ -1,6 +1,6 @@
 import type * as api from "../../../server/model/answers.ts";
 import type { ChangeAnswer } from "../../../server/model/change-requests.ts";
-import type { RenderAnswer } from "../../../server/model/render-answer.ts";
+import type { RenderAnswer } from "../../../server/model/answers.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
 import type { Mac } from "../../../server/lib/mac.ts";
 

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
-import type { RenderAnswer, RenderedFile } from "../../../model/render-answer.ts";
+import type { RenderAnswer, RenderedFile } from "../../../model/answers.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { Surroundings } from "../../run.ts";
 import type { Terminal } from "../../output/terminal.ts";
