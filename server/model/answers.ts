@@ -23,7 +23,6 @@ export type ProblemAnswer = {
 export type SnapshotAnswer = { file: string };
 
 export type NodesAnswer = { nodes: readonly NodeAnswer[] };
-export type BriefNodesAnswer = { nodes: readonly BriefNodeAnswer[] };
 export type OriginsAnswer = { nodes: readonly NodeOriginsAnswer[] };
 export type NodeOriginsAnswer = { name: string; values: readonly OriginAnswer[] };
 export type GroupsAnswer = { groups: readonly GroupAnswer[] };
