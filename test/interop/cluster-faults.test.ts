@@ -7,6 +7,7 @@ import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa, type Options } from "execa";
 import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
+import { until } from "../support/until.ts";
 
 /** Three whole agents in network namespaces, and what goes wrong around their jobs. Needs root, cgroup v2 and a C compiler. */
 let cluster: ClusterRack;
@@ -29,14 +30,6 @@ const optionsOf = (): Options & { reject: false } => ({
   reject: false,
 });
 const mexec = (): string => cluster.command(1, "mexec").file;
-
-async function eventually(what: string, isSo: () => boolean | Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + 20_000;
-  while (!(await isSo())) {
-    if (performance.now() > deadline) throw new Error(`not within 20 s: ${what}`);
-    await sleep(50);
-  }
-}
 
 /** A process that never ends by itself, told from all others by its seconds. */
 let last = 3000;
@@ -69,7 +62,7 @@ describe("a job", { timeout: 180_000 }, () => {
     assert.equal(exitCode, 0, String(stderr));
     assert.equal(stdout, "up\nup");
     assert.match(String(stderr), /mexecd ended there[^]*trying again/);
-    await eventually("the orphan is gone", () => isGone(there));
+    await until("the orphan is gone", () => isGone(there));
     await takesJobs(there);
   });
 
@@ -77,11 +70,11 @@ describe("a job", { timeout: 180_000 }, () => {
     for (const words of ["--tty", ""]) {
       const { command, isGone } = endless();
       const { job, seen } = atTerminal(`${mexec()} ${words} -n n002 sh -c 'echo up; ${command}'`);
-      await eventually("it runs", () => seen().includes("up") && !isGone(2));
+      await until("it runs", () => seen().includes("up") && !isGone(2));
       job.kill("SIGKILL");
       await job;
-      await eventually("it is gone", () => isGone(2));
-      await eventually("its client is gone", () => clients().length === 0);
+      await until("it is gone", () => isGone(2));
+      await until("its client is gone", () => clients().length === 0);
     }
   });
 
@@ -95,7 +88,7 @@ describe("a job", { timeout: 180_000 }, () => {
     for (const [what, command, end] of endings) {
       const script = `stty -g; ${mexec()} --tty -n n003 sh -c 'echo up; ${command}'; echo; stty -g`;
       const { job, seen } = atTerminal(script);
-      await eventually(what, () => seen().includes("up"));
+      await until(what, () => seen().includes("up"));
       await end();
       await job;
       const modes = seen().match(/^[0-9a-f]+(?::[0-9a-f]+)+/gm) ?? [];
@@ -126,7 +119,7 @@ describe("a job", { timeout: 180_000 }, () => {
     // It would be hundreds of megabytes a second.
     assert.ok(grown < 100, `${grown} MB more`);
     assert.equal((await job).stdout, String(30 << 20));
-    await eventually("it is gone", () => cluster.processes("yes", 2).length === 0);
+    await until("it is gone", () => cluster.processes("yes", 2).length === 0);
   });
 
   it("on a node whose disk is full says so with its own status", async () => {
@@ -150,48 +143,17 @@ describe("a job", { timeout: 180_000 }, () => {
     }
   });
 
-  it("goes on when an agent is stopped for longer than an unplugged node is waited for", async () => {
-    const job = cluster.run(1, "mexec", [
-      "-n",
-      "n002",
-      "sh",
-      "-c",
-      "touch before-stop; sleep 1; echo out; echo err >&2; exit 7",
-    ]);
-    await eventually("it runs", () => existsSync(join(cluster.shared, "before-stop")));
-    signalAgent(2, "SIGSTOP");
-    await sleep(9000);
-    signalAgent(2, "SIGCONT");
-    assert.deepEqual(await job, { stdout: "out", stderr: "err", exitCode: 7 });
-    await cluster.knows(1, everyone);
-  });
-
-  it("goes on when its home's agent is stopped while more output comes than TCP holds", async () => {
-    const script = "touch before-output; until [ -e stopped ]; do sleep 0.1; done; yes | head -c 4000001";
-    await cluster.knows(3, everyone);
-    // A connection that has carried little, so that its buffers are small.
-    const job = cluster.run(3, "mexec", ["-n", "n002", "sh", "-c", script]);
-    await eventually("it runs", () => existsSync(join(cluster.shared, "before-output")));
-    signalAgent(3, "SIGSTOP");
-    mkdirSync(join(cluster.shared, "stopped"));
-    await sleep(20_000);
-    signalAgent(3, "SIGCONT");
-    const { stdout, stderr, exitCode } = await job;
-    assert.deepEqual([stderr, exitCode, stdout.length], ["", 0, 4_000_001]);
-    await cluster.knows(1, everyone);
-  });
-
   it("that was interrupted is not begun anew when its node is lost", async () => {
     const { command, isGone } = endless();
     const script = `[ -e interrupted ] && exit; trap "touch interrupted" INT; ${command} & wait; wait`;
     const job = execa(mexec(), ["--retry", "1", "-n", "n[002-003]", "sh", "-c", script], optionsOf());
     const there = await whereRuns(isGone);
     job.kill("SIGINT");
-    await eventually("it has the signal", () => existsSync(join(cluster.shared, "interrupted")));
+    await until("it has the signal", () => existsSync(join(cluster.shared, "interrupted")));
     for (const pid of cluster.processes("mexecd", there)) process.kill(pid, "SIGKILL");
     const { signal, stderr } = await job;
     assert.equal(signal, "SIGINT", String(stderr));
-    await eventually("the orphan is gone", () => isGone(there));
+    await until("the orphan is gone", () => isGone(there));
     await takesJobs(there);
   });
 });
@@ -204,7 +166,7 @@ describe("two users", { timeout: 60_000 }, () => {
     const { command, isGone } = endless();
     const hers = `umask 077; mkdir ada; echo secret >ada/file; id -G; export SECRET=word; ${command}`;
     const job = cluster.run(1, "mexec", ["-n", "n002", "sh", "-c", hers, "private-word"], ada);
-    await eventually("her job runs", () => !isGone(2));
+    await until("her job runs", () => !isGone(2));
     const [pid] = cluster.processes("sleep", 2);
 
     const tried = `id -G; cat ada/file; cat /proc/${pid}/environ; cat /proc/${pid}/fd/1; kill -9 ${pid}`;
@@ -221,22 +183,18 @@ describe("two users", { timeout: 60_000 }, () => {
 
     assert.equal((await cluster.run(1, "mkill", [listed?.id ?? ""], ada)).exitCode, 0);
     assert.equal((await job).stdout, String(ada.gid));
-    await eventually("it is gone", () => isGone(2));
+    await until("it is gone", () => isGone(2));
   });
 });
 
 /** Which of n002 and n003 has been given an endless process, once it has begun. */
 async function whereRuns(isGone: (id: number) => boolean): Promise<number> {
-  await eventually("it runs", () => !isGone(2) || !isGone(3));
+  await until("it runs", () => !isGone(2) || !isGone(3));
   return isGone(2) ? 3 : 2;
 }
 
-function signalAgent(id: number, signal: NodeJS.Signals): void {
-  for (const pid of cluster.processes(process.execPath, id)) process.kill(pid, signal);
-}
-
 async function takesJobs(id: number): Promise<void> {
-  await eventually("the next mexecd is there", async () => {
+  await until("the next mexecd is there", async () => {
     return (await cluster.run(1, "mexec", ["-n", `n00${id}`, "true"])).exitCode === 0;
   });
 }

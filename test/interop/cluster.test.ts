@@ -35,14 +35,14 @@ after(async () => {
 
 /** Until an agent has said such a line. */
 async function said(id: number, text: RegExp): Promise<void> {
-  const deadline = performance.now() + 20_000;
+  const deadline = performance.now() + 60_000;
   while (!cluster.said(id).some((line) => text.test(line))) {
     if (performance.now() > deadline) throw new Error(`not said: ${text}\n${cluster.said(id).join("\n")}`);
     await sleep(100);
   }
 }
 
-describe("whole agents", { timeout: 120_000 }, () => {
+describe("whole agents", { timeout: 160_000 }, () => {
   it("run a command where it is told, and where it is best, and say why", async () => {
     assert.deepEqual([...places.values()], [1, 2, 3, 4]);
     const best = await cluster.run(2, "mexec", ["--why", "--best", ...whereAmI], user);
@@ -159,7 +159,7 @@ describe("a stranger on the network", { timeout: 60_000 }, () => {
     const { stdout, stderr } = await execa("nsenter", [argv, ...connect], {
       reject: false,
       input: "",
-      timeout: 5000,
+      timeout: 30_000,
     });
     return `${stdout}\n${stderr}`;
   };

@@ -228,7 +228,9 @@ it(
     await withRack({ clients, networks }, async (rack) => {
       const head = await DhcpHead.start(rack, { device: "br0" });
       const captures = await Promise.all(["br1", "br2"].map((device) => capture(rack, device)));
-      const joined = await Promise.all(clients.map(({ name }) => joins(rack, rack.client(name))));
+      const joined = await Promise.all(
+        clients.map(({ name, network }) => joins(rack, rack.client(name), network === "br0" ? 30 : 2)),
+      );
       assert.deepEqual(joined, [true, false, false]);
       // Also by unicast to the served address, which the head's kernel accepts by any interface.
       const stranger = rack.client("on-br1");
@@ -245,7 +247,7 @@ it(
         await rack.exec(stranger, ["bash", "-c", `cat ${file} > /dev/udp/10.77.0.1/67`]);
       }
       // A last exchange on the served network: whatever the head had to say to the others, it has said before this.
-      assert.equal(await joins(rack, rack.client("on-br0")), true);
+      assert.equal(await joins(rack, rack.client("on-br0"), 30), true);
       for (const [index, stop] of captures.entries()) {
         const seen = await stop();
         assert.ok(
@@ -269,9 +271,22 @@ it(
   },
 );
 
-/** Three DISCOVERs a second apart; whether it was given an address. */
-async function joins(rack: Rack, host: RackHost): Promise<boolean> {
-  const argv = ["udhcpc", "-i", "eth0", "-f", "-n", "-q", "-t", "3", "-T", "1", "-s", "/bin/true"];
+/** Sends one DISCOVER, so that packet counts are exact, and returns whether an address came within `seconds`. */
+async function joins(rack: Rack, host: RackHost, seconds: number): Promise<boolean> {
+  const argv = [
+    "udhcpc",
+    "-i",
+    "eth0",
+    "-f",
+    "-n",
+    "-q",
+    "-t",
+    "1",
+    "-T",
+    String(seconds),
+    "-s",
+    "/bin/true",
+  ];
   return (await rack.exec(host, argv, { reject: false })).exitCode === 0;
 }
 

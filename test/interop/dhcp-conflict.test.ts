@@ -16,7 +16,21 @@ const clients = [
 ];
 const head: DhcpHeadArguments = { device: "br0", probe: "auto" };
 
-const udhcpc = ["busybox", "udhcpc", "-i", "eth0", "-n", "-q", "-f", "-t", "6", "-T", "1", "-s", "/bin/true"];
+const udhcpc = [
+  "busybox",
+  "udhcpc",
+  "-i",
+  "eth0",
+  "-n",
+  "-q",
+  "-f",
+  "-t",
+  "30",
+  "-T",
+  "1",
+  "-s",
+  "/bin/true",
+];
 
 test("a machine with an address of the pool that it did not get here is never collided with", async () => {
   await withRack({ clients }, async (rack) => {

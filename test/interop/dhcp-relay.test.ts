@@ -146,6 +146,6 @@ describe("behind a relay", () => {
   /** The client's own script runs after the lease is durable. */
   async function isSetUp(host: RackHost, address: string): Promise<void> {
     const both = `ip address show eth0 | grep -qF '${address}/' && ip route show default | grep -q 'via 10.78.0.1'`;
-    await rack.exec(host, ["timeout", "10", "sh", "-c", `until ${both}; do sleep 0.05; done`]);
+    await rack.exec(host, ["timeout", "60", "sh", "-c", `until ${both}; do sleep 0.05; done`]);
   }
 });

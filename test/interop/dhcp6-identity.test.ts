@@ -8,6 +8,7 @@ import type { EventsAnswer } from "../../server/model/answers.ts";
 import { type Uuid, uuidTheOtherWayRound } from "../../server/model/machine-identity.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
 import { createRack, type Rack, type RackHost } from "../support/netns.ts";
+import { readFromHead } from "../support/head-socket.ts";
 
 /**
  * ISC dhclient by IPv6, alone and behind ISC's dhcrelay, and whose machine a real head takes it for. Needs root and
@@ -91,7 +92,10 @@ describe("by DHCPv6 a machine is its node", () => {
 
   async function offeredTo(node: string): Promise<Record<string, unknown>> {
     return await until(`${node} is offered an address`, async () => {
-      const { events } = JSON.parse((await head.provision("events", node, "--json")).stdout) as EventsAnswer;
+      const { events } = await readFromHead<EventsAnswer>(
+        join(head.directory, "api.sock"),
+        `/api/events?range=${node}`,
+      );
       const event = events.findLast(({ kind }) => kind === "offered");
       if (event?.kind !== "offered") return undefined;
       return { mac: event.mac, ip: event.ip, ...(event.uuid === undefined ? {} : { uuid: event.uuid }) };
@@ -132,8 +136,8 @@ async function hasItsAddress(rack: Rack, host: RackHost): Promise<void> {
   });
 }
 
-async function until<T>(what: string, ask: () => Promise<T | undefined>, seconds = 25): Promise<T> {
-  for (const end = Date.now() + seconds * 1000; Date.now() < end; await delay(100)) {
+async function until<T>(what: string, ask: () => Promise<T | undefined>, seconds = 60): Promise<T> {
+  for (const end = Date.now() + seconds * 1000; Date.now() < end; await delay(250)) {
     const answer = await ask();
     if (answer !== undefined) return answer;
   }

@@ -7,8 +7,8 @@ import { encodeMessage } from "../../agent/gossip/message.ts";
 import { GossipProcess, gossipClients, writeMembership } from "../support/gossip-rack.ts";
 import { createRack, type Rack } from "../support/netns.ts";
 
-/** Nothing here takes half as long, whatever else the machine does. */
-const options = { timeout: 30_000 };
+/** Detects a hang. */
+const options = { timeout: 90_000 };
 
 /** Five members, each in a network namespace, and a stranger on their network. */
 const ids = [1, 2, 3, 4, 5];

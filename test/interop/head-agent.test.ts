@@ -59,7 +59,7 @@ async function run(name: string, ...argv: string[]) {
     env,
     extendEnv: false,
     reject: false,
-    timeout: 20_000,
+    timeout: 60_000,
   });
   return { stdout, stderr, exitCode };
 }

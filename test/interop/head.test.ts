@@ -4,11 +4,12 @@ import { once } from "node:events";
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { setTimeout as delay } from "node:timers/promises";
 import type { EventsAnswer, LeasesAnswer, NodesAnswer, StatusAnswer } from "../../server/model/answers.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
 import { createRack, type Rack, type RackOptions } from "../support/netns.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
+import { until } from "../support/until.ts";
+import { seededBytes } from "../support/seed.ts";
 
 /** A rack with a head that has not been started; both are gone after the test. */
 async function rackWithHead(
@@ -26,11 +27,25 @@ async function rackWithHead(
 }
 
 /** Asks for an address as udhcpc does: one lease, then it ends. */
-async function askForAddress(rack: Rack, client: string): Promise<string> {
+async function askForAddress(rack: Rack, client: string, tries = 30): Promise<string> {
   const host = rack.client(client);
   const { stdout, stderr } = await rack.exec(
     host,
-    ["busybox", "udhcpc", "-i", host.device, "-n", "-q", "-f", "-t", "8", "-T", "1", "-s", "/bin/true"],
+    [
+      "busybox",
+      "udhcpc",
+      "-i",
+      host.device,
+      "-n",
+      "-q",
+      "-f",
+      "-t",
+      String(tries),
+      "-T",
+      "1",
+      "-s",
+      "/bin/true",
+    ],
     { reject: false },
   );
   return /lease of ([\d.]+) obtained/.exec(stdout + stderr)?.[1] ?? "";
@@ -46,7 +61,7 @@ test("a machine added while the head runs is served by the next packet, by DHCP 
   assert.equal(added.exitCode, 0, added.stderr);
   assert.equal(await askForAddress(rack, "a"), "10.77.0.11");
   const url = `http://10.77.0.1:8080/boot/${rack.client("a").mac.replaceAll(":", "-")}/script.ipxe`;
-  const { stdout } = await rack.exec(rack.client("b"), ["curl", "-sS", "-m", "5", url]);
+  const { stdout } = await rack.exec(rack.client("b"), ["curl", "-sS", "-m", "60", url]);
   assert.match(stdout, /n001 boots debian-13, which/);
 });
 
@@ -155,19 +170,19 @@ test("a head with three interfaces that serves one is silent on the other two, w
       ]),
     };
   });
-  for (const { file } of captures) await until(() => sizeOf(file) >= 24, "tcpdump does not start");
-  assert.equal(await askForAddress(rack, "b"), "");
+  for (const { file } of captures) await until("tcpdump is listening", () => sizeOf(file) >= 24);
   const c = rack.client("c");
-  assert.equal(await askForAddress(rack, "c"), "");
-  await rack.exec(c, ["curl", "-sS", "-m", "2", "http://10.79.0.1:8080/boot/52-54-00-77-00-01/script.ipxe"], {
-    reject: false,
-  });
-  await rack.exec(c, ["curl", "-sS", "-m", "2", "tftp://10.79.0.1/undionly.kpxe"], { reject: false });
   // The served address itself, asked for from the wrong side: the host routes to itself, the sockets must not answer.
   await rack.exec(c, ["ip", "route", "add", "10.77.0.0/24", "via", "10.79.0.1"]);
-  const wrongSide = await rack.exec(c, ["curl", "-sS", "-m", "3", "tftp://10.77.0.1/undionly.kpxe"], {
-    reject: false,
-  });
+  const curl = (url: string) => rack.exec(c, ["curl", "-sS", "-m", "3", url], { reject: false });
+  const [onBr1, onBr2, wrongSide] = await Promise.all([
+    askForAddress(rack, "b", 3),
+    askForAddress(rack, "c", 3),
+    curl("tftp://10.77.0.1/undionly.kpxe"),
+    curl("tftp://10.79.0.1/undionly.kpxe"),
+    curl("http://10.79.0.1:8080/boot/52-54-00-77-00-01/script.ipxe"),
+  ]);
+  assert.deepEqual([onBr1, onBr2], ["", ""]);
   assert.notEqual(wrongSide.exitCode, 0);
   // It does answer where it was told to.
   assert.notEqual(await askForAddress(rack, "a"), "");
@@ -180,14 +195,6 @@ test("a head with three interfaces that serves one is silent on the other two, w
 
 function sizeOf(file: string): number {
   return statSync(file, { throwIfNoEntry: false })?.size ?? 0;
-}
-
-async function until(holds: () => boolean | Promise<boolean>, otherwise: string): Promise<void> {
-  const deadline = Date.now() + 15_000;
-  while (!(await holds())) {
-    if (Date.now() > deadline) throw new Error(otherwise);
-    await delay(50);
-  }
 }
 
 test("a port that is taken: the head does not start, and names who has it", async (t) => {
@@ -236,7 +243,7 @@ test("a head starts while its cable is out, and serves once it is in", async (t)
   const far = { namespace, device: "far0", mac: "" };
   const { stdout, stderr } = await rack.exec(
     far,
-    ["busybox", "udhcpc", "-i", "far0", "-n", "-q", "-f", "-t", "8", "-T", "1", "-s", "/bin/true"],
+    ["busybox", "udhcpc", "-i", "far0", "-n", "-q", "-f", "-t", "30", "-T", "1", "-s", "/bin/true"],
     { reject: false },
   );
   assert.match(stdout + stderr, /lease of 10\.80\.0\.2\d\d obtained/);
@@ -296,11 +303,10 @@ test("hostile packets on every port are dropped and counted, and the head lives"
       const bytes = Buffer.from(Array.from({ length: random() % 600 }, () => random() & 255)); if (n % 3 === 0 && bytes.length > 4) bytes.writeUInt16BE(n % 7, 0);
       d.send(bytes, n % 2 ? 67 : 69, n % 4 < 2 ? "10.77.0.1" : "10.77.0.255", () => setImmediate(go)); }; go(); });`;
   await rack.exec(rack.client("a"), [process.execPath, "-e", storm]);
-  await rack.exec(
-    rack.client("a"),
-    ["sh", "-c", "head -c 4096 /dev/urandom | busybox nc -w 1 10.77.0.1 8080"],
-    { reject: false },
-  );
+  await rack.exec(rack.client("a"), ["sh", "-c", "busybox nc -w 1 10.77.0.1 8080"], {
+    reject: false,
+    input: seededBytes(4096),
+  });
   const status = JSON.parse((await head.provision("status", "--json")).stdout) as StatusAnswer;
   const counted = (part: string): number =>
     Object.entries(status.parts.find(({ name }) => name === part)?.counters ?? {}).reduce(
@@ -315,7 +321,7 @@ test("hostile packets on every port are dropped and counted, and the head lives"
         "curl",
         "-sS",
         "-m",
-        "5",
+        "60",
         "-o",
         "/dev/null",
         "-w",
@@ -337,15 +343,17 @@ test("a full disk: no ACK is sent for a lease that cannot be written, and there 
   let said = "";
   child.stdout?.on("data", (chunk: Buffer) => (said += chunk.toString()));
   child.stderr?.on("data", (chunk: Buffer) => (said += chunk.toString()));
-  await until(() => said.includes("the head serves"), "the head does not come up");
+  await until("the head is up", () => said.includes("the head serves"));
   const pid = /"pid":(\d+),"hostname":"[^"]*","config"/.exec(said)?.[1] ?? "";
   const inside = (command: string): Promise<unknown> =>
     rack.exec(rack.head, ["nsenter", "--mount", "--target", pid, "--", "sh", "-c", command], {
       reject: false,
     });
   await inside(`dd if=/dev/zero of=${state}/filler bs=4k 2>/dev/null`);
-  assert.equal(await askForAddress(rack, "a"), "", said);
-  assert.match(said, /full|SQLITE_FULL|disk|not saved|could not be/i);
+  assert.equal(await askForAddress(rack, "a", 3), "", said);
+  await until("the head logs the failed write", () =>
+    /full|SQLITE_FULL|disk|not saved|could not be/i.test(said),
+  );
   await inside(`rm ${state}/filler`);
   assert.notEqual(await askForAddress(rack, "a"), "");
   child.kill("SIGTERM");

@@ -23,7 +23,7 @@ async function headFor(t: TestContext, boot: object = {}) {
   storeImage(join(directory, "images/debian-13"));
   await head.start();
   const curl = async (...argv: string[]): Promise<string> =>
-    (await rack.exec(rack.client("b"), ["curl", "-sS", "-m", "25", ...argv])).stdout;
+    (await rack.exec(rack.client("b"), ["curl", "-sS", "-m", "60", ...argv])).stdout;
   return { rack, head, directory, curl };
 }
 

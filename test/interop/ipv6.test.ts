@@ -3,9 +3,9 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
-import { setTimeout as delay } from "node:timers/promises";
 import { createHeadProcess } from "../support/head-process.ts";
 import { type Rack, type RackHost, withRack } from "../support/netns.ts";
+import { until } from "../support/until.ts";
 
 /**
  * The kernel's router discovery and ISC dhclient by IPv6 against a real head. Needs root and Debian's isc-dhcp-client,
@@ -29,11 +29,6 @@ esac
 `,
   { mode: 0o755 },
 );
-
-async function until(what: string, holds: () => Promise<boolean>, seconds = 15): Promise<void> {
-  for (const end = Date.now() + seconds * 1000; Date.now() < end; await delay(100)) if (await holds()) return;
-  assert.fail(`not within ${seconds} s: ${what}`);
-}
 
 async function addressOf(rack: Rack, host: RackHost, wanted: RegExp): Promise<string | undefined> {
   const { stdout } = await rack.exec(host, ["ip", "-6", "-brief", "address", "show", "dev", "eth0"]);
@@ -83,7 +78,7 @@ describe("a head with an IPv6 network", () => {
           "curl",
           "-sSg",
           "--max-time",
-          "5",
+          "60",
           `http://[fd77::1]:8080/boot/${mac}/script.ipxe`,
         ]);
         assert.match(fetched.stdout, /^#!ipxe/);
@@ -93,7 +88,7 @@ describe("a head with an IPv6 network", () => {
         const there = `boot/${mac}/loader/${file}`;
         const local = (name: string): string => join(folder, name);
         for (const [name, ...argv] of [
-          ["curl", "curl", "-sSg", "--max-time", "10", "-o", local("curl"), `tftp://[fd77::1]/${there}`],
+          ["curl", "curl", "-sSg", "--max-time", "60", "-o", local("curl"), `tftp://[fd77::1]/${there}`],
           ["tftp-hpa", "tftp", "-6", "-m", "binary", "fd77::1", "-c", "get", there, local("tftp-hpa")],
           ["atftp", "atftp", "--option", "windowsize 8", "-g", "-r", there, "-l", local("atftp"), "fd77::1"],
         ] as const) {
@@ -156,10 +151,19 @@ describe("a head without one", () => {
         await head.start();
         try {
           const filter = "icmp6 and (ip6[40] == 133 or ip6[40] == 134)";
-          const capture = rack.spawn(rack.head, ["tcpdump", "-l", "-n", "-i", rack.head.device, filter]);
+          const capture = rack.spawn(rack.head, [
+            "tcpdump",
+            "-l",
+            "-n",
+            "--immediate-mode",
+            "-i",
+            rack.head.device,
+            filter,
+          ]);
           let seen = "";
           capture.stdout?.on("data", (text: Buffer) => (seen += text.toString()));
-          await delay(1000); // tcpdump is on the wire
+          capture.stderr?.on("data", (text: Buffer) => (seen += text.toString()));
+          await until("tcpdump is listening", () => seen.includes("listening on"));
           await replug(rack, stranger);
           const linkLocal = (host: RackHost): string => `fe80::5054:ff:fe77:${Number(host.mac.slice(-2))}`;
           await until("the stranger has looked for a router", async () =>

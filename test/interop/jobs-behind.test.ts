@@ -5,23 +5,24 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { join } from "node:path";
 import { it } from "node:test";
-import { setImmediate as turn, setTimeout as sleep } from "node:timers/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { decodeExit, encodeSpawn, frame, muxHeader, MuxReader } from "../../agent/local/frames.ts";
-import { nativeProgram } from "../../server/nodeconfig/native-program.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
 import { processBytes } from "../unit/agent/jobs/process-bytes.ts";
+import { cachedNativeProgram } from "../support/cached-compiler.ts";
+import { until } from "../support/until.ts";
 
 /** Jobs whose output, a pipe full of each, is more than mexecd keeps for an agent that is behind. */
 const others = 100;
 const bytes = 300_000;
 
-it("nothing is lost of a job that ended while the agent was held up", { timeout: 60_000 }, async (test) => {
+it("nothing is lost of a job that ended while the agent was held up", { timeout: 120_000 }, async (test) => {
   const place = temporaryDirectory(test);
-  const program = await nativeProgram(join(place, "native"));
+  const program = await cachedNativeProgram(join(place, "native"));
   const mexecd = spawn(program, ["3"], { argv0: "mexecd", stdio: ["ignore", "inherit", "inherit", "pipe"] });
   const agent = mexecd.stdio[3] as Socket;
   const begin = (id: number, script: string): void => {
-    const go = `echo $$ > ${place}/${id}; until [ -e ${place}/go ]; do sleep 0.1; done; exec ${script}`;
+    const go = `echo $$ > ${place}/${id}; until [ -e ${place}/go ]; do sleep 0.5; done; exec ${script}`;
     const process = processBytes({ directory: "/", command: ["/bin/sh", "-c", go] });
     const payload = encodeSpawn({ uid: 0, gid: 0, groups: [] }, process);
     agent.write(Buffer.concat([muxHeader(frame.spawn, id, payload.length), payload]));
@@ -44,7 +45,7 @@ it("nothing is lost of a job that ended while the agent was held up", { timeout:
   begin(1, `perl -e 'fcntl(STDOUT, 1031, 1 << 20) or die; print "x" x ${bytes}'`);
   for (let id = 2; id < others + 2; id += 1) begin(id, "head -c 65536 /dev/zero");
   const ids = Array.from({ length: others + 1 }, (_, index) => index + 1);
-  while (!ids.every((id) => numberOf(id) !== "")) await turn();
+  await until("all jobs have started", () => ids.every((id) => numberOf(id) !== ""));
   mexecd.kill("SIGSTOP");
   writeFileSync(join(place, "go"), "");
   while (!ids.every(isDead)) await sleep(10);

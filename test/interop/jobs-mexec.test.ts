@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { after, it } from "node:test";
-import { setImmediate as turn, setTimeout as sleep } from "node:timers/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
 import { frame, twoTexts } from "../../agent/local/frames.ts";
 import { pass, passingAgent } from "../support/passing-agent.ts";
@@ -22,7 +22,7 @@ const bash = (script: string, env = {}) =>
     env: { ...environment, mexec, ...env },
     cwd: place,
     reject: false,
-    timeout: 20_000,
+    timeout: 60_000,
   });
 
 it("mkill asks for more jobs than it may have files", async () => {
@@ -55,7 +55,7 @@ it("a detached command at home writes in its own directory, whatever streams mex
   const env = { PROVISION_AGENT_SOCKET: join(place, "none") };
   const script = `pwd; readlink /proc/self/fd/0; touch done`;
   await bash(`"$mexec" -d -C sub sh -c "$script" <&-`, { ...env, script });
-  while (!existsSync(join(place, "sub/done"))) await turn(undefined, { signal });
+  while (!existsSync(join(place, "sub/done"))) await sleep(5, undefined, { signal });
   assert.equal(readFileSync(join(place, "sub/mexec.out"), "utf8"), `${place}/sub\n/dev/null\n`);
 });
 
@@ -89,7 +89,7 @@ it("a command that is begun anew hears that nobody reads its output any more", a
 
 it(
   "mexec that was stopped goes on, and sleeps, when its command has ended and the output waits for its reader too",
-  { timeout: 20_000 },
+  { timeout: 60_000 },
   async ({ signal }) => {
     const ended = Promise.withResolvers<void>();
     answer = (connection, native) => {
@@ -104,14 +104,14 @@ it(
     const shell = bash(
       `mkfifo out; set -m; "$mexec" head -c 1000000 /dev/zero > out & echo $! > pid; wait -f $!`,
     );
-    while (!existsSync(join(place, "pid"))) await turn(undefined, { signal });
+    while (!existsSync(join(place, "pid"))) await sleep(5, undefined, { signal });
     const output = await open(join(place, "out"));
     await ended.promise;
     const pid = Number(readFileSync(join(place, "pid"), "utf8"));
     process.kill(pid, "SIGTSTP");
     const becomes = async (state: string): Promise<void> => {
       while (!readFileSync(`/proc/${pid}/status`, "utf8").includes(`State:\t${state}`))
-        await turn(undefined, { signal });
+        await sleep(5, undefined, { signal });
     };
     await becomes("T");
     process.kill(pid, "SIGCONT");
@@ -140,13 +140,13 @@ it("mps prints all, though its output takes no more at the moment and says so", 
 
 it(
   "the agent hears that an answer has been taken, though nothing else happens",
-  { timeout: 20_000 },
+  { timeout: 60_000 },
   async ({ signal }) => {
     answer = (connection) => {
       connection.onFrame = () => {
         connection.send(frame.text, "x".repeat(100_000));
         void (async () => {
-          while (connection.waiting > 65_536) await turn(undefined, { signal });
+          while (connection.waiting > 65_536) await sleep(5, undefined, { signal });
           connection.hangUp();
         })();
       };
@@ -174,7 +174,7 @@ it("an answer of any length arrives, however slowly it is read, and jobs go on m
 
 it(
   "a command with a terminal has every key once mexec is in the foreground",
-  { timeout: 20_000 },
+  { timeout: 60_000 },
   async ({ signal }) => {
     answer = pass;
     const script = `tty > tty; set -m; "$mexec" -t sh -c 'touch began; exec sleep 1000' & until [ -e began ]; do sleep 0.01; done; touch waits; fg`;
@@ -183,7 +183,7 @@ it(
       cwd: place,
       reject: false,
     });
-    while (!existsSync(join(place, "waits"))) await turn(undefined, { signal });
+    while (!existsSync(join(place, "waits"))) await sleep(5, undefined, { signal });
     const tty = readFileSync(join(place, "tty"), "utf8").trim();
     try {
       for (let modes = ""; !modes.includes("-icanon");) {

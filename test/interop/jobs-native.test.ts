@@ -7,6 +7,7 @@ import { after, describe, it } from "node:test";
 import { execa } from "execa";
 import { passingAgent } from "../support/passing-agent.ts";
 import { seededBytes } from "../support/seed.ts";
+import { until } from "../support/until.ts";
 
 const nobody = 65_534;
 const { place, mexec, environment, stop } = await passingAgent();
@@ -126,7 +127,7 @@ describe("nothing is left behind", () => {
 
   /** Until it is so: the kernel buries killed processes when it gets to it. */
   async function gone(mark: string): Promise<void> {
-    while ((await processes(mark)) !== "") await new Promise((resolve) => setImmediate(resolve));
+    await until(`no process matches ${mark}`, async () => (await processes(mark)) === "");
   }
 
   it("by a client that is killed", async () => {

@@ -8,10 +8,11 @@ import { after, before, describe, it } from "node:test";
 import { execa } from "execa";
 import type { Member } from "../../common/membership.ts";
 import type { JobRecord } from "../../agent/jobs/job-record.ts";
-import { nativeProgram } from "../../server/nodeconfig/native-program.ts";
 import { createRack, type Rack } from "../support/netns.ts";
 import { testMember } from "../support/peer-pair.ts";
 import { seededBytes } from "../support/seed.ts";
+import { cachedNativeProgram } from "../support/cached-compiler.ts";
+import { until } from "../support/until.ts";
 
 /** Three machines in network namespaces, each with the part of the agent that does jobs. Needs root, cgroup v2 and a C compiler. */
 const place = mkdtempSync(join(tmpdir(), "jobs-nodes-"));
@@ -53,7 +54,7 @@ before(async () => {
   chmodSync(place, 0o755);
   mkdirSync(shared);
   chmodSync(shared, 0o1777);
-  program = await nativeProgram(join(place, "native"));
+  program = await cachedNativeProgram(join(place, "native"));
   for (const name of ["mexec", "mps", "mkill"]) symlinkSync(program, join(place, name));
   rack = await createRack({
     clients: members.map(({ id, address }) => ({ name: `n${id}`, address: `${address}/24` })),
@@ -85,7 +86,10 @@ async function jobs(options = {}): Promise<JobRecord[]> {
 }
 
 async function gone(mark: string): Promise<void> {
-  while ((await execa("pgrep", ["-f", mark], { reject: false })).stdout !== "") continue;
+  await until(
+    `no process matches ${mark}`,
+    async () => (await execa("pgrep", ["-f", mark], { reject: false })).stdout === "",
+  );
 }
 
 /** A job that has said that it runs, and goes on. */
@@ -241,7 +245,7 @@ describe("nothing is left behind", () => {
     await once(again.stdout, "data");
     const where = (await jobs()).find(({ command }) => command.join(" ").includes("tries"));
     await killAgent(Number(where?.node.slice(-1)));
-    while (readFileSync(file, "utf8") !== "try\ntry\n") await new Promise((resolve) => setImmediate(resolve));
+    await until("the second try", () => readFileSync(file, "utf8") === "try\ntry\n");
     again.stdin.end("line\n");
     const result = await again;
     assert.match(result.stderr, /n00\d died, or the way to it is lost\nmexec: trying again on another node/);
@@ -273,8 +277,10 @@ it("a detached job goes on without its user, and is ended by name", async () => 
     "echo begun; exec sleep 61306",
   ]);
   assert.match(id, /^n003:\d+$/);
-  while (readFileSync(join(shared, "detached.out"), { encoding: "utf8", flag: "a+" }) !== "begun\n")
-    await new Promise((resolve) => setImmediate(resolve));
+  await until(
+    "the job's output",
+    () => readFileSync(join(shared, "detached.out"), { encoding: "utf8", flag: "a+" }) === "begun\n",
+  );
   assert.equal((await command("mkill", ["-9", id])).exitCode, 0);
   await gone("sleep 6130[6]");
 });

@@ -16,7 +16,7 @@ import { after, before, beforeEach, describe, it } from "node:test";
 import { execa } from "execa";
 import { frame, twoTexts } from "../../agent/local/frames.ts";
 import { type LocalConnection, Native, type NativeJob } from "../../agent/local/native.ts";
-import { nativeProgram } from "../../server/nodeconfig/native-program.ts";
+import { cachedNativeProgram } from "../support/cached-compiler.ts";
 
 /**
  * mpmake with the machine's own make, and an agent for which this machine is another node as well: what a line finds in its environment tells where it
@@ -69,7 +69,7 @@ async function startNative(): Promise<void> {
 
 before(async () => {
   chmodSync(place, 0o755);
-  symlinkSync(await nativeProgram(join(place, "native")), mpmake);
+  symlinkSync(await cachedNativeProgram(join(place, "native")), mpmake);
   await startNative();
 });
 

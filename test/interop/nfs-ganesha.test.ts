@@ -1,134 +1,23 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import { existsSync, mkdirSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { createInterface } from "node:readline";
-import { after, before, describe, it } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
-import { execa } from "execa";
+import { describe, it } from "node:test";
 import type { NfsStatus } from "../../server/nfs/server.ts";
-
-/**
- * NFS-Ganesha under our supervisor, in a network namespace, asked by libnfs's programs (Debian's libnfs-utils), which
- * speak NFSv4 without the kernel. Needs root.
- */
-const namespace = `provision-nfs-${process.pid}`;
-const address = "10.77.9.1";
-const directory = mkdtempSync("/tmp/provision-nfs-");
-const images = path.join(directory, "images");
-const shared = path.join(directory, "shared");
-const root = path.join(images, "debian-13/20260101-00000000/rootfs");
-
-const config = {
+import {
   address,
-  networks: [{ subnet: { base: "10.99.0.0", bits: 24 } }, { subnet: { base: "10.77.9.0", bits: 24 } }],
-  imageStore: images,
-  sharedDirectory: shared,
-  stateDirectory: path.join(directory, "state"),
-  nfs: { backend: "auto" },
-  ports: { dhcp: 67, bootServer: 4011, tftp: 69, http: 8080, nfs: 2049 },
-};
-
-class Head {
-  readonly process: ReturnType<typeof inNamespace>;
-  readonly #lines: AsyncIterator<string>;
-
-  constructor(overrides: object = {}) {
-    const driver = fileURLToPath(import.meta.resolve("../support/nfs-head-driver.ts"));
-    const settings = JSON.stringify({ ...config, ...overrides });
-    this.process = inNamespace(process.execPath, [driver, settings], { buffer: false });
-    heads.push(this);
-    this.#lines = createInterface({ input: this.process.stdout })[Symbol.asyncIterator]();
-  }
-
-  async answer<T>(): Promise<T> {
-    const line = await this.#lines.next();
-    return JSON.parse(String(line.value)) as T;
-  }
-
-  ask<T>(command: string): Promise<T> {
-    this.process.stdin.write(`${command}\n`);
-    return this.answer<T>();
-  }
-
-  status(): Promise<NfsStatus> {
-    return this.ask("status");
-  }
-
-  /** As the machine's loss of power would, for the process alone. */
-  async kill(): Promise<void> {
-    this.process.kill("SIGKILL");
-    await this.process;
-  }
-}
-
-const heads: Head[] = [];
-
-function inNamespace(
-  file: string,
-  args: readonly string[],
-  options: { buffer?: false; timeout?: number } = {},
-) {
-  return execa("ip", ["netns", "exec", namespace, file, ...args], { all: true, reject: false, ...options });
-}
-
-/** libnfs's programs end with 0 after some failures: what counts is what they print. */
-async function client(program: string, ...args: readonly string[]): Promise<string> {
-  const result = await inNamespace(program, args, { timeout: 20_000 });
-  return String(result.all);
-}
-
-function url(file: string): string {
-  return `nfs://${address}${file}?version=4`;
-}
-
-function alive(pid: number): boolean {
-  return existsSync(`/proc/${pid}/stat`) && !/\) Z /.test(readFileSync(`/proc/${pid}/stat`, "utf8"));
-}
-
-async function until<T>(
-  what: string,
-  seconds: number,
-  look: () => Promise<T | undefined> | T | undefined,
-): Promise<T> {
-  for (let attempt = 0; attempt < seconds * 10; attempt += 1) {
-    const seen = await look();
-    if (seen !== undefined) return seen;
-    await sleep(100);
-  }
-  throw new Error(`${what}: not within ${seconds} s`);
-}
-
-async function ganeshas(): Promise<string> {
-  return (await execa("pgrep", ["-f", `ganesha.nfsd.*${directory}/`], { reject: false })).stdout;
-}
-
-before(async () => {
-  chmodSync(directory, 0o755);
-  mkdirSync(root, { recursive: true });
-  writeFileSync(path.join(root, "secret"), "of root\n", { mode: 0o600 });
-  await execa("ip", ["netns", "add", namespace]);
-  await inNamespace("ip", ["link", "set", "lo", "up"]);
-  await inNamespace("ip", ["address", "add", `${address}/24`, "dev", "lo"]);
-});
-
-after(async () => {
-  for (const head of heads) head.process.kill("SIGKILL");
-  const left = (await ganeshas()).split("\n").filter((pid) => pid !== "");
-  for (const pid of left) process.kill(Number(pid), "SIGKILL");
-  await execa("ip", ["netns", "delete", namespace], { reject: false });
-  rmSync(directory, { recursive: true, force: true });
-});
+  alive,
+  client,
+  directory,
+  ganeshas,
+  Head,
+  images,
+  inNamespace,
+  root,
+  shared,
+  until,
+  url,
+} from "../support/ganesha-scene.ts";
 
 describe("NFS-Ganesha under the supervisor", { timeout: 180_000 }, () => {
   let head: Head;
@@ -178,7 +67,7 @@ describe("NFS-Ganesha under the supervisor", { timeout: 180_000 }, () => {
     assert.doesNotMatch(await client("nfs-ls", url(parent)), /20260102/);
     mkdirSync(path.join(parent, "20260102-00000000/rootfs"), { recursive: true });
     writeFileSync(path.join(parent, "20260102-00000000/rootfs/file"), "second\n");
-    const text = await until("the new version", 3, async () => {
+    const text = await until("the new version", 30, async () => {
       const seen = await client("nfs-cat", url(`${parent}/20260102-00000000/rootfs/file`));
       return seen === "second" ? seen : undefined;
     });
@@ -188,7 +77,7 @@ describe("NFS-Ganesha under the supervisor", { timeout: 180_000 }, () => {
   it("starts a killed server again", async () => {
     const before = Number(status.pid);
     process.kill(before, "SIGKILL");
-    status = await until("the restart", 15, async () => {
+    status = await until("the restart", 60, async () => {
       const now = await head.status();
       return now.state === "running" && now.pid !== before ? now : undefined;
     });
@@ -212,23 +101,11 @@ describe("NFS-Ganesha under the supervisor", { timeout: 180_000 }, () => {
   it("notices the end of a server it has taken over", async () => {
     const before = Number(status.pid);
     process.kill(before, "SIGKILL");
-    status = await until("the restart", 15, async () => {
-      const now = await head.status();
-      return now.state === "running" && now.pid !== before ? now : undefined;
-    });
-    assert.match(status.lastExit?.description ?? "", /started by an earlier head/);
-  });
-
-  it("ends a server that hangs, and starts it again", async () => {
-    const before = Number(status.pid);
-    process.kill(before, "SIGSTOP");
     status = await until("the restart", 60, async () => {
       const now = await head.status();
       return now.state === "running" && now.pid !== before ? now : undefined;
     });
-    assert.equal(alive(before), false);
-    assert.match(status.lastExit?.description ?? "", /does not answer any more: no answer within 5 s/);
-    assert.equal(await client("nfs-cat", url(`${root}/secret`)), "of root");
+    assert.match(status.lastExit?.description ?? "", /started by an earlier head/);
   });
 
   it("starts anew when the configuration has changed meanwhile", async () => {

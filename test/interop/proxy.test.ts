@@ -171,7 +171,7 @@ describe("beside dnsmasq", () => {
   it("dhclient: as a running system it hears dnsmasq only; with firmware's class it takes no address of ours", async () => {
     // No firmware, it would take up the first offer that comes, of no address too, unless told what an offer needs.
     const dhclient = async (name: string, vendorClass: string): Promise<string> => {
-      const config = `${vendorClass === "" ? "" : `send vendor-class-identifier "${vendorClass}"; require subnet-mask;`} timeout 8;`;
+      const config = `${vendorClass === "" ? "" : `send vendor-class-identifier "${vendorClass}"; require subnet-mask;`} timeout 60;`;
       const command = `printf '%s' '${config}' > /tmp/${name}.conf && exec dhclient -4 -d -1 -sf /bin/true -cf /tmp/${name}.conf -lf /tmp/${name}.leases -pf /tmp/${name}.pid eth0`;
       const client = rack.spawn(rack.client(name), [
         "unshare",
@@ -258,7 +258,7 @@ it(
     const noise = [process.execPath, join(support, "dhcp-noise-driver.ts"), "50", "foreign"];
     const { stdout } = await rack.exec(rack.client("noise"), noise);
     // One of its own at last: whatever the head had to say to the others, it has said before this.
-    const own = ["udhcpc", "-i", "eth0", "-f", "-n", "-q", "-t", "3", "-T", "1", "-s", "/bin/true"];
+    const own = ["udhcpc", "-i", "eth0", "-f", "-n", "-q", "-t", "1", "-T", "30", "-s", "/bin/true"];
     await rack.exec(rack.client("own"), own);
     const replies = await stopCapture();
     assert.deepEqual(

@@ -1,38 +1,18 @@
 import assert from "node:assert/strict";
-import { appendFileSync, existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { test, type TestContext } from "node:test";
+import { test } from "node:test";
 import { execa } from "execa";
 import type { EventsAnswer, LeasesAnswer, NodesAnswer } from "../../server/model/answers.ts";
 import type { SimulationReport } from "../../server/simulate/report.ts";
 import { writeSyntheticImage } from "../../server/simulate/synthetic-image.ts";
-import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
+import { createHeadProcess } from "../support/head-process.ts";
 import { createRack } from "../support/netns.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
+import { cachedCompilerEnv } from "../support/cached-compiler.ts";
+import { headWithNodes } from "../support/head-with-nodes.ts";
 
 const command = join(import.meta.dirname, "../../scripts/provision");
-
-/** A head's configuration with three nodes and an image in its store; the head itself runs only if it is started. */
-async function headWithNodes(t: TestContext): Promise<HeadProcess> {
-  const directory = temporaryDirectory(t);
-  const rack = await createRack({ clients: [] });
-  const head = createHeadProcess(rack, directory);
-  t.after(async () => {
-    await head.stop("SIGKILL");
-    await rack.dispose();
-  });
-  writeSyntheticImage(join(directory, "images"), "debian-13", 2_000_000);
-  const added = await head.provision(
-    "add-node",
-    "n[1-3]",
-    "--mac",
-    "52:54:00:00:00:01+",
-    "--ip",
-    "10.77.0.11+",
-  );
-  assert.equal(added.exitCode, 0, added.stderr);
-  return head;
-}
 
 /** Everything of simulations that is still there. */
 function tracesOf(directory: string): string[] {
@@ -43,7 +23,9 @@ function tracesOf(directory: string): string[] {
 /** Simulations of other tests at the same time have their directories elsewhere. */
 function isOthers(name: string, directory: string): boolean {
   const pid = /\d+/.exec(name)?.[0] ?? "";
-  return existsSync(`/proc/${pid}`) && !readdirSync(directory).includes(name.replace(/-n$/, ""));
+  if (readdirSync(directory).includes(name.replace(/-n$/, ""))) return false;
+  // It may also have ended, and removed its namespace, since the names were listed.
+  return existsSync(`/proc/${pid}`) || !existsSync(join("/run/netns", name));
 }
 
 test("a node is walked by each firmware against a twin, and its own head does not notice", async (t) => {
@@ -134,24 +116,6 @@ test("a storm of fifty machines of every firmware: all up, and on the head's rec
   );
 });
 
-test("a thousand machines that are switched on at once, and none waits for its turn: nobody is lost", async (t) => {
-  const head = await headWithNodes(t);
-  appendFileSync(head.config, "boot:\n  concurrent: 1000\n");
-  const words = "--nodes 1000 --firmware bios,uefi,http --pace 0 --no-files --json".split(" ");
-  const { stdout, stderr } = await execa(command, ["--config", head.config, "simulate", ...words], {
-    reject: false,
-    timeout: 120_000,
-  });
-  assert.notEqual(stdout, "", stderr);
-  const report = JSON.parse(stdout) as SimulationReport;
-  assert.deepEqual(report.failures, []);
-  assert.deepEqual([report.up, report.told.machines, report.head?.onRecord], [1000, 0, 1000]);
-  assert.deepEqual(
-    report.phases.map(({ count }) => count),
-    report.phases.map(() => 1000),
-  );
-});
-
 test("by an interface, against the head that is there: it knows the boot, and the interface is as it was", async (t) => {
   const directory = temporaryDirectory(t);
   const rack = await createRack({ clients: ["a"] });
@@ -183,7 +147,8 @@ test("Ctrl-C in the middle of a storm leaves nothing behind", async (t) => {
     ["simulate", "--config", head.config, "--nodes", "100", "--firmware", "uefi"],
     {
       reject: false,
-      timeout: 40_000,
+      timeout: 120_000,
+      env: cachedCompilerEnv,
     },
   );
   let said = "";

@@ -4,7 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, before, describe, it } from "node:test";
-import { type Rack, type RackHost, createRack } from "../support/netns.ts";
+import { type Rack, createRack } from "../support/netns.ts";
+import { filter, loseButAck0 } from "../support/packet-filters.ts";
 
 /**
  * Independent TFTP clients fetch files from our server, each in a namespace of its own: tftp-hpa, atftp, curl, busybox
@@ -108,7 +109,6 @@ async function fetchFile(program: ClientProgram, size: number, { lossy = false }
   const { exitCode, stderr } = await rack.exec(rack.client("client"), program.get(`file-${size}`, local), {
     reject: false,
     cwd: place,
-    timeout: 60_000,
   });
   assert.equal(exitCode, 0, stderr);
   assert.ok(existsSync(local), "no file was written");
@@ -152,7 +152,8 @@ for (const [name, program] of Object.entries(programs)) {
 
 describe("over a network that loses 2 % of the packets each way", () => {
   before(async () => {
-    for (const host of [rack.head, rack.client("client")]) await lose(host, 20);
+    for (const host of [rack.head, rack.client("client")])
+      await filter(rack, host, { arrive: loseButAck0(20) });
   });
 
   // The npm client gives up after a loss from any server: with a window it answers a gap with packets that are none.
@@ -161,13 +162,3 @@ describe("over a network that loses 2 % of the packets each way", () => {
       it(`${name} fetches 256 KiB`, () => fetchFile(program, lossySize, { lossy: true }));
   }
 });
-
-/** Drops so many of a thousand datagrams that arrive: a sender whose own output drops them would see an error. */
-async function lose(host: RackHost, perMille: number): Promise<void> {
-  const rules = [
-    "add table inet loss",
-    "add chain inet loss arrive { type filter hook input priority 0; }",
-    `add rule inet loss arrive meta l4proto udp numgen random mod 1000 < ${perMille} drop`,
-  ];
-  await rack.exec(host, ["nft", rules.join("; ")]);
-}

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, before, beforeEach, describe, it } from "node:test";
 import { type Rack, createRack } from "../support/netns.ts";
-import { double, filter, lose, reorder } from "../support/packet-filters.ts";
+import { double, filter, loseButAck0, reorder } from "../support/packet-filters.ts";
 import { seededBytes } from "../support/seed.ts";
 
 /**
@@ -52,9 +52,6 @@ after(async () => {
 
 /** Blocks and acknowledgements: atftp ends with an error when an OACK comes twice. */
 const doubleBlocks = (to: string, device: string) => `udp length != 14-100 ${double(200, to, device)}`;
-
-/** For the same reason: the head repeats an OACK whose acknowledgement is lost, as it must. */
-const loseButAck0 = (perMille: number) => `meta l4proto udp @th,64,32 != 0x00040000 ${lose(perMille)}`;
 
 async function fetchWhole(command: readonly string[]): Promise<void> {
   rmSync(fetched, { force: true });

@@ -17,15 +17,15 @@ import { build, stop } from "esbuild";
 import { execa } from "execa";
 import type { KnownLoad } from "../../common/contract.ts";
 import type { Member, Membership } from "../../common/membership.ts";
-import { nativeProgram } from "../../server/nodeconfig/native-program.ts";
+import { AgentSource } from "../../agent/mon/source.ts";
 import { makeAuthority } from "../../server/trust/authority.ts";
 import type { ClusterFile } from "./cluster-driver.ts";
 import { identity } from "./mesh-scene.ts";
 import { createRack, type ExecResult, type Rack } from "./netns.ts";
 import { testMember } from "./peer-pair.ts";
+import { cachedNativeProgram } from "./cached-compiler.ts";
 
 const driver = join(import.meta.dirname, "cluster-driver.ts");
-const monProgram = join(import.meta.dirname, "../../scripts/mon");
 
 type Agent = {
   lines: string[];
@@ -50,7 +50,7 @@ export type ClusterRack = {
   said: (id: number) => readonly string[];
   /** What that machine's agent knows. */
   view: (id: number) => Promise<readonly (Member & Partial<KnownLoad>)[]>;
-  /** Until that machine knows these states: `1:alive 2:dead`. Throws after 20 s. */
+  /** Until that machine knows these states: `1:alive 2:dead`. Throws after 60 s. */
   knows: (id: number, states: string) => Promise<void>;
   /** mexec, mps, mkill or mpmake on that machine, in its network as a login there would be; never rejects. */
   run: (
@@ -74,7 +74,7 @@ export async function createClusterRack(count: number, fields: Partial<Member> =
   const shared = join(place, "shared");
   mkdirSync(shared);
   chmodSync(shared, 0o1777);
-  const program = await nativeProgram(join(place, "native"));
+  const program = await cachedNativeProgram(join(place, "native"));
   const agentProgram = await bundledAgent(place);
   for (const name of ["mexec", "mps", "mkill", "mpmake"]) symlinkSync(program, join(place, name));
   const authority = makeAuthority();
@@ -135,8 +135,17 @@ export async function createClusterRack(count: number, fields: Partial<Member> =
     reject: false,
   });
   const view: ClusterRack["view"] = async (id) => {
-    const { stdout } = await execa(monProgram, ["--once", "--json"], environment(id));
-    return stdout.startsWith("{") ? (JSON.parse(stdout) as { members: Member[] }).members : [];
+    const source = new AgentSource(socketOf(id));
+    try {
+      return await new Promise((resolve) => {
+        source.follow(
+          ({ raw }) => resolve(raw["members"] as Member[]),
+          () => resolve([]),
+        );
+      });
+    } finally {
+      source.close();
+    }
   };
   return {
     rack,
@@ -158,14 +167,14 @@ export async function createClusterRack(count: number, fields: Partial<Member> =
     },
     said: (id) => agents.get(id)?.lines ?? [],
     knows: async (id, states) => {
-      const deadline = performance.now() + 20_000;
+      const deadline = performance.now() + 60_000;
       for (;;) {
         const members = await view(id);
         const known = new Set(members.map((member) => `${member.id}:${member.state ?? "unheard"}`));
         if (states.split(" ").every((each) => known.has(each))) return;
         if (performance.now() > deadline)
           throw new Error(`n${id} knows ${[...known].join(" ")}, not ${states}`);
-        await sleep(200);
+        await sleep(100);
       }
     },
     processes: (command, id) => {

@@ -44,12 +44,12 @@ export class DhcpHead {
     return lease;
   }
 
-  /** The next line that is wanted, within 30 s. */
+  /** The next line that is wanted, within 60 s. */
   async next(wanted: (line: DhcpHeadLine) => boolean, name: string): Promise<DhcpHeadLine> {
     return await new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
         reject(new Error(`the head never said ${name}; it said ${JSON.stringify(this.lines)}`));
-      }, 30_000);
+      }, 60_000);
       const found = (line: DhcpHeadLine): void => {
         clearTimeout(timer);
         resolve(line);

@@ -4,6 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { type ResultPromise, execa } from "execa";
 import { renderConfigFile, type ConfigValues } from "../../server/config/template.ts";
 import type { Rack } from "./netns.ts";
+import { cachedCompilerEnv } from "./cached-compiler.ts";
 
 const command = join(import.meta.dirname, "../../scripts/provision");
 
@@ -53,7 +54,8 @@ export function createHeadProcess(
   const provision: HeadProcess["provision"] = async (...argv) => {
     const { stdout, stderr, exitCode } = await execa(command, ["--config", config, ...argv], {
       reject: false,
-      timeout: 30_000,
+      timeout: 120_000,
+      env: cachedCompilerEnv,
       stdin: "ignore",
     });
     return { stdout, stderr, exitCode };
@@ -71,14 +73,14 @@ export function createHeadProcess(
       // In a namespace of `ip netns exec` there are none until they are mounted again.
       const mount = 'mount -t cgroup2 none /sys/fs/cgroup && exec "$@"';
       const argv = groups ? ["sh", "-c", mount, "sh", ...words] : words;
-      const started = rack.spawn(rack.head, argv, { stdin: "ignore" });
+      const started = rack.spawn(rack.head, argv, { stdin: "ignore", env: cachedCompilerEnv });
       child = started;
       said = "";
       started.stdout?.on("data", (chunk: Buffer) => (said += chunk.toString()));
       started.stderr?.on("data", (chunk: Buffer) => (said += chunk.toString()));
       let ended = false;
       void started.then(() => (ended = true));
-      const deadline = Date.now() + 40_000;
+      const deadline = Date.now() + 120_000;
       while (!said.includes("the head serves")) {
         if (ended) throw new Error(said);
         if (Date.now() > deadline) throw new Error(`the head does not come up: ${said}`);

@@ -65,7 +65,7 @@ function join(socket: Socket, peer: Member, dialled: boolean): Mux {
   });
   // A cable that is unplugged says nothing.
   const pulse = setInterval(() => {
-    if (performance.now() - heardAtMs > 2000) socket.destroy();
+    if (performance.now() - heardAtMs > 4000) socket.destroy();
     if (socket.destroyed) clearInterval(pulse);
     else mux.control(frameType.ping);
   }, 250);

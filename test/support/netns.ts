@@ -36,7 +36,7 @@ export type RackHost = { namespace: string; device: string; mac: string };
 export type Rack = {
   head: RackHost;
   client: (name: string) => RackHost;
-  /** Runs to the end; rejects on a non-zero exit unless `reject: false`; 30 s at most unless told otherwise. */
+  /** Runs to the end; rejects on a non-zero exit unless `reject: false`; 120 s at most unless told otherwise. */
   exec: (host: RackHost, argv: readonly string[], options?: Options) => Promise<ExecResult>;
   /** Starts in the background; `dispose` ends it. */
   spawn: (host: RackHost, argv: readonly string[], options?: Options) => ResultPromise;
@@ -104,7 +104,7 @@ async function wireUp(prefix: string, options: RackOptions): Promise<Rack> {
       return host;
     },
     exec: async (host, argv, execOptions = {}) => {
-      const result = await execa("ip", inside(host, argv), { timeout: 30_000, ...execOptions });
+      const result = await execa("ip", inside(host, argv), { timeout: 120_000, ...execOptions });
       return {
         stdout: String(result.stdout ?? ""),
         stderr: String(result.stderr ?? ""),

@@ -1,4 +1,5 @@
 import type { Rack, RackHost } from "./netns.ts";
+import { seededRandom } from "./seed.ts";
 
 /** Rules for what comes in (a sender whose own output drops would see an error) and for what goes out; they replace all others. */
 export async function filter(
@@ -13,11 +14,23 @@ export async function filter(
   await rack.exec(host, ["nft", ["flush ruleset", "add table ip loss", ...chains].join("; ")]);
 }
 
-export const lose = (perMille: number): string =>
-  `meta l4proto udp numgen random mod 1000 < ${perMille} drop`;
+const random = seededRandom();
+
+/** Matches `perMille` of every thousand UDP datagrams, at positions that are the same in every run. */
+function some(perMille: number): string {
+  const positions = new Set<number>();
+  while (positions.size < perMille) positions.add(Math.floor(random() * 1000));
+  return `meta l4proto udp numgen inc mod 1000 { ${[...positions].join(", ")} }`;
+}
+
+export const lose = (perMille: number): string => `${some(perMille)} drop`;
+
+/** Spares TFTP's acknowledgement of block 0: without it the head repeats its OACK, and atftp fails on a second OACK. */
+export const loseButAck0 = (perMille: number): string =>
+  `meta l4proto udp @th,64,32 != 0x00040000 ${lose(perMille)}`;
 
 export const double = (perMille: number, to: string, device: string): string =>
-  `meta l4proto udp numgen random mod 1000 < ${perMille} dup to ${to} device "${device}"`;
+  `${some(perMille)} dup to ${to} device "${device}"`;
 
 /**
  * Between the head and its only client every 37th datagram of each way takes a lane that lets ten pass in a second, and those behind it

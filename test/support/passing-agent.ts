@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { execa } from "execa";
 import { frame, twoTexts } from "../../agent/local/frames.ts";
 import { type LocalConnection, Native, type NativeJob } from "../../agent/local/native.ts";
-import { nativeProgram } from "../../server/nodeconfig/native-program.ts";
+import { cachedNativeProgram } from "./cached-compiler.ts";
 
 /**
  * mexec and mexecd with an agent between them that only passes frames on: every command runs in a process that mexecd has made, as it would on another
@@ -15,7 +15,7 @@ export async function passingAgent(onConnection?: (connection: LocalConnection, 
   chmodSync(place, 0o755);
   const socket = join(place, "agent.sock");
   const mexec = join(place, "mexec");
-  await execa("cp", [await nativeProgram(join(place, "native")), mexec]);
+  await execa("cp", [await cachedNativeProgram(join(place, "native")), mexec]);
   const native: Native = new Native({
     program: mexec,
     socket,

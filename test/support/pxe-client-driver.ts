@@ -64,7 +64,7 @@ function broadcast(packet: DhcpPacket): void {
 
 /** Several times, as a DISCOVER may be lost while a server starts. */
 async function gatherOffers(): Promise<readonly DhcpPacket[]> {
-  for (let attempt = 0; attempt < 5; attempt += 1) {
+  for (let attempt = 0; attempt < 30; attempt += 1) {
     replies.length = 0;
     broadcast(ask("DISCOVER", identity));
     await delay(gatherMs);
@@ -91,7 +91,7 @@ async function takeAddress(offer: DhcpPacket): Promise<void> {
   ];
   replies.length = 0;
   broadcast(ask("REQUEST", { ...identity, options }));
-  for (let waited = 0; waited < 100; waited += 1) {
+  for (let waited = 0; waited < 600; waited += 1) {
     if (replies.some((reply) => read(reply, option.messageType) === "ACK" && isAddress(reply))) break;
     await delay(50);
   }
@@ -102,7 +102,7 @@ async function takeAddress(offer: DhcpPacket): Promise<void> {
 async function askBootServer(offer: DhcpPacket, address: Ipv4): Promise<DhcpPacket> {
   const own = await deviceUdpSocket({ device: "eth0", address, port: 4011 });
   own.send(encode(ask("REQUEST", { ...identity, flags: 0, ciaddr: address })).bytes, 4011, offer.siaddr);
-  const [bytes] = (await once(own, "message", { signal: AbortSignal.timeout(5000) })) as [Buffer];
+  const [bytes] = (await once(own, "message", { signal: AbortSignal.timeout(30_000) })) as [Buffer];
   own.close();
   return decode(bytes);
 }
