@@ -1,15 +1,17 @@
 import { z } from "zod";
 import { readOptionValue } from "../../dhcp/option-text.ts";
-import { spreadIdentities } from "../identity-values.ts";
-import { Faults, spreadIps, spreadMacs } from "../node-values.ts";
 import { loaderKinds } from "../../model/arch.ts";
 import type { DescribedNode } from "../../model/description.ts";
-import { type DhcpOption, type Group, isNodeName } from "../../model/node.ts";
-import { readSettings } from "../../model/settings/schema.ts";
-import type { Settings } from "../../model/settings/settings.ts";
-
-/** Tells a fault of an entry; the path is within it. */
-export type Tell = (path: readonly string[], message: string) => void;
+import { type DhcpOption, type Group, nameError } from "../../model/node.ts";
+import { readSettings, type Settings } from "../../model/settings/settings.ts";
+import {
+  type ExpandedFields,
+  expandPerNodeFields,
+  inTextNotation,
+  parsePerNodeFields,
+  type PerNodeText,
+} from "../per-node.ts";
+import { ErrorList, type Report } from "../validate/report.ts";
 
 const text = z.string("expected text; put it in quotes if it looks like a number");
 const word = z.union([text, z.number(), z.boolean()], "expected text").transform(String);
@@ -65,48 +67,29 @@ type NodeEntry = Partial<z.output<typeof nodeSchema>>;
 type SharedEntry = Partial<z.output<typeof groupSchema>>;
 
 /** A group as its entry has it, less what is at fault. */
-export function readGroupEntry(name: string, value: unknown, tell: Tell): Group {
-  if (!isNodeName(name) || name === "all")
-    tell(
-      [],
-      `${JSON.stringify(name)} is no name for a group: lower-case letters, digits, inner hyphens, not "all"`,
-    );
-  const entry = readEntry(groupSchema, value, tell);
+export function readGroupEntry(name: string, value: unknown, report: Report): Group {
+  const message = nameError("group", name);
+  if (message !== undefined) report([], message);
+  const entry = readEntry(groupSchema, value, report);
   const { groups = [] } = entry;
-  return { name, ...(groups.length === 0 ? {} : { groups: unique(groups) }), ...sharedValues(entry, tell) };
+  return { name, ...(groups.length === 0 ? {} : { groups: unique(groups) }), ...sharedValues(entry, report) };
 }
 
 /** The nodes of a range as their entry has them, less what is at fault. */
-export function nodesOfEntry(names: readonly string[], value: unknown, tell: Tell): DescribedNode[] {
-  const entry: NodeEntry = readEntry(nodeSchema, value, tell);
+export function nodesOfEntry(names: readonly string[], value: unknown, report: Report): DescribedNode[] {
+  const entry: NodeEntry = readEntry(nodeSchema, value, report);
   if (names.length === 0) return [];
-  const faults = new Faults();
-  const columns = (entry.macs ?? []).map((macs, at) => spreadMacs(`macs ${at}`, macs, names, faults));
-  const ips = entry.ip === undefined ? undefined : spreadIps("ip", entry.ip, names, faults);
-  const { uuid, clientIds, relayPort, machineId, sshHostKey } = entry;
-  const identities = spreadIdentities(
-    {
-      ...(uuid === undefined ? {} : { uuid }),
-      ...(clientIds === undefined ? {} : { clientIds }),
-      ...(relayPort === undefined ? {} : { relayPort }),
-    },
-    names,
-    faults,
-  );
-  for (const {
-    path: [place = ""],
-    message,
-  } of faults.list)
-    tell(flagKeys[place] ?? place.split(" "), message);
-  if (names.length > 1 && machineId !== undefined) tell(["machineId"], "is one node's, not a range's");
-  if (names.length > 1 && sshHostKey !== undefined) tell(["sshHostKey"], "is one node's, not a range's");
-  const values = sharedValues(entry, tell);
+  const { machineId, sshHostKey } = entry;
+  const fields = readPerNodeFields(entry, names.length, report);
+  if (names.length > 1 && machineId !== undefined) report(["machineId"], "is one node's, not a range's");
+  if (names.length > 1 && sshHostKey !== undefined) report(["sshHostKey"], "is one node's, not a range's");
+  const values = sharedValues(entry, report);
   const groups = unique(entry.groups ?? []);
   return names.map((name, at) => ({
     name,
-    macs: columns.flatMap((column) => column?.[at] ?? []),
-    ...identities[at]?.({}),
-    ...(ips?.[at] === undefined ? {} : { ip: ips[at] }),
+    macs: fields.macs(at),
+    ...fields.identity(at),
+    ...(fields.ips?.[at] === undefined ? {} : { ip: fields.ips[at] }),
     groups,
     ...values,
     ...(machineId === undefined ? {} : { machineId }),
@@ -114,20 +97,26 @@ export function nodesOfEntry(names: readonly string[], value: unknown, tell: Tel
   }));
 }
 
-/** Faults of identities name the flags of commands. */
-const flagKeys: Readonly<Record<string, readonly string[]>> = {
-  "--uuid": ["uuid"],
-  "--client-id": ["clientIds"],
-  "--relay-port": ["relayPort"],
-};
+function readPerNodeFields(entry: PerNodeText, count: number, report: Report): ExpandedFields {
+  const errors = new ErrorList();
+  const fields = parsePerNodeFields(entry, errors.report);
+  const unparsed = new Set(errors.list().map(({ path }) => path.join()));
+  const expanded = expandPerNodeFields(fields, count, (path, message) => {
+    if (!unparsed.has(path.join())) errors.report(path, inTextNotation(message));
+  });
+  // Errors in client identifiers are located at the list, not at its items.
+  for (const { path, message } of errors.list())
+    report(path[0] === "clientIds" ? ["clientIds"] : path, message);
+  return expanded;
+}
 
 function sharedValues(
   entry: SharedEntry,
-  tell: Tell,
+  report: Report,
 ): Pick<Group, "image" | "loader" | "kernelArguments" | "options" | "settings"> {
   const { image, loader, kernelArguments = [] } = entry;
-  const options = readOptions(entry.options ?? {}, tell);
-  const settings = readSettingsOf(entry.settings, tell);
+  const options = readOptions(entry.options ?? {}, report);
+  const settings = readSettingsOf(entry.settings, report);
   return {
     ...(image === undefined ? {} : { image }),
     ...(loader === undefined ? {} : { loader }),
@@ -137,22 +126,22 @@ function sharedValues(
   };
 }
 
-function readOptions(given: Readonly<Record<string, string>>, tell: Tell): readonly DhcpOption[] {
+function readOptions(given: Readonly<Record<string, string>>, report: Report): readonly DhcpOption[] {
   const found = new Map<number, DhcpOption>();
   for (const [name, value] of Object.entries(given)) {
     const read = readOptionValue(name, value);
-    if ("fault" in read) tell(["options", name], read.fault);
-    else if (found.has(read.option.code)) tell(["options", name], "is set twice, by name and by number");
+    if ("fault" in read) report(["options", name], read.fault);
+    else if (found.has(read.option.code)) report(["options", name], "is set twice, by name and by number");
     else found.set(read.option.code, read.option);
   }
   return [...found.values()].sort((left, right) => left.code - right.code);
 }
 
-function readSettingsOf(value: unknown, tell: Tell): Settings | undefined {
+function readSettingsOf(value: unknown, report: Report): Settings | undefined {
   if (value === undefined || value === null) return undefined;
   const read = readSettings(value);
   if ("settings" in read) return Object.keys(read.settings).length === 0 ? undefined : read.settings;
-  for (const { path, message } of read.faults) tell(["settings", ...path], message);
+  for (const { path, message } of read.faults) report(["settings", ...path], message);
   return undefined;
 }
 
@@ -160,16 +149,16 @@ function readSettingsOf(value: unknown, tell: Tell): Settings | undefined {
 function readEntry<Shape extends z.ZodRawShape>(
   schema: z.ZodObject<Shape>,
   value: unknown,
-  tell: Tell,
+  report: Report,
 ): Partial<z.output<z.ZodObject<Shape>>> {
   const result = schema.safeParse(value ?? {});
   if (result.success) return result.data;
   for (const issue of result.error.issues) {
     const path = issue.path.map(String);
-    if (issue.code !== "unrecognized_keys") tell(path, issue.message);
+    if (issue.code !== "unrecognized_keys") report(path, issue.message);
     else
       for (const key of issue.keys)
-        tell([...path, key], `there is no such key: ${Object.keys(schema.shape).join(", ")} there are`);
+        report([...path, key], `there is no such key: ${Object.keys(schema.shape).join(", ")} there are`);
   }
   const sound = Object.entries(schema.shape).flatMap(([key, type]) => {
     const part = z.safeParse(type, (Object(value) as Record<string, unknown>)[key]);

@@ -1,70 +1,38 @@
-/** How settings are put together, for all that walks them by path: inheritance, flags, printing. The schema (settings-schema.ts) has what is valid. */
+import { z } from "zod";
+import { settingHints, settingsSchema } from "./schema.ts";
+
+/** The structure of a setting, derived from the schema, for code that works by path: inheritance, parsing, printing. */
 export type Shape =
-  /** Inherited whole; the word says how the text of a flag is read (setting-text.ts). */
+  /** A value that is inherited whole. The kind selects its text notation (`text.ts`). */
   | { kind: "text" | "number" | "flag" | "list" | "pairs" | "routes" | "carrier" | "bond-option" }
   /** Things by name. */
   | { kind: "named"; of: Shape }
   /** `ways`: of these sets of fields, each a way of saying the same thing, only the nearest layer's is in force. */
   | { kind: "fields"; fields: Readonly<Record<string, Shape>>; ways?: readonly (readonly string[])[] };
 
-const text: Shape = { kind: "text" };
-const number: Shape = { kind: "number" };
-const flag: Shape = { kind: "flag" };
-const list: Shape = { kind: "list" };
-const routes: Shape = { kind: "routes" };
+/** The shape of all settings. */
+export const settingsShape = objectShape(settingsSchema);
 
-const addressing = { addresses: list, mtu: number, routes };
-
-function named(fields: Readonly<Record<string, Shape>>, ways?: readonly (readonly string[])[]): Shape {
-  return { kind: "named", of: { kind: "fields", fields, ...(ways === undefined ? {} : { ways }) } };
+function objectShape(schema: z.ZodObject): Shape & { kind: "fields" } {
+  const fields = Object.entries<z.core.$ZodType>(schema.shape).map(
+    ([key, field]) => [key, deriveShape(field)] as const,
+  );
+  const ways = settingHints.get(schema)?.alternatives;
+  return { kind: "fields", fields: Object.fromEntries(fields), ...(ways === undefined ? {} : { ways }) };
 }
 
-/** The shape of all settings. */
-export const settingsShape: Shape & { kind: "fields" } = {
-  kind: "fields",
-  fields: {
-    root: text,
-    network: { kind: "fields", fields: { renderer: text } },
-    interfaces: named({ mac: text, card: text, port: number, pci: text, ...addressing }, [
-      ["mac"],
-      ["card", "port"],
-      ["pci"],
-    ]),
-    bonds: named(
-      {
-        ports: list,
-        pairs: { kind: "pairs" },
-        mode: text,
-        options: { kind: "named", of: { kind: "bond-option" } },
-        lacpFallback: flag,
-        ...addressing,
-      },
-      [["ports"], ["pairs"]],
-    ),
-    vlans: named({ parent: text, id: number, ...addressing }),
-    bridges: named({ ports: list, stp: flag, ...addressing }),
-    disks: named({
-      path: text,
-      serial: text,
-      model: text,
-      size: text,
-      bus: text,
-      rotational: flag,
-      count: number,
-    }),
-    arrays: named({ level: number, disks: list, size: text, spares: list, chunk: text, scrub: text }),
-    filesystems: named({
-      on: { kind: "carrier" },
-      type: text,
-      label: text,
-      options: list,
-      mode: text,
-      scratch: flag,
-    }),
-    files: named({ template: text, content: text, mode: text, owner: text, secret: flag }, [
-      ["template"],
-      ["content"],
-    ]),
-    services: { kind: "named", of: text },
-  },
-};
+function deriveShape(schema: z.core.$ZodType): Shape {
+  const notation = settingHints.get(schema)?.notation;
+  if (notation !== undefined) return { kind: notation };
+  if (schema instanceof z.ZodExactOptional || schema instanceof z.ZodNullable)
+    return deriveShape(schema.unwrap());
+  if (schema instanceof z.ZodObject) return objectShape(schema);
+  if (schema instanceof z.ZodRecord) return { kind: "named", of: deriveShape(schema.valueType) };
+  if (schema instanceof z.ZodArray) return { kind: "list" };
+  if (schema instanceof z.ZodBoolean) return { kind: "flag" };
+  if (schema instanceof z.ZodNumber) return { kind: "number" };
+  if (schema instanceof z.ZodString || schema instanceof z.ZodEnum) return { kind: "text" };
+  if (schema instanceof z.ZodLiteral)
+    return { kind: [...schema.values].every((value) => typeof value === "number") ? "number" : "text" };
+  throw new Error("a setting of this type needs a notation in settingHints");
+}

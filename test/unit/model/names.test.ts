@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { basename, dirname, join, normalize } from "node:path";
 import { test } from "node:test";
+import { readSettings } from "../../../server/model/settings/settings.ts";
 import { fc } from "../../support/fast-check.ts";
 import { parseDefinition } from "../../../server/image/definition.ts";
 import { AppError } from "../../../server/lib/errors.ts";
@@ -13,7 +14,6 @@ import {
 } from "../../../server/model/image-reference.ts";
 import { isNodeName } from "../../../server/model/node.ts";
 import { linkNameFault } from "../../../server/model/settings/words.ts";
-import { readSettings } from "../../../server/model/settings/schema.ts";
 import { createTemplates } from "../../../server/template/engine.ts";
 
 /** What would lead elsewhere, mixed with what names are made of. */

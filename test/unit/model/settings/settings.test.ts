@@ -11,9 +11,8 @@ import {
 } from "../../../../server/model/settings/effective.ts";
 import { lineagesOf } from "../../../../server/model/lineage.ts";
 import type { ClusterNode, Group } from "../../../../server/model/node.ts";
-import { readSettings } from "../../../../server/model/settings/schema.ts";
 import { parsePath, pathText, shapeAt } from "../../../../server/model/settings/path.ts";
-import type { Settings } from "../../../../server/model/settings/settings.ts";
+import { readSettings, type Settings } from "../../../../server/model/settings/settings.ts";
 import { nodeOf } from "../../../support/dhcp-scene.ts";
 import { anySettings } from "../../../support/settings.ts";
 
@@ -237,4 +236,23 @@ test("a card has one of the names that nodes give to theirs", () => {
     "onboard2",
   ].filter((card) => "settings" in readSettings({ interfaces: { eth0: { card, port: 1 } } }));
   assert.deepEqual(taken, ["onboard", "znyx", "znyx2", "znyx10"]);
+});
+
+test("the shape of a setting follows from its schema", () => {
+  const kinds = {
+    root: "text",
+    network: "fields",
+    bonds: "named",
+    "bonds.bond0.mtu": "number",
+    "bonds.bond0.lacpFallback": "flag",
+    "bonds.bond0.ports": "list",
+    "bonds.bond0.pairs": "pairs",
+    "bonds.bond0.routes": "routes",
+    "bonds.bond0.options.miimon": "bond-option",
+    "arrays.scratch.level": "number",
+    "filesystems./scratch.on": "carrier",
+    "services.ssh.service": "text",
+  };
+  for (const [path, kind] of Object.entries(kinds))
+    assert.equal(shapeAt(parsePath(path) ?? assert.fail(path))?.kind, kind, path);
 });
