@@ -1,4 +1,5 @@
 import { basename, dirname, join } from "node:path";
+import { storedErrors } from "./api/flag-adapter.ts";
 import { createApi } from "./api/server.ts";
 import { familyOf } from "./boot/boot-urls.ts";
 import { openConfined, openLoader } from "./boot/confined-file.ts";
@@ -309,9 +310,9 @@ function endpoint(config: Config, port: number, address: Ip = config.address): s
 }
 
 /** Logs inventory values that the current configuration has made invalid. The head serves regardless. */
-async function logInvalidInventory({ inventory }: Core, log: Log): Promise<void> {
+async function logInvalidInventory({ services }: Core, log: Log): Promise<void> {
   try {
-    const faults = await inventory.faults();
+    const faults = storedErrors(await services.cluster.check());
     for (const { place, message } of faults.slice(0, maxLoggedErrors).map(toErrorDetail)) {
       log.warn({ place, message }, "the configuration does not fit what is set");
     }

@@ -7,14 +7,9 @@ import type {
   RemoveImageRequest,
   RollbackImageRequest,
 } from "../model/answers.ts";
-import type {
-  AddNodesRequest,
-  RemoveNodesRequest,
-  SetGroupRequest,
-  SetNodesRequest,
-} from "../model/change-requests.ts";
 import type { JobRulesRequest } from "../model/job-rules.ts";
 import type { WipeDisksRequest } from "../model/wipe-orders.ts";
+import type { AddNodesFlags, GroupFlags, UpdateNodesFlags } from "./flag-requests.ts";
 
 // Query parameters. An empty or repeated one counts as absent, and unknown ones are ignored.
 
@@ -86,7 +81,7 @@ export const jobRulesSchema: z.ZodType<JobRulesRequest> = z.strictObject({
   dryRun,
 });
 
-export const addNodesSchema: z.ZodType<AddNodesRequest> = z.strictObject({
+export const addNodesFlagsSchema: z.ZodType<AddNodesFlags> = z.strictObject({
   range: text,
   ...identifiers,
   ip: text.exactOptional(),
@@ -95,7 +90,7 @@ export const addNodesSchema: z.ZodType<AddNodesRequest> = z.strictObject({
   ...settings,
 });
 
-export const setNodesSchema: z.ZodType<SetNodesRequest> = z.strictObject({
+export const updateNodesFlagsSchema: z.ZodType<UpdateNodesFlags> = z.strictObject({
   range: text,
   ...identifiers,
   addMacs: texts.exactOptional(),
@@ -106,20 +101,12 @@ export const setNodesSchema: z.ZodType<SetNodesRequest> = z.strictObject({
   ...settings,
 });
 
-export const removeNodesSchema: z.ZodType<RemoveNodesRequest> = z.strictObject({
-  range: text,
-  force: z.boolean().exactOptional(),
-  dryRun,
-});
-
-export const setGroupSchema: z.ZodType<SetGroupRequest> = z.strictObject({
+export const groupFlagsSchema: z.ZodType<GroupFlags> = z.strictObject({
   name: text,
   groups: texts.exactOptional(),
   unset: texts.exactOptional(),
   ...settings,
 });
-
-export const removeGroupSchema = z.strictObject({ name: text, dryRun });
 
 export const promoteImageSchema: z.ZodType<PromoteImageRequest> = z.strictObject({
   reference: text,

@@ -12,7 +12,7 @@ import type { Ipv6 } from "../lib/ipv6.ts";
 import type { Mac } from "../lib/mac.ts";
 import type * as answers from "../model/answers.ts";
 import { loaderKinds } from "../model/arch.ts";
-import type { ChangeAnswer } from "../model/change-requests.ts";
+import type { ChangeAnswer, ChangeResult } from "../model/change-requests.ts";
 import type { JobStandingsAnswer } from "../model/job-rules.ts";
 import type { RelayPort, Uuid } from "../model/machine-identity.ts";
 import { bootSteps } from "../model/phase.ts";
@@ -189,15 +189,15 @@ export const groupsSchema = schemaFor<answers.GroupsAnswer>()(
   z.strictObject({ groups: z.array(z.strictObject({ name: text, groups: optionalTexts, ...inheritable })) }),
 );
 
-export const changeSchema = schemaFor<ChangeAnswer>()(
-  z.strictObject({
-    dryRun: flag,
-    changed: texts,
-    unchanged: texts,
-    failed: z.array(z.strictObject({ name: text, message: text })),
-    lines: texts,
-  }),
-);
+const changeFields = {
+  dryRun: flag,
+  changed: texts,
+  unchanged: texts,
+  failed: z.array(z.strictObject({ name: text, message: text })),
+  lines: texts,
+};
+
+export const changeSchema = schemaFor<ChangeAnswer>()(z.strictObject(changeFields));
 
 // The cluster file and the history
 
@@ -212,6 +212,10 @@ const plannedChanges = z.array(
       z.strictObject({ path: text, before: z.unknown().exactOptional(), after: z.unknown().exactOptional() }),
     ),
   }),
+);
+
+export const changeResultSchema = schemaFor<ChangeResult>()(
+  z.strictObject({ ...changeFields, changes: plannedChanges }),
 );
 
 export const planSchema = schemaFor<PlanAnswer>()(

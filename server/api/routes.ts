@@ -1,9 +1,16 @@
 import type { z } from "zod";
-import { readClusterAside } from "../inventory/file/read-aside.ts";
-import { writeCluster } from "../inventory/file/write-cluster.ts";
-import type { Described } from "../inventory/former.ts";
 import { toErrorDetail } from "../lib/errors.ts";
 import { renameFields } from "../lib/rename-fields.ts";
+import * as changes from "../model/change-requests.ts";
+import { clusterFile } from "../services/cluster.ts";
+import {
+  addNodesFromFlags,
+  flagAnswer,
+  saveGroupFromFlags,
+  storedErrors,
+  updateNodesFromFlags,
+  withFlagWording,
+} from "./flag-adapter.ts";
 import * as requests from "./request-schemas.ts";
 import * as responses from "./response-schemas.ts";
 import type { RouteKey } from "./route-key.ts";
@@ -17,7 +24,7 @@ export const routes = {
   }),
   "GET /api/check": jsonRoute({
     response: responses.checkSchema,
-    handler: async (_, { inventory }) => ({ faults: (await inventory.faults()).map(toErrorDetail) }),
+    handler: async (_, { cluster }) => ({ faults: storedErrors(await cluster.check()).map(toErrorDetail) }),
   }),
   "POST /api/snapshot": jsonRoute({
     response: responses.snapshotSchema,
@@ -47,67 +54,98 @@ export const routes = {
     response: responses.groupsSchema,
     handler: (_, { queries }) => ({ groups: queries.groups() }),
   }),
+  "POST /api/inventory/nodes": jsonRoute({
+    request: changes.addNodesSchema,
+    response: responses.changeResultSchema,
+    handler: (request, { nodes, author }) => nodes.add(request, author),
+  }),
+  "PATCH /api/inventory/nodes": jsonRoute({
+    request: changes.updateNodesSchema,
+    response: responses.changeResultSchema,
+    handler: (request, { nodes, author }) => nodes.update(request, author),
+  }),
+  "DELETE /api/inventory/nodes": jsonRoute({
+    request: changes.removeNodesSchema,
+    response: responses.changeResultSchema,
+    handler: (request, { nodes, author }) => nodes.remove(request, author),
+  }),
+  "POST /api/inventory/groups": jsonRoute({
+    request: changes.groupSchema,
+    response: responses.changeResultSchema,
+    handler: (request, { groups, author }) => groups.add(request, author),
+  }),
+  "PATCH /api/inventory/groups": jsonRoute({
+    request: changes.groupSchema,
+    response: responses.changeResultSchema,
+    handler: (request, { groups, author }) => groups.update(request, author),
+  }),
+  "DELETE /api/inventory/groups": jsonRoute({
+    request: changes.removeGroupSchema,
+    response: responses.changeResultSchema,
+    handler: (request, { groups, author }) => groups.remove(request, author),
+  }),
+
+  // The same changes with the values of flags as text, and with errors located at flags
   "POST /api/nodes": jsonRoute({
-    request: requests.addNodesSchema,
+    request: requests.addNodesFlagsSchema,
     response: responses.changeSchema,
-    handler: (request, { inventory, author }) => inventory.addNodes(request, author),
+    handler: (flags, { nodes, author }) => addNodesFromFlags(flags, (request) => nodes.add(request, author)),
   }),
   "PATCH /api/nodes": jsonRoute({
-    request: requests.setNodesSchema,
+    request: requests.updateNodesFlagsSchema,
     response: responses.changeSchema,
-    handler: (request, { inventory, author }) => inventory.setNodes(request, author),
+    handler: (flags, { nodes, author }) =>
+      updateNodesFromFlags(flags, (request) => nodes.update(request, author)),
   }),
   "DELETE /api/nodes": jsonRoute({
-    request: requests.removeNodesSchema,
+    request: changes.removeNodesSchema,
     response: responses.changeSchema,
-    handler: (request, { inventory, author }) => inventory.removeNodes(request, author),
+    handler: (request, { nodes, author }) => flagAnswer(nodes.remove(request, author)),
   }),
   "POST /api/groups": jsonRoute({
-    request: requests.setGroupSchema,
+    request: requests.groupFlagsSchema,
     response: responses.changeSchema,
-    handler: (request, { inventory, author }) => inventory.addGroup(request, author),
+    handler: (flags, { groups, author }) =>
+      saveGroupFromFlags(flags, (request) => groups.add(request, author)),
   }),
   "PATCH /api/groups": jsonRoute({
-    request: requests.setGroupSchema,
+    request: requests.groupFlagsSchema,
     response: responses.changeSchema,
-    handler: (request, { inventory, author }) => inventory.setGroup(request, author),
+    handler: (flags, { groups, author }) =>
+      saveGroupFromFlags(flags, (request) => groups.update(request, author)),
   }),
   "DELETE /api/groups": jsonRoute({
-    request: requests.removeGroupSchema,
+    request: changes.removeGroupSchema,
     response: responses.changeSchema,
-    handler: (request, { inventory, author }) => inventory.removeGroup(request, author),
+    handler: (request, { groups, author }) => flagAnswer(groups.remove(request, author)),
   }),
 
   // The cluster file and the history
   "GET /api/cluster": jsonRoute({
     request: requests.clusterQuerySchema,
     response: responses.clusterSchema,
-    handler: async ({ secrets = false }, { inventory }) => ({
-      text: writeCluster(await inventory.describe(), { secrets }),
-    }),
+    handler: async ({ secrets = false }, { cluster }) => ({ text: await cluster.export({ secrets }) }),
   }),
   "POST /api/cluster/plan": jsonRoute({
     request: requests.planSchema,
     response: responses.planSchema,
-    handler: (request, { inventory }) => inventory.plan(described(request)),
+    handler: (request, { cluster }) => withFlagWording(cluster.plan(clusterFile(request))),
   }),
   "POST /api/cluster/apply": jsonRoute({
     request: requests.applySchema,
     response: responses.planSchema,
-    handler: ({ text, file, ...options }, { inventory, author }) =>
-      inventory.apply(described({ text, file }), options, author),
+    handler: ({ text, file, ...options }, { cluster, author }) =>
+      withFlagWording(cluster.apply(clusterFile({ text, file }), options, author)),
   }),
   "GET /api/history": jsonRoute({
     request: requests.historyQuerySchema,
     response: responses.historySchema,
-    handler: async ({ limit = requests.defaultLimit }, { history }) => ({
-      changes: await history.list(limit),
-    }),
+    handler: async ({ limit = requests.defaultLimit }, { cluster }) => ({ changes: await cluster.history(limit) }),
   }),
   "POST /api/rollback": jsonRoute({
     request: requests.rollbackSchema,
     response: responses.planSchema,
-    handler: (request, { inventory, author }) => inventory.rollback(request, author),
+    handler: (request, { cluster, author }) => withFlagWording(cluster.rollback(request, author)),
   }),
 
   // Images
@@ -187,10 +225,6 @@ export const routes = {
     handler: ({ name }, { render }) => render.node(name),
   }),
 } satisfies Record<RouteKey, Route>;
-
-function described({ text, file }: { text: string; file: string }): Described {
-  return { text, read: () => readClusterAside(text, file) };
-}
 
 type Routes = typeof routes;
 

@@ -20,6 +20,7 @@ export function createApi(services: Services, log: Log): Express {
   app.use((request) => {
     throw new AppError("not-found", `there is no ${request.method} ${request.path}`);
   });
+  app.use("/api/inventory", problemHandler(log, { fieldPaths: true }));
   app.use(problemHandler(log));
   return app;
 }

@@ -157,7 +157,8 @@ function problemOf(response: http.IncomingMessage, body: string): AppError {
       `the head answered with status ${response.statusCode}: ${body.slice(0, 200)}`,
     );
   }
-  const faults = (answer.faults ?? []).map(({ place, message }) => ({ path: [place], message }));
+  const faults =
+    answer.errors ?? (answer.faults ?? []).map(({ place, message }) => ({ path: [place], message }));
   return new AppError(code as ErrorCode, answer.message, {
     faults,
     ...(answer.hint === undefined ? {} : { hint: answer.hint }),

@@ -49,16 +49,24 @@ export function readOptionValue(name: string, value: string): ReadOption {
   }
   const row = rowOf(code);
   const shown = row?.name ?? `option ${code}`;
-  const reason = owned.get(code);
-  if (reason !== undefined) return { fault: `${shown} cannot be set: it ${reason}` };
-  const bytes = bytesOf(value, row);
+  const bytes = owned.has(code) ? new Uint8Array() : bytesOf(value, row);
   if (bytes === undefined) {
     const form = row?.value.form === undefined ? "" : `${row.value.form}, or `;
     return { fault: `${shown}: ${JSON.stringify(value)} is not ${form}hex:…, text:… or ip:…` };
   }
-  const misfit = misfitOf(bytes, row);
-  if (misfit !== undefined) return { fault: `${shown}: ${misfit}` };
-  return { option: { code, value: bytes } };
+  const option = { code, value: bytes };
+  const fault = optionError(option);
+  return fault === undefined ? { option } : { fault };
+}
+
+/** Returns why an administrator cannot set this option to this value, or undefined if it is valid. */
+export function optionError({ code, value }: DhcpOption): string | undefined {
+  const row = rowOf(code);
+  const shown = row?.name ?? `option ${code}`;
+  const reason = owned.get(code);
+  if (reason !== undefined) return `${shown} cannot be set: it ${reason}`;
+  const misfit = misfitOf(value, row);
+  return misfit === undefined ? undefined : `${shown}: ${misfit}`;
 }
 
 /** `ntp-servers=10.0.1.1, 10.0.1.2`: as `readOptionText` reads it. */

@@ -3,13 +3,16 @@ import { AppError, httpStatusOf, messageOf, toErrorDetail } from "../lib/errors.
 import type { Log } from "../lib/log.ts";
 import type { ProblemAnswer } from "../model/answers.ts";
 
-/** Errors as JSON, for the command line and the agents. */
-export function problemHandler(log: Log): ErrorRequestHandler {
+/** Errors as JSON, for the command line and the agents. With `fieldPaths` the response also has `errors`. */
+export function problemHandler(
+  log: Log,
+  { fieldPaths = false }: { fieldPaths?: boolean } = {},
+): ErrorRequestHandler {
   return handler(log, (response, error) => {
     const { code, message, hint } = error;
     const faults = error.faults.map(toErrorDetail);
     const problem: ProblemAnswer = { code, message, faults, ...(hint === undefined ? {} : { hint }) };
-    response.json(problem);
+    response.json(fieldPaths ? { ...problem, errors: error.faults } : problem);
   });
 }
 

@@ -1,17 +1,22 @@
-import { isDeepStrictEqual } from "node:util";
 import { optionText } from "../dhcp/option-text.ts";
 import { clientIdText, relayPortText } from "../model/machine-identity.ts";
-import type { ClusterNode, Group } from "../model/node.ts";
+import type { Group } from "../model/node.ts";
+import type { PlannedChange } from "../model/plan-answers.ts";
 import { type OwnSetting, ownSettings } from "../model/settings/own.ts";
-import { shapeAt } from "../model/settings/path.ts";
+import { parsePath, shapeAt } from "../model/settings/path.ts";
 import { settingText } from "../model/settings/text.ts";
 import type { Settings } from "../model/settings/settings.ts";
-import { identifiersOf } from "./identity-values.ts";
 import type { NodeValues } from "../store/node-store.ts";
+import type { NodeUpdate } from "./change.ts";
 
 /** What a change says of a node that comes or goes. */
 export function nodeText(node: NodeValues): string {
-  const identifiers = identifiersOf(node).map(({ kind, value }) => `${kind} ${value}`);
+  const { uuid, clientIds = [], relayPort } = node;
+  const identifiers = [
+    ...(uuid === undefined ? [] : [`UUID ${uuid}`]),
+    ...clientIds.map((id) => `client identifier ${clientIdText(id)}`),
+    ...(relayPort === undefined ? [] : [`relay port ${relayPortText(relayPort)}`]),
+  ];
   const noPort = identifiers.length === 0 ? ["no MAC yet"] : [];
   const parts = [node.ip, ...(node.macs.length === 0 ? noPort : [node.macs.join(" ")]), ...identifiers];
   if (node.groups.length > 0) parts.push(node.groups.map((group) => `@${group}`).join(" "));
@@ -33,45 +38,58 @@ export function groupText(group: Group): string {
   ].join(", ");
 }
 
-/** A line for each value of a node that is another. */
-export function differences(before: ClusterNode, after: ClusterNode): string[] {
-  const shown = (node: ClusterNode): ReadonlyMap<string, string> => {
-    const values = {
-      name: node.name,
-      ip: node.ip,
-      mac: node.macs.join(" "),
-      uuid: node.uuid,
-      "client identifier": (node.clientIds ?? []).map(clientIdText).join(" "),
-      "relay port": node.relayPort === undefined ? "" : relayPortText(node.relayPort),
-      group: node.groups.join(" "),
-      image: node.image,
-      loader: node.loader,
-      "kernel arguments": node.kernelArguments.join(" "),
-      options: (node.options ?? []).map(optionText).join(" "),
-    };
-    return new Map(Object.entries(values).map(([key, value]) => [key, value ?? ""]));
-  };
+/** Labels for the paths of a diff, in the order of the lines. Other fields are labelled with their path. */
+const labels: ReadonlyMap<string, string> = new Map([
+  ["ip", "ip"],
+  ["macs", "mac"],
+  ["uuid", "uuid"],
+  ["clientIds", "client identifier"],
+  ["relayPort", "relay port"],
+  ["groups", "group"],
+  ["image", "image"],
+  ["loader", "loader"],
+  ["kernelArguments", "kernel arguments"],
+]);
+
+/** Formats the diff of an updated node, one line per value: `n1: ip 10.0.1.1 -> 10.0.1.9`. */
+export function updateLines({ before, after }: NodeUpdate, { values }: PlannedChange): string[] {
+  const line = (label: string, old: string, now: string): string =>
+    `${before.name}: ${label} ${old || "none"} -> ${now || "none"}`;
+  const order = [...labels.keys()];
+  const {
+    fields = [],
+    options,
+    settings = [],
+  } = Object.groupBy(values, ({ path }) =>
+    path.startsWith("settings.") ? "settings" : path.startsWith("options.") ? "options" : "fields",
+  );
   return [
-    ...mapDifferences(shown(before), shown(after)),
-    ...settingDifferences(before.settings, after.settings),
-  ].map((line) => `${before.name}: ${line}`);
+    ...(before.name === after.name ? [] : [line("name", before.name, after.name)]),
+    ...fields
+      .toSorted((one, other) => order.indexOf(one.path) - order.indexOf(other.path))
+      .map((field) =>
+        line(labels.get(field.path) ?? field.path, fieldText(field.before), fieldText(field.after)),
+      ),
+    ...(options === undefined ? [] : [line("options", optionsText(before), optionsText(after))]),
+    ...settings.map((setting) => {
+      const label = setting.path.slice("settings.".length);
+      const path = parsePath(label) ?? [];
+      const text = (value: unknown): string => (value === undefined ? "" : valueText({ path, value }));
+      return line(label, text(setting.before), text(setting.after));
+    }),
+  ];
 }
 
-/** `bonds.bond0.mode active-backup -> 802.3ad` for each value that is another. */
-export function settingDifferences(before: Settings | undefined, after: Settings | undefined): string[] {
-  if (before === after) return [];
-  const [old, now] = [ownSettings(before), ownSettings(after)];
-  return [...new Set([...old.keys(), ...now.keys()])].flatMap((place) => {
-    const [one, other] = [old.get(place), now.get(place)];
-    if (isDeepStrictEqual(one?.value, other?.value)) return [];
-    return [
-      `${place} ${one === undefined ? "none" : valueText(one)} -> ${other === undefined ? "none" : valueText(other)}`,
-    ];
-  });
+function fieldText(value: unknown): string {
+  return [value ?? []].flat().join(" ");
+}
+
+function optionsText({ options = [] }: NodeValues): string {
+  return options.map(optionText).join(" ");
 }
 
 /** `bonds.bond0.mode=active-backup` for each value of a layer. */
-export function settingTexts(settings: Settings | undefined): string[] {
+function settingTexts(settings: Settings | undefined): string[] {
   return [...ownSettings(settings)].map(([place, value]) => `${place}=${valueText(value)}`);
 }
 
@@ -81,10 +99,4 @@ function valueText({ path, value }: OwnSetting): string {
   if (path[0] === "files" && path[2] === "content") return "(text)";
   const shape = shapeAt(path);
   return (shape === undefined ? JSON.stringify(value) : settingText(value, shape)) || "none";
-}
-
-function mapDifferences(old: ReadonlyMap<string, string>, now: ReadonlyMap<string, string>): string[] {
-  return [...now].flatMap(([key, value]) =>
-    old.get(key) === value ? [] : [`${key} ${old.get(key) || "none"} -> ${value || "none"}`],
-  );
 }

@@ -71,10 +71,7 @@ async function nodesOf(
 function checkFormer(to: number, faults: readonly ValidationError[]): void {
   if (faults.length === 0) return;
   throw new AppError("conflict", `the state ${to} cannot be gone back to`, {
-    faults: faults.map(({ path: [kind, name = "", ...field], message }) => ({
-      path: [kind === "group" ? `group ${name}` : name, ...field],
-      message,
-    })),
+    faults,
     hint: "the site or the images are others now: provision export, mend the file, provision apply",
   });
 }

@@ -8,9 +8,8 @@ import { effectiveSettings } from "../model/settings/effective.ts";
 import { inherited } from "../model/inherited.ts";
 import { naturalOrder } from "../../common/natural-order.ts";
 import type { ClusterNode } from "../model/node.ts";
-import type { Before, FormerNode } from "../store/history-store.ts";
 import type { Target } from "./target.ts";
-import { groupValues, nodeValues, settingValues, type Values, valueChanges } from "./value-changes.ts";
+import { diffGroup, diffNode, settingValues, valueChanges, type Values } from "./diff.ts";
 
 /** For a plan of this text: another where the inventory has been changed since, or the text. `newest`: the newest change. */
 export function planHash(newest: number, text: string): string {
@@ -24,38 +23,14 @@ export function* planAnswer(
   { hash, isUp }: { hash: string; isUp: (node: ClusterNode) => boolean },
 ): Steps<PlanAnswer> {
   const { added, updated, removed, savedGroups, removedGroups, secret } = target;
-  const none: Values = new Map();
   const groups = [
-    ...savedGroups.map(({ before, after }): PlannedChange => {
-      const values = valueChanges(
-        before === undefined ? none : groupValues(before, secret),
-        groupValues(after, secret),
-      );
-      return { name: after.name, change: before === undefined ? "added" : "changed", values };
-    }),
-    ...removedGroups.map((group): PlannedChange => ({
-      name: group.name,
-      change: "removed",
-      values: valueChanges(groupValues(group, secret), none),
-    })),
+    ...savedGroups.map(({ before, after }) => diffGroup(before, after, secret)),
+    ...removedGroups.map((group) => diffGroup(group, undefined, secret)),
   ];
   const nodes = [
-    ...(yield* mapInSteps(added, (node): PlannedChange => ({
-      name: node.name,
-      change: "added",
-      values: nodeChanges(none, nodeValues(node, secret)),
-    }))),
-    ...(yield* mapInSteps(updated, ({ before, after }): PlannedChange => ({
-      name: after.name,
-      change: "changed",
-      ...(before.name === after.name ? {} : { renamedFrom: before.name }),
-      values: nodeChanges(nodeValues(before, secret), nodeValues(after, secret)),
-    }))),
-    ...(yield* mapInSteps(removed, (node): PlannedChange => ({
-      name: node.name,
-      change: "removed",
-      values: nodeChanges(nodeValues(node, secret), none),
-    }))),
+    ...(yield* mapInSteps(added, (node) => diffNode(undefined, node, secret))),
+    ...(yield* mapInSteps(updated, ({ before, after }) => diffNode(before, after, secret))),
+    ...(yield* mapInSteps(removed, (node) => diffNode(node, undefined, secret))),
   ];
   const byName = (one: { name: string }, other: { name: string }): number =>
     naturalOrder(one.name, other.name);
@@ -67,11 +42,6 @@ export function* planAnswer(
     protected: removed.filter(isUp).map((node) => node.name),
     applied: false,
   };
-}
-
-/** The name is told by itself. */
-function nodeChanges(before: Values, after: Values): ReturnType<typeof valueChanges> {
-  return valueChanges(before, after).filter(({ path }) => path !== "name");
 }
 
 /** Nodes that stay and of which something is another that they take over only when they boot. */
@@ -128,65 +98,6 @@ export function isEmptyPlan({ groups, nodes }: PlanAnswer): boolean {
   return groups.length === 0 && nodes.length === 0;
 }
 
-/** What one change is of. */
-export type Changed = Pick<Target, "added" | "updated" | "removed" | "savedGroups" | "removedGroups">;
-
-/** What was there before a change. */
-export function beforeOf({ added, updated, removed, savedGroups, removedGroups }: Changed): Before {
-  return {
-    nodes: [
-      ...added.map((node) => [node.machineId, undefined] as const),
-      ...[...updated.map(({ before }) => before), ...removed].map(
-        (node) => [node.machineId, formerNode(node)] as const,
-      ),
-    ],
-    groups: [
-      ...savedGroups.map(({ before, after }) => [after.name, before] as const),
-      ...removedGroups.map((group) => [group.name, group] as const),
-    ],
-  };
-}
-
-function formerNode({ id: _id, sshPublicKey: _key, ...node }: ClusterNode): FormerNode {
-  return node;
-}
-
-/** `added n[1-3], removed n9, changed n4; groups changed: compute` */
-export function summaryOf({ added, updated, removed, savedGroups, removedGroups }: Changed): string {
-  const part = (word: string, names: readonly string[]): string[] =>
-    names.length === 0 ? [] : [`${word} ${foldNames(names)}`];
-  const [fresh, other] = [
-    savedGroups.filter(({ before }) => before === undefined),
-    savedGroups.filter(({ before }) => before !== undefined),
-  ];
-  return [
-    ...part(
-      "added",
-      added.map(({ name }) => name),
-    ),
-    ...part(
-      "changed",
-      updated.map(({ before }) => before.name),
-    ),
-    ...part(
-      "removed",
-      removed.map(({ name }) => name),
-    ),
-    ...part(
-      "added group",
-      fresh.map(({ after }) => after.name),
-    ),
-    ...part(
-      "changed group",
-      other.map(({ after }) => after.name),
-    ),
-    ...part(
-      "removed group",
-      removedGroups.map(({ name }) => name),
-    ),
-  ].join(", ");
-}
-
 /** @throws AppError("conflict") when the plan is another than was looked at, or nodes that are up would go. */
 export function checkPlan(
   answer: PlanAnswer,
@@ -199,7 +110,7 @@ export function checkPlan(
   }
   if (answer.protected.length === 0 || force === true || dryRun === true) return;
   throw new AppError("conflict", `up, and not in what is to be: ${foldNames(answer.protected)}`, {
-    hint: "shut them down first, or use --force",
+    hint: "shut them down first, or force the removal",
   });
 }
 

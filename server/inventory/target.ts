@@ -1,25 +1,20 @@
 import type { ValidationError } from "../lib/errors.ts";
-import { inventoryFaults } from "./validate/inventory.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import { mapInSteps, type Steps } from "../lib/steps.ts";
 import type { DescribedNode, Description } from "../model/description.ts";
 import { lineagesOf } from "../model/lineage.ts";
 import type { ClusterNode, Group } from "../model/node.ts";
 import { secretPathsOf, withKeptSecrets } from "../model/settings/secret-files.ts";
+import { asNode, type Change, type InventoryView } from "./change.ts";
+import { freeIps, saidIps } from "./free-addresses.ts";
 import { LiveDirectory } from "./live-directory.ts";
 import type { NewNode } from "../store/node-store.ts";
-import { checkIps, checkKernelArguments, Faults, freeIps, saidIps } from "./node-values.ts";
-import type { PlanView } from "./plan.ts";
-import { sharedFaults } from "./shared-faults.ts";
-import { groupValues, isSameSettings, nodeValues, valueChanges } from "./value-changes.ts";
+import { diffGroup, diffNode, isEmptyDiff } from "./diff.ts";
+import { validateChange } from "./validate/change.ts";
+import { below, ErrorList, type Report } from "./validate/report.ts";
 
 /** A description as it would be carried out: what comes, goes and changes, and the inventory as it would be then. */
-export type Target = {
-  added: readonly NewNode[];
-  updated: readonly { before: ClusterNode; after: ClusterNode }[];
-  removed: readonly ClusterNode[];
-  savedGroups: readonly { before: Group | undefined; after: Group }[];
-  removedGroups: readonly Group[];
+export type Target = Change & {
   /** Nodes that are new have made-up numbers below zero in it. */
   directory: LiveDirectory;
   /** Files whose text is never shown. */
@@ -32,7 +27,7 @@ type Match = { told: DescribedNode; before: ClusterNode | undefined };
 /** What a description makes of the inventory, and everything that is wrong with it. The inventory stays as it is meanwhile. */
 export function* planTarget(
   described: Description,
-  view: PlanView,
+  view: InventoryView,
 ): Steps<{ target: Target; faults: readonly ValidationError[] }> {
   const { directory } = view;
   const secret = secretPathsOf([
@@ -44,33 +39,17 @@ export function* planTarget(
   const leftOut = described.hasSecrets === true ? new Set<string>() : secret;
   const groups = described.groups.map((group) => withSettings(group, directory.group(group.name), leftOut));
   const matches = matchedNodes(described.nodes, directory.nodes());
-  const faults = new OwnedFaults();
-  const ips = yield* addressesOf(matches, groups, view, faults);
+  const errors = new ErrorList();
+  const ips = yield* addressesOf(matches, groups, view, errors.report);
   const nodes = yield* mapInSteps(matches, ({ told, before }, at) =>
     before === undefined
       ? newNode(told, ips[at], view)
       : changedNode(withSettings(told, before, leftOut), before, ips[at]),
   );
   const target = yield* targetOf({ groups, nodes, matches, secret, view });
-  yield* checkTarget(target, view, faults);
-  for (const { told, before } of matches) checkIdentity(told, before, faults);
-  return { target, faults: faults.list };
-}
-
-/** Faults by whose they are. */
-class OwnedFaults {
-  readonly list: ValidationError[] = [];
-
-  node(name: string, path: readonly string[], message: string): void {
-    this.list.push({ path: ["node", name, ...path], message });
-  }
-
-  /** What `check` finds wrong with a value. */
-  of(kind: "node" | "group", name: string, path: readonly string[], check: (faults: Faults) => void): void {
-    const found = new Faults();
-    check(found);
-    for (const { message } of found.list) this.list.push({ path: [kind, name, ...path], message });
-  }
+  const found = yield* validateChange(target, view, target.directory);
+  for (const { told, before } of matches) checkIdentity(told, before, errors.report);
+  return { target, faults: [...errors.list(), ...found] };
 }
 
 function withSettings<T extends Group | DescribedNode>(
@@ -114,17 +93,16 @@ function matchedNodes(told: readonly DescribedNode[], nodes: readonly ClusterNod
 function* addressesOf(
   matches: readonly Match[],
   groups: readonly Group[],
-  { site, discovered }: PlanView,
-  faults: OwnedFaults,
+  { site, discovered }: InventoryView,
+  report: Report,
 ): Steps<(Ipv4 | undefined)[]> {
   const ips = matches.map(({ told, before }) => told.ip ?? before?.ip);
   const without = matches.flatMap(({ told }, at) => (ips[at] === undefined ? [{ told, at }] : []));
   if (without.length === 0) return ips;
   if (site.dhcp.mode === "proxy") {
     for (const { told } of without)
-      faults.node(
-        told.name,
-        [],
+      report(
+        ["node", told.name],
         "needs an ip: another DHCP server gives out the addresses, so say which it gives",
       );
     return ips;
@@ -137,14 +115,17 @@ function* addressesOf(
   const near = without.map(({ told }) =>
     told.macs.map((mac) => seen.get(mac)).find((ip) => ip !== undefined),
   );
-  const found = new Faults();
-  const free = freeIps(near, site, (ip) => taken.has(ip), found);
-  for (const { message } of found.list) faults.node(without[0]?.told.name ?? "", [], message);
+  const free = freeIps(
+    near,
+    site,
+    (ip) => taken.has(ip),
+    below(report, ["node", without[0]?.told.name ?? ""]),
+  );
   for (const [index, { at }] of without.entries()) ips[at] = free[index];
   return ips;
 }
 
-function newNode(told: DescribedNode, ip: Ipv4 | undefined, view: PlanView): NewNode {
+function newNode(told: DescribedNode, ip: Ipv4 | undefined, view: InventoryView): NewNode {
   return {
     ...told,
     ip: ip ?? ("" as Ipv4),
@@ -165,7 +146,7 @@ type Parts = {
   nodes: readonly (ClusterNode | NewNode)[];
   matches: readonly Match[];
   secret: ReadonlySet<string>;
-  view: PlanView;
+  view: InventoryView;
 };
 
 function* targetOf({ groups, nodes, matches, secret, view: { directory } }: Parts): Steps<Target> {
@@ -176,8 +157,7 @@ function* targetOf({ groups, nodes, matches, secret, view: { directory } }: Part
   const updated = yield* mapInSteps(nodes, (after, at) => {
     const before = matches[at]?.before;
     if (before === undefined || !("id" in after)) return [];
-    const isChanged = valueChanges(nodeValues(before, secret), nodeValues(after, secret)).length > 0;
-    return isChanged ? [{ before, after }] : [];
+    return isEmptyDiff(diffNode(before, after, secret)) ? [] : [{ before, after }];
   });
   const kept = new Set(matches.map(({ before }) => before));
   const names = new Set(groups.map((group) => group.name));
@@ -187,10 +167,7 @@ function* targetOf({ groups, nodes, matches, secret, view: { directory } }: Part
     removed: directory.nodes().filter((node) => !kept.has(node)),
     savedGroups: groups.flatMap((after) => {
       const before = directory.group(after.name);
-      const isChanged =
-        before === undefined ||
-        valueChanges(groupValues(before, secret), groupValues(after, secret)).length > 0;
-      return isChanged ? [{ before, after }] : [];
+      return isEmptyDiff(diffGroup(before, after, secret)) ? [] : [{ before, after }];
     }),
     removedGroups: directory.groups().filter((group) => !names.has(group.name)),
     directory: now,
@@ -198,75 +175,10 @@ function* targetOf({ groups, nodes, matches, secret, view: { directory } }: Part
   };
 }
 
-/** A node that is new, as it would be, with a made-up number. */
-export function asNode({ sshHostKey, ...node }: NewNode, at: number): ClusterNode {
-  return { ...node, sshPublicKey: sshHostKey.publicKey, id: -1 - at };
-}
-
-/** What is wrong with what is new or another; what is as it was is not found fault with. */
-function* checkTarget(
-  { added, updated, savedGroups, directory }: Target,
-  view: PlanView,
-  faults: OwnedFaults,
-): Steps<void> {
-  for (const { before, after } of savedGroups) checkValues("group", before, after, view, faults);
-  const changed = [...added.map((after) => ({ before: undefined, after })), ...updated];
-  yield* mapInSteps(changed, ({ before, after }) => checkValues("node", before, after, view, faults));
-  const moved = [
-    ...added,
-    ...updated.flatMap(({ before, after }) => (before.ip === after.ip ? [] : [after])),
-  ];
-  for (const { name, ip } of moved)
-    faults.of("node", name, ["ip"], (found) => checkIps("", ip === "" ? [] : [ip], view.site, found));
-  yield;
-  for (const fault of sharedFaults(directory.nodes())) faults.list.push(fault);
-  yield;
-  const fresh = new Set([...added, ...updated.map(({ after }) => after)].map((node) => node.name));
-  const lineages = view.directory.lineage;
-  const touched = ({ name, groups }: { name: string; groups: readonly string[] }): boolean =>
-    fresh.has(name) || !isSameLineage(lineages(groups), directory.lineage(groups));
-  const found = yield* inventoryFaults({
-    groups: directory.groups(),
-    nodes: directory.nodes(),
-    site: view.site,
-    lineage: directory.lineage,
-    touched,
-  });
-  for (const error of found) faults.list.push(error);
-}
-
-type Lineage = ReturnType<LiveDirectory["lineage"]>;
-
-function isSameLineage(before: Lineage, after: Lineage): boolean {
-  return (
-    before.length === after.length &&
-    before.every(({ group }, at) => {
-      const other = after[at]?.group;
-      return group.name === other?.name && isSameSettings(group.settings, other.settings);
-    })
-  );
-}
-
-function checkValues(
-  kind: "node" | "group",
-  before: Group | ClusterNode | undefined,
-  { name, image, kernelArguments }: Group | NewNode | ClusterNode,
-  view: PlanView,
-  faults: OwnedFaults,
-): void {
-  if (image !== undefined && image !== before?.image && !view.hasImage(image)) {
-    faults.list.push({
-      path: [kind, name, "image"],
-      message: `there is no image ${image} (provision list-images)`,
-    });
-  }
-  faults.of(kind, name, ["kernelArguments"], (found) => checkKernelArguments(kernelArguments, found));
-}
-
 /** What a node keeps as long as it is there. */
-function checkIdentity(told: DescribedNode, before: ClusterNode | undefined, faults: OwnedFaults): void {
+function checkIdentity(told: DescribedNode, before: ClusterNode | undefined, report: Report): void {
   if (before === undefined) return;
   const { name, sshHostKey } = told;
   if (sshHostKey !== undefined && sshHostKey.publicKey.trim() !== before.sshPublicKey.trim())
-    faults.node(name, ["sshHostKey"], `${before.name} has another, which it keeps: leave it out`);
+    report(["node", name, "sshHostKey"], `${before.name} has another, which it keeps: leave it out`);
 }

@@ -2,7 +2,7 @@ import { chmodSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { renderConfigFile } from "../config/template.ts";
 import { AppError } from "../lib/errors.ts";
 import type { EventAnswer, NodeAnswer, StatusAnswer } from "../model/answers.ts";
-import type { AddNodesRequest, ChangeAnswer } from "../model/change-requests.ts";
+import type { ChangeAnswer } from "../model/change-requests.ts";
 import { labNetwork } from "./addresses.ts";
 import type { LabAddresses } from "./lab-subnet.ts";
 import { labKernelArguments } from "./kernel-arguments.ts";
@@ -17,7 +17,7 @@ export type LabHead = {
   status: () => Promise<StatusAnswer>;
   nodes: (range?: string) => Promise<{ nodes: readonly NodeAnswer[] }>;
   events: (range: string | undefined, limit: number) => Promise<{ events: readonly EventAnswer[] }>;
-  addNodes: (request: AddNodesRequest) => Promise<ChangeAnswer>;
+  addNodes: (request: { range: string; macs: readonly string[]; ip?: string }) => Promise<ChangeAnswer>;
   /** Makes the inventory that of a cluster file. */
   apply: (request: { text: string; file: string }) => Promise<unknown>;
 };

@@ -1,5 +1,5 @@
 import type { BondReport, Hardware, Load, StorageReport } from "../../common/contract.ts";
-import type { ErrorDetail } from "../lib/errors.ts";
+import type { ErrorDetail, ValidationError } from "../lib/errors.ts";
 import type { LoaderKind } from "./arch.ts";
 import type { BootEvent } from "./boot-event.ts";
 import type { ImageUsers, ImageVersion } from "./image.ts";
@@ -16,6 +16,8 @@ export type ProblemAnswer = {
   code: string;
   message: string;
   faults: readonly ErrorDetail[];
+  /** The same errors with their field paths. Only routes below `/api/inventory` send them. */
+  errors?: readonly ValidationError[];
   hint?: string;
 };
 

@@ -3,7 +3,7 @@
  * its place (of DHCPv6, RFC 5970 section 3.3; one list for both protocols).
  */
 export type Architecture = {
-  /** As listings and `lab up --firmware` name it. */
+  /** The name in listings and in the lab. */
   name: string;
   /** Whose PXE client it is: UEFI's differs from BIOS's in what it makes of a proxyDHCP offer. */
   family: "bios" | "uefi" | "other";

@@ -1,78 +1,117 @@
-/** Values of flags, as text: the head checks them all and reports every fault at once. */
-export type AddNodesRequest = {
-  range: string;
-  /** Each item is one more port of every node: a MAC, `MAC+` counting up node by node, or one MAC a node with commas. */
-  macs?: readonly string[];
-  /** For a single node, or one a node with commas. */
-  uuid?: string;
-  /** Each item is one more identifier of every node: one for a single node, or one a node with commas. */
-  clientIds?: readonly string[];
-  /** `REMOTE/CIRCUIT`, `REMOTE/CIRCUIT+` counting up its last number, or one a node with commas. */
-  relayPort?: string;
-  /** An address, `ADDRESS+` counting up, or one a node with commas; absent: the lowest free outside the pool. */
-  ip?: string;
-  groups?: readonly string[];
-  image?: string;
-  loader?: string;
-  kernelArguments?: readonly string[];
-  /** Each `NAME=VALUE`. */
-  options?: readonly string[];
-  /** Each `PATH=VALUE` (setting-text.ts). */
-  settings?: readonly string[];
-  /** Ports from the machines seen: MACs, or `true` for as many as needed in the order seen. */
-  fromDiscovered?: readonly string[] | true;
-  dryRun?: boolean;
+import { z } from "zod";
+import { parseIpv4 } from "../lib/ipv4.ts";
+import { parseMac } from "../lib/mac.ts";
+import { loaderKinds } from "./arch.ts";
+import { parseClientId, parseStoredRelayPort, parseUuid } from "./machine-identity.ts";
+import type { PlannedChange } from "./plan-answers.ts";
+import { settingsSchema } from "./settings/schema.ts";
+import type { Settings } from "./settings/settings.ts";
+
+/** One value for each node of a range: a list in the order of the range, or a sequence that counts up from `start`. */
+export type PerNode<T> = readonly T[] | { start: T };
+
+const text = z.string().max(100_000);
+const flag = z.boolean().exactOptional();
+
+function list<T>(item: z.ZodType<T>): z.ZodType<readonly T[]> {
+  return z.array(item).max(10_000);
+}
+
+/** Returns a schema that converts a string to the canonical form of a branded type. */
+function branded<T>(parse: (text: string) => T | undefined, expected: string): z.ZodType<T> {
+  return text.transform((input, context) => {
+    const value = parse(input);
+    if (value !== undefined) return value;
+    context.addIssue({ code: "custom", message: `expected ${expected}` });
+    return z.NEVER;
+  });
+}
+
+function perNode<T>(value: z.ZodType<T>): z.ZodType<PerNode<T>> {
+  return z.union([z.array(value), z.strictObject({ start: value })]);
+}
+
+const mac = branded(parseMac, "a MAC address");
+const ip = branded(parseIpv4, "an IPv4 address");
+const uuid = branded(parseUuid, "a UUID");
+const clientId = branded(parseClientId, "a client identifier in hexadecimal");
+const relayPort = branded(parseStoredRelayPort, "REMOTE/CIRCUIT, both in hexadecimal");
+
+const option = z.strictObject({
+  code: z.int().min(0).max(255),
+  hex: text.regex(/^(?:[0-9a-f]{2})*$/i, "expected bytes in hexadecimal"),
+});
+
+/** A DHCP option and the bytes of its value. */
+export type OptionValue = z.output<typeof option>;
+
+const settingPath = list(text).refine((path) => path.length > 0, "expected the path of a setting");
+const settingEdit = z.discriminatedUnion("op", [
+  z.strictObject({ op: z.literal("set"), path: settingPath, value: z.unknown() }),
+  z.strictObject({ op: z.literal("unset"), path: settingPath }),
+]);
+
+/** Sets or removes the value at one path. The settings are validated after all edits have been applied. */
+export type SettingEdit = z.output<typeof settingEdit>;
+
+const settings: z.ZodType<Settings> = settingsSchema;
+
+/** Fields of both nodes and groups. An absent field keeps its value, `null` unsets it, and a list replaces the old list. */
+const commonFields = {
+  /** The groups to inherit from. */
+  groups: list(text).exactOptional(),
+  image: text.nullable().exactOptional(),
+  loader: z.enum(loaderKinds).nullable().exactOptional(),
+  kernelArguments: list(text).exactOptional(),
+  options: list(option).exactOptional(),
+  /** Replaces all settings. */
+  settings: settings.nullable().exactOptional(),
+  /** Applied in order, after `settings`. */
+  settingEdits: list(settingEdit).exactOptional(),
+  dryRun: flag,
 };
 
-export type SetNodesRequest = {
-  range: string;
-  /** Replaces the ports. */
-  macs?: readonly string[];
-  addMacs?: readonly string[];
-  /** Empty text: no longer set. */
-  uuid?: string;
-  /** Replaces them. */
-  clientIds?: readonly string[];
-  /** Empty text: no longer set. */
-  relayPort?: string;
-  ip?: string;
-  /** Replaces the groups. */
-  groups?: readonly string[];
-  /** Empty text: no longer set. */
-  image?: string;
-  /** Empty text: no longer set. */
-  loader?: string;
-  kernelArguments?: readonly string[];
-  /** Replaces them. */
-  options?: readonly string[];
-  /** Each `PATH=VALUE` (setting-text.ts); the others stay. */
-  settings?: readonly string[];
-  /** Paths of settings that the node no longer has itself. */
-  unset?: readonly string[];
-  rename?: string;
-  dryRun?: boolean;
+const nodeFields = {
+  range: text,
+  /** One item for each NIC. */
+  macs: list(perNode(mac)).exactOptional(),
+  /** Default for new nodes: the lowest free addresses outside the pool. */
+  ip: perNode(ip).exactOptional(),
+  uuid: z.array(uuid).readonly().nullable().exactOptional(),
+  /** One item for each identifier that a node has. */
+  clientIds: list(z.array(clientId).readonly()).exactOptional(),
+  relayPort: perNode(relayPort).nullable().exactOptional(),
+  ...commonFields,
 };
 
-/** Nodes that are up are refused one by one unless `force`: the rest of the range goes. */
-export type RemoveNodesRequest = { range: string; force?: boolean; dryRun?: boolean };
+export const addNodesSchema = z.strictObject({
+  ...nodeFields,
+  /** Gives each node the MAC of a discovered machine: those listed, or with `true` as many as needed in the order seen. */
+  fromDiscovered: z.union([list(mac), z.literal(true)]).exactOptional(),
+});
 
-export type SetGroupRequest = {
-  name: string;
-  /** Empty text: no longer set. */
-  image?: string;
-  /** Empty text: no longer set. */
-  loader?: string;
-  kernelArguments?: readonly string[];
-  /** Replaces them. */
-  options?: readonly string[];
-  /** Its parents; replaces them. */
-  groups?: readonly string[];
-  /** Each `PATH=VALUE` (setting-text.ts); the others stay. */
-  settings?: readonly string[];
-  /** Paths of settings that the group no longer has. */
-  unset?: readonly string[];
-  dryRun?: boolean;
-};
+export const updateNodesSchema = z.strictObject({
+  ...nodeFields,
+  /** NICs to append. */
+  addMacs: list(perNode(mac)).exactOptional(),
+  rename: text.exactOptional(),
+});
+
+/** Nodes that are up are kept unless `force` is set. The rest of the range is removed. */
+export const removeNodesSchema = z.strictObject({ range: text, force: flag, dryRun: flag });
+
+export const groupSchema = z.strictObject({ name: text, ...commonFields });
+
+export const removeGroupSchema = z.strictObject({ name: text, dryRun: flag });
+
+export type AddNodesRequest = z.output<typeof addNodesSchema>;
+export type UpdateNodesRequest = z.output<typeof updateNodesSchema>;
+export type RemoveNodesRequest = z.output<typeof removeNodesSchema>;
+export type GroupRequest = z.output<typeof groupSchema>;
+export type RemoveGroupRequest = z.output<typeof removeGroupSchema>;
+
+export type CommonFields = Omit<GroupRequest, "name">;
+export type NodeFields = Omit<AddNodesRequest, "fromDiscovered">;
 
 /** What was changed, or would be. `failed` is not empty only where others of the range went through. */
 export type ChangeAnswer = {
@@ -85,3 +124,6 @@ export type ChangeAnswer = {
   /** One line a change, for people: `n001: ip 10.0.1.1 -> 10.0.1.9`. */
   lines: readonly string[];
 };
+
+/** The result of a change to nodes or groups. `changes` has the old and new values, except the content of files. */
+export type ChangeResult = ChangeAnswer & { changes: readonly PlannedChange[] };

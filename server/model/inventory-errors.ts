@@ -2,6 +2,14 @@ import { foldNames } from "../../common/fold-names.ts";
 import type { ValidationError } from "../lib/errors.ts";
 import { pathText } from "./settings/path.ts";
 
+/** Messages of the errors that reject a change. The error's `faults` list the reasons. */
+export const rejection = {
+  addNodes: (range: string): string => `cannot add ${range}`,
+  updateNodes: (range: string): string => `cannot set ${range}`,
+  group: (name: string): string => `cannot set the group ${name}`,
+  templates: "files of nodes cannot be made of their templates",
+};
+
 /**
  * Prepares errors of nodes and groups (paths that start with `node` or `group` and a name) for display. Nodes with the same
  * error share one entry, such as `n[1-9]: bonds.bond0.ports`. Other errors are returned as they are.

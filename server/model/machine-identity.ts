@@ -62,6 +62,12 @@ export function parseRelayPort(text: string): RelayPort | undefined {
   return remote === undefined || circuit === undefined ? undefined : (`${remote}/${circuit}` as RelayPort);
 }
 
+/** Parses the canonical form: both ids in hexadecimal, without a prefix. */
+export function parseStoredRelayPort(text: string): RelayPort | undefined {
+  const match = /^(?:[0-9a-f]{2}){1,255}\/(?:[0-9a-f]{2}){1,255}$/.test(text);
+  return match ? (text as RelayPort) : undefined;
+}
+
 export function relayPortOf(remoteId: Uint8Array, circuitId: Uint8Array): RelayPort {
   return `${Buffer.from(remoteId).toString("hex")}/${Buffer.from(circuitId).toString("hex")}` as RelayPort;
 }

@@ -85,6 +85,12 @@ export type Lease = {
   expiresAtMs: number;
 };
 
+/** Returns why a name cannot be used for a node or a group, or undefined if it can. */
+export function nameError(kind: "node" | "group", name: string): string | undefined {
+  if (isNodeName(name) && name !== "all") return undefined;
+  return `${JSON.stringify(name)} is no name for a ${kind}: lower-case letters, digits, inner hyphens, not "all"`;
+}
+
 /** True for a host name label (RFC 1123 section 2.1): letters, digits and inner hyphens, at most 63. */
 export function isNodeName(text: string): boolean {
   return /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(text);

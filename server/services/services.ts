@@ -1,22 +1,24 @@
-import type { Inventory } from "../inventory/inventory.ts";
-import type { HistoryStore } from "../store/history-store.ts";
+import { ClusterService } from "./cluster.ts";
 import type { ServiceDeps } from "./deps.ts";
 import { DiagnoseService } from "./diagnose.ts";
 import { DiscoveryService } from "./discovery.ts";
 import { DiskWipeService } from "./disk-wipes.ts";
 import { EventService } from "./events.ts";
+import { GroupService } from "./groups.ts";
 import { ImageService } from "./images.ts";
 import { InventoryQueryService } from "./inventory-queries.ts";
 import { JobRuleService } from "./job-rules.ts";
 import { LeaseService } from "./leases.ts";
+import { NodeService } from "./nodes.ts";
 import { RenderService } from "./render.ts";
 import { SnapshotService } from "./snapshots.ts";
 import { StatusService } from "./status.ts";
 
 /** Every use case of the head. Services take and return typed values and know nothing of flags, HTTP or terminals. */
 export type Services = {
-  inventory: Inventory;
-  history: HistoryStore;
+  nodes: NodeService;
+  groups: GroupService;
+  cluster: ClusterService;
   queries: InventoryQueryService;
   status: StatusService;
   diagnose: DiagnoseService;
@@ -33,8 +35,9 @@ export type Services = {
 export function createServices(deps: ServiceDeps): Services {
   const leases = new LeaseService(deps);
   return {
-    inventory: deps.inventory,
-    history: deps.history,
+    nodes: new NodeService(deps),
+    groups: new GroupService(deps),
+    cluster: new ClusterService(deps),
     queries: new InventoryQueryService(deps),
     status: new StatusService(deps, leases),
     diagnose: new DiagnoseService(deps),

@@ -5,7 +5,6 @@ import type { Config } from "../config/config.ts";
 import { AppError } from "../lib/errors.ts";
 import { parseMac } from "../lib/mac.ts";
 import type { EventAnswer, NodeAnswer, StatusAnswer, WhyAnswer } from "../model/answers.ts";
-import type { AddNodesRequest } from "../model/change-requests.ts";
 import type { ImageCatalog } from "../model/image.ts";
 import { pinnedNode, workerEntryPoints } from "../paths.ts";
 import { inNamespace } from "../system/namespace.ts";
@@ -35,7 +34,7 @@ export type SimulateOptions = {
 export type SimulatedHead = {
   status: () => Promise<StatusAnswer>;
   nodes: (range?: string) => Promise<{ nodes: readonly NodeAnswer[] }>;
-  addNodes: (request: AddNodesRequest) => Promise<unknown>;
+  addNodes: (request: { range: string; macs: readonly string[]; ip?: string }) => Promise<unknown>;
   events: (range: string | undefined, limit: number) => Promise<{ events: readonly EventAnswer[] }>;
   render: (node: string) => Promise<unknown>;
   why: (subject: string) => Promise<WhyAnswer>;

@@ -1,10 +1,29 @@
+import {
+  addNodesFromFlags,
+  flagAnswer,
+  saveGroupFromFlags,
+  storedErrors,
+  updateNodesFromFlags,
+  withFlagWording,
+} from "../../server/api/flag-adapter.ts";
+import type { AddNodesFlags, GroupFlags, UpdateNodesFlags } from "../../server/api/flag-requests.ts";
+import type { Described } from "../../server/inventory/former.ts";
+import { inventoryFaults, type Proposed } from "../../server/inventory/validate/inventory.ts";
+import type { ValidationError } from "../../server/lib/errors.ts";
 import type { Ipv4 } from "../../server/lib/ipv4.ts";
 import type { Mac } from "../../server/lib/mac.ts";
-import { type HistoryLimits, HistoryStore } from "../../server/store/history-store.ts";
+import { atOnce } from "../../server/lib/steps.ts";
+import type { RemoveGroupRequest, RemoveNodesRequest } from "../../server/model/change-requests.ts";
+import type { RollbackRequest } from "../../server/model/plan-answers.ts";
+import { ClusterService } from "../../server/services/cluster.ts";
+import { GroupService } from "../../server/services/groups.ts";
+import { NodeService } from "../../server/services/nodes.ts";
+import type { Services } from "../../server/services/services.ts";
+import { type Author, type HistoryLimits, HistoryStore } from "../../server/store/history-store.ts";
 import { Inventory, type InventoryParts } from "../../server/inventory/inventory.ts";
 import { type Database, openDatabase } from "../../server/store/database.ts";
 import { LiveDirectory } from "../../server/inventory/live-directory.ts";
-import type { Site } from "../../server/inventory/node-values.ts";
+import type { Site } from "../../server/inventory/change.ts";
 import { NodeStore } from "../../server/store/node-store.ts";
 import type { DiscoveredMachine, SshHostKey } from "../../server/model/node.ts";
 
@@ -20,6 +39,32 @@ export const testSite: Site = {
   address: "10.0.1.1" as Ipv4,
 };
 
+export const testAuthor: Author = { user: "unknown", command: "unknown" };
+
+type InventoryServices = Pick<Services, "nodes" | "groups" | "cluster">;
+type TestInventory = ReturnType<typeof inventoryCommands> & Pick<Inventory, "describe">;
+
+/** Calls the services through the flag adapter, so that tests write values and read errors as on the command line. */
+export function inventoryCommands({ nodes, groups, cluster }: InventoryServices) {
+  return {
+    addNodes: (flags: AddNodesFlags, by = testAuthor) =>
+      addNodesFromFlags(flags, (request) => nodes.add(request, by)),
+    setNodes: (flags: UpdateNodesFlags, by = testAuthor) =>
+      updateNodesFromFlags(flags, (request) => nodes.update(request, by)),
+    removeNodes: (request: RemoveNodesRequest, by = testAuthor) => flagAnswer(nodes.remove(request, by)),
+    addGroup: (flags: GroupFlags, by = testAuthor) =>
+      saveGroupFromFlags(flags, (request) => groups.add(request, by)),
+    setGroup: (flags: GroupFlags, by = testAuthor) =>
+      saveGroupFromFlags(flags, (request) => groups.update(request, by)),
+    removeGroup: (request: RemoveGroupRequest, by = testAuthor) => flagAnswer(groups.remove(request, by)),
+    faults: async () => storedErrors(await cluster.check()),
+    plan: (desired: Described) => withFlagWording(cluster.plan(desired)),
+    apply: (desired: Described, options: Omit<RollbackRequest, "to">, by = testAuthor) =>
+      withFlagWording(cluster.apply(desired, options, by)),
+    rollback: (request: RollbackRequest, by = testAuthor) => withFlagWording(cluster.rollback(request, by)),
+  };
+}
+
 /** An inventory on a real database in `directory`. */
 export async function openInventory(
   stateDirectory: string,
@@ -32,14 +77,20 @@ export async function openInventory(
     historyLimits?: HistoryLimits;
     renderFaults?: InventoryParts["renderFaults"];
   } = {},
-): Promise<{ inventory: Inventory; directory: LiveDirectory; database: Database }> {
+): Promise<{
+  inventory: TestInventory;
+  services: InventoryServices;
+  directory: LiveDirectory;
+  database: Database;
+}> {
   const database = await openDatabase(stateDirectory);
   const directory = new LiveDirectory();
   let made = 0;
+  const history = new HistoryStore(database, options.historyLimits);
   const inventory = new Inventory({
     store: new NodeStore(database),
     directory,
-    history: new HistoryStore(database, options.historyLimits),
+    history,
     renderFaults: options.renderFaults ?? (async () => []),
     isUp: (node) => options.up?.includes(node.name) === true,
     view: () => ({
@@ -60,9 +111,20 @@ export async function openInventory(
     await database.close();
     throw error;
   }
-  return { inventory, directory, database };
+  const services = {
+    nodes: new NodeService({ inventory }),
+    groups: new GroupService({ inventory }),
+    cluster: new ClusterService({ inventory, history }),
+  };
+  const commands = { ...inventoryCommands(services), describe: () => inventory.describe() };
+  return { inventory: commands, services, directory, database };
 }
 
 export function discoveredMachine(mac: string, firstSeenMs: number): DiscoveredMachine {
   return { mac: mac as Mac, firstSeenMs, lastSeenMs: firstSeenMs };
+}
+
+/** Returns the errors in the groups and the effective settings of an inventory. */
+export function validateInventory(proposed: Proposed): ValidationError[] {
+  return atOnce(inventoryFaults(proposed));
 }

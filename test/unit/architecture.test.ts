@@ -86,7 +86,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
 
   "server/services": [...server(...belowServices), "agent/membership/head-role.ts"],
   "server/http": server("model", "net", "store", "boot", "tracker", "trust", "services"),
-  "server/api": server("model", "store", "inventory", "services", "http"),
+  "server/api": server("model", "store", "inventory", "services", "http", dhcpOptionText),
 
   "server/doctor": server("model", "config", "net"),
   "server/lab": server("model", "config", "net", "system"),
@@ -273,6 +273,19 @@ test("only entry points read the environment or exit the process", () => {
     violations.map(({ file }) => file),
     [],
   );
+});
+
+test("the services and the layers below them name no command-line flag", () => {
+  // These files start other programs and pass flags to them.
+  const launchers = server("services/head-agent.ts", "services/image-schedule.ts");
+  const violations = sources
+    .filter(
+      ({ file }) => isIn(file, server("inventory", "model", "store", "services")) && !isIn(file, launchers),
+    )
+    .flatMap(({ file, code }) =>
+      (code.match(/(?<![\w-])--[a-z][a-z-]*/g) ?? []).map((flag) => `${file}: ${flag}`),
+    );
+  assert.deepEqual(violations, []);
 });
 
 test("only server/paths.ts locates installed files", () => {

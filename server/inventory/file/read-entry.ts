@@ -105,8 +105,10 @@ function readPerNodeFields(entry: PerNodeText, count: number, report: Report): E
     if (!unparsed.has(path.join())) errors.report(path, inTextNotation(message));
   });
   // Errors in client identifiers are located at the list, not at its items.
+  const located = new ErrorList();
   for (const { path, message } of errors.list())
-    report(path[0] === "clientIds" ? ["clientIds"] : path, message);
+    located.report(path[0] === "clientIds" ? ["clientIds"] : path, message);
+  for (const { path, message } of located.list()) report(path, message);
   return expanded;
 }
 

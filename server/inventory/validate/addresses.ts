@@ -15,7 +15,7 @@ import {
   parseLinkAddress,
   parseRouteTarget,
 } from "../../model/settings/words.ts";
-import { entriesOf, repeated, type Report } from "./finding.ts";
+import { entriesOf, repeated, type Report } from "./report.ts";
 
 /** An address that is said, and where. */
 export type SaidAddress = LinkAddress & { text: string; path: readonly string[] };

@@ -1,6 +1,6 @@
 import { bondOptionFaults } from "../../model/settings/bond-options.ts";
 import type { Bond } from "../../model/settings/settings.ts";
-import type { Report } from "./finding.ts";
+import type { Report } from "./report.ts";
 
 /** What is wrong with a bond by itself. `ports`: those it names, in whichever way. */
 export function checkBond(

@@ -3,7 +3,7 @@ import { calendarOf } from "../../../common/calendar.ts";
 import type { DiskSelector } from "../../../common/contract.ts";
 import { parseSize } from "../../../common/sizes.ts";
 import type { EffectiveSettings, RaidArray } from "../../model/settings/settings.ts";
-import { entriesOf, repeated, type Report } from "./finding.ts";
+import { entriesOf, repeated, type Report } from "./report.ts";
 
 /** The fewest members that mdadm(8) makes an array of (level 10 with two is the near-2 layout on a pair). */
 const fewestMembers: Readonly<Record<NonNullable<RaidArray["level"]>, number>> = {

@@ -1,5 +1,5 @@
 import type { EffectiveSettings } from "../../model/settings/settings.ts";
-import { entriesOf, type Report } from "./finding.ts";
+import { entriesOf, type Report } from "./report.ts";
 import { reservedFile } from "./system-places.ts";
 
 /** Without it the head would take the node for lost. */

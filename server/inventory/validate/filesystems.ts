@@ -1,5 +1,5 @@
 import type { EffectiveSettings, FileSystem } from "../../model/settings/settings.ts";
-import { entriesOf, type Report } from "./finding.ts";
+import { entriesOf, type Report } from "./report.ts";
 import { systemPlace } from "./system-places.ts";
 
 /** Characters of a label (mkfs.xfs(8), e2label(8), mkswap(8)). */

@@ -1,6 +1,6 @@
 import { foldNames } from "../../../common/fold-names.ts";
 import type { FieldPath, ValidationError } from "../../lib/errors.ts";
-import { atOnce, type Steps } from "../../lib/steps.ts";
+import type { Steps } from "../../lib/steps.ts";
 import type { Owner } from "../../model/description.ts";
 import { effectiveSettings, settingOrigins } from "../../model/settings/effective.ts";
 import { type Lineage, lineagesOf, loopFrom } from "../../model/lineage.ts";
@@ -22,12 +22,7 @@ export type Proposed = {
   lineage?: (groups: readonly string[]) => Lineage;
 };
 
-/** Everything that is wrong with a proposed inventory's settings and groups, each once, by whom it is said. Reads nothing else and throws nothing. */
-export function checkInventory(proposed: Proposed): ValidationError[] {
-  return atOnce(inventoryFaults(proposed));
-}
-
-/** The same in steps, a node each. */
+/** Validates the groups and the effective settings of an inventory, one node per step. Each error belongs to the node or group that sets the value. */
 export function* inventoryFaults(proposed: Proposed): Steps<ValidationError[]> {
   const groups = new Map(proposed.groups.map((group) => [group.name, group]));
   const directory = { lineage: proposed.lineage ?? lineagesOf((name) => groups.get(name)) };

@@ -1,6 +1,6 @@
 import { type Bond, type EffectiveSettings, type Interface } from "../../model/settings/settings.ts";
 import { checkBond } from "./bonds.ts";
-import { entriesOf, repeated, type Report } from "./finding.ts";
+import { entriesOf, repeated, type Report } from "./report.ts";
 
 const kinds = ["interfaces", "bonds", "vlans", "bridges"] as const;
 type Kind = (typeof kinds)[number];

@@ -7,7 +7,7 @@ import { isDeafToFirmware } from "./bonds.ts";
 import { checkDisks } from "./disks.ts";
 import { checkFiles } from "./files.ts";
 import { checkFileSystems } from "./filesystems.ts";
-import { entriesOf, type Report } from "./finding.ts";
+import { entriesOf, type Report } from "./report.ts";
 import { checkLinks, portsOf } from "./links.ts";
 
 /** What settings must fit besides themselves. */
@@ -70,7 +70,7 @@ export function checkMachine(settings: EffectiveSettings, machine: CheckedMachin
   const macs = new Set(machine.macs);
   for (const [name, { mac }] of entriesOf(settings.interfaces)) {
     if (mac !== undefined && !macs.has(mac.toLowerCase()))
-      report(["interfaces", name, "mac"], `${mac} is no port of the node's: --add-mac makes it one`);
+      report(["interfaces", name, "mac"], `${mac} is no port of the node's: add it to its MACs`);
   }
   checkBootPort(settings, machine, report);
   checkOwnAddress(settings, machine, report);

@@ -26,7 +26,10 @@ export function withoutSecrets(settings: Settings, secret: ReadonlySet<string>):
 }
 
 /** The same for a single value. */
-export function isSecret({ path }: Pick<SettingOrigin, "path">, secret: ReadonlySet<string>): boolean {
+export function isSecret(
+  { path }: Pick<SettingOrigin, "path">,
+  secret: Pick<ReadonlySet<string>, "has">,
+): boolean {
   const [section, name = "", field] = path;
   return section === "files" && field === "content" && secret.has(name);
 }

@@ -30,7 +30,6 @@ export type Bond = Entry<EffectiveSettings["bonds"]>;
 export type BondMode = NonNullable<Bond["mode"]>;
 export type Vlan = Entry<EffectiveSettings["vlans"]>;
 export type Bridge = Entry<EffectiveSettings["bridges"]>;
-export type DiskSelector = Entry<EffectiveSettings["disks"]>;
 export type RaidArray = Entry<EffectiveSettings["arrays"]>;
 export type FileSystem = Entry<EffectiveSettings["filesystems"]>;
 export type NodeFile = Entry<EffectiveSettings["files"]>;

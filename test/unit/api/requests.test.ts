@@ -73,3 +73,18 @@ test("an unknown disk is reported by field path by the service, and by flag by t
     body: { code: "invalid", message: "nothing was ordered", faults: [{ place: "--disk", message }] },
   });
 });
+
+test("a typed route reports errors by field path, and the text route by flag", async (t) => {
+  const { send } = await serveApi(t);
+  const problem = { code: "invalid", message: "cannot add n1" };
+  const message = "10.9.0.1 is the head's own address";
+  assert.deepEqual((await send("POST", "/api/inventory/nodes", { range: "n1", ip: ["10.9.0.1"] })).body, {
+    ...problem,
+    faults: [{ place: "node.n1.ip", message }],
+    errors: [{ path: ["node", "n1", "ip"], message }],
+  });
+  assert.deepEqual((await send("POST", "/api/nodes", { range: "n1", ip: "10.9.0.1" })).body, {
+    ...problem,
+    faults: [{ place: "--ip", message }],
+  });
+});

@@ -165,6 +165,13 @@ test("the real response of every route matches its schema", async (t) => {
   await call("POST /api/groups", { name: "spare" });
   await call("DELETE /api/groups", { name: "spare" });
 
+  await call("POST /api/inventory/groups", { name: "spare", settings: { root: "ram" } });
+  await call("PATCH /api/inventory/groups", { name: "spare", settings: null });
+  await call("POST /api/inventory/nodes", { range: "n3", macs: [[unknownMac]], groups: ["spare"] });
+  await call("PATCH /api/inventory/nodes", { range: "n3", rename: "n4", loader: "grub" });
+  await call("DELETE /api/inventory/nodes", { range: "n4" });
+  await call("DELETE /api/inventory/groups", { name: "spare" });
+
   assert.deepEqual(
     Object.keys(routes).filter((key) => !checked.has(key)),
     [],

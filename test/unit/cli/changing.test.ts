@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { fakeHead, problem, provision } from "./fake-head.ts";
 import { changed } from "./fixtures.ts";
 
-/** What is typed, and the request that the head must see. */
+/** Commands, and the request that a head without the routes below /api/inventory must receive. */
 const requests: readonly { words: readonly string[]; method: string; url: string; body: object }[] = [
   {
     words: ["add-node", "n[1-2]"],
@@ -188,18 +188,96 @@ const requests: readonly { words: readonly string[]; method: string; url: string
   { words: ["collect-images"], method: "POST", url: "/api/images/collect", body: {} },
 ];
 
+const typedRequests: readonly { command: string; route: string; body: object }[] = [
+  {
+    command: "add-node n[1-2] --mac 52-54-00-00-00-0A+ --ip 10.9.0.2,10.9.0.9 --option ntp-servers=10.9.0.1",
+    route: "POST /api/inventory/nodes",
+    body: {
+      range: "n[1-2]",
+      macs: [{ start: "52:54:00:00:00:0a" }],
+      ip: ["10.9.0.2", "10.9.0.9"],
+      options: [{ code: 42, hex: "0a090001" }],
+    },
+  },
+  {
+    command: "set-node n1 --no-image --no-uuid --setting bonds.bond0.ports=eth0,eth1 --unset vlans",
+    route: "PATCH /api/inventory/nodes",
+    body: {
+      range: "n1",
+      image: null,
+      uuid: null,
+      settingEdits: [
+        { op: "unset", path: ["vlans"] },
+        { op: "set", path: ["bonds", "bond0", "ports"], value: ["eth0", "eth1"] },
+      ],
+    },
+  },
+  {
+    command: "remove-node n1 --force",
+    route: "DELETE /api/inventory/nodes",
+    body: { range: "n1", force: true },
+  },
+  {
+    command: "add-group gpu --loader grub",
+    route: "POST /api/inventory/groups",
+    body: { name: "gpu", loader: "grub" },
+  },
+  {
+    command: "set-group gpu --no-loader",
+    route: "PATCH /api/inventory/groups",
+    body: { name: "gpu", loader: null },
+  },
+  { command: "remove-group gpu", route: "DELETE /api/inventory/groups", body: { name: "gpu" } },
+];
+
 describe("changing commands", { concurrency: 2 }, () => {
   for (const { words, method, url, body } of requests) {
     it(words.join(" "), async (context) => {
+      const typedRoute = `${method} ${url.replace("/api/", "/api/inventory/")}`;
       const head = await fakeHead(context, {
+        [typedRoute]: problem(404, { code: "not-found", message: `there is no ${typedRoute}`, faults: [] }),
         [`${method} ${url}`]: { ...changed({ changed: ["n1"] }), freedBytes: 0 },
       });
       const { status, stderr } = await provision([...words, "--config", head.config]);
-      assert.deepEqual(head.requests, [{ method, url, body }]);
+      const received = head.requests.filter((request) => `${request.method} ${request.url}` !== typedRoute);
+      assert.deepEqual(received, [{ method, url, body }]);
       assert.equal(stderr, "");
       assert.equal(status, 0);
     });
   }
+
+  for (const { command, route, body } of typedRequests) {
+    it(`send a typed request: ${command}`, async (context) => {
+      const answer = changed({ changed: ["n1"] });
+      const head = await fakeHead(context, { [route]: { ...answer, changes: [] } });
+      const { status, stdout } = await provision([...command.split(" "), "--json", "--config", head.config]);
+      const [method, url] = route.split(" ");
+      assert.deepEqual(head.requests, [{ method, url, body }]);
+      assert.deepEqual([status, JSON.parse(stdout)], [0, answer]);
+    });
+  }
+
+  it("report syntax errors together with the errors of a dry run, at their flags", async (context) => {
+    const errors = [
+      { path: ["macs", "1"], message: "0 values for 1 node" },
+      { path: ["node", "n2", "macs", "0"], message: "MAC 52:54:00:00:00:01 is n1's already" },
+    ];
+    const refusal = problem(400, { code: "invalid", message: "cannot add n2", faults: [], errors });
+    const head = await fakeHead(context, { "POST /api/inventory/nodes": refusal });
+    const words = ["add-node", "n2", "--mac", "52:54:00:00:00:01", "--mac", "x", "--config", head.config];
+    const { status, stderr } = await provision(words);
+    assert.deepEqual(
+      head.requests.map(({ body }) => body),
+      [{ range: "n2", macs: [["52:54:00:00:00:01"], []], dryRun: true }],
+    );
+    assert.equal(
+      stderr,
+      "provision: cannot add n2\n" +
+        '  --mac: "x" is not a MAC address such as 52:54:00:12:34:56\n' +
+        "  --mac: MAC 52:54:00:00:00:01 of n2 is n1's already\n",
+    );
+    assert.equal(status, 2);
+  });
 
   it("of images print each change, and what it has freed", async (context) => {
     const answer = {
@@ -216,7 +294,7 @@ describe("changing commands", { concurrency: 2 }, () => {
   it("print what was done, folded", async (context) => {
     const lines = ["n001: added 10.9.0.2", "n002: added 10.9.0.3"];
     const answer = changed({ changed: ["n001", "n002"], unchanged: ["n007"], lines });
-    const head = await fakeHead(context, { "POST /api/nodes": answer });
+    const head = await fakeHead(context, { "POST /api/inventory/nodes": answer });
     const words = ["add-node", "n[001-002],n007", "--config", head.config];
     const people = await provision(words);
     assert.equal(
@@ -229,7 +307,7 @@ describe("changing commands", { concurrency: 2 }, () => {
 
   it("say of a dry run that it is one", async (context) => {
     const answer = changed({ dryRun: true, changed: ["n1"], lines: ["n1: ip 10.9.0.2"] });
-    const head = await fakeHead(context, { "PATCH /api/nodes": answer });
+    const head = await fakeHead(context, { "PATCH /api/inventory/nodes": answer });
     const { stdout } = await provision(["set-node", "n1", "--ip", "10.9.0.2", "-n", "--config", head.config]);
     assert.equal(stdout, "n1: ip 10.9.0.2\nwould change: n1\n");
   });
@@ -237,7 +315,7 @@ describe("changing commands", { concurrency: 2 }, () => {
   it("do not flood the terminal", async (context) => {
     const names = Array.from({ length: 200 }, (_, index) => `n${index}`);
     const answer = changed({ changed: names, lines: names.map((name) => `${name}: added`) });
-    const head = await fakeHead(context, { "POST /api/nodes": answer });
+    const head = await fakeHead(context, { "POST /api/inventory/nodes": answer });
     const { stdout } = await provision(["add-node", "n[0-199]", "--config", head.config]);
     assert.equal(stdout.split("\n").length, 53);
     assert.match(stdout, /^… and 150 more \(--json prints them all\)\nadded: n\[0-199\]$/m);
@@ -253,7 +331,7 @@ describe("changing commands", { concurrency: 2 }, () => {
       { name: "n046", message: busy },
     ];
     const answer = changed({ changed: ["n001"], failed });
-    const head = await fakeHead(context, { "DELETE /api/nodes": answer });
+    const head = await fakeHead(context, { "DELETE /api/inventory/nodes": answer });
     const { status, stdout, stderr } = await provision(["remove-node", "all", "--config", head.config]);
     assert.equal(stdout, "removed: n001\n");
     assert.equal(stderr, "failed: n[012,044-046]: it is up\nfailed: n050: a reason of its own\n");
@@ -299,7 +377,7 @@ describe("refusals of the head", { concurrency: 2 }, () => {
         ],
         hint: "provision list-nodes",
       };
-      const head = await fakeHead(context, { "POST /api/nodes": problem(http, answer) });
+      const head = await fakeHead(context, { "POST /api/inventory/nodes": problem(http, answer) });
       const { status, stdout, stderr } = await provision(["add-node", "n1", "--config", head.config]);
       assert.equal(stdout, "");
       assert.equal(

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { checkInventory } from "../../../server/inventory/validate/inventory.ts";
 import { planClusterLab } from "../../../server/cli/commands/lab/lab-cluster.ts";
 import { readCluster } from "../../../server/inventory/file/read-cluster.ts";
 import { neededMiB } from "../../../server/lab/checks.ts";
@@ -11,6 +10,7 @@ import { newMachine } from "../../../server/lab/machines.ts";
 import { parseIpv4, parseSubnet } from "../../../server/lib/ipv4.ts";
 import { AppError } from "../../../server/lib/errors.ts";
 import type { ClusterNode } from "../../../server/model/node.ts";
+import { validateInventory } from "../../support/inventory.ts";
 
 const cabinet = readFileSync(join(import.meta.dirname, "../../../vagrant/cabinet.yaml"), "utf8");
 const plan = (text: string, more: Partial<Parameters<typeof planClusterLab>[2]> = {}) =>
@@ -26,7 +26,7 @@ test("the cabinet is sound: sixteen nodes of six ports, eight of them with three
     networks: [{ subnet, wire: "", pools: [] }],
     address: parseIpv4("10.77.0.1") ?? assert.fail(),
   };
-  assert.deepEqual(checkInventory({ groups: description.groups, nodes, site }), []);
+  assert.deepEqual(validateInventory({ groups: description.groups, nodes, site }), []);
   const { machines, notes } = plan(cabinet);
   assert.deepEqual(notes, []);
   assert.deepEqual(

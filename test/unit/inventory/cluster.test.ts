@@ -9,7 +9,7 @@ import { writeCluster } from "../../../server/inventory/file/write-cluster.ts";
 import { HistoryStore } from "../../../server/store/history-store.ts";
 import type { Described } from "../../../server/inventory/former.ts";
 import type { Inventory } from "../../../server/inventory/inventory.ts";
-import type { Site } from "../../../server/inventory/node-values.ts";
+import type { Site } from "../../../server/inventory/change.ts";
 import { AppError, formatError } from "../../../server/lib/errors.ts";
 import { parseIpv4, parseSubnet } from "../../../server/lib/ipv4.ts";
 import type { PlanAnswer } from "../../../server/model/plan-answers.ts";
@@ -33,7 +33,7 @@ function described(text: string): Described {
   return { text, read };
 }
 
-async function exported(inventory: Inventory, secrets = false): Promise<string> {
+async function exported(inventory: Pick<Inventory, "describe">, secrets = false): Promise<string> {
   return writeCluster(await inventory.describe(), { secrets });
 }
 

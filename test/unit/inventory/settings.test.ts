@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { saveGroupFromFlags } from "../../../server/api/flag-adapter.ts";
+import { settingsEditor } from "../../../server/inventory/edit.ts";
+import { ErrorList } from "../../../server/inventory/validate/report.ts";
+import { rejection } from "../../../server/model/inventory-errors.ts";
 import { fc } from "../../support/fast-check.ts";
-import { AppError, errorLocation, formatError, toErrorDetail } from "../../../server/lib/errors.ts";
+import { AppError, formatError, toErrorDetail } from "../../../server/lib/errors.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
-import { Faults } from "../../../server/inventory/node-values.ts";
-import { readSettingEdits } from "../../../server/inventory/setting-values.ts";
 import { groupAnswer } from "../../../server/services/node-answers.ts";
 import { effectiveSettings } from "../../../server/model/settings/effective.ts";
 import { inherited } from "../../../server/model/inherited.ts";
@@ -27,14 +29,29 @@ async function faultsOf(change: Promise<unknown>): Promise<string[]> {
   return [];
 }
 
-function edit(
+/** Applies setting flags to `before`, through the flag adapter. */
+async function tryEdit(
+  before: Settings | undefined,
+  flags: { settings: readonly string[]; unset: readonly string[] },
+): Promise<{ after: Settings | undefined; faults: string[] }> {
+  let after = before;
+  const change = saveGroupFromFlags({ name: "g", ...flags }, async (request) => {
+    const errors = new ErrorList();
+    after = settingsEditor(request, errors.report)(before);
+    errors.throwIfAny(rejection.group("g"));
+    return { dryRun: true, changed: [], unchanged: [], failed: [], lines: [], changes: [] };
+  });
+  const faults = await faultsOf(change);
+  return { after, faults };
+}
+
+async function edit(
   before: Settings | undefined,
   settings: readonly string[],
   unset: readonly string[] = [],
-): Settings | undefined {
-  const faults = new Faults();
-  const after = readSettingEdits({ settings, unset }, faults)(before);
-  faults.check("no fault expected");
+): Promise<Settings | undefined> {
+  const { after, faults } = await tryEdit(before, { settings, unset });
+  assert.deepEqual(faults, []);
   return after;
 }
 
@@ -197,8 +214,8 @@ test("what is in files is in no line, and in no answer where it is a secret, who
   assert.doesNotMatch(faults.join("\n"), /hunter2/);
 });
 
-test("flags as people write them", () => {
-  const settings = edit(undefined, [
+test("flags as people write them", async () => {
+  const settings = await edit(undefined, [
     ...twoPorts,
     "interfaces.eth0.routes=10.9.0.0/16 via 10.2.0.254 metric 5,default via 10.2.0.1",
     "bonds.bond0.pairs=eth0+eth1",
@@ -237,31 +254,28 @@ test("flags as people write them", () => {
     disks: { a: { bus: "scsi", count: 3 } },
   });
   assert.deepEqual(
-    edit(settings, ["bonds.bond0.mode=balance-rr"], ["bonds", "interfaces.eth0", "disks.a.count"])?.bonds,
+    (await edit(settings, ["bonds.bond0.mode=balance-rr"], ["bonds", "interfaces.eth0", "disks.a.count"]))
+      ?.bonds,
     {
       bond0: { mode: "balance-rr" },
     },
   );
-  assert.equal(edit({ root: "ram" }, [], ["root"]), undefined);
+  assert.equal(await edit({ root: "ram" }, [], ["root"]), undefined);
 });
 
-test("faults of flags, all of them, with what was written", () => {
-  const faults = new Faults();
-  readSettingEdits(
-    {
-      settings: [
-        "bonds.bond0.mode=fast",
-        "bonds.bond0",
-        "bond.x=1",
-        "interfaces.eth0.mtu=big",
-        "files./x/../y.content=a",
-        "disks.a=b",
-      ],
-      unset: ["nothing"],
-    },
-    faults,
-  )(undefined);
-  assert.deepEqual(faults.list.map(formatError), [
+test("faults of flags, all of them, with what was written", async () => {
+  const { faults } = await tryEdit(undefined, {
+    settings: [
+      "bonds.bond0.mode=fast",
+      "bonds.bond0",
+      "bond.x=1",
+      "interfaces.eth0.mtu=big",
+      "files./x/../y.content=a",
+      "disks.a=b",
+    ],
+    unset: ["nothing"],
+  });
+  assert.deepEqual(faults, [
     '--unset: "nothing" is no setting (provision help settings)',
     '--setting: "bonds.bond0" is not PATH=VALUE',
     '--setting: "bond.x" is no setting (provision help settings)',
@@ -272,20 +286,20 @@ test("faults of flags, all of them, with what was written", () => {
   ]);
 });
 
-test("all that settings say can be said by flags", () => {
-  fc.assert(
-    fc.property(anySettings, (settings) => {
+test("all that settings say can be said by flags", async () => {
+  await fc.assert(
+    fc.asyncProperty(anySettings, async (settings) => {
       const flags = [...ownSettings(settings)].map(([place, { path, value }]) => {
         const shape = shapeAt(path) ?? assert.fail(place);
         return `${place}=${value === null ? "null" : settingText(value, shape)}`;
       });
-      const again = edit(undefined, flags);
+      const again = await edit(undefined, flags);
       assert.deepEqual(ownSettings(again), ownSettings(settings));
     }),
   );
 });
 
-test("no text of flags brings down what reads them", () => {
+test("no text of flags brings down what reads them", async () => {
   const word = fc.oneof(
     fc.string(),
     fc.constantFrom(
@@ -305,16 +319,14 @@ test("no text of flags brings down what reads them", () => {
     ),
   );
   const text = fc.array(word, { maxLength: 6 }).map((words) => words.join(""));
-  fc.assert(
-    fc.property(
+  await fc.assert(
+    fc.asyncProperty(
       fc.option(anySettings, { nil: undefined }),
       fc.array(text, { maxLength: 4 }),
       fc.array(text, { maxLength: 3 }),
-      (before, settings, unset) => {
-        const faults = new Faults();
-        const after = readSettingEdits({ settings, unset }, faults)(before);
-        if (faults.list.length > 0)
-          assert.ok(faults.list.every((error) => errorLocation(error).startsWith("--")));
+      async (before, settings, unset) => {
+        const { after, faults } = await tryEdit(before, { settings, unset });
+        assert.ok(faults.every((fault) => fault.startsWith("--")));
         assert.equal(Object.getPrototypeOf(after ?? {}), Object.prototype);
       },
     ),

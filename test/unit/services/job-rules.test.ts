@@ -5,6 +5,7 @@ import type { Load } from "../../../common/contract.ts";
 import { openCore } from "../../../server/core.ts";
 import { systemClock } from "../../../server/lib/clock.ts";
 import { configIn } from "../../support/head-config.ts";
+import { inventoryCommands } from "../../support/inventory.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
 const load: Load = { average: [0, 0, 0], runnable: 0, memoryAvailableBytes: 1, cpuBusy: 0 };
@@ -24,8 +25,12 @@ async function openHead(t: TestContext, state: string) {
 test("a node is drained once it has said so itself, stays so over restarts, and members hear of it", async (t) => {
   const state = temporaryDirectory(t);
   const { core, close } = await openHead(t, state);
-  await core.inventory.addGroup({ name: "rack" });
-  await core.inventory.addNodes({ range: "n[1-3]", macs: ["52:54:00:00:00:01+"], groups: ["rack"] });
+  await inventoryCommands(core.services).addGroup({ name: "rack" });
+  await inventoryCommands(core.services).addNodes({
+    range: "n[1-3]",
+    macs: ["52:54:00:00:00:01+"],
+    groups: ["rack"],
+  });
   const [first, second] = core.directory.nodes();
   assert.ok(first && second);
   const says = (node: typeof first, guests: number, drained: boolean): void =>
@@ -70,7 +75,7 @@ test("a node is drained once it has said so itself, stays so over restarts, and 
 
 test("a drain waits for what a node says after it, also where the head's clock has been set back", async (t) => {
   const { core } = await openHead(t, temporaryDirectory(t));
-  await core.inventory.addNodes({ range: "n1", macs: ["52:54:00:00:00:01"], groups: [] });
+  await inventoryCommands(core.services).addNodes({ range: "n1", macs: ["52:54:00:00:00:01"], groups: [] });
   const [node] = core.directory.nodes();
   assert.ok(node);
   const says = (): void =>
@@ -90,7 +95,11 @@ test("a drain waits for what a node says after it, also where the head's clock h
 
 test("only nodes that are up are ordered to reboot; a drain outlasts the reboot, and its being cancelled", async (t) => {
   const { core } = await openHead(t, temporaryDirectory(t));
-  await core.inventory.addNodes({ range: "n[1-3]", macs: ["52:54:00:00:00:01+"], groups: [] });
+  await inventoryCommands(core.services).addNodes({
+    range: "n[1-3]",
+    macs: ["52:54:00:00:00:01+"],
+    groups: [],
+  });
   const nodes = core.directory.nodes();
   const rules = (): string[] => nodes.map(({ id }) => Object.keys(core.jobRules.of(id)).join());
   for (const node of nodes.slice(0, 2)) core.tracker.heartbeat(node, { uptimeSeconds: 1, load });

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { openCore } from "../../../server/core.ts";
 import { silentLog } from "../../../server/lib/log.ts";
 import { configIn } from "../../support/head-config.ts";
+import { inventoryCommands } from "../../support/inventory.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
 test("every value that holds for a node, and who says so; no secret among them", async (t) => {
@@ -13,7 +14,7 @@ test("every value that holds for a node, and who says so; no secret among them",
   );
   const core = await openCore(config, { log: silentLog });
   t.after(() => core.close());
-  const { inventory } = core;
+  const inventory = inventoryCommands(core.services);
   await inventory.addGroup({
     name: "rack1",
     loader: "grub",

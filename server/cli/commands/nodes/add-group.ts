@@ -1,9 +1,10 @@
 import type { Command } from "commander";
 import { reportChange } from "../../output/changes.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { addGroupFlags, type GroupFlags, groupValues } from "./group-flags.ts";
+import { addGroupFlags, type GroupOptions, groupValues } from "./group-flags.ts";
 
 import type { Surroundings } from "../../run.ts";
+import { saveGroup } from "./inventory-calls.ts";
 
 const text: CommandText = {
   summary: "make a group of nodes",
@@ -21,11 +22,11 @@ const text: CommandText = {
 export function addAddGroup(program: Command, surroundings: Surroundings): void {
   const command = define(program, "add-group", text).argument("<name>", "name of the group");
   addGroupFlags(command);
-  act<GroupFlags>(command, text, "changes", surroundings, async (run, name = "") => {
+  act<GroupOptions>(command, text, "changes", surroundings, async (run, name = "") => {
     const values = groupValues(run.options);
 
     const request = { name, ...values, ...(run.options.dryRun === true ? { dryRun: true } : {}) };
-    const answer = await run.head((head) => head.call("POST /api/groups", request));
+    const answer = await run.head((head) => saveGroup(head, "POST", request));
     return reportChange(run, { done: "added", wouldBe: "would add" }, answer);
   });
 }

@@ -1,10 +1,11 @@
 import { type Command, InvalidArgumentError } from "commander";
+import type { AddNodesFlags } from "../../../api/flag-requests.ts";
 import { parseMac } from "../../../lib/mac.ts";
 import { loaderKinds } from "../../../model/arch.ts";
-import type { AddNodesRequest } from "../../../model/change-requests.ts";
 import { reportChange } from "../../output/changes.ts";
 import { act, collect, collectList, type CommandText, define } from "../../define.ts";
 import type { Surroundings } from "../../run.ts";
+import { addNodes } from "./inventory-calls.ts";
 import { addSettingFlag, type SettingFlags, settingValues } from "./setting-flags.ts";
 
 const text: CommandText = {
@@ -99,7 +100,7 @@ export function addAddNode(program: Command, surroundings: Surroundings): void {
   addSettingFlag(command, "the nodes");
   act<Options>(command, text, "changes", surroundings, async (run, range = "") => {
     const { options } = run;
-    const request: AddNodesRequest = {
+    const request: AddNodesFlags = {
       range,
       ...(options.mac === undefined ? {} : { macs: options.mac }),
       ...(options.uuid === undefined ? {} : { uuid: options.uuid }),
@@ -115,7 +116,7 @@ export function addAddNode(program: Command, surroundings: Surroundings): void {
       ...settingValues(options),
       ...(options.dryRun === true ? { dryRun: true } : {}),
     };
-    const answer = await run.head((head) => head.call("POST /api/nodes", request));
+    const answer = await run.head((head) => addNodes(head, request));
     return reportChange(run, { done: "added", wouldBe: "would add" }, answer);
   });
 }

@@ -1,11 +1,11 @@
 import type { Command } from "commander";
-import type { SetGroupRequest } from "../../../model/change-requests.ts";
+import type { GroupFlags } from "../../../api/flag-requests.ts";
 import { loaderKinds } from "../../../model/arch.ts";
 import { collect, collectList } from "../../define.ts";
 import { addSettingFlag, type SettingFlags, settingValues } from "./setting-flags.ts";
 
 /** What add-group and set-group can set. */
-export type GroupFlags = {
+export type GroupOptions = {
   image?: string | false;
   loader?: string | false;
   kernelArgument?: readonly string[] | false;
@@ -47,7 +47,7 @@ export function groupValues({
   option,
   group,
   ...settings
-}: GroupFlags): Omit<SetGroupRequest, "name" | "dryRun"> {
+}: GroupOptions): Omit<GroupFlags, "name" | "dryRun"> {
   return {
     ...(image === undefined ? {} : { image: image === false ? "" : image }),
     ...(loader === undefined ? {} : { loader: loader === false ? "" : loader }),

@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { reportChange } from "../../output/changes.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { Surroundings } from "../../run.ts";
+import { removeNodes } from "./inventory-calls.ts";
 
 const text: CommandText = {
   summary: "take nodes out of the inventory",
@@ -24,7 +25,7 @@ export function addRemoveNode(program: Command, surroundings: Surroundings): voi
       ...(force === true ? { force } : {}),
       ...(dryRun === true ? { dryRun } : {}),
     };
-    const answer = await run.head((head) => head.call("DELETE /api/nodes", request));
+    const answer = await run.head((head) => removeNodes(head, request));
     return reportChange(run, { done: "removed", wouldBe: "would remove" }, answer);
   });
 }

@@ -1,7 +1,8 @@
 import type { Command } from "commander";
 import { reportChange } from "../../output/changes.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { addGroupFlags, type GroupFlags, groupValues } from "./group-flags.ts";
+import { addGroupFlags, type GroupOptions, groupValues } from "./group-flags.ts";
+import { saveGroup } from "./inventory-calls.ts";
 import { addUnsetFlag } from "./setting-flags.ts";
 import { usageError } from "../../output/problem.ts";
 import type { Surroundings } from "../../run.ts";
@@ -28,13 +29,13 @@ export function addSetGroup(program: Command, surroundings: Surroundings): void 
   const command = define(program, "set-group", text).argument("<name>", "name of the group");
   addGroupFlags(command);
   addUnsetFlag(command, "the group");
-  act<GroupFlags>(command, text, "changes", surroundings, async (run, name = "") => {
+  act<GroupOptions>(command, text, "changes", surroundings, async (run, name = "") => {
     const values = groupValues(run.options);
     if (Object.keys(values).length === 0) {
       throw usageError("", "nothing to change was given", "provision help set-group");
     }
     const request = { name, ...values, ...(run.options.dryRun === true ? { dryRun: true } : {}) };
-    const answer = await run.head((head) => head.call("PATCH /api/groups", request));
+    const answer = await run.head((head) => saveGroup(head, "PATCH", request));
     return reportChange(run, { done: "changed", wouldBe: "would change" }, answer);
   });
 }

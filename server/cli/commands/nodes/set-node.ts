@@ -1,10 +1,11 @@
 import type { Command } from "commander";
-import type { SetNodesRequest } from "../../../model/change-requests.ts";
+import type { UpdateNodesFlags } from "../../../api/flag-requests.ts";
 import { loaderKinds } from "../../../model/arch.ts";
 import { reportChange } from "../../output/changes.ts";
 import { act, collect, collectList, type CommandText, define } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
 import type { Surroundings } from "../../run.ts";
+import { updateNodes } from "./inventory-calls.ts";
 import { addSettingFlag, addUnsetFlag, type SettingFlags, settingValues } from "./setting-flags.ts";
 
 const text: CommandText = {
@@ -95,12 +96,12 @@ export function addSetNode(program: Command, surroundings: Surroundings): void {
       throw usageError("", "nothing to change was given", "provision help set-node");
     }
     const request = { range, ...changes, ...(run.options.dryRun === true ? { dryRun: true } : {}) };
-    const answer = await run.head((head) => head.call("PATCH /api/nodes", request));
+    const answer = await run.head((head) => updateNodes(head, request));
     return reportChange(run, { done: "changed", wouldBe: "would change" }, answer);
   });
 }
 
-function changesOf(options: Options): Omit<SetNodesRequest, "range" | "dryRun"> {
+function changesOf(options: Options): Omit<UpdateNodesFlags, "range" | "dryRun"> {
   const { mac, addMac, uuid, clientId, relayPort, ip, group, image, loader, kernelArgument, option, rename } =
     options;
   return {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { storedErrors } from "../../../../server/api/flag-adapter.ts";
 import { formatError } from "../../../../server/lib/errors.ts";
-import { summarizeErrors } from "../../../../server/model/inventory-errors.ts";
 import { fc } from "../../../support/fast-check.ts";
-import { type CheckedNode, checkInventory } from "../../../../server/inventory/validate/inventory.ts";
+import type { CheckedNode } from "../../../../server/inventory/validate/inventory.ts";
 import type { Ipv4 } from "../../../../server/lib/ipv4.ts";
 import type { Mac } from "../../../../server/lib/mac.ts";
 import { effectiveSettings } from "../../../../server/model/settings/effective.ts";
@@ -11,7 +11,7 @@ import { lineagesOf } from "../../../../server/model/lineage.ts";
 import type { Group } from "../../../../server/model/node.ts";
 import type { Settings } from "../../../../server/model/settings/settings.ts";
 import { anySettings } from "../../../support/settings.ts";
-import { testSite } from "../../../support/inventory.ts";
+import { testSite, validateInventory } from "../../../support/inventory.ts";
 
 function nodeOf(index: number, settings: Settings | undefined, ...groups: string[]): CheckedNode {
   return {
@@ -24,7 +24,7 @@ function nodeOf(index: number, settings: Settings | undefined, ...groups: string
 }
 
 function faultsIn(nodes: readonly CheckedNode[], ...groups: Group[]): string[] {
-  return summarizeErrors(checkInventory({ groups, nodes, site: testSite })).map(formatError);
+  return storedErrors(validateInventory({ groups, nodes, site: testSite })).map(formatError);
 }
 
 /** The faults of one node with these settings, without its name. */
@@ -470,8 +470,8 @@ test("whatever the settings, checking ends, throws nothing, and each fault has a
     fc.property(groups, own, (given, nodes) => {
       const checked = nodes.map(([settings, parents], index) => nodeOf(index, settings, ...parents));
       const proposed = { groups: given, nodes: checked, site: testSite };
-      const faults = checkInventory(proposed);
-      assert.deepEqual(checkInventory(proposed), faults, "the same again");
+      const faults = validateInventory(proposed);
+      assert.deepEqual(validateInventory(proposed), faults, "the same again");
       for (const {
         path: [kind, owner, ...path],
         message,
@@ -481,7 +481,7 @@ test("whatever the settings, checking ends, throws nothing, and each fault has a
         else assert.ok(given.some(({ name }) => name === owner));
       }
       assert.deepEqual(
-        checkInventory({ ...proposed, touched: () => false }).filter(({ path }) => path[2] === "settings"),
+        validateInventory({ ...proposed, touched: () => false }).filter(({ path }) => path[2] === "settings"),
         [],
       );
     }),
@@ -501,7 +501,7 @@ test("nodes of a group are checked together: a thousand cost one", () => {
   const lineage = lineagesOf((name) => (name === "g" ? { ...group, settings: counted } : undefined));
   effectiveSettings(nodes[0] ?? assert.fail(), { lineage });
   const once = lookups;
-  checkInventory({ groups: [group], nodes, site: testSite, lineage });
+  validateInventory({ groups: [group], nodes, site: testSite, lineage });
   assert.equal(lookups, once);
 });
 

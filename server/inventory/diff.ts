@@ -1,8 +1,8 @@
 import { optionNameAndText } from "../dhcp/option-text.ts";
-import type { ValueChange } from "../model/plan-answers.ts";
-
 import { clientIdText, relayPortText } from "../model/machine-identity.ts";
 import type { DhcpOption, Group } from "../model/node.ts";
+import type { PlannedChange, ValueChange } from "../model/plan-answers.ts";
+import { hiddenText, isSecret } from "../model/settings/hidden.ts";
 import { pathText, shapeAt } from "../model/settings/path.ts";
 import type { Settings } from "../model/settings/settings.ts";
 import type { NodeValues } from "../store/node-store.ts";
@@ -12,11 +12,55 @@ export type Values = ReadonlyMap<string, unknown>;
 
 type Shared = Pick<Group, "image" | "loader" | "kernelArguments" | "options" | "settings">;
 
-export function nodeValues(node: NodeValues, secret: ReadonlySet<string>): Values {
-  const { name, ip, macs, uuid, clientIds = [], relayPort, groups } = node;
+/** The paths of the files whose content a diff must not show. */
+export type SecretFiles = Pick<ReadonlySet<string>, "has">;
+
+/** Hides the content of every file. This saves searching the whole inventory for files that are marked as secret. */
+export const allFiles: SecretFiles = { has: () => true };
+
+/** Compares two states of a node. `before` is undefined for a new node, and `after` for a removed one. */
+export function diffNode(
+  before: NodeValues | undefined,
+  after: NodeValues | undefined,
+  secret: SecretFiles,
+): PlannedChange {
+  return diff(before, after, (node) => nodeValues(node, secret));
+}
+
+/** Compares two states of a group, as `diffNode` does for a node. */
+export function diffGroup(
+  before: Group | undefined,
+  after: Group | undefined,
+  secret: SecretFiles,
+): PlannedChange {
+  return diff(before, after, (group) => groupValues(group, secret));
+}
+
+export function isEmptyDiff({ change, renamedFrom, values }: PlannedChange): boolean {
+  return change === "changed" && renamedFrom === undefined && values.length === 0;
+}
+
+function diff<T extends { name: string }>(
+  before: T | undefined,
+  after: T | undefined,
+  flatten: (item: T) => Values,
+): PlannedChange {
+  const name = after?.name ?? before?.name ?? "";
+  return {
+    name,
+    change: before === undefined ? "added" : after === undefined ? "removed" : "changed",
+    ...(before === undefined || before.name === name ? {} : { renamedFrom: before.name }),
+    values: valueChanges(
+      before === undefined ? new Map() : flatten(before),
+      after === undefined ? new Map() : flatten(after),
+    ),
+  };
+}
+
+function nodeValues(node: NodeValues, secret: SecretFiles): Values {
+  const { ip, macs, uuid, clientIds = [], relayPort, groups } = node;
   return valuesOf(
     [
-      ["name", name],
       ["ip", ip],
       ["macs", listed(macs)],
       ["uuid", uuid],
@@ -29,15 +73,11 @@ export function nodeValues(node: NodeValues, secret: ReadonlySet<string>): Value
   );
 }
 
-export function groupValues(group: Group, secret: ReadonlySet<string>): Values {
+function groupValues(group: Group, secret: SecretFiles): Values {
   return valuesOf([["groups", listed(group.groups ?? [])]], group, secret);
 }
 
-function valuesOf(
-  own: readonly (readonly [string, unknown])[],
-  shared: Shared,
-  secret: ReadonlySet<string>,
-): Values {
+function valuesOf(own: readonly (readonly [string, unknown])[], shared: Shared, secret: SecretFiles): Values {
   const { image, loader, kernelArguments, options = [], settings } = shared;
   const values = [
     ...own,
@@ -59,9 +99,6 @@ function optionValue(option: DhcpOption): readonly [string, unknown] {
   return [`options.${name}`, value];
 }
 
-/** What stands for the text of a secret file. */
-const hiddenText = "(secret)";
-
 /** Texts of secret files are compared, and never shown. */
 class HiddenValue {
   readonly #text: string;
@@ -78,14 +115,14 @@ class HiddenValue {
 /** Every value of settings by its place. Nodes that have the very same settings have the very same values. */
 export function settingValues(
   settings: object,
-  secret: ReadonlySet<string>,
+  secret: SecretFiles,
 ): readonly (readonly [string, unknown])[] {
   const ofSecret = kept.get(secret) ?? new WeakMap<object, readonly (readonly [string, unknown])[]>();
   kept.set(secret, ofSecret);
   let values = ofSecret.get(settings);
   if (values === undefined) {
     values = [...leaves(settings, [])].map(([path, value]) => {
-      const shown = isSecretText(path, secret) ? new HiddenValue(String(value)) : value;
+      const shown = isSecret({ path }, secret) ? new HiddenValue(String(value)) : value;
       return [`settings.${pathText(path)}`, shown] as const;
     });
     ofSecret.set(settings, values);
@@ -93,7 +130,7 @@ export function settingValues(
   return values;
 }
 
-const kept = new WeakMap<ReadonlySet<string>, WeakMap<object, readonly (readonly [string, unknown])[]>>();
+const kept = new WeakMap<SecretFiles, WeakMap<object, readonly (readonly [string, unknown])[]>>();
 
 function* leaves(value: unknown, path: readonly string[]): Generator<readonly [readonly string[], unknown]> {
   const kind = path.length === 0 ? "fields" : shapeAt(path)?.kind;
@@ -102,14 +139,12 @@ function* leaves(value: unknown, path: readonly string[]): Generator<readonly [r
     yield [path, value];
     return;
   }
-  const entries = Object.entries(value);
-  // A thing of which nothing is said is there all the same: `interfaces: {eth0: {}}`.
-  if (entries.length === 0 && path.length === 2) yield [path, {}];
-  for (const [key, inside] of entries) if (inside !== undefined) yield* leaves(inside, [...path, key]);
-}
-
-function isSecretText([section, name = "", field]: readonly string[], secret: ReadonlySet<string>): boolean {
-  return section === "files" && field === "content" && secret.has(name);
+  const found = Object.entries(value).flatMap(([key, inside]) =>
+    inside === undefined ? [] : [...leaves(inside, [...path, key])],
+  );
+  // An entry without any value still exists: `interfaces: {eth0: {}}`.
+  if (found.length === 0 && path.length === 2) yield [path, {}];
+  yield* found;
 }
 
 /** What is another, by place; nothing of it shows a secret. */
@@ -140,11 +175,9 @@ function isSameValue(one: unknown, other: unknown): boolean {
   );
 }
 
-/** For those that are to be compared and not shown. */
-export function isSameSettings(one: Settings | undefined, other: Settings | undefined): boolean {
-  const none = new Set<string>();
-  const [left, right] = [one, other].map(
-    (settings) => new Map(settings === undefined ? [] : settingValues(settings, none)),
+export function isSameSettings(one: Settings = {}, other: Settings = {}): boolean {
+  if (one === other) return true;
+  return (
+    valueChanges(new Map(settingValues(one, allFiles)), new Map(settingValues(other, allFiles))).length === 0
   );
-  return one === other || valueChanges(left ?? new Map(), right ?? new Map()).length === 0;
 }

@@ -1,0 +1,172 @@
+import { inTextNotation } from "../inventory/per-node.ts";
+import { ErrorList, type Report } from "../inventory/validate/report.ts";
+import { AppError, type ValidationError } from "../lib/errors.ts";
+import type {
+  AddNodesRequest,
+  ChangeAnswer,
+  ChangeResult,
+  GroupRequest,
+  UpdateNodesRequest,
+} from "../model/change-requests.ts";
+import { rejection, summarizeErrors } from "../model/inventory-errors.ts";
+import { pathText } from "../model/settings/path.ts";
+import {
+  type AddNodesFlags,
+  type GroupFlags,
+  parseAddNodes,
+  parseGroup,
+  parseUpdateNodes,
+  type UpdateNodesFlags,
+} from "./flag-requests.ts";
+
+// Translates between flags and the typed inventory services. The CLI uses it, and so do the routes whose requests and errors are in terms
+// of flags. It is the only code outside cli/ that knows the flags of the inventory commands.
+
+/** Calls a service, directly or through the API. */
+type Send<Request> = (request: Request) => Promise<ChangeResult>;
+
+export function addNodesFromFlags(flags: AddNodesFlags, send: Send<AddNodesRequest>): Promise<ChangeAnswer> {
+  return submit((report) => parseAddNodes(flags, report), send, rejection.addNodes(flags.range));
+}
+
+export function updateNodesFromFlags(
+  flags: UpdateNodesFlags,
+  send: Send<UpdateNodesRequest>,
+): Promise<ChangeAnswer> {
+  return submit((report) => parseUpdateNodes(flags, report), send, rejection.updateNodes(flags.range));
+}
+
+export function saveGroupFromFlags(flags: GroupFlags, send: Send<GroupRequest>): Promise<ChangeAnswer> {
+  return submit((report) => parseGroup(flags, report), send, rejection.group(flags.name));
+}
+
+/** Converts the outcome of a node or group service to the response and errors that the commands print. */
+export async function flagAnswer(result: Promise<ChangeResult>): Promise<ChangeAnswer> {
+  const { dryRun, changed, unchanged, failed, lines } = await mapErrors(result, flagErrors);
+  return {
+    dryRun,
+    changed,
+    unchanged,
+    failed: failed.map(({ name, message }) => ({ name, message: flagWording(message) })),
+    lines,
+  };
+}
+
+/** Converts the errors of a plan, an apply or a rollback. Those of a cluster file already have their position in the file. */
+export function withFlagWording<T>(result: Promise<T>): Promise<T> {
+  return mapErrors(result, (errors) =>
+    errors.map((error) => {
+      const [kind, name = "", ...field] = error.path;
+      const isOwned = error.source === undefined && (kind === "node" || kind === "group");
+      const path = isOwned ? [kind === "node" ? name : `group ${name}`, ...field] : error.path;
+      return { ...error, path, message: flagWording(error.message) };
+    }),
+  );
+}
+
+/** Converts errors in stored nodes and groups for display. */
+export function storedErrors(errors: readonly ValidationError[]): ValidationError[] {
+  return summarizeErrors(errors).map(({ path, message }) => ({ path, message: flagWording(message) }));
+}
+
+function submit<Request extends { dryRun?: boolean }>(
+  parse: (report: Report) => Request,
+  send: Send<Request>,
+  rejected: string,
+): Promise<ChangeAnswer> {
+  const syntax = new ErrorList();
+  const request = parse(syntax.report);
+  const errors = syntax.list();
+  return flagAnswer(
+    errors.length === 0 ? send(request) : rejectWithAll(errors, send({ ...request, dryRun: true }), rejected),
+  );
+}
+
+/** Throws the syntax errors together with the errors that a dry run finds in the rest of the request. */
+async function rejectWithAll(
+  syntax: readonly ValidationError[],
+  dryRun: Promise<unknown>,
+  rejected: string,
+): Promise<never> {
+  const found = await dryRun.then(
+    () => [],
+    (error: unknown) => {
+      if (error instanceof AppError && error.message === rejected) return error.faults;
+      // An incomplete request may lack what the templates need.
+      if (error instanceof AppError && error.message === rejection.templates) return [];
+      throw error;
+    },
+  );
+  const unparsed = new Set(syntax.map(({ path }) => path.join()));
+  const faults = [...syntax, ...found.filter(({ path }) => !unparsed.has(path.join()))];
+  throw new AppError("invalid", rejected, { faults });
+}
+
+async function mapErrors<T>(
+  result: Promise<T>,
+  convert: (errors: readonly ValidationError[]) => ValidationError[],
+): Promise<T> {
+  try {
+    return await result;
+  } catch (error) {
+    if (!(error instanceof AppError)) throw error;
+    const hint = error.hint === undefined ? {} : { hint: flagWording(error.hint) };
+    throw new AppError(error.code, error.message, { faults: convert(error.faults), ...hint, cause: error });
+  }
+}
+
+/** The flag for each field, in the order in which errors are listed. */
+const flagNames: ReadonlyMap<string, string> = new Map([
+  ["macs", "--mac"],
+  ["addMacs", "--add-mac"],
+  ["fromDiscovered", "--from-discovered"],
+  ["ip", "--ip"],
+  ["uuid", "--uuid"],
+  ["relayPort", "--relay-port"],
+  ["clientIds", "--client-id"],
+  ["options", "--option"],
+  ["image", "--image"],
+  ["loader", "--loader"],
+  ["groups", "--group"],
+  ["kernelArguments", "--kernel-argument"],
+  ["unset", "--unset"],
+  ["settings", "--setting"],
+  ["rename", "--rename"],
+]);
+
+const fieldOrder = [...flagNames.keys()];
+
+/** Replaces field paths with flags. Invalid values come first, then conflicts with other nodes, then errors in effective settings. */
+function flagErrors(errors: readonly ValidationError[]): ValidationError[] {
+  const ranked = errors.map(flagError).toSorted((one, other) => one.rank - other.rank);
+  return storedErrors(ranked.map(({ error }) => error));
+}
+
+function flagError(error: ValidationError): { error: ValidationError; rank: number } {
+  const [kind, name, ...inNode] = error.path;
+  const [field = "", ...rest] = kind === "node" ? inNode : error.path;
+  const flag = kind === "node" && field === "settings" ? undefined : flagNames.get(field);
+  const last = fieldOrder.length;
+  if (flag === undefined) return { error, rank: last };
+  const place = field === "settings" && rest.length > 0 ? `${flag} ${pathText(rest)}` : flag;
+  // The flag does not identify the node, so the message of a conflict has to.
+  const conflict = error.message
+    .replace(/ (is \S+'s already)$/, ` of ${name} $1`)
+    .replace(/^MAC \S+ is there twice$/, `${name} has a MAC twice`);
+  if (kind === "node" && conflict !== error.message)
+    return { error: { path: [place], message: conflict }, rank: last };
+  return {
+    error: { path: [place], message: inTextNotation(error.message) },
+    rank: fieldOrder.indexOf(field),
+  };
+}
+
+/** Adds the flag to advice that the services give in general terms. */
+function flagWording(text: string): string {
+  return text
+    .replace(/, or force the removal$/, ", or use --force")
+    .replace(/: add it to its MACs\b/, ": --add-mac makes it one")
+    .replace(/^provision help set-node$/, "provision set-node --help")
+    .replace(/^change the groups of the nodes (\S+)$/, "provision set-node $1 --group …")
+    .replace(/^change the parents of the group (\S+)$/, "provision set-group $1 --group …");
+}

@@ -1,0 +1,57 @@
+import {
+  addNodesFromFlags,
+  flagAnswer,
+  saveGroupFromFlags,
+  updateNodesFromFlags,
+} from "../../../api/flag-adapter.ts";
+import type { AddNodesFlags, GroupFlags, UpdateNodesFlags } from "../../../api/flag-requests.ts";
+import { AppError } from "../../../lib/errors.ts";
+import type { ChangeAnswer, RemoveGroupRequest, RemoveNodesRequest } from "../../../model/change-requests.ts";
+import type { HeadClient } from "../../client.ts";
+
+export function addNodes(head: HeadClient, flags: AddNodesFlags): Promise<ChangeAnswer> {
+  const typed = addNodesFromFlags(flags, (request) => head.call("POST /api/inventory/nodes", request));
+  return withFallback(typed, () => head.call("POST /api/nodes", flags));
+}
+
+export function updateNodes(head: HeadClient, flags: UpdateNodesFlags): Promise<ChangeAnswer> {
+  const typed = updateNodesFromFlags(flags, (request) => head.call("PATCH /api/inventory/nodes", request));
+  return withFallback(typed, () => head.call("PATCH /api/nodes", flags));
+}
+
+export function removeNodes(head: HeadClient, request: RemoveNodesRequest): Promise<ChangeAnswer> {
+  const typed = flagAnswer(head.call("DELETE /api/inventory/nodes", request));
+  return withFallback(typed, () => head.call("DELETE /api/nodes", request));
+}
+
+/** Adds (POST) or updates (PATCH) a group. */
+export function saveGroup(
+  head: HeadClient,
+  method: "POST" | "PATCH",
+  flags: GroupFlags,
+): Promise<ChangeAnswer> {
+  const typed = saveGroupFromFlags(flags, (request) => head.call(`${method} /api/inventory/groups`, request));
+  return withFallback(typed, () => head.call(`${method} /api/groups`, flags));
+}
+
+export function removeGroup(head: HeadClient, request: RemoveGroupRequest): Promise<ChangeAnswer> {
+  const typed = flagAnswer(head.call("DELETE /api/inventory/groups", request));
+  return withFallback(typed, () => head.call("DELETE /api/groups", request));
+}
+
+/** During an upgrade, the running head may be a release without the typed routes. It gets the flags as text. */
+async function withFallback(
+  typed: Promise<ChangeAnswer>,
+  asText: () => Promise<ChangeAnswer>,
+): Promise<ChangeAnswer> {
+  try {
+    return await typed;
+  } catch (error) {
+    const isUnknownRoute =
+      error instanceof AppError &&
+      error.code === "not-found" &&
+      /^there is no [A-Z]+ \/api\/inventory\//.test(error.message);
+    if (!isUnknownRoute) throw error;
+    return asText();
+  }
+}

@@ -1,0 +1,100 @@
+import { foldNames } from "../../common/fold-names.ts";
+import type { Ipv4 } from "../lib/ipv4.ts";
+import type { Directory } from "../model/directory.ts";
+import type { Network } from "../model/network.ts";
+import type { ClusterNode, DiscoveredMachine, Group, SshHostKey } from "../model/node.ts";
+import type { Before, FormerNode } from "../store/history-store.ts";
+import type { NewNode } from "../store/node-store.ts";
+
+/** The part of the head's configuration that nodes must be consistent with. */
+export type Site = { networks: readonly SiteNetwork[]; address: Ipv4; dhcp: { mode: "server" | "proxy" } };
+
+export type SiteNetwork = Pick<Network, "subnet" | "wire" | "pools" | "router">;
+
+/** The state that a change is planned and validated against. */
+export type InventoryView = {
+  directory: Directory;
+  site: Site;
+  /** True when the image store has the image, by `name` or `name@version`. */
+  hasImage: (reference: string) => boolean;
+  /** In the order first seen. */
+  discovered: readonly DiscoveredMachine[];
+  nowMs: number;
+  makeMachineId: () => string;
+  makeSshHostKey: () => SshHostKey;
+};
+
+export type NodeUpdate = { before: ClusterNode; after: ClusterNode };
+
+/** A change to the inventory. Requests, cluster files and rollbacks all result in one. */
+export type Change = {
+  added: readonly NewNode[];
+  updated: readonly NodeUpdate[];
+  removed: readonly ClusterNode[];
+  /** `before` is undefined for a new group. */
+  savedGroups: readonly { before: Group | undefined; after: Group }[];
+  removedGroups: readonly Group[];
+};
+
+export const noChange: Change = { added: [], updated: [], removed: [], savedGroups: [], removedGroups: [] };
+
+/** Returns a new node as it would be stored, with a negative placeholder id. */
+export function asNode({ sshHostKey, ...node }: NewNode, at: number): ClusterNode {
+  return { ...node, sshPublicKey: sshHostKey.publicKey, id: -1 - at };
+}
+
+/** What was there before a change. */
+export function beforeOf({ added, updated, removed, savedGroups, removedGroups }: Change): Before {
+  return {
+    nodes: [
+      ...added.map((node) => [node.machineId, undefined] as const),
+      ...[...updated.map(({ before }) => before), ...removed].map(
+        (node) => [node.machineId, formerNode(node)] as const,
+      ),
+    ],
+    groups: [
+      ...savedGroups.map(({ before, after }) => [after.name, before] as const),
+      ...removedGroups.map((group) => [group.name, group] as const),
+    ],
+  };
+}
+
+function formerNode({ id: _id, sshPublicKey: _key, ...node }: ClusterNode): FormerNode {
+  return node;
+}
+
+/** `added n[1-3], removed n9, changed n4; groups changed: compute` */
+export function summaryOf({ added, updated, removed, savedGroups, removedGroups }: Change): string {
+  const part = (word: string, names: readonly string[]): string[] =>
+    names.length === 0 ? [] : [`${word} ${foldNames(names)}`];
+  const [fresh, other] = [
+    savedGroups.filter(({ before }) => before === undefined),
+    savedGroups.filter(({ before }) => before !== undefined),
+  ];
+  return [
+    ...part(
+      "added",
+      added.map(({ name }) => name),
+    ),
+    ...part(
+      "changed",
+      updated.map(({ before }) => before.name),
+    ),
+    ...part(
+      "removed",
+      removed.map(({ name }) => name),
+    ),
+    ...part(
+      "added group",
+      fresh.map(({ after }) => after.name),
+    ),
+    ...part(
+      "changed group",
+      other.map(({ after }) => after.name),
+    ),
+    ...part(
+      "removed group",
+      removedGroups.map(({ name }) => name),
+    ),
+  ].join(", ");
+}

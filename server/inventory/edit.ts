@@ -1,0 +1,266 @@
+import { optionError } from "../dhcp/option-text.ts";
+import type { Ipv4 } from "../lib/ipv4.ts";
+import type { Mac } from "../lib/mac.ts";
+import { atOnce, inSlices } from "../lib/steps.ts";
+import type {
+  AddNodesRequest,
+  CommonFields,
+  GroupRequest,
+  OptionValue,
+  UpdateNodesRequest,
+} from "../model/change-requests.ts";
+import { rejection } from "../model/inventory-errors.ts";
+import { expandNewNames } from "../model/node-range.ts";
+import { type ClusterNode, type DhcpOption, type Group, nameError } from "../model/node.ts";
+import { pathText, shapeAt } from "../model/settings/path.ts";
+import { readSettings, type Settings } from "../model/settings/settings.ts";
+import type { NewNode } from "../store/node-store.ts";
+import { type Change, type InventoryView, noChange, type NodeUpdate } from "./change.ts";
+import { freeIps, saidIps } from "./free-addresses.ts";
+import { expandMacs, expandPerNodeFields } from "./per-node.ts";
+import { validateChange, validateValues } from "./validate/change.ts";
+import { below, ErrorList, type Report } from "./validate/report.ts";
+
+/** Returns the nodes that a request adds. @throws AppError("invalid") with all errors */
+export async function newNodes(request: AddNodesRequest, view: InventoryView): Promise<NewNode[]> {
+  const names = expandNewNames(request.range);
+  const errors = new ErrorList();
+  const { report } = errors;
+  if (names.length === 0) report(["name"], `${request.range} names no node`);
+  const fields = expandPerNodeFields(request, names.length, report);
+  const discovered = discoveredMacs(request, names.length, view, below(report, ["fromDiscovered"]));
+  const ips =
+    request.ip === undefined
+      ? chooseAddresses(discovered, names.length, view, below(report, ["ip"]))
+      : fields.ips;
+  validateGroupNames(request, view, report);
+  const common = commonEditor(request, view, report)({ kernelArguments: [] });
+  const added = names.map((name, index) => ({
+    name,
+    macs: [...fields.macs(index), ...discovered.slice(index, index + 1)],
+    ...fields.identity(index),
+    ip: ips?.[index] ?? ("" as Ipv4),
+    groups: [...new Set(request.groups)],
+    ...common,
+    machineId: view.makeMachineId(),
+    sshHostKey: view.makeSshHostKey(),
+    addedAtMs: view.nowMs,
+  }));
+  if (ips !== undefined) await validate({ added }, view, errors);
+  errors.throwIfAny(rejection.addNodes(request.range));
+  return added;
+}
+
+/** Applies a request to these nodes, and returns all of them, changed or not. @throws AppError("invalid") with all errors */
+export async function editNodes(
+  nodes: readonly ClusterNode[],
+  request: UpdateNodesRequest,
+  view: InventoryView,
+): Promise<NodeUpdate[]> {
+  const errors = new ErrorList();
+  const { report } = errors;
+  const fields = expandPerNodeFields(request, nodes.length, report);
+  const addedMacs = expandMacs(request.addMacs ?? [], nodes.length, below(report, ["addMacs"]));
+  validateGroupNames(request, view, report);
+  const editCommon = commonEditor(request, view, report);
+  if (request.rename !== undefined) {
+    if (nodes.length !== 1) report(["rename"], `${nodes.length} nodes cannot have one name`);
+    const message = nameError("node", request.rename);
+    if (message !== undefined) report(["rename"], message);
+  }
+  const updated = nodes.map((before, index) => {
+    const { id, machineId, sshPublicKey, addedAtMs } = before;
+    const macs = request.macs === undefined ? before.macs : fields.macs(index);
+    const after: ClusterNode = {
+      id,
+      name: request.rename ?? before.name,
+      macs: [...new Set([...macs, ...addedMacs(index)])],
+      ...fields.identity(index, before),
+      ip: fields.ips?.[index] ?? before.ip,
+      groups: request.groups === undefined ? before.groups : [...new Set(request.groups)],
+      ...editCommon(before),
+      machineId,
+      sshPublicKey,
+      addedAtMs,
+    };
+    return { before, after };
+  });
+  await validate({ updated }, view, errors);
+  errors.throwIfAny(rejection.updateNodes(request.range));
+  return updated;
+}
+
+/** Applies a request to a group. `before` is undefined for a new group. @throws AppError("invalid") with all errors */
+export async function editGroup(
+  before: Group | undefined,
+  request: GroupRequest,
+  view: InventoryView,
+): Promise<Group> {
+  const errors = new ErrorList();
+  const groups = [...new Set(request.groups ?? before?.groups)];
+  const after: Group = {
+    name: request.name,
+    ...(groups.length === 0 ? {} : { groups }),
+    ...commonEditor(request, view, errors.report)(before ?? { kernelArguments: [] }),
+  };
+  await validate({ savedGroups: [{ before, after }] }, view, errors);
+  errors.throwIfAny(rejection.group(request.name));
+  return after;
+}
+
+/** Adds the errors of a change. An invalid value that the request gives to all its nodes is not repeated for each of them. */
+async function validate(change: Partial<Change>, view: InventoryView, errors: ErrorList): Promise<void> {
+  const reported = new Set(errors.list().map(({ path }) => path[0]));
+  const repeated = new Set(["image", "kernelArguments", "groups"].filter((field) => reported.has(field)));
+  for (const { path, message } of await inSlices(validateChange({ ...noChange, ...change }, view)))
+    if (!repeated.has(path[2] ?? "")) errors.report(path, message);
+}
+
+/** Returns free addresses or, beside another DHCP server, the addresses that it gave to the discovered machines. */
+function chooseAddresses(
+  macs: readonly Mac[],
+  count: number,
+  { site, directory, discovered }: InventoryView,
+  report: Report,
+): readonly Ipv4[] | undefined {
+  const leased = new Map<Mac | undefined, Ipv4 | undefined>(discovered.map(({ mac, ip }) => [mac, ip]));
+  const current = Array.from({ length: count }, (_, index) => leased.get(macs[index]));
+  if (site.dhcp.mode === "server") {
+    const extra = atOnce(saidIps(directory.nodes(), directory));
+    return freeIps(current, site, (ip) => directory.byIp(ip) !== undefined || extra.has(ip), report);
+  }
+  if (current.every((ip) => ip !== undefined)) return current;
+  report([], "is needed: another DHCP server gives out the addresses, so say which it gives");
+  return undefined;
+}
+
+/** Returns the MAC of one discovered machine for each node. */
+function discoveredMacs(
+  { fromDiscovered: wanted }: AddNodesRequest,
+  count: number,
+  view: InventoryView,
+  report: Report,
+): Mac[] {
+  if (wanted === undefined) return [];
+  const unknown = view.discovered
+    .map(({ mac }) => mac)
+    .filter((mac) => view.directory.byMac(mac) === undefined);
+  if (wanted === true) {
+    if (unknown.length < count)
+      report(
+        [],
+        `${unknown.length} unknown machine${unknown.length === 1 ? " was" : "s were"} seen, ${count} needed`,
+      );
+    else if (count === 1 && unknown.length > 1)
+      report([], `${unknown.length} unknown machines were seen, name one: ${unknown.join(", ")}`);
+    return unknown.slice(0, count);
+  }
+  if (wanted.length !== count) report([], `${wanted.length} machines for ${count} nodes`);
+  return wanted.filter((mac, index) => {
+    if (unknown.includes(mac)) return true;
+    const owner = view.directory.byMac(mac);
+    report(
+      [String(index)],
+      owner === undefined ? `no unknown machine ${mac} was seen` : `${mac} is ${owner.name}'s already`,
+    );
+    return false;
+  });
+}
+
+function validateGroupNames(
+  { groups = [] }: CommonFields,
+  { directory }: InventoryView,
+  report: Report,
+): void {
+  for (const group of groups) {
+    if (directory.group(group) !== undefined) continue;
+    const known = directory.groups().map(({ name }) => name);
+    const existing = `there ${known.length === 1 ? "is" : "are"} ${known.join(", ") || "none"}`;
+    report(["groups"], `there is no group ${group}; ${existing} (provision add-group ${group})`);
+  }
+}
+
+type CommonValues = Omit<Group, "name" | "groups">;
+
+/** Validates the fields that nodes and groups have in common, and returns a function that applies them. */
+function commonEditor(
+  request: CommonFields,
+  view: InventoryView,
+  report: Report,
+): (before: CommonValues) => CommonValues {
+  const newOptions =
+    request.options === undefined ? undefined : decodeOptions(request.options, below(report, ["options"]));
+  validateValues(request, view, report);
+  const editSettings = settingsEditor(request, report);
+  return (before) => {
+    const image = request.image === undefined ? before.image : (request.image ?? undefined);
+    const loader = request.loader === undefined ? before.loader : (request.loader ?? undefined);
+    const options = newOptions ?? before.options ?? [];
+    const settings = editSettings(before.settings);
+    return {
+      ...(image === undefined ? {} : { image }),
+      ...(loader === undefined ? {} : { loader }),
+      kernelArguments: request.kernelArguments ?? before.kernelArguments,
+      ...(options.length === 0 ? {} : { options }),
+      ...(settings === undefined ? {} : { settings }),
+    };
+  };
+}
+
+/** Returns the valid options, sorted by code. */
+function decodeOptions(values: readonly OptionValue[], report: Report): DhcpOption[] {
+  const options = new Map<number, DhcpOption>();
+  for (const [index, { code, hex }] of values.entries()) {
+    const option = { code, value: new Uint8Array(Buffer.from(hex, "hex")) };
+    const message = options.has(code) ? `option ${code} is set twice` : optionError(option);
+    if (message === undefined) options.set(code, option);
+    else report([String(index)], message);
+  }
+  return [...options.values()].sort((left, right) => left.code - right.code);
+}
+
+type Tree = { readonly [key: string]: unknown };
+
+/**
+ * Returns a function that applies `settings` and `settingEdits`. Nodes that shared one settings object share the result too. If the result
+ * is invalid, it is reported and the old settings are returned.
+ */
+export function settingsEditor(
+  { settings, settingEdits = [] }: Pick<CommonFields, "settings" | "settingEdits">,
+  report: Report,
+): (before: Settings | undefined) => Settings | undefined {
+  for (const [index, { op, path }] of settingEdits.entries()) {
+    if (op === "unset" && shapeAt(path) === undefined)
+      report(["settingEdits", String(index), "path"], `there is no setting ${pathText(path)}`);
+  }
+  const apply = (before: Settings | undefined): Settings | undefined => {
+    let tree: Tree | undefined = (settings === undefined ? before : settings) ?? {};
+    for (const edit of settingEdits)
+      tree = withValue(tree, edit.path, edit.op === "set" ? edit.value : undefined);
+    const read = readSettings(tree ?? {});
+    if ("settings" in read) return Object.keys(read.settings).length === 0 ? undefined : read.settings;
+    for (const { path, message } of read.faults) report(["settings", ...path], message);
+    return before;
+  };
+  const results = new Map<Settings | undefined, Settings | undefined>();
+  return (before) => {
+    if (settings === undefined && settingEdits.length === 0) return before;
+    if (!results.has(before)) results.set(before, apply(before));
+    return results.get(before);
+  };
+}
+
+/** Returns a copy of the tree with the value at this path. An undefined value is removed, with the parents that become empty. */
+function withValue(
+  tree: Tree | undefined,
+  [key = "", ...rest]: readonly string[],
+  value: unknown,
+): Tree | undefined {
+  const inside = tree === undefined || !Object.hasOwn(tree, key) ? undefined : tree[key];
+  const below = typeof inside === "object" && inside !== null ? (inside as Tree) : undefined;
+  const next = rest.length === 0 ? value : withValue(below, rest, value);
+  if (next !== undefined) return { ...tree, [key]: next };
+  if (tree === undefined) return undefined;
+  const others = Object.entries(tree).filter(([each]) => each !== key);
+  return others.length === 0 ? undefined : Object.fromEntries(others);
+}

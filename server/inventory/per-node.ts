@@ -1,0 +1,190 @@
+import { type Ipv4, ipv4FromNumber, ipv4ToNumber, parseIpv4 } from "../lib/ipv4.ts";
+import { type Mac, nextMac, parseMac } from "../lib/mac.ts";
+import type { NodeFields, PerNode } from "../model/change-requests.ts";
+import {
+  type ClientId,
+  nextRelayPort,
+  parseClientId,
+  parseRelayPort,
+  parseUuid,
+  type RelayPort,
+  relayPortText,
+  type Uuid,
+} from "../model/machine-identity.ts";
+import type { ClusterNode } from "../model/node.ts";
+import { below, type Report } from "./validate/report.ts";
+
+/** A type of value that differs from node to node. */
+type Kind<T> = {
+  parse: (text: string) => T | undefined;
+  expected: string;
+  /** Absent if values of this type do not count up. */
+  next?: (value: T, step: number) => T | undefined;
+  /** Default: the value itself. */
+  format?: (value: T) => string;
+};
+
+const macKind: Kind<Mac> = {
+  parse: parseMac,
+  next: nextMac,
+  expected: "a MAC address such as 52:54:00:12:34:56",
+};
+const ipKind: Kind<Ipv4> = { parse: parseIpv4, next: nextIp, expected: "an IPv4 address such as 10.0.1.1" };
+const uuidKind: Kind<Uuid> = { parse: parseUuid, expected: "a UUID as dmidecode prints it" };
+const clientIdKind: Kind<ClientId> = {
+  parse: parseClientId,
+  expected: "a client identifier such as 01:52:54:00:aa:00:01 or text:rack1-node1",
+};
+const relayPortKind: Kind<RelayPort> = {
+  parse: parseRelayPort,
+  next: nextRelayPort,
+  format: relayPortText,
+  expected: "REMOTE/CIRCUIT, each as text or hex:…",
+};
+
+function nextIp(ip: Ipv4, step: number): Ipv4 | undefined {
+  const value = ipv4ToNumber(ip) + step;
+  return value < 2 ** 32 ? ipv4FromNumber(value) : undefined;
+}
+
+/** The fields of a request that have one value for each node. */
+export type PerNodeFields = Pick<NodeFields, "macs" | "ip" | "uuid" | "clientIds" | "relayPort">;
+
+/**
+ * The same fields in the notation of cluster files and the command line: `X` for a single node, `X+` to count up, or one value for each
+ * node with commas. An empty `uuid` or `relayPort` means unset.
+ */
+export type PerNodeText = {
+  macs?: readonly string[];
+  ip?: string;
+  uuid?: string;
+  clientIds?: readonly string[];
+  relayPort?: string;
+};
+
+/** Parses the text notation. A value with a syntax error is reported and becomes an empty list. */
+export function parsePerNodeFields(
+  { macs, ip, uuid, clientIds, relayPort }: PerNodeText,
+  report: Report,
+): PerNodeFields {
+  const fields: PerNodeFields = {};
+  if (macs !== undefined) fields.macs = parseMacs(macs, below(report, ["macs"]));
+  if (ip !== undefined) fields.ip = parse(ip, ipKind, below(report, ["ip"]));
+  if (uuid !== undefined)
+    fields.uuid = uuid === "" ? null : parseList(uuid, uuidKind, below(report, ["uuid"]));
+  if (relayPort !== undefined)
+    fields.relayPort =
+      relayPort === "" ? null : parse(relayPort, relayPortKind, below(report, ["relayPort"]));
+  if (clientIds !== undefined)
+    fields.clientIds = clientIds.map((text, index) =>
+      parseList(text, clientIdKind, below(report, ["clientIds", String(index)])),
+    );
+  return fields;
+}
+
+/** Parses one text for each NIC. */
+export function parseMacs(texts: readonly string[], report: Report): PerNode<Mac>[] {
+  return texts.map((text, index) => parse(text, macKind, below(report, [String(index)])));
+}
+
+function parse<T>(text: string, kind: Kind<T>, report: Report): PerNode<T> {
+  if (!text.endsWith("+")) return parseList(text, kind, report);
+  const [start, ...rest] = parseList(text.slice(0, -1), kind, report);
+  if (rest.length > 0) report([], `${rest.length + 1} values before +; only one value can count up`);
+  return start === undefined || rest.length > 0 ? [] : { start };
+}
+
+function parseList<T>(text: string, kind: Kind<T>, report: Report): readonly T[] {
+  const items = text.split(",").map((item) => item.trim());
+  const values = items.flatMap((item) => {
+    const value = kind.parse(item);
+    if (value === undefined) report([], `${JSON.stringify(item)} is not ${kind.expected}`);
+    return value === undefined ? [] : [value];
+  });
+  return values.length === items.length ? values : [];
+}
+
+/** Rewords an error of `expandPerNodeFields` for a reader who used the text notation. */
+export function inTextNotation(message: string): string {
+  return message
+    .replace(/^(one value for \d+ nodes); use a sequence from (.*)$/, "$1; write $2+ to count up")
+    .replace(/^(one value for \d+ nodes); list one for each$/, "$1; write one for each with commas")
+    .replace(/^the sequence from (.*) (runs past the end)/, "$1+ $2");
+}
+
+/** The values by which a node is recognized, apart from its MACs. */
+type Identity = Pick<ClusterNode, "uuid" | "clientIds" | "relayPort">;
+
+export type ExpandedFields = {
+  /** Returns the MACs of the node at this index of the range. */
+  macs: (index: number) => Mac[];
+  /** Undefined if `ip` is absent or invalid. */
+  ips: readonly Ipv4[] | undefined;
+  /** Returns the identity of the node at this index. Absent fields keep their value from `before`. */
+  identity: (index: number, before?: Identity) => Identity;
+};
+
+/** Distributes the values over `count` nodes. A field with the wrong number of values is reported and yields none. */
+export function expandPerNodeFields(fields: PerNodeFields, count: number, report: Report): ExpandedFields {
+  const column = <T>(
+    values: PerNode<T> | null | undefined,
+    kind: Kind<T>,
+    ...path: string[]
+  ): readonly T[] | undefined =>
+    values === undefined || values === null ? undefined : expand(values, kind, count, below(report, path));
+  const macs = expandMacs(fields.macs ?? [], count, below(report, ["macs"]));
+  const ips = column(fields.ip, ipKind, "ip");
+  const uuids = column(fields.uuid, uuidKind, "uuid");
+  const ports = column(fields.relayPort, relayPortKind, "relayPort");
+  const ids = fields.clientIds?.map((values, index) =>
+    column(values, clientIdKind, "clientIds", String(index)),
+  );
+  const identity = (index: number, before: Identity = {}): Identity => {
+    const uuid = fields.uuid === undefined ? before.uuid : uuids?.[index];
+    const clientIds = ids?.flatMap((values) => values?.[index] ?? []) ?? before.clientIds ?? [];
+    const relayPort = fields.relayPort === undefined ? before.relayPort : ports?.[index];
+    return {
+      ...(uuid === undefined ? {} : { uuid }),
+      ...(clientIds.length === 0 ? {} : { clientIds: [...new Set(clientIds)] }),
+      ...(relayPort === undefined ? {} : { relayPort }),
+    };
+  };
+  return { macs, ips, identity };
+}
+
+export function expandMacs(
+  nics: readonly PerNode<Mac>[],
+  count: number,
+  report: Report,
+): ExpandedFields["macs"] {
+  const columns = nics.map((values, index) => expand(values, macKind, count, below(report, [String(index)])));
+  return (index) => columns.flatMap((column) => column?.[index] ?? []);
+}
+
+function expand<T>(
+  values: PerNode<T>,
+  { next, format = String }: Kind<T>,
+  count: number,
+  report: Report,
+): readonly T[] | undefined {
+  if ("start" in values) {
+    const sequence = Array.from({ length: count }, (_, step) => next?.(values.start, step)).filter(
+      (value) => value !== undefined,
+    );
+    if (sequence.length === count) return sequence;
+    report(
+      [],
+      `the sequence from ${format(values.start)} runs past the end of the range before the last of ${count} nodes`,
+    );
+    return undefined;
+  }
+  if (values.length === count) return values;
+  const [first] = values;
+  if (first !== undefined && values.length === 1 && count > 1) {
+    const advice = next === undefined ? "list one for each" : `use a sequence from ${format(first)}`;
+    report([], `one value for ${count} nodes; ${advice}`);
+  } else {
+    report([], `${values.length} values for ${count} node${count === 1 ? "" : "s"}`);
+  }
+  return undefined;
+}

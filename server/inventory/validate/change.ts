@@ -1,0 +1,207 @@
+import { foldNames } from "../../../common/fold-names.ts";
+import type { FieldPath, ValidationError } from "../../lib/errors.ts";
+import { formatIpv4Range, type Ipv4 } from "../../lib/ipv4.ts";
+import { mapInSteps, type Steps } from "../../lib/steps.ts";
+import type { Directory } from "../../model/directory.ts";
+import { type Lineage, lineagesOf } from "../../model/lineage.ts";
+import { clientIdText, relayPortText } from "../../model/machine-identity.ts";
+import { networkOf, poolOf, subnetsText } from "../../model/network.ts";
+import type { ClusterNode, Group } from "../../model/node.ts";
+import type { NewNode } from "../../store/node-store.ts";
+import type { Change, InventoryView, NodeUpdate, Site } from "../change.ts";
+import { isSameSettings } from "../diff.ts";
+import { type CheckedNode, inventoryFaults } from "./inventory.ts";
+import { below, ErrorList, type Report } from "./report.ts";
+
+/**
+ * Validates a change, whether it comes from a request, a cluster file or a rollback: single values, then uniqueness, then effective
+ * settings. Error paths start with `node` or `group` and the name. What the change does not touch is not validated again.
+ *
+ * A cluster file describes the whole inventory and passes it as `result`. Then any of its nodes can be reported for a duplicate, and the
+ * settings of every updated node are validated.
+ */
+export function* validateChange(
+  change: Change,
+  view: InventoryView,
+  result?: Directory,
+): Steps<ValidationError[]> {
+  const errors = new ErrorList();
+  const { report } = errors;
+  for (const { before, after } of change.savedGroups)
+    validateChangedValues(before, after, view, below(report, ["group", after.name]));
+  const nodes = [...change.added.map((after) => ({ before: undefined, after })), ...change.updated];
+  yield* mapInSteps(nodes, ({ before, after }) => {
+    const own = below(report, ["node", after.name]);
+    const message = after.ip === before?.ip ? undefined : addressError(after.ip, view.site);
+    if (message !== undefined) own(["ip"], message);
+    validateChangedValues(before, after, view, own);
+  });
+  if (result === undefined) {
+    const moved = change.updated.filter(({ before, after }) => identityKey(before) !== identityKey(after));
+    const replaced = new Set(moved.map(({ before }) => before));
+    const claimants = [...change.added, ...moved.map(({ after }) => after)];
+    yield* validateUnique(claimants, { directory: view.directory, replaced }, report);
+  } else {
+    yield* validateUnique(result.nodes(), undefined, report);
+  }
+  return [...errors.list(), ...(yield* validateSettings(change, view, result))];
+}
+
+/** Returns why no node may have this address. An empty address has already been reported as missing. */
+export function addressError(ip: Ipv4, site: Site): string | undefined {
+  if (ip === "") return undefined;
+  const network = networkOf(ip, site.networks);
+  if (network === undefined) return `${ip} is no host address of ${subnetsText(site.networks)}`;
+  const pool = poolOf(ip, network);
+  if (pool !== undefined) return `${ip} lies in the pool ${formatIpv4Range(pool)} of unknown machines`;
+  if (ip === site.address) return `${ip} is the head's own address`;
+  return ip === network.router ? `${ip} is the router's address` : undefined;
+}
+
+/** Validates the values that both nodes and groups have. */
+export function validateValues(
+  { image, kernelArguments = [] }: { image?: string | null | undefined; kernelArguments?: readonly string[] },
+  view: InventoryView,
+  report: Report,
+): void {
+  if (typeof image === "string" && !view.hasImage(image))
+    report(["image"], `there is no image ${image} (provision list-images)`);
+  for (const value of kernelArguments) {
+    // Anything else would break a boot script.
+    if (!/^[!-~]+$/.test(value))
+      report(["kernelArguments"], `${JSON.stringify(value)} is not one word of printable ASCII`);
+    else if (value.includes("${")) report(["kernelArguments"], `${value}: iPXE would expand \${…}`);
+  }
+}
+
+type Values = Pick<Group, "image" | "kernelArguments">;
+
+function validateChangedValues(
+  before: Values | undefined,
+  after: Values,
+  view: InventoryView,
+  report: Report,
+): void {
+  const image = after.image === before?.image ? undefined : after.image;
+  validateValues({ image, kernelArguments: after.kernelArguments }, view, report);
+}
+
+function identityKey({ name, ip, macs, uuid, clientIds = [], relayPort }: ClusterNode): string {
+  return JSON.stringify([name, ip, macs, uuid, clientIds, relayPort]);
+}
+
+type Claimant = ClusterNode | NewNode;
+
+/** A value that only one node may have. `find` looks up the stored node that has it. */
+type Claim = { path: FieldPath; label: string; find?: (directory: Directory) => ClusterNode | undefined };
+
+function* claims({ macs, uuid, clientIds = [], relayPort, ip, machineId }: Claimant): Generator<Claim> {
+  for (const [index, mac] of macs.entries())
+    yield { path: ["macs", String(index)], label: `MAC ${mac}`, find: (all) => all.byMac(mac) };
+  if (uuid !== undefined)
+    yield { path: ["uuid"], label: `UUID ${uuid}`, find: (all) => all.byIdentifier(uuid) };
+  for (const [index, id] of clientIds.entries()) {
+    const label = `client identifier ${clientIdText(id)}`;
+    yield { path: ["clientIds", String(index)], label, find: (all) => all.byIdentifier(id) };
+  }
+  if (relayPort !== undefined) {
+    const label = `relay port ${relayPortText(relayPort)}`;
+    yield { path: ["relayPort"], label, find: (all) => all.byIdentifier(relayPort) };
+  }
+  if (ip !== "") yield { path: ["ip"], label: `address ${ip}`, find: (all) => all.byIp(ip) };
+  yield { path: ["machineId"], label: `machine id ${machineId}` };
+}
+
+/** Reports values that one of `nodes` shares with an earlier one, or with a stored node that is not replaced. */
+function* validateUnique(
+  nodes: readonly Claimant[],
+  stored: { directory: Directory; replaced: ReadonlySet<ClusterNode> } | undefined,
+  report: Report,
+): Steps<void> {
+  const storedOwner = (find: Claim["find"]): ClusterNode | undefined => {
+    const node = stored === undefined ? undefined : find?.(stored.directory);
+    return node === undefined || stored?.replaced.has(node) === true ? undefined : node;
+  };
+  const taken = new Set(nodes.flatMap(({ name }) => storedOwner((all) => all.byName(name))?.name ?? []));
+  if (taken.size > 0) report(["name"], `there already: ${foldNames(taken)}`);
+  const owners = new Map<string, Claimant>();
+  for (const node of nodes) {
+    if (taken.has(node.name)) continue;
+    const own = below(report, ["node", node.name]);
+    for (const { path, label, find } of claims(node)) {
+      const owner = storedOwner(find) ?? owners.get(label);
+      if (owner === undefined) owners.set(label, node);
+      else if (owner === node) own(path, `${label} is there twice`);
+      else if (owner.name !== node.name) own(path, `${label} is ${owner.name}'s already`);
+    }
+    yield;
+  }
+}
+
+/** Validates the effective settings of nodes that are new, are updated, or inherit from a changed group. */
+function* validateSettings(
+  change: Change,
+  { directory, site }: InventoryView,
+  result?: Directory,
+): Steps<ValidationError[]> {
+  const updated = result === undefined ? change.updated.filter(affectsSettings) : change.updated;
+  const changed = new Set([...change.added, ...updated.map(({ after }) => after)].map(({ name }) => name));
+  const groupsChanged =
+    change.removedGroups.length > 0 ||
+    change.savedGroups.some(
+      ({ before, after }) =>
+        (before?.groups ?? []).join() !== (after.groups ?? []).join() ||
+        !isSameSettings(before?.settings, after.settings),
+    );
+  // The rest takes time in proportion to the size of the inventory.
+  if (changed.size === 0 && !groupsChanged) return [];
+  const { groups, nodes, lineage } =
+    result === undefined
+      ? withChange(directory, change)
+      : { groups: result.groups(), nodes: result.nodes(), lineage: result.lineage };
+  const differs = new Map<Lineage, boolean>();
+  const inheritsChange = (node: CheckedNode): boolean => {
+    const after = lineage(node.groups);
+    const known = differs.get(after) ?? !isSameLineage(directory.lineage(node.groups), after);
+    differs.set(after, known);
+    return known;
+  };
+  const touched = (node: CheckedNode): boolean =>
+    changed.has(node.name) || (groupsChanged && inheritsChange(node));
+  return yield* inventoryFaults({ groups, nodes, site, lineage, touched });
+}
+
+/** A new image, for example, is no reason to validate a node's network settings again. */
+function affectsSettings({ before, after }: NodeUpdate): boolean {
+  return (
+    before.settings !== after.settings ||
+    before.ip !== after.ip ||
+    before.groups.join() !== after.groups.join() ||
+    before.macs.join() !== after.macs.join()
+  );
+}
+
+/** Returns the groups and nodes after a change that removes nothing, without building their indexes. */
+function withChange(
+  directory: Directory,
+  { added, updated, savedGroups }: Change,
+): { groups: readonly Group[]; nodes: readonly CheckedNode[]; lineage: Directory["lineage"] } {
+  const saved = new Map(savedGroups.map(({ after }) => [after.name, after]));
+  const replacements = new Map(updated.map(({ before, after }) => [before, after]));
+  return {
+    groups: [...saved.values(), ...directory.groups().filter(({ name }) => !saved.has(name))],
+    nodes: [...directory.nodes().map((node) => replacements.get(node) ?? node), ...added],
+    lineage:
+      saved.size === 0 ? directory.lineage : lineagesOf((name) => saved.get(name) ?? directory.group(name)),
+  };
+}
+
+function isSameLineage(before: Lineage, after: Lineage): boolean {
+  return (
+    before.length === after.length &&
+    before.every(({ group }, index) => {
+      const other = after[index]?.group;
+      return group.name === other?.name && isSameSettings(group.settings, other.settings);
+    })
+  );
+}

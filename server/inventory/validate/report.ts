@@ -1,0 +1,37 @@
+import { AppError, type FieldPath, type ValidationError } from "../../lib/errors.ts";
+
+/** Records a validation error. */
+export type Report = (path: FieldPath, message: string) => void;
+
+/** Collects validation errors, each once, so that all of them are reported together. */
+export class ErrorList {
+  readonly #errors = new Map<string, ValidationError>();
+
+  readonly report: Report = (path, message) => {
+    this.#errors.set(JSON.stringify([path, message]), { path, message });
+  };
+
+  list(): ValidationError[] {
+    return [...this.#errors.values()];
+  }
+
+  /** @throws AppError("invalid") with this message if any error was reported */
+  throwIfAny(message: string): void {
+    if (this.#errors.size > 0) throw new AppError("invalid", message, { faults: this.list() });
+  }
+}
+
+/** Returns a `Report` for the fields below `prefix`. */
+export function below(report: Report, prefix: FieldPath): Report {
+  return (path, message) => report([...prefix, ...path], message);
+}
+
+/** Entries of a section that may be absent. */
+export function entriesOf<T>(section: Readonly<Record<string, T>> | undefined): [string, T][] {
+  return Object.entries(section ?? {});
+}
+
+/** The values that come more than once, each once. */
+export function repeated(values: readonly string[]): Set<string> {
+  return new Set(values.filter((value, index) => values.indexOf(value) !== index));
+}

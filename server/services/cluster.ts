@@ -1,0 +1,113 @@
+import type { InventoryView } from "../inventory/change.ts";
+import { readClusterAside } from "../inventory/file/read-aside.ts";
+import { writeCluster } from "../inventory/file/write-cluster.ts";
+import { type Described, describeFormer } from "../inventory/former.ts";
+import type { Inventory } from "../inventory/inventory.ts";
+import {
+  checkPlan,
+  isEmptyPlan,
+  linesOf,
+  planAnswer,
+  planHash,
+  touchedNodes,
+} from "../inventory/plan-answer.ts";
+import { planTarget, type Target } from "../inventory/target.ts";
+import type { ValidationError } from "../lib/errors.ts";
+import { inSlices } from "../lib/steps.ts";
+import type { HistoryEntryAnswer, PlanAnswer, PlanRequest, RollbackRequest } from "../model/plan-answers.ts";
+import type { Author, HistoryStore } from "../store/history-store.ts";
+
+/** `plan` is the hash of the plan to apply. Without it, the current plan is applied. */
+type ApplyOptions = Omit<RollbackRequest, "to">;
+
+type Plan = { target: Target; answer: PlanAnswer };
+
+/** Returns the desired state that a cluster file describes. The file is parsed when it is needed, in a worker thread. */
+export function clusterFile({ text, file }: PlanRequest): Described {
+  return { text, read: () => readClusterAside(text, file) };
+}
+
+/** Works on the inventory as a whole: export, plan, apply, history and rollback. */
+export class ClusterService {
+  readonly #inventory: Inventory;
+  readonly #history: HistoryStore;
+  /** The latest plan, until the inventory changes. */
+  #cached: Plan | undefined;
+
+  constructor({ inventory, history }: { inventory: Inventory; history: HistoryStore }) {
+    this.#inventory = inventory;
+    this.#history = history;
+    inventory.onCommit(() => {
+      this.#cached = undefined;
+    });
+  }
+
+  /** Returns the inventory as a cluster file. */
+  async export(options: { secrets: boolean }): Promise<string> {
+    return writeCluster(await this.#inventory.describe(), options);
+  }
+
+  /** Validates the stored nodes and groups against the current configuration and templates. */
+  check(): Promise<readonly ValidationError[]> {
+    return this.#inventory.faults();
+  }
+
+  /** Returns the changes that would lead to the desired state. @throws AppError("invalid") */
+  plan(desired: Described): Promise<PlanAnswer> {
+    return this.#inventory.exclusive(async (view) => (await this.#plan(desired, view)).answer);
+  }
+
+  /** Changes the inventory to the desired state in one transaction. @throws AppError */
+  apply(desired: Described, options: ApplyOptions, author: Author): Promise<PlanAnswer> {
+    return this.#inventory.exclusive((view) => this.#apply(desired, options, view, author));
+  }
+
+  /** Returns the latest changes, newest first. */
+  history(limit: number): Promise<HistoryEntryAnswer[]> {
+    return this.#history.list(limit);
+  }
+
+  /** Restores the state after change `to`. @throws AppError */
+  rollback({ to, ...options }: RollbackRequest, author: Author): Promise<PlanAnswer> {
+    return this.#inventory.exclusive(async (view) => {
+      const stores = { directory: view.directory, history: this.#history };
+      const desired = await describeFormer(to, this.#inventory.changeNumber, stores);
+      return this.#apply(desired, options, view, author);
+    });
+  }
+
+  async #plan({ text, read }: Described, view: InventoryView): Promise<Plan> {
+    const { changeNumber, isUp, renderFaults } = this.#inventory;
+    const { description, check } = await read();
+    const { target, faults } = await inSlices(planTarget(description, view));
+    await check(faults);
+    const answer = await inSlices(
+      planAnswer(target, view.directory, { hash: planHash(changeNumber, text), isUp }),
+    );
+    await check(await renderFaults(touchedNodes(target, answer), target.directory));
+    this.#cached = { target, answer };
+    return this.#cached;
+  }
+
+  /** Returns the cached plan if it is for this text. Nodes may have come up or gone down since it was made. */
+  #cachedPlan(text: string): Plan | undefined {
+    if (this.#cached?.answer.hash !== planHash(this.#inventory.changeNumber, text)) return undefined;
+    const { target, answer } = this.#cached;
+    const up = target.removed.filter(this.#inventory.isUp).map(({ name }) => name);
+    return { target, answer: { ...answer, protected: up } };
+  }
+
+  async #apply(
+    desired: Described,
+    options: ApplyOptions,
+    view: InventoryView,
+    author: Author,
+  ): Promise<PlanAnswer> {
+    const cached = options.plan === undefined ? undefined : this.#cachedPlan(desired.text);
+    const { target, answer } = cached ?? (await this.#plan(desired, view));
+    checkPlan(answer, options);
+    if (options.dryRun === true || isEmptyPlan(answer)) return answer;
+    await this.#inventory.commit(target, linesOf(answer), author);
+    return { ...answer, applied: true, number: this.#inventory.changeNumber };
+  }
+}
