@@ -1,0 +1,64 @@
+/** Compares a result with a recording. Added fields are allowed; `<type>` in a recording matches any such value. */
+import { type Action, isObject, type Json, type RecordedStep } from "./fixtures.ts";
+
+export function placeholderOf(value: Json): string {
+  if (value === null) return "<null>";
+  return Array.isArray(value) ? "<array>" : `<${typeof value}>`;
+}
+
+/**
+ * Returns one line for each difference. `known` holds the fields that the release returns in other results of
+ * the same command or route. Such a field is not an addition, so it must be absent where it was absent.
+ */
+export function differences(expected: Json, actual: Json | undefined, known = new Set<string>()): string[] {
+  const compare = (want: Json, got: Json | undefined, path: string): string[] => {
+    if (got === undefined) return [`${path}: is missing; expected ${JSON.stringify(want)}`];
+    if (want === got || want === placeholderOf(got)) return [];
+    if (Array.isArray(want) && Array.isArray(got) && want.length === got.length) {
+      return want.flatMap((item, index) => compare(item, got[index], `${path}[${index}]`));
+    }
+    if (!isObject(want) || !isObject(got)) {
+      return [`${path}: expected ${JSON.stringify(want)}, got ${JSON.stringify(got)}`];
+    }
+    const unexpected = Object.keys(got).filter(
+      (key) => !(key in want) && known.has(`${path.replaceAll(/\[\d+]/g, "[]")}.${key}`) && key !== "hint",
+    );
+    return [
+      ...Object.entries(want).flatMap(([key, item]) => compare(item, got[key], `${path}.${key}`)),
+      ...unexpected.map((key) => `${path}.${key}: expected no value, got ${JSON.stringify(got[key])}`),
+    ];
+  };
+  return compare(expected, actual, "");
+}
+
+/** Returns a function that looks up the `known` fields for a step. */
+export function knownFields(recorded: readonly RecordedStep[]): (step: Action) => Set<string> {
+  const fields = new Map<string, Set<string>>();
+  const of = (step: Action): Set<string> => {
+    const subject = subjectOf(step);
+    const found = fields.get(subject) ?? new Set<string>();
+    fields.set(subject, found);
+    return found;
+  };
+  const collect = (value: Json, path: string, into: Set<string>): void => {
+    into.add(path);
+    if (Array.isArray(value)) for (const item of value) collect(item, `${path}[]`, into);
+    if (isObject(value))
+      for (const [key, item] of Object.entries(value)) collect(item, `${path}.${key}`, into);
+  };
+  for (const { step, expected } of recorded) collect(expected, "", of(step));
+  return of;
+}
+
+function subjectOf(step: Action): string {
+  switch (step.kind) {
+    case "cli":
+    case "exec":
+      return step.argv.slice(0, step.kind === "cli" ? 1 : 2).join(" ");
+    case "api":
+    case "node":
+      return `${step.method} ${step.path.replace(/\?(?!.*brief).*/, "").replace(/\/\d+\//, "/")}`;
+    default:
+      return JSON.stringify(step);
+  }
+}

@@ -1,0 +1,132 @@
+/** The format of the recordings in releases/COMMIT/. */
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+
+export type Json = null | boolean | number | string | Json[] | { [key: string]: Json };
+
+export type DhcpRequest = {
+  mac: string;
+  /** The address to request (option 50). */
+  address?: string;
+  /** Renews `address` instead of starting with a DISCOVER. */
+  renew?: true;
+  /** Sends the request as the relay of the second subnet. */
+  relay?: true;
+  /** Additional options by code, in hexadecimal. */
+  options?: Record<string, string>;
+};
+
+/** One action against a checkout. `{{name}}` in any string is replaced with a saved variable. */
+export type Action =
+  /** Runs server/cli/main.ts inside the driver, which avoids the cost of starting a process. */
+  | { kind: "cli"; argv: string[] }
+  /** Runs a program of scripts/ as a process on the head. `until` stops it at its first line of output. */
+  | { kind: "exec"; argv: string[]; input?: string; output?: "text"; until?: "line" }
+  /** Sends a request to the admin socket. */
+  | { kind: "api"; method: string; path: string; body?: Json }
+  /** Opens an event stream, runs `trigger`, and returns the first event. */
+  | { kind: "stream"; path: string; trigger: Action }
+  /** Sends an HTTP request from a node's address. */
+  | { kind: "node"; from: string; method: string; path: string; bearer?: string; body?: Json }
+  /** Fetches the iPXE script and its files. Saves `NAME.token` and `NAME.wipe` (the ID of a wipe order). */
+  | { kind: "boot"; from: string; mac: string; name: string }
+  | ({ kind: "dhcp" } & DhcpRequest)
+  | { kind: "write"; files: Record<string, string> }
+  /** Returns the parsed content and the mode of a YAML file. */
+  | { kind: "read"; file: string }
+  /** Waits until a file exists. */
+  | { kind: "wait"; file: string }
+  | { kind: "start"; argv: string[] }
+  | { kind: "stop" };
+
+export type Step = Action & {
+  /** The step must fail. The recorder checks this, so that a typo is not recorded as an interface. */
+  fails?: true;
+  /** Also observes which values of nodes and groups the step changes. */
+  effects?: true;
+  /** Saves top-level fields of the JSON result as variables: variable name to field name. */
+  save?: Record<string, string>;
+  /** Only the field names and types of the JSON result are stable. */
+  shapeOnly?: true;
+};
+
+export type RecordedStep = { step: Step; expected: Json };
+
+export type CommandInterface = {
+  /** Number of required arguments. */
+  required: number;
+  /** By position, so that an optional argument can be added. */
+  arguments: Record<string, "one" | "many">;
+  /** Each spelling of each flag, with the value it takes. */
+  flags: Record<string, "none" | "optional" | "required" | "many">;
+  mandatoryFlags: string[];
+};
+
+/** interface.json: everything that the release offers, whether or not a step exercises it. */
+export type Interface = {
+  commands: Record<string, CommandInterface>;
+  /** The flags of mon, mexec, mps and mkill, as listed in their help. mpmake takes those of make. */
+  tools: Record<string, string[]>;
+  routes: string[];
+  configurationKeys: string[];
+};
+
+/** state.json: describes state.tar.gz. */
+export type SavedState = { savedAtMs: number; variables: Record<string, string> };
+
+export type Release = {
+  name: string;
+  archive: string;
+  state: SavedState;
+  interface: Interface;
+  suites: Record<string, RecordedStep[]>;
+};
+
+/** The suite that starts without state. The recorder archives its result, and all other suites start from that. */
+export const setupSuite = "setup";
+
+export const releasesDirectory = join(import.meta.dirname, "releases");
+
+export function readReleases(): Release[] {
+  return readdirSync(releasesDirectory).map((name) => {
+    const directory = join(releasesDirectory, name);
+    const read = (file: string): string => readFileSync(join(directory, file), "utf8");
+    const suites = readdirSync(directory)
+      .filter((file) => file.endsWith(".jsonl"))
+      .map((file) => [
+        file.slice(0, -".jsonl".length),
+        read(file)
+          .trimEnd()
+          .split("\n")
+          .map((line) => JSON.parse(line) as RecordedStep),
+      ]);
+    return {
+      name,
+      archive: join(directory, "state.tar.gz"),
+      state: JSON.parse(read("state.json")) as SavedState,
+      interface: JSON.parse(read("interface.json")) as Interface,
+      suites: Object.fromEntries(suites) as Release["suites"],
+    };
+  });
+}
+
+export function isObject(value: unknown): value is Record<string, Json> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+/** Returns a one-line description of a step for test names and error messages. */
+export function describeStep(step: Action): string {
+  switch (step.kind) {
+    case "cli":
+      return `provision ${step.argv.join(" ")}`;
+    case "exec":
+      return step.argv.join(" ");
+    case "api":
+    case "node":
+      return `${step.method} ${step.path} ${JSON.stringify(step.body) ?? ""}`.trimEnd();
+    case "write":
+      return `write ${Object.keys(step.files).join(", ")}`;
+    default:
+      return JSON.stringify(step);
+  }
+}

@@ -1,0 +1,59 @@
+/** Turns the results of two runs of a release into an expectation, by replacing unstable values with `<type>`. */
+import { placeholderOf } from "./compare.ts";
+import { isObject, type Json, type Step } from "./fixtures.ts";
+
+/** Fields with text for people, or with values that depend on the machine or on the implementation. */
+const unstableFields = new Set(
+  [
+    ["message", "lines", "summary", "detail", "text", "findings", "tryNext", "trouble", "bootScript"],
+    ["pid", "degraded", "loaders", "hash", "provision-members"],
+  ].flat(),
+);
+
+/** The sizes of generated files, and the version of the program or of the member list. */
+const unstablePaths = /\.(?:files\..*|events\[]|steps\[]|json)\.bytes$|^\.json\.version$/;
+
+/** Fields that are not recorded, because they are advice that may come and go. */
+const droppedFields = new Set(["stderr", "hint", "fix"]);
+
+/** `savedAtMs` separates stored timestamps, which must be exact, from those of the run itself. */
+export function createMask(steps: readonly Step[], savedAtMs: number) {
+  const inputs = JSON.stringify(steps);
+  const isStoredTime = (value: Json | undefined): boolean =>
+    typeof value === "number" && value > 1e12 && value <= savedAtMs;
+
+  const isUnstable = (owner: Record<string, Json>, field: string, path: string): boolean => {
+    const value = owner[field] ?? null;
+    if (field === "expiresAtMs") return !isStoredTime(owner["startedAtMs"]);
+    if (field.endsWith("Ms")) return !isStoredTime(value);
+    // The boot number of a member is a timestamp in seconds.
+    if (field === "boot" && typeof value === "number") return value * 1000 > savedAtMs;
+    // Text that was stored in the history, or that a step supplied, is data.
+    if ("user" in owner && isStoredTime(owner["atMs"])) return false;
+    if (field === "message" && inputs.includes(`"message":${JSON.stringify(value)}`)) return false;
+    return unstableFields.has(field) || (unstablePaths.test(path) && !isObject(value));
+  };
+
+  const mask = (value: Json, other: Json | undefined, path: string, shapeOnly: boolean): Json => {
+    if (other === undefined || placeholderOf(other) !== placeholderOf(value)) {
+      throw new Error(`${path} differs in type between two runs`);
+    }
+    if (Array.isArray(value) && Array.isArray(other)) {
+      if (value.length !== other.length) throw new Error(`${path} differs in length between two runs`);
+      return value.map((item, index) => mask(item, other[index], `${path}[]`, shapeOnly));
+    }
+    if (isObject(value) && isObject(other)) {
+      const entries = Object.entries(value)
+        .filter(([field]) => !droppedFields.has(field))
+        .map(([field, item]) => {
+          const inner = `${path}.${field}`;
+          if (isUnstable(value, field, inner)) return [field, placeholderOf(item)];
+          return [field, mask(item, other[field], inner, shapeOnly || field === "counters")];
+        });
+      return Object.fromEntries(entries) as Json;
+    }
+    return value !== other || (shapeOnly && path.startsWith(".json")) ? placeholderOf(value) : value;
+  };
+
+  return (step: Step, first: Json, second: Json): Json => mask(first, second, "", step.shapeOnly === true);
+}

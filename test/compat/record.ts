@@ -1,0 +1,88 @@
+/** Records the stored state and the interface of a commit in releases/. Run it with scripts/record-release. */
+import { execa } from "execa";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { describeStep, type Json, releasesDirectory, type Step } from "./fixtures.ts";
+import { createMask } from "./mask.ts";
+import { runInSandbox } from "./sandbox/run.ts";
+import { suites } from "./scenario/suites.ts";
+
+const repository = resolve(import.meta.dirname, "../..");
+
+async function checkOut(commit: string, checkout: string): Promise<void> {
+  mkdirSync(join(checkout, ".node/bin"), { recursive: true });
+  await execa({ cwd: repository })`git archive ${commit}`.pipe`tar -x -C ${checkout}`;
+  symlinkSync(process.execPath, join(checkout, ".node/bin/node"));
+  const [own, theirs] = [repository, checkout].map((root) =>
+    readFileSync(join(root, "package-lock.json"), "utf8"),
+  );
+  if (own === theirs) symlinkSync(join(repository, "node_modules"), join(checkout, "node_modules"));
+  else await execa({ cwd: checkout })`npm ci --omit=dev`;
+}
+
+/** Throws unless the step succeeded or failed as the scenario intends. */
+function checkIntent(step: Step, result: Json): void {
+  const { error, exit = 0, status = 200 } = result as { error?: string; exit?: number; status?: number };
+  const failed = exit !== 0 || status >= 400;
+  if (error !== undefined || failed !== (step.fails === true)) {
+    throw new Error(
+      `expected ${step.fails ? "a failure" : "success"}, got ${JSON.stringify(result).slice(0, 1000)}`,
+    );
+  }
+}
+
+async function record(commit: string, directory: string): Promise<string[]> {
+  const [checkout, output] = [join(directory, "checkout"), join(directory, "output")];
+  mkdirSync(output);
+  await checkOut(commit, checkout);
+  const archive = join(output, "state.tar.gz");
+  // The second run shows which values are random.
+  const first = await runInSandbox({ checkout, suites, archive });
+  const second = await runInSandbox({ checkout, suites, archive, state: first.state });
+  const mask = createMask(Object.values(suites).flat(), first.state.savedAtMs);
+  const errors: string[] = [];
+  for (const [name, steps] of Object.entries(suites)) {
+    const lines = steps.map((step, index) => {
+      const [one = null, two = null] = [first, second].map(({ results }) => results[name]?.[index]);
+      try {
+        for (const result of [one, two]) checkIntent(step, result);
+        const line = JSON.stringify({ step, expected: mask(step, one, two) });
+        if (line.includes(directory) || line.includes(repository))
+          throw new Error("contains a path of this machine");
+        return `${line}\n`;
+      } catch (error) {
+        errors.push(`${name}: ${describeStep(step)}\n  ${String(error)}`);
+        return "";
+      }
+    });
+    writeFileSync(join(output, `${name}.jsonl`), lines.join(""));
+  }
+  writeFileSync(join(output, "state.json"), `${JSON.stringify(first.state, undefined, 2)}\n`);
+  writeFileSync(join(output, "interface.json"), `${JSON.stringify(first.interface, undefined, 2)}\n`);
+  if (errors.length > 0) return errors;
+  const target = join(releasesDirectory, commit);
+  rmSync(target, { recursive: true, force: true });
+  cpSync(output, target, { recursive: true });
+  console.log(`Recorded ${target}`);
+  return [];
+}
+
+const [revision, ...extra] = process.argv.slice(2);
+if (revision === undefined || revision.startsWith("-") || extra.length > 0 || process.getuid?.() !== 0) {
+  console.error("usage: sudo scripts/record-release COMMIT");
+  process.exit(2);
+}
+const { stdout: commit } = await execa({
+  cwd: repository,
+})`git rev-parse --short=7 ${`${revision}^{commit}`}`;
+const directory = mkdtempSync(join(tmpdir(), "provision-release-"));
+try {
+  const errors = await record(commit, directory);
+  if (errors.length > 0) {
+    console.error(`${errors.join("\n")}\nNothing was recorded.`);
+    process.exitCode = 1;
+  }
+} finally {
+  rmSync(directory, { recursive: true, force: true });
+}

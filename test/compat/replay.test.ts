@@ -1,0 +1,45 @@
+/** Replays the recording of every release against this checkout. */
+import assert from "node:assert/strict";
+import { resolve } from "node:path";
+import { test } from "node:test";
+import { differences, knownFields } from "./compare.ts";
+import { listCommands } from "./describe-interface.ts";
+import { describeStep, isObject, readReleases } from "./fixtures.ts";
+import { runInSandbox } from "./sandbox/run.ts";
+
+const checkout = resolve(import.meta.dirname, "../..");
+
+for (const release of readReleases()) {
+  test(`${release.name}: every command and flag exists and takes the same arguments`, async () => {
+    assert.deepEqual(differences(release.interface.commands, await listCommands(checkout)), []);
+  });
+
+  test(`${release.name}: recorded steps give the same results`, async (context) => {
+    assert.equal(process.getuid?.(), 0, "the compatibility tests need root");
+    const recorded = Object.entries(release.suites);
+    const suites = Object.fromEntries(recorded.map(([name, steps]) => [name, steps.map(({ step }) => step)]));
+    const { results } = await runInSandbox({
+      checkout,
+      suites,
+      archive: release.archive,
+      state: release.state,
+    });
+    const known = knownFields(Object.values(release.suites).flat());
+    for (const [name, steps] of recorded) {
+      await context.test(`${name} (${steps.length} steps)`, () => {
+        const failures = steps.flatMap(({ step, expected }, index) => {
+          const actual = results[name]?.[index];
+          const { error, stderr } = (isObject(actual) ? actual : {}) as { error?: string; stderr?: string };
+          const found = error === undefined ? differences(expected, actual, known(step)) : [error];
+          if (found.length === 0) return [];
+          const title = `${name}.jsonl:${index + 1}: ${describeStep(step)}`;
+          const lines = [title, ...found.slice(0, 10), ...(stderr ? [`stderr: ${stderr}`] : [])];
+          return lines.map((line) => line.slice(0, 1000)).join("\n    ");
+        });
+        // Steps share state, so the first failure often causes the others.
+        if (failures.length > 0)
+          assert.fail(`${failures.length} steps differ:\n${failures.slice(0, 40).join("\n")}`);
+      });
+    }
+  });
+}

@@ -1,0 +1,97 @@
+/** Clients for the admin socket and for the routes that nodes use. */
+import { once } from "node:events";
+import { type IncomingMessage, request, type RequestOptions } from "node:http";
+import { buffer } from "node:stream/consumers";
+import { gunzipSync } from "node:zlib";
+import type { Json } from "../fixtures.ts";
+import { headAddress, httpPort, socket } from "./layout.ts";
+
+async function send(options: RequestOptions, headers: Record<string, string>, body?: Json) {
+  // A string is sent as it is, which allows malformed JSON.
+  const text = typeof body === "string" ? body : JSON.stringify(body);
+  const content =
+    body === undefined
+      ? {}
+      : { "content-type": "application/json", "content-length": Buffer.byteLength(text) };
+  const signal = AbortSignal.timeout(60_000);
+  const outgoing = request({ ...options, agent: false, signal, headers: { ...headers, ...content } });
+  outgoing.end(text);
+  return ((await once(outgoing, "response")) as [IncomingMessage])[0];
+}
+
+export function sendToSocket(method: string, path: string, body?: Json): Promise<IncomingMessage> {
+  const author = { "x-provision-user": "alice", "x-provision-command": "script" };
+  return send({ socketPath: socket, method, path }, author, body);
+}
+
+export function sendAsNode(sent: {
+  from: string;
+  method: string;
+  path: string;
+  bearer?: string;
+  body?: Json;
+}) {
+  const { from, method, path, bearer, body } = sent;
+  const headers = bearer === undefined ? {} : { authorization: `Bearer ${bearer}` };
+  return send({ host: headAddress, port: httpPort, localAddress: from, method, path }, headers, body);
+}
+
+/** Returns the status, the Provision-* headers and the body. */
+export async function readResponse(response: IncomingMessage): Promise<Record<string, Json>> {
+  const text = (await buffer(response)).toString();
+  const headers = Object.entries(response.headers).filter(([name]) => name.startsWith("provision-"));
+  const isJson = response.headers["content-type"]?.includes("json") === true;
+  return {
+    status: response.statusCode ?? 0,
+    ...(headers.length === 0 ? {} : { headers: Object.fromEntries(headers) as Json }),
+    ...(isJson ? { json: JSON.parse(text) as Json } : {}),
+  };
+}
+
+export type OverlayFile = { path: string; mode: string; text: string };
+
+/** Fetches what iPXE fetches: the script, then the kernel, the initrd and the overlay that it names. */
+export async function boot(from: string, mac: string) {
+  const get = async (path: string): Promise<Buffer> => {
+    const response = await sendAsNode({ from, method: "GET", path });
+    if (response.statusCode !== 200) throw new Error(`GET ${path}: status ${response.statusCode}`);
+    return buffer(response);
+  };
+  const script = (await get(`/boot/${mac.replaceAll(":", "-")}/script.ipxe`)).toString();
+  const file = (name: string): Promise<Buffer> => {
+    const url = new RegExp(`--name ${name} (\\S+)`).exec(script)?.[1];
+    if (url === undefined) throw new Error(`the boot script has no ${name}:\n${script}`);
+    return get(new URL(url).pathname);
+  };
+  const kernel = (await file("vmlinuz")).toString();
+  const initrd = (await file("initrd.img")).toString();
+  return { kernel, initrd, files: readCpio(await file("overlay.img")) };
+}
+
+/** Returns the regular files of concatenated "newc" archives, of which the last may be compressed. */
+function readCpio(archive: Buffer): OverlayFile[] {
+  const files: OverlayFile[] = [];
+  const align = (offset: number): number => Math.ceil(offset / 4) * 4;
+  for (let at = 0; at < archive.length;) {
+    if (archive[at] === 0) {
+      at += 1;
+      continue;
+    }
+    if (archive[at] === 0x1f) return [...files, ...readCpio(gunzipSync(archive.subarray(at)))];
+    if (archive.toString("latin1", at, at + 6) !== "070701") throw new Error(`no cpio header at ${at}`);
+    const field = (index: number): number =>
+      Number.parseInt(archive.toString("latin1", at + 6 + index * 8, at + 14 + index * 8), 16);
+    const [mode, size, nameSize] = [field(1), field(6), field(11)];
+    const path = archive.toString("utf8", at + 110, at + 109 + nameSize);
+    const start = align(at + 110 + nameSize);
+    if (mode >> 12 === 8) {
+      files.push({
+        path,
+        mode: (mode & 0o7777).toString(8),
+        text: archive.toString("utf8", start, start + size),
+      });
+    }
+    at = align(start + size);
+  }
+  return files;
+}

@@ -1,0 +1,99 @@
+/** Runs the CLI, the other programs and the head of a checkout. */
+import { execa, type ResultPromise } from "execa";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { pathToFileURL } from "node:url";
+import { readResponse, sendToSocket } from "./http.ts";
+
+export type Output = { exit: number; stdout: string; stderr: string };
+
+let runs = 0;
+
+/** Evaluates the CLI's entry point again in this process. Its imports stay loaded, so a run takes milliseconds. */
+export async function runCli(checkout: string, argv: readonly string[]): Promise<Output> {
+  const main = join(checkout, "server/cli/main.ts");
+  const captured = { stdout: "", stderr: "" };
+  const names = ["stdout", "stderr"] as const;
+  for (const name of names) {
+    process[name].setMaxListeners(0).write = (chunk: string | Uint8Array) => {
+      captured[name] += Buffer.from(chunk).toString();
+      return true;
+    };
+  }
+  process.setMaxListeners(0);
+  process.argv = [process.execPath, main, ...argv];
+  try {
+    runs += 1;
+    await import(`${pathToFileURL(main).href}?run=${runs}`);
+    return { exit: Number(process.exitCode ?? 0), ...captured };
+  } finally {
+    process.exitCode = 0;
+    for (const name of names) Reflect.deleteProperty(process[name], "write");
+  }
+}
+
+function onHead(
+  checkout: string,
+  [program = "", ...argv]: readonly string[],
+  wrapper: string[] = [],
+): string[] {
+  return ["netns", "exec", "head", ...wrapper, join(checkout, "scripts", program), ...argv];
+}
+
+export async function runProgram(
+  checkout: string,
+  { argv, input = "", until }: { argv: readonly string[]; input?: string; until?: "line" },
+): Promise<Output> {
+  const child = execa("ip", onHead(checkout, argv), {
+    input,
+    reject: false,
+    stripFinalNewline: false,
+    timeout: 60_000,
+  });
+  if (until === "line") child.stdout.once("data", () => child.kill("SIGINT"));
+  const { exitCode, stdout, stderr } = await child;
+  return { exit: exitCode ?? -1, stdout, stderr };
+}
+
+let head: ResultPromise | undefined;
+
+/** Starts the head and waits until all its services have started. */
+export async function startHead(checkout: string, argv: readonly string[]): Promise<void> {
+  const imports = ["clock.ts", "trace-routes.ts"].map(
+    (file) => `--import=${import.meta.resolve(`./${file}`)}`,
+  );
+  // The agent needs cgroup v2, which `ip netns exec` unmounts. Only the sandbox's own cgroup is visible.
+  const wrapper = ["sh", "-c", 'mount -t cgroup2 none /sys/fs/cgroup && exec "$@"', "sh"];
+  const child = execa("ip", onHead(checkout, ["provision", ...argv], wrapper), {
+    reject: false,
+    all: true,
+    forceKillAfterDelay: 60_000,
+    stdin: "ignore",
+    env: { NODE_OPTIONS: [process.env["NODE_OPTIONS"], ...imports].join(" ") },
+  });
+  head = child as ResultPromise;
+  let log: string | undefined;
+  void child.then(({ all }) => (log = all));
+  for (let attempt = 0; attempt < 1200; attempt += 1) {
+    if (log !== undefined) throw new Error(`the head exited: ${log}`);
+    if (await isReady()) return;
+    await delay(100);
+  }
+  throw new Error("the head did not start");
+}
+
+async function isReady(): Promise<boolean> {
+  const response = await sendToSocket("GET", "/api/status").then(readResponse, () => undefined);
+  const status = response?.["json"] as { running?: boolean; parts: { state: string }[] } | undefined;
+  return (
+    status?.running === true && status.parts.every(({ state }) => state !== "starting" && state !== "stopped")
+  );
+}
+
+/** Stops the head, if it is running, and returns its exit status. */
+export async function stopHead(): Promise<number> {
+  head?.kill("SIGTERM");
+  const result = await head;
+  head = undefined;
+  return result?.exitCode ?? -1;
+}

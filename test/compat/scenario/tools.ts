@@ -1,0 +1,65 @@
+/** mexec, mps, mkill, mpmake and mon against the head's own agent, and the commands that inspect the machine. */
+import type { Step } from "../fixtures.ts";
+import { root } from "../sandbox/layout.ts";
+import { configuration } from "./setup.ts";
+import { cli, exec, fails, shapeOnly, start, write } from "./steps.ts";
+
+const text = { output: "text" } as const;
+
+export const tools: Step[] = [
+  start(),
+  // The agent opens its socket some time after the head reports it as running.
+  { kind: "wait", file: "run/agent.sock" },
+  ...["mexec", "mps", "mkill", "mon"].flatMap((tool) => [
+    exec(`${tool} -h`),
+    exec(`${tool} --help`),
+    fails(exec(`${tool} --no-such-flag`)),
+  ]),
+  exec("mexec -n head -m 1M -C /usr -e A=1 -v -- sh -c 'echo $A $PWD; cat'", { ...text, input: "input\n" }),
+  exec(
+    "mexec --nodes head --memory 1M --chdir /usr --env A=2 --verbose --cores 1 --retry 1 --no-stdin sh -c 'echo $A $PWD; cat'",
+    text,
+  ),
+  exec("mexec -n head -b -N true"),
+  exec("mexec -n head --best true"),
+  exec("mexec -n head -t true"),
+  exec("mexec -n head --tty true"),
+  exec("mexec -a -n head true"),
+  exec("mexec --all -n head true"),
+  exec("mexec --why"),
+  fails(exec("mexec -n head sh -c 'exit 7'")),
+  fails(exec("mexec -n head no-such-program")),
+  fails(exec("mexec -n missing true")),
+  fails(exec("mexec")),
+  fails(exec("mexec -m lots true")),
+  fails(exec("mexec -a -d true")),
+  exec("mps -n head --json"),
+  exec("mexec -n head -d -o first.out sleep 600"),
+  exec("mexec -n head --detach --output second.out sleep 600"),
+  shapeOnly(exec("mps -a -n head --json")),
+  exec("mps --all --nodes head"),
+  fails(exec("mkill -s TERM head:999")),
+  fails(exec("mkill --signal 9 head:999")),
+  fails(exec("mkill -HUP head:999")),
+  fails(exec("mkill")),
+
+  write({ "project/Makefile": "all: a\n\t@echo done $(NAME)\na:\n\t@echo first\nbad:\n\t@exit 3\n" }),
+  exec("mpmake -s -j2 -C project NAME=test", text),
+  fails(exec("mpmake -s -C project bad")),
+
+  shapeOnly(exec(`mon --once --json --interval 0.5 --socket ${root}/run/agent.sock`)),
+  exec("mon --once -l -m -u -s -d -t -w -v -V -a +1"),
+  exec("provision mon --once"),
+  exec("mon --completion"),
+  fails(exec("mon --once --from missing.jsonl")),
+
+  shapeOnly(exec("provision doctor --probe --json")),
+  // The second head of `simulate` cannot start with an IPv6 address.
+  write({ "ipv4.yaml": configuration.replace(/^ipv6:.*\n/m, "") }),
+  shapeOnly(
+    exec(
+      "provision simulate --config ipv4.yaml --nodes 2 --firmware bios,uefi --arrival poisson:100 --concurrency 2 --seed 7 --patience 60 --pace 0 --file-size 64K --no-files --json",
+    ),
+  ),
+  fails(cli("lab status --name compat --json")),
+];
