@@ -4,9 +4,10 @@ import { test } from "node:test";
 import { testSeed } from "../support/seed.ts";
 import { readCorpus, runFuzz } from "./run.ts";
 import { fuzzTargets } from "./targets.ts";
+import { fullRun } from "../support/long-test.ts";
 
 /** Inputs per target, including its corpus. `npm run fuzz` runs for any length of time. */
-const executions = 10_000;
+const executions = fullRun ? 20_000 : 3000;
 
 for (const target of fuzzTargets) {
   const corpusDirectory = join(import.meta.dirname, "corpus", target.name);

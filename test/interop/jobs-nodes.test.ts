@@ -13,6 +13,7 @@ import { testMember } from "../support/peer-pair.ts";
 import { seededBytes } from "../support/seed.ts";
 import { cachedNativeProgram } from "../support/cached-compiler.ts";
 import { until } from "../support/until.ts";
+import { fullRun } from "../support/long-test.ts";
 
 /** Three machines in network namespaces, each with the part of the agent that does jobs. Needs root, cgroup v2 and a C compiler. */
 const place = mkdtempSync(join(tmpdir(), "jobs-nodes-"));
@@ -121,7 +122,8 @@ describe("a command on another node", () => {
     assert.equal((await mexec(["-n", "n003", "sh", "-c", "kill -USR2 $$"])).signal, "SIGUSR2");
   });
 
-  it("a thousand, each with its own", async () => {
+  const many = fullRun ? 1000 : 200;
+  it(`${many} of them, each with its own output and status`, async () => {
     const one = async (index: number): Promise<void> => {
       const result = await mexec(["sh", "-c", `echo out${index}; echo err${index} >&2; exit ${index % 200}`]);
       assert.deepEqual(
@@ -129,7 +131,7 @@ describe("a command on another node", () => {
         [`out${index}`, `err${index}`, index % 200],
       );
     };
-    const indexes = Array.from({ length: 1000 }, (_, index) => index).values();
+    const indexes = Array.from({ length: many }, (_, index) => index).values();
     await Promise.all(
       Array.from({ length: 8 }, async () => {
         for (const index of indexes) await one(index);

@@ -11,6 +11,7 @@ import { createRack } from "../support/netns.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
 import { cachedCompilerEnv } from "../support/cached-compiler.ts";
 import { headWithNodes } from "../support/head-with-nodes.ts";
+import { fullRun } from "../support/long-test.ts";
 
 const command = join(import.meta.dirname, "../../scripts/provision");
 
@@ -31,7 +32,8 @@ function isOthers(name: string, directory: string): boolean {
 test("a node is walked by each firmware against a twin, and its own head does not notice", async (t) => {
   const head = await headWithNodes(t);
   await head.start();
-  for (const firmware of ["bios", "uefi", "http"]) {
+  // The storm below has every firmware in the default run.
+  for (const firmware of fullRun ? ["bios", "uefi", "http"] : ["bios"]) {
     const { exitCode, stdout, stderr } = await head.provision(
       "simulate",
       "n2",

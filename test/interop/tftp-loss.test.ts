@@ -7,6 +7,7 @@ import { after, before, beforeEach, describe, it } from "node:test";
 import { type Rack, createRack } from "../support/netns.ts";
 import { double, filter, loseButAck0, reorder } from "../support/packet-filters.ts";
 import { seededBytes } from "../support/seed.ts";
+import { fullRun } from "../support/long-test.ts";
 
 /**
  * Files over networks that lose, double and reorder datagrams, made by packet filters in both namespaces. Needs root and
@@ -22,7 +23,7 @@ const content = seededBytes(1024 * 1024);
  * How long a machine waits for its loader. atftp, whose acknowledgement was lost twice, answers no repeat of what it has and waits
  * 5 s for a timer of its own: of a hundred flights some may end so.
  */
-const patienceMs = 90_000;
+const patienceMs = 180_000;
 
 const fetched = join(place, "fetched");
 const from = ["-g", "-r", "loader", "-l", fetched, head];
@@ -68,7 +69,8 @@ async function fetchWhole(command: readonly string[]): Promise<void> {
   else assert.equal(bytes, content.length);
 }
 
-for (const perMille of [10, 50]) {
+// At 5 % the clients spend about a minute in their own retransmission timers.
+for (const perMille of fullRun ? [10, 50] : [10]) {
   describe(`${perMille / 10} % of the datagrams lost each way`, () => {
     before(async () => {
       for (const host of [rack.head, rack.client("client")])

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { fakeHead, problem, provision } from "./fake-head.ts";
 import { changed } from "./fixtures.ts";
+import { provisionInProcess } from "./in-process.ts";
 
 /** Commands, and the request that a head without the routes below /api/inventory must receive. */
 const requests: readonly { words: readonly string[]; method: string; url: string; body: object }[] = [
@@ -238,7 +239,7 @@ describe("changing commands", { concurrency: 2 }, () => {
         [typedRoute]: problem(404, { code: "not-found", message: `there is no ${typedRoute}`, faults: [] }),
         [`${method} ${url}`]: { ...changed({ changed: ["n1"] }), freedBytes: 0 },
       });
-      const { status, stderr } = await provision([...words, "--config", head.config]);
+      const { status, stderr } = await provisionInProcess([...words, "--config", head.config]);
       const received = head.requests.filter((request) => `${request.method} ${request.url}` !== typedRoute);
       assert.deepEqual(received, [{ method, url, body }]);
       assert.equal(stderr, "");
@@ -250,7 +251,12 @@ describe("changing commands", { concurrency: 2 }, () => {
     it(`send a typed request: ${command}`, async (context) => {
       const answer = changed({ changed: ["n1"] });
       const head = await fakeHead(context, { [route]: { ...answer, changes: [] } });
-      const { status, stdout } = await provision([...command.split(" "), "--json", "--config", head.config]);
+      const { status, stdout } = await provisionInProcess([
+        ...command.split(" "),
+        "--json",
+        "--config",
+        head.config,
+      ]);
       const [method, url] = route.split(" ");
       assert.deepEqual(head.requests, [{ method, url, body }]);
       assert.deepEqual([status, JSON.parse(stdout)], [0, answer]);
@@ -287,7 +293,7 @@ describe("changing commands", { concurrency: 2 }, () => {
       freedBytes: 380 * 1024 * 1024,
     };
     const head = await fakeHead(context, { "POST /api/images/collect": answer });
-    const { stdout } = await provision(["collect-images", "--dry-run", "--config", head.config]);
+    const { stdout } = await provisionInProcess(["collect-images", "--dry-run", "--config", head.config]);
     assert.equal(stdout, "would remove: debian-13@v\nwould free 380 MiB\n");
   });
 
@@ -296,19 +302,27 @@ describe("changing commands", { concurrency: 2 }, () => {
     const answer = changed({ changed: ["n001", "n002"], unchanged: ["n007"], lines });
     const head = await fakeHead(context, { "POST /api/inventory/nodes": answer });
     const words = ["add-node", "n[001-002],n007", "--config", head.config];
-    const people = await provision(words);
+    const people = await provisionInProcess(words);
     assert.equal(
       people.stdout,
       "n001: added 10.9.0.2\nn002: added 10.9.0.3\nadded: n[001-002]\nunchanged: n007\n",
     );
-    const program = await provision([...words, "--json"]);
+    const program = await provisionInProcess([...words, "--json"]);
     assert.deepEqual(JSON.parse(program.stdout), answer);
   });
 
   it("say of a dry run that it is one", async (context) => {
     const answer = changed({ dryRun: true, changed: ["n1"], lines: ["n1: ip 10.9.0.2"] });
     const head = await fakeHead(context, { "PATCH /api/inventory/nodes": answer });
-    const { stdout } = await provision(["set-node", "n1", "--ip", "10.9.0.2", "-n", "--config", head.config]);
+    const { stdout } = await provisionInProcess([
+      "set-node",
+      "n1",
+      "--ip",
+      "10.9.0.2",
+      "-n",
+      "--config",
+      head.config,
+    ]);
     assert.equal(stdout, "n1: ip 10.9.0.2\nwould change: n1\n");
   });
 
@@ -316,7 +330,7 @@ describe("changing commands", { concurrency: 2 }, () => {
     const names = Array.from({ length: 200 }, (_, index) => `n${index}`);
     const answer = changed({ changed: names, lines: names.map((name) => `${name}: added`) });
     const head = await fakeHead(context, { "POST /api/inventory/nodes": answer });
-    const { stdout } = await provision(["add-node", "n[0-199]", "--config", head.config]);
+    const { stdout } = await provisionInProcess(["add-node", "n[0-199]", "--config", head.config]);
     assert.equal(stdout.split("\n").length, 53);
     assert.match(stdout, /^… and 150 more \(--json prints them all\)\nadded: n\[0-199\]$/m);
   });

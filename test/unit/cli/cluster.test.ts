@@ -6,6 +6,7 @@ import { join, resolve } from "node:path";
 import { describe, it } from "node:test";
 import type { PlanAnswer } from "../../../server/model/plan-answers.ts";
 import { fakeHead, headDirectory, problem, provision } from "./fake-head.ts";
+import { provisionInProcess } from "./in-process.ts";
 
 const main = resolve(import.meta.dirname, "../../../server/cli/main.ts");
 
@@ -213,6 +214,7 @@ describe("without a head", () => {
     const file = join(directory, "c.yaml");
     writeFileSync(file, cluster);
     const run = (...words: string[]) => provision([...words, "--config", config]);
+    const runHere = (...words: string[]) => provisionInProcess([...words, "--config", config]);
     const refused = await run("plan", file);
     assert.equal(refused.status, 2);
     assert.match(
@@ -228,13 +230,13 @@ describe("without a head", () => {
     assert.match(rendered, /\/etc\/motd[^]*n7\n/);
     assert.ok(/provision\/mexec .*\n\(not text\)/.test(rendered), "a program is not printed");
     const exported = join(directory, "out.yaml");
-    assert.equal((await run("export", exported, "--secrets")).status, 0);
+    assert.equal((await runHere("export", exported, "--secrets")).status, 0);
     assert.equal(statSync(exported).mode & 0o777, 0o600);
     assert.match(readFileSync(exported, "utf8"), /BEGIN OPENSSH PRIVATE KEY/);
-    assert.match((await run("plan", exported)).stdout, /^no difference$/m);
-    assert.equal((await run("rollback", "0", "--yes")).status, 0);
-    assert.equal((await run("rollback", "1")).status, 0);
-    assert.match((await run("plan", exported)).stdout, /^no difference$/m);
+    assert.match((await runHere("plan", exported)).stdout, /^no difference$/m);
+    assert.equal((await runHere("rollback", "0", "--yes")).status, 0);
+    assert.equal((await runHere("rollback", "1")).status, 0);
+    assert.match((await runHere("plan", exported)).stdout, /^no difference$/m);
   });
 
   it("killed at any moment, an apply has changed all or nothing", async (t) => {
@@ -251,8 +253,9 @@ describe("without a head", () => {
         .replace("settings: {files: {/etc/motd: {template: motd}}}", "kernelArguments: [b]")
         .replaceAll("10.9.0.11", "10.9.0.61"),
     );
-    await provision(["apply", file, "--config", config]);
-    const texts = async (): Promise<string> => (await provision(["export", "--config", config])).stdout;
+    await provisionInProcess(["apply", file, "--config", config]);
+    const texts = async (): Promise<string> =>
+      (await provisionInProcess(["export", "--config", config])).stdout;
     const before = await texts();
     const states = new Set([before]);
     for (const [signal, output] of [

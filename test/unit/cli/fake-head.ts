@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import type { TestContext } from "node:test";
 import { text } from "node:stream/consumers";
+import { cachedCompilerEnv } from "../../support/cached-compiler.ts";
 
 /** The API of a head, as far as a test needs it: an answer for each `METHOD /path`, with a status other than 200 if told. */
 export type Answers = Readonly<Record<string, unknown>>;
@@ -14,9 +15,8 @@ export type Request = { method: string; url: string; body: unknown };
 
 export type FakeHead = { directory: string; config: string; socket: string; requests: Request[] };
 
-/** As scripts/provision has it, but for this run of the tests: every command starts in half the time. */
-const compileCache = mkdtempSync(join(tmpdir(), "provision-cache-"));
-process.on("exit", () => rmSync(compileCache, { recursive: true, force: true }));
+/** The cache of scripts/provision: with it a command starts in half the time. */
+const compileCache = resolve(import.meta.dirname, "../../../.node/compile-cache");
 
 const main = resolve(import.meta.dirname, "../../../server/cli/main.ts");
 
@@ -103,7 +103,7 @@ export async function provision(words: readonly string[], options: RunOptions = 
   const child = spawn(file, args, {
     stdio: ["ignore", "pipe", "pipe"],
     cwd: options.cwd,
-    env: { PATH: process.env["PATH"] ?? "", TZ: "UTC", NODE_COMPILE_CACHE: compileCache, ...options.env },
+    env: { ...cachedCompilerEnv, TZ: "UTC", NODE_COMPILE_CACHE: compileCache, ...options.env },
   });
   let stdout = "";
   let stderr = "";

@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { briefNodeAnswer } from "../../../server/services/node-answers.ts";
 import { fakeHead, provision } from "./fake-head.ts";
 import { event, image, lease, newNode, render, status, upNode, why } from "./fixtures.ts";
+import { provisionInProcess } from "./in-process.ts";
 
 const nodes = { nodes: [upNode, newNode] };
 const machines = {
@@ -174,7 +175,7 @@ describe("reading commands", { concurrency: 2 }, () => {
   for (const { words, json, text } of cases) {
     it(`${words.join(" ")} for people`, async (context) => {
       const head = await fakeHead(context, answers);
-      const { status, stdout, stderr } = await provision([...words, "--config", head.config]);
+      const { status, stdout, stderr } = await provisionInProcess([...words, "--config", head.config]);
       assert.equal(stderr, "");
       assert.equal(status, 0);
       for (const part of text) {
@@ -188,18 +189,18 @@ describe("reading commands", { concurrency: 2 }, () => {
     });
     it(`${words.join(" ")} --json`, async (context) => {
       const head = await fakeHead(context, answers);
-      const outcome = await provision([...words, "--json", "--config", head.config]);
+      const outcome = await provisionInProcess([...words, "--json", "--config", head.config]);
       assert.equal(outcome.status, 0, outcome.stderr);
       assert.deepEqual(JSON.parse(outcome.stdout), json);
     });
   }
 
   it("asks the head for the range", async (context) => {
-    const head = await fakeHead(context, answers);
-    await provision(["list-nodes", "n[1-2],!n2", "--config", head.config]);
-    await provision(["list-nodes", "--group", "compute", "--config", head.config]);
-    await provision(["list-nodes", "n[1-2]", "--group", "compute", "--config", head.config]);
-    await provision(["events", "n1", "--limit", "7", "--config", head.config]);
+    const head = await fakeHead(context, { ...answers, "GET /api/nodes": answers["GET /api/nodes?brief=1"] });
+    await provisionInProcess(["list-nodes", "n[1-2],!n2", "--config", head.config]);
+    await provisionInProcess(["list-nodes", "--group", "compute", "--config", head.config]);
+    await provisionInProcess(["list-nodes", "n[1-2]", "--group", "compute", "--config", head.config]);
+    await provisionInProcess(["events", "n1", "--limit", "7", "--config", head.config]);
     assert.deepEqual(
       head.requests.map(({ url }) => decodeURIComponent(url)),
       [
@@ -226,7 +227,7 @@ describe("reading commands", { concurrency: 2 }, () => {
       ["list-discovered", "no unknown machine has been seen"],
       ["list-images", "no image yet; try: sudo provision build-image"],
     ] as const) {
-      const { status, stdout, stderr } = await provision([command, "--config", head.config]);
+      const { status, stdout, stderr } = await provisionInProcess([command, "--config", head.config]);
       assert.equal(status, 0);
       assert.equal(stdout, "");
       assert.ok(stderr.startsWith(message), stderr);
