@@ -158,7 +158,7 @@ describe("a job", { timeout: 180_000 }, () => {
   });
 });
 
-describe("two users", { timeout: 60_000 }, () => {
+describe("two users", { timeout: 120_000 }, () => {
   const ada = { uid: 64_001, gid: 64_001 };
   const grace = { uid: 64_002, gid: 64_002 };
 

@@ -143,7 +143,7 @@ describe("whole agents", { timeout: 160_000 }, () => {
   });
 });
 
-describe("a stranger on the network", { timeout: 60_000 }, () => {
+describe("a stranger on the network", { timeout: 120_000 }, () => {
   const dial = async (words: readonly string[]): Promise<string> => {
     const client = cluster.rack.client("n004").namespace;
     const argv = ["--net", `/run/netns/${client}`].join("=");

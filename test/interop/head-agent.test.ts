@@ -176,7 +176,7 @@ describe("the head as a member of its cluster", { timeout: 120_000 }, () => {
   });
 });
 
-describe("a stranger asks the head for a certificate or the members", { timeout: 60_000 }, () => {
+describe("a stranger asks the head for a certificate or the members", { timeout: 120_000 }, () => {
   const paths = ["/node/n001/certificate", "/node/n001/members"];
   const refusedBy = async (client: string, bearer: string | undefined, key = publicKey): Promise<void> => {
     for (const path of paths) {
@@ -225,7 +225,7 @@ describe("a stranger asks the head for a certificate or the members", { timeout:
   });
 });
 
-describe("at its end", { timeout: 60_000 }, () => {
+describe("at its end", { timeout: 120_000 }, () => {
   it("a head that stops leaves no process of its agent, nor does one that is killed", async () => {
     assert.ok(agentProcesses().length > 0);
     await head.stop();

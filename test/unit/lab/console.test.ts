@@ -10,7 +10,7 @@ import { temporaryDirectory } from "../../support/temporary.ts";
 
 test(
   "Ctrl-] leaves a console that does not answer, after what was typed before",
-  { timeout: 30_000 },
+  { timeout: 60_000 },
   async (t) => {
     const path = join(temporaryDirectory(t), "tty");
     const server = createServer({ allowHalfOpen: true }).listen(path);

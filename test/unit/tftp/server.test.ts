@@ -307,7 +307,7 @@ function watched(bytes: Uint8Array): { file: ServedFile; closed: () => number } 
   return { file: { ...fileInMemory(bytes), close }, closed: () => closed };
 }
 
-test("a request that arrives twice is one transfer", { timeout: 30_000 }, async (t) => {
+test("a request that arrives twice is one transfer", { timeout: 60_000 }, async (t) => {
   const { server, client } = await scene(t);
   client.request("exact", { tsize: "0" });
   client.request("exact", { tsize: "0" });

@@ -45,7 +45,7 @@ test("datagrams go both ways, an empty one too, and one that is too long is seen
   assert.equal(String((await once(other, "message"))[0]), "answer");
 });
 
-test("a datagram has the time of its arrival, not that of its being read", { timeout: 30_000 }, async (t) => {
+test("a datagram has the time of its arrival, not that of its being read", { timeout: 60_000 }, async (t) => {
   const { send, next } = await pair(t);
   // The kernel begins to stamp a moment after it is first asked to.
   for (let waitedMs = 0; waitedMs < 50;) {

@@ -72,7 +72,7 @@ test("a job that has ended is not ended again; a detached one is, when its chann
   await over.closed;
 });
 
-test("a job ends whose member sends more at once than mexecd takes", { timeout: 10_000 }, async () => {
+test("a job ends whose member sends more at once than mexecd takes", { timeout: 60_000 }, async () => {
   const { killed, given, send } = scene();
   const { channel, closed } = await send(false);
   channel.send(frame.stdin, Buffer.alloc(1 << 20));

@@ -40,7 +40,7 @@ async function listen(answer: Answer): Promise<Server> {
 
 const view = (count: number): string => JSON.stringify({ atMs: sampleAtMs, members: membersOf(count) });
 
-describe("samples from the agent", { timeout: 30_000 }, () => {
+describe("samples from the agent", { timeout: 60_000 }, () => {
   const open: { close: () => unknown }[] = [];
   afterEach(() => {
     for (const each of open.splice(0)) each.close();

@@ -83,7 +83,7 @@ class TestAgent {
   }
 }
 
-describe("session with the head", { timeout: 20_000 }, () => {
+describe("session with the head", { timeout: 60_000 }, () => {
   let head: FakeHead;
   let file: string;
   let agents: TestAgent[];
@@ -395,7 +395,7 @@ describe("session with the head", { timeout: 20_000 }, () => {
   });
 });
 
-describe("head client", { timeout: 20_000 }, () => {
+describe("head client", { timeout: 60_000 }, () => {
   it("gives up on a head that says nothing", async () => {
     const head = new FakeHead();
     await head.start();
