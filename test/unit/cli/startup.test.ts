@@ -13,9 +13,8 @@ test("the command line starts without loading the API server, its schemas or the
   await import("../../../server/cli/program.ts");
   hooks.deregister();
   assert.ok(loaded.some((url) => url.endsWith("/server/cli/client.ts")));
-  // The flag parsers in api/ are shared with the released routes.
   const serverOnly =
-    /\/node_modules\/express\/|\/server\/(?:core\.ts|http\/|services\/|api\/(?!route-key|flag-))/;
+    /\/node_modules\/express\/|\/server\/(?:core\.ts|http\/|services\/|api\/(?!route-key\.ts))/;
   assert.deepEqual(
     loaded.filter((url) => serverOnly.test(url)),
     [],

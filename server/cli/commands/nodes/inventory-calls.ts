@@ -1,40 +1,45 @@
-import {
-  addNodesFromFlags,
-  flagAnswer,
-  saveGroupFromFlags,
-  updateNodesFromFlags,
-} from "../../../api/flag-adapter.ts";
+import type * as FlagAdapter from "../../../api/flag-adapter.ts";
 import type { AddNodesFlags, GroupFlags, UpdateNodesFlags } from "../../../api/flag-requests.ts";
 import { AppError } from "../../../lib/errors.ts";
 import type { ChangeAnswer, RemoveGroupRequest, RemoveNodesRequest } from "../../../model/change-requests.ts";
 import type { HeadClient } from "../../client.ts";
 
-export function addNodes(head: HeadClient, flags: AddNodesFlags): Promise<ChangeAnswer> {
+/** Loads the flag parsers on first use, so that other commands start without them. */
+function flagAdapter(): Promise<typeof FlagAdapter> {
+  return import("../../../api/flag-adapter.ts");
+}
+
+export async function addNodes(head: HeadClient, flags: AddNodesFlags): Promise<ChangeAnswer> {
+  const { addNodesFromFlags } = await flagAdapter();
   const typed = addNodesFromFlags(flags, (request) => head.call("POST /api/inventory/nodes", request));
   return withFallback(typed, () => head.call("POST /api/nodes", flags));
 }
 
-export function updateNodes(head: HeadClient, flags: UpdateNodesFlags): Promise<ChangeAnswer> {
+export async function updateNodes(head: HeadClient, flags: UpdateNodesFlags): Promise<ChangeAnswer> {
+  const { updateNodesFromFlags } = await flagAdapter();
   const typed = updateNodesFromFlags(flags, (request) => head.call("PATCH /api/inventory/nodes", request));
   return withFallback(typed, () => head.call("PATCH /api/nodes", flags));
 }
 
-export function removeNodes(head: HeadClient, request: RemoveNodesRequest): Promise<ChangeAnswer> {
+export async function removeNodes(head: HeadClient, request: RemoveNodesRequest): Promise<ChangeAnswer> {
+  const { flagAnswer } = await flagAdapter();
   const typed = flagAnswer(head.call("DELETE /api/inventory/nodes", request));
   return withFallback(typed, () => head.call("DELETE /api/nodes", request));
 }
 
 /** Adds (POST) or updates (PATCH) a group. */
-export function saveGroup(
+export async function saveGroup(
   head: HeadClient,
   method: "POST" | "PATCH",
   flags: GroupFlags,
 ): Promise<ChangeAnswer> {
+  const { saveGroupFromFlags } = await flagAdapter();
   const typed = saveGroupFromFlags(flags, (request) => head.call(`${method} /api/inventory/groups`, request));
   return withFallback(typed, () => head.call(`${method} /api/groups`, flags));
 }
 
-export function removeGroup(head: HeadClient, request: RemoveGroupRequest): Promise<ChangeAnswer> {
+export async function removeGroup(head: HeadClient, request: RemoveGroupRequest): Promise<ChangeAnswer> {
+  const { flagAnswer } = await flagAdapter();
   const typed = flagAnswer(head.call("DELETE /api/inventory/groups", request));
   return withFallback(typed, () => head.call("DELETE /api/groups", request));
 }
