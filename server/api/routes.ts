@@ -140,7 +140,9 @@ export const routes = {
   "GET /api/history": jsonRoute({
     request: requests.historyQuerySchema,
     response: responses.historySchema,
-    handler: async ({ limit = requests.defaultLimit }, { cluster }) => ({ changes: await cluster.history(limit) }),
+    handler: async ({ limit = requests.defaultLimit }, { cluster }) => ({
+      changes: await cluster.history(limit),
+    }),
   }),
   "POST /api/rollback": jsonRoute({
     request: requests.rollbackSchema,
