@@ -1,11 +1,21 @@
 import { z } from "zod";
+import { readOptionValue } from "../../dhcp/option-text.ts";
 import { AppError, messageOf, type ValidationError } from "../../lib/errors.ts";
 import { type PlacedYaml, parsePlacedYaml } from "../../lib/placed-yaml.ts";
+import { loaderKinds } from "../../model/arch.ts";
 import type { DescribedNode, Description } from "../../model/description.ts";
 import { naturalOrder } from "../../../common/natural-order.ts";
 import { expandNewNames } from "../../model/node-range.ts";
-import type { Group } from "../../model/node.ts";
-import { nodesOfEntry, readGroupEntry } from "./read-entry.ts";
+import { type DhcpOption, type Group, nameError } from "../../model/node.ts";
+import { readSettings, type Settings } from "../../model/settings/settings.ts";
+import {
+  type ExpandedFields,
+  expandPerNodeFields,
+  inTextNotation,
+  parsePerNodeFields,
+  type PerNodeText,
+} from "../per-node.ts";
+import { ErrorList, type Report } from "../validate/report.ts";
 import { clusterFileVersion } from "./write-cluster.ts";
 
 /** A cluster file as read. With faults the description is what is sound of it. */
@@ -111,4 +121,164 @@ function namesOf(range: string, tell: (path: readonly string[], message: string)
 function placedAt(yaml: PlacedYaml, file: string, path: readonly string[], message: string): ValidationError {
   const { line, column } = yaml.positionOf(path);
   return { source: `${file}:${line}:${column}`, path, message };
+}
+
+const text = z.string("expected text; put it in quotes if it looks like a number");
+const word = z.union([text, z.number(), z.boolean()], "expected text").transform(String);
+const texts = z.array(text, "expected a list");
+const optionValue = z
+  .union([word, z.array(word)], "expected a value or a list")
+  .transform((value) => [value].flat().join(","));
+
+const shared = {
+  groups: texts.exactOptional(),
+  image: text.exactOptional(),
+  loader: z.enum(loaderKinds, `expected ${loaderKinds.join(", ")}`).exactOptional(),
+  kernelArguments: z.array(word, "expected a list").exactOptional(),
+  options: z
+    .record(z.string(), optionValue, "expected options such as ntp-servers: 10.0.1.1")
+    .exactOptional(),
+  settings: z.unknown().optional(),
+};
+const groupSchema = z.strictObject(shared, "expected what the group sets");
+const nodeSchema = z.strictObject(
+  {
+    ...shared,
+    macs: texts.exactOptional(),
+    ip: text.exactOptional(),
+    uuid: text.exactOptional(),
+    clientIds: texts.exactOptional(),
+    relayPort: text.exactOptional(),
+    machineId: z
+      .string()
+      .regex(/^[0-9a-f]{32}$/, "expected 32 hexadecimal digits")
+      .exactOptional(),
+    sshHostKey: z
+      .strictObject({
+        privateKey: z
+          .string()
+          .regex(
+            /^-----BEGIN OPENSSH PRIVATE KEY-----\n[A-Za-z0-9+/=\n]+-----END OPENSSH PRIVATE KEY-----\n?$/,
+            "expected an OpenSSH private key",
+          ),
+        publicKey: z
+          .string()
+          .regex(
+            /^ssh-ed25519 [A-Za-z0-9+/]+=*(?: [^\n]*)?\n?$/,
+            "expected an OpenSSH public key of the kind ssh-ed25519",
+          ),
+      })
+      .exactOptional(),
+  },
+  "expected what the node has",
+);
+
+type NodeEntry = Partial<z.output<typeof nodeSchema>>;
+type SharedEntry = Partial<z.output<typeof groupSchema>>;
+
+/** A group as its entry has it, less what is at fault. */
+function readGroupEntry(name: string, value: unknown, report: Report): Group {
+  const message = nameError("group", name);
+  if (message !== undefined) report([], message);
+  const entry = readEntry(groupSchema, value, report);
+  const { groups = [] } = entry;
+  return { name, ...(groups.length === 0 ? {} : { groups: unique(groups) }), ...sharedValues(entry, report) };
+}
+
+/** The nodes of a range as their entry has them, less what is at fault. */
+function nodesOfEntry(names: readonly string[], value: unknown, report: Report): DescribedNode[] {
+  const entry: NodeEntry = readEntry(nodeSchema, value, report);
+  if (names.length === 0) return [];
+  const { machineId, sshHostKey } = entry;
+  const fields = readPerNodeFields(entry, names.length, report);
+  if (names.length > 1 && machineId !== undefined) report(["machineId"], "is one node's, not a range's");
+  if (names.length > 1 && sshHostKey !== undefined) report(["sshHostKey"], "is one node's, not a range's");
+  const values = sharedValues(entry, report);
+  const groups = unique(entry.groups ?? []);
+  return names.map((name, at) => ({
+    name,
+    macs: fields.macs(at),
+    ...fields.identity(at),
+    ...(fields.ips?.[at] === undefined ? {} : { ip: fields.ips[at] }),
+    groups,
+    ...values,
+    ...(machineId === undefined ? {} : { machineId }),
+    ...(sshHostKey === undefined ? {} : { sshHostKey }),
+  }));
+}
+
+function readPerNodeFields(entry: PerNodeText, count: number, report: Report): ExpandedFields {
+  const errors = new ErrorList();
+  const fields = parsePerNodeFields(entry, errors.report);
+  const unparsed = new Set(errors.list().map(({ path }) => path.join()));
+  const expanded = expandPerNodeFields(fields, count, (path, message) => {
+    if (!unparsed.has(path.join())) errors.report(path, inTextNotation(message));
+  });
+  // Errors in client identifiers are located at the list, not at its items.
+  const located = new ErrorList();
+  for (const { path, message } of errors.list())
+    located.report(path[0] === "clientIds" ? ["clientIds"] : path, message);
+  for (const { path, message } of located.list()) report(path, message);
+  return expanded;
+}
+
+function sharedValues(
+  entry: SharedEntry,
+  report: Report,
+): Pick<Group, "image" | "loader" | "kernelArguments" | "options" | "settings"> {
+  const { image, loader, kernelArguments = [] } = entry;
+  const options = readOptions(entry.options ?? {}, report);
+  const settings = readSettingsOf(entry.settings, report);
+  return {
+    ...(image === undefined ? {} : { image }),
+    ...(loader === undefined ? {} : { loader }),
+    kernelArguments,
+    ...(options.length === 0 ? {} : { options }),
+    ...(settings === undefined ? {} : { settings }),
+  };
+}
+
+function readOptions(given: Readonly<Record<string, string>>, report: Report): readonly DhcpOption[] {
+  const found = new Map<number, DhcpOption>();
+  for (const [name, value] of Object.entries(given)) {
+    const read = readOptionValue(name, value);
+    if ("fault" in read) report(["options", name], read.fault);
+    else if (found.has(read.option.code)) report(["options", name], "is set twice, by name and by number");
+    else found.set(read.option.code, read.option);
+  }
+  return [...found.values()].sort((left, right) => left.code - right.code);
+}
+
+function readSettingsOf(value: unknown, report: Report): Settings | undefined {
+  if (value === undefined || value === null) return undefined;
+  const read = readSettings(value);
+  if ("settings" in read) return Object.keys(read.settings).length === 0 ? undefined : read.settings;
+  for (const { path, message } of read.faults) report(["settings", ...path], message);
+  return undefined;
+}
+
+/** The entry with what is right of it; everything else is told. An empty one sets nothing. */
+function readEntry<Shape extends z.ZodRawShape>(
+  schema: z.ZodObject<Shape>,
+  value: unknown,
+  report: Report,
+): Partial<z.output<z.ZodObject<Shape>>> {
+  const result = schema.safeParse(value ?? {});
+  if (result.success) return result.data;
+  for (const issue of result.error.issues) {
+    const path = issue.path.map(String);
+    if (issue.code !== "unrecognized_keys") report(path, issue.message);
+    else
+      for (const key of issue.keys)
+        report([...path, key], `there is no such key: ${Object.keys(schema.shape).join(", ")} there are`);
+  }
+  const sound = Object.entries(schema.shape).flatMap(([key, type]) => {
+    const part = z.safeParse(type, (Object(value) as Record<string, unknown>)[key]);
+    return part.success && part.data !== undefined ? [[key, part.data]] : [];
+  });
+  return Object.fromEntries(sound) as Partial<z.output<z.ZodObject<Shape>>>;
+}
+
+function unique(names: readonly string[]): readonly string[] {
+  return [...new Set(names)];
 }
