@@ -81,7 +81,8 @@ export function updateLines({ before, after }: NodeUpdate, { values }: PlannedCh
 }
 
 function fieldText(value: unknown): string {
-  return [value ?? []].flat().join(" ");
+  if (Array.isArray(value)) return value.join(" ");
+  return typeof value === "string" ? value : (JSON.stringify(value) ?? "");
 }
 
 function optionsText({ options = [] }: NodeValues): string {
