@@ -341,7 +341,8 @@ longTest(
     // Files that nobody has read yet, so that they are not in the node's memory.
     for (const { name } of nodes) {
       assert.match(
-        await on(name, "cat /usr/share/pci.ids | wc -c; ls /usr/lib/modules/*/kernel | wc -l"),
+        (await lab("ssh", name, "--", "cat /usr/share/pci.ids | wc -c; ls /usr/lib/modules/*/kernel | wc -l"))
+          .stdout,
         /^\d+\n\d+$/,
       );
     }

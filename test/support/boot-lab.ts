@@ -12,6 +12,7 @@ import type {
   WhyAnswer,
 } from "../../server/model/answers.ts";
 import { readFromHead } from "./head-socket.ts";
+import { nodeShell } from "./node-shell.ts";
 
 export const checkout = join(import.meta.dirname, "../..");
 export const command = join(checkout, "scripts/provision");
@@ -44,6 +45,7 @@ export type BootLab = {
 
 export function bootLab(name = `test-${process.pid}`): BootLab {
   const paths = labPaths(name);
+  const shell = nodeShell(paths, (node) => nodeOf(node));
   const provision: BootLab["provision"] = async (...words) => {
     const { stdout, stderr, exitCode } = await execa(command, words, {
       reject: false,
@@ -51,6 +53,7 @@ export function bootLab(name = `test-${process.pid}`): BootLab {
       timeout: 600_000,
       env: { PROVISION_CONFIG: paths.config },
     });
+    if (words.includes("power") || words.includes("reboot")) shell.reconnect();
     return { stdout, stderr, exitCode };
   };
   const lab: BootLab["lab"] = (verb, ...words) => provision("lab", verb, "--name", name, ...words);
@@ -88,7 +91,7 @@ export function bootLab(name = `test-${process.pid}`): BootLab {
     provision,
     json,
     lab,
-    on: async (node, script) => expectSuccess(await lab("ssh", node, "--", script), [node, script]).stdout,
+    on: async (node, script) => expectSuccess(await shell.run(node, script), [node, script]).stdout,
     status: async () =>
       JSON.parse(expectSuccess(await lab("status", "--json"), ["lab status"]).stdout) as LabStatus,
   };
