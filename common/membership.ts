@@ -44,4 +44,4 @@ export const membersHeader = "Provision-Members";
 export type CertificateRequest = { publicKey: string };
 
 /** PEM. */
-export type CertificateAnswer = { certificate: string; authority: string };
+export type CertificateResponse = { certificate: string; authority: string };

@@ -29,7 +29,7 @@ import { HeadAgent } from "./services/head-agent.ts";
 import { buildByCommand, createImageSchedules } from "./services/image-schedule.ts";
 import { headName } from "./services/node-files.ts";
 import { databaseFile } from "./store/database.ts";
-import { flatCounters, type Lifecycle, type Part, Parts, sumCounters } from "./system/parts.ts";
+import { flatCounters, type Lifecycle, type Part, Components, sumCounters } from "./system/components.ts";
 import { fileInMemory } from "./tftp/served-file.ts";
 import { createTftpServer } from "./tftp/server.ts";
 import { shareOpens } from "./tftp/shared-open.ts";
@@ -49,7 +49,7 @@ export async function createHead(
   const dhcp = config.dhcp.mode === "proxy" ? undefined : createAddressServer(core, log);
   // In start order. The API is first, so that `status` works during the start. The tracker starts with HTTP, which
   // receives the heartbeats. DHCP is the last server, so that a client with an address finds the others running.
-  const parts = new Parts(
+  const parts = new Components(
     [
       { name: "api", ...createSocketHttpServer(config.socket, createApi(core.services, log)) },
       databasePart(config),

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { Admission, defaultTurnLimits } from "./boot/admission.ts";
-import { BootDesk } from "./boot/boot-desk.ts";
+import { BootScriptService } from "./boot/script-service.ts";
 import { type BootUrls, bootUrls } from "./boot/boot-urls.ts";
 import { Credentials } from "./boot/credentials.ts";
 import type { Config } from "./config/config.ts";
@@ -70,7 +70,7 @@ async function compose(config: Config, database: Database, log: Log): Promise<Co
   const deps: ServiceDeps = {
     ...state,
     inventory,
-    desk: createBootDesk(state),
+    desk: createBootScriptService(state),
     loaderFor: (node) => inherited("loader", node, directory, config).value,
     overlay: createOverlayRenderer(state),
     running: () => running,
@@ -177,10 +177,18 @@ function createRegistry({ config, database, directory, jobRules }: State): Regis
   });
 }
 
-function createBootDesk({ config, directory, tracker, catalog, credentials, urls, urls6 }: State): BootDesk {
+function createBootScriptService({
+  config,
+  directory,
+  tracker,
+  catalog,
+  credentials,
+  urls,
+  urls6,
+}: State): BootScriptService {
   const nfsExports = exportsOf(config);
   const loaderTemplates = (name: string) => createTemplates(templateDirectory(name), `templates/${name}`);
-  return new BootDesk({
+  return new BootScriptService({
     directory,
     nodeSeenAt: (mac) => tracker.nodeSeenAt(mac),
     catalog,

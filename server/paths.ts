@@ -34,7 +34,7 @@ export const agentEntryPoints = {
 /** Entry points of the server's worker threads and helper processes. */
 export const workerEntryPoints = {
   clusterFileReader: join(root, "server/inventory/file/read-thread.ts"),
-  labWatchdog: join(root, "server/lab/minder.ts"),
+  labWatchdog: join(root, "server/lab/watchdog.ts"),
   simulatedClients: join(root, "server/simulate/walker.ts"),
 } as const;
 

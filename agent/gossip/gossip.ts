@@ -1,5 +1,5 @@
 import type { LoadEntry } from "../../common/contract.ts";
-import { Acquaintances } from "./acquaintances.ts";
+import { Acquaintances } from "./peer-sessions.ts";
 import { type Peer, type Roster, rosterOf } from "./membership.ts";
 import {
   DecodeError,
@@ -17,7 +17,7 @@ import { LoadTable, type Version } from "./table.ts";
 /** What a member says of itself, but for who says it and when. */
 export type OwnLoad = Omit<LoadEntry, "id" | "incarnation" | "sequence">;
 
-export type GossipParts = {
+export type GossipDeps = {
   own: { id: number; incarnation: number };
   /** Drawn when the agent starts: 1 to 2^32 - 1. */
   session: number;
@@ -54,7 +54,7 @@ const greetLimit = 64;
 /** One member's part in gossip. Pure: it is given the time, what arrives and what the node is like, and returns what to send. */
 export class Gossip {
   readonly table: LoadTable;
-  readonly #parts: GossipParts;
+  readonly #deps: GossipDeps;
   readonly #suspicions: Suspicions;
   readonly #acquaintances = new Acquaintances();
   /** Who asked after whom. */
@@ -70,10 +70,10 @@ export class Gossip {
   #toldHeadsAtMs = -Infinity;
   #greetedAtMs = -Infinity;
 
-  constructor(parts: GossipParts) {
-    this.#parts = parts;
+  constructor(deps: GossipDeps) {
+    this.#deps = deps;
     this.#plan = planFor(1, "node");
-    this.table = new LoadTable({ own: parts.own.id });
+    this.table = new LoadTable({ own: deps.own.id });
     this.#suspicions = new Suspicions(this.table);
   }
 
@@ -83,8 +83,8 @@ export class Gossip {
 
   setRoster(roster: Roster): void {
     this.#roster = roster;
-    this.#heads = roster.peers.filter(({ id, role }) => role === "head" && id !== this.#parts.own.id);
-    this.#plan = planFor(roster.peers.length, roster.byId.get(this.#parts.own.id)?.role ?? "node");
+    this.#heads = roster.peers.filter(({ id, role }) => role === "head" && id !== this.#deps.own.id);
+    this.#plan = planFor(roster.peers.length, roster.byId.get(this.#deps.own.id)?.role ?? "node");
     this.table.setLimit(this.#plan.tableLimit);
     this.table.forget(this.#isMember);
     this.#acquaintances.forget(this.#isMember);
@@ -95,7 +95,7 @@ export class Gossip {
   /** Once a period. */
   tick(own: OwnLoad, nowMs: number): readonly Outgoing[] {
     this.#setOwn(own, nowMs);
-    if (!this.#isMember(this.#parts.own.id)) return [];
+    if (!this.#isMember(this.#deps.own.id)) return [];
     const suspects = this.#suspicions.round(nowMs, this.#plan, this.#roster.byId.size);
     const saying = this.#news(nowMs);
     return [
@@ -119,11 +119,11 @@ export class Gossip {
     if ("reason" in message) return { outgoing: [], refused: message };
     const { from } = message;
     const peer = this.#roster.byId.get(from);
-    if (message.to !== this.#parts.own.id) return refusal("misdirected", from);
-    if (peer === undefined || from === this.#parts.own.id) return refusal("stranger", from);
+    if (message.to !== this.#deps.own.id) return refusal("misdirected", from);
+    if (peer === undefined || from === this.#deps.own.id) return refusal("stranger", from);
     if (!this.#acquaintances.isNew(message)) return refusal("replayed", from);
     const unheard = this.#acquaintances.heard(message, nowMs);
-    if (message.toSession !== this.#parts.session) {
+    if (message.toSession !== this.#deps.session) {
       const greeting = [this.#say(peer, {}, nowMs)];
       return message.toSession === 0
         ? { outgoing: greeting }
@@ -151,7 +151,7 @@ export class Gossip {
 
   #setOwn(own: OwnLoad, nowMs: number): void {
     this.#sequence = Math.max(this.#sequence + 1, Math.floor(nowMs / 100));
-    this.table.setOwn({ ...own, ...this.#parts.own, sequence: this.#sequence }, nowMs);
+    this.table.setOwn({ ...own, ...this.#deps.own, sequence: this.#sequence }, nowMs);
   }
 
   /** What everybody is told in this round. */
@@ -175,9 +175,9 @@ export class Gossip {
     if (toSession === 0 || entries.length > 0) this.#acquaintances.told(to.id, nowMs);
     this.#counter = Math.max(this.#counter + 1, Math.floor(nowMs * 1000));
     const message: GossipMessage = {
-      from: this.#parts.own.id,
-      fromIncarnation: this.#parts.own.incarnation,
-      fromSession: this.#parts.session,
+      from: this.#deps.own.id,
+      fromIncarnation: this.#deps.own.incarnation,
+      fromSession: this.#deps.session,
       counter: this.#counter,
       to: to.id,
       toSession,
@@ -196,7 +196,7 @@ export class Gossip {
   }
 
   #sayOwn(to: Peer, nowMs: number): Outgoing {
-    const entries = this.table.newerThan(this.#parts.own.id, beforeAll, nowMs);
+    const entries = this.table.newerThan(this.#deps.own.id, beforeAll, nowMs);
     return this.#say(to, { entries: entries ?? nothing }, nowMs);
   }
 
@@ -205,7 +205,7 @@ export class Gossip {
     if (nowMs - this.#greetedAtMs < greetEveryMs - 1) return [];
     this.#greetedAtMs = nowMs;
     const { peers } = this.#roster;
-    const first = Math.floor(this.#parts.chance() * peers.length);
+    const first = Math.floor(this.#deps.chance() * peers.length);
     for (let looked = 0; looked < Math.min(peers.length, greetLimit); looked += 1) {
       const peer = peers[(first + looked) % peers.length];
       if (peer !== undefined && !this.#isHeard(peer.id)) return [this.#say(peer, { answer: true }, nowMs)];
@@ -224,12 +224,12 @@ export class Gossip {
     const targets: Peer[] = [];
     for (let seen = 0; targets.length < count && seen <= this.#queue.length; seen += 1) {
       if (this.#queued === 0) {
-        shuffle(this.#queue, this.#parts.chance);
+        shuffle(this.#queue, this.#deps.chance);
         this.#queued = this.#queue.length;
       }
       this.#queued -= 1;
       const peer = this.#roster.byId.get(this.#queue[this.#queued] ?? -1);
-      if (peer === undefined || peer.id === this.#parts.own.id || targets.includes(peer)) continue;
+      if (peer === undefined || peer.id === this.#deps.own.id || targets.includes(peer)) continue;
       if (this.#isHeard(peer.id) || this.table.size < 2) targets.push(peer);
     }
     return targets;
@@ -251,7 +251,7 @@ export class Gossip {
     const outgoing: Outgoing[] = [];
     for (const { kind, id, incarnation, sequence } of verdicts.slice(0, verdictLimit)) {
       const version = { incarnation, sequence };
-      if (id === this.#parts.own.id) {
+      if (id === this.#deps.own.id) {
         // It is told otherwise at once.
         if (kind !== "ask") outgoing.push(this.#sayOwn(peer, nowMs));
       } else if (kind === "ask") {

@@ -8,7 +8,7 @@ export type OwnJobs = Pick<OwnLoad, "jobsGuest" | "jobsOwn" | "freeSlots" | "blo
   memoryOwedMiB: number;
 };
 
-export type SamplerParts = {
+export type SamplerDeps = {
   /** The text of a file below `/`, by its path without the first slash. Undefined: there is none. */
   read: (path: string) => string | undefined;
   jobs: () => OwnJobs;
@@ -33,16 +33,16 @@ type Slow = {
 
 /** The load of this machine, from /proc and the control groups. */
 export class LoadSampler {
-  readonly #parts: SamplerParts;
-  readonly #groups: NonNullable<SamplerParts["groups"]>;
+  readonly #deps: SamplerDeps;
+  readonly #groups: NonNullable<SamplerDeps["groups"]>;
   #speed = 0;
   #runnable: Smoothed | undefined;
   #cores = { count: 1, atMs: -Infinity };
   #slow: Slow | undefined;
 
-  constructor(parts: SamplerParts) {
-    this.#parts = parts;
-    this.#groups = parts.groups ?? systemGroups;
+  constructor(deps: SamplerDeps) {
+    this.#deps = deps;
+    this.#groups = deps.groups ?? systemGroups;
   }
 
   /** Of one core, in per cent of the reference, once it is known. */
@@ -51,7 +51,7 @@ export class LoadSampler {
   }
 
   sample(nowMs: number): OwnLoad {
-    const { memoryOwedMiB, ...jobs } = this.#parts.jobs();
+    const { memoryOwedMiB, ...jobs } = this.#deps.jobs();
     const memory = this.#text("proc/meminfo");
     const available = parseMemory(memory, "MemAvailable") / 2 ** 20 - memoryOwedMiB;
     const { figures } = this.#sampleSlow(nowMs, memory);
@@ -116,7 +116,7 @@ export class LoadSampler {
   }
 
   #text(path: string): string {
-    return this.#parts.read(path) ?? "";
+    return this.#deps.read(path) ?? "";
   }
 }
 

@@ -12,7 +12,7 @@ const { randomInt } = process.getBuiltinModule("node:crypto");
 /** UDP, at every member's address. */
 const gossipPort = 7946;
 
-export type GossipServerParts = {
+export type GossipServerDeps = {
   membership: MembershipSource;
   /** Once a period. */
   sample: (nowMs: number) => OwnLoad;
@@ -30,7 +30,7 @@ const freshForMs = 5;
 
 /** One member's socket and clock. Speaks once the membership is known and has this member in it. */
 export class GossipServer {
-  readonly #parts: GossipServerParts;
+  readonly #deps: GossipServerDeps;
   readonly #gossip: Gossip;
   readonly #refusals = new RefusalLog();
   readonly #endMembership: () => void;
@@ -40,11 +40,11 @@ export class GossipServer {
   #listenedAtMs = -Infinity;
   #failure = "";
 
-  constructor(parts: GossipServerParts) {
-    this.#parts = parts;
-    const { own } = parts.membership;
+  constructor(deps: GossipServerDeps) {
+    this.#deps = deps;
+    const { own } = deps.membership;
     this.#gossip = new Gossip({ own, session: randomInt(1, 2 ** 32), chance: Math.random });
-    this.#endMembership = parts.membership.onChange(() => this.#membershipChanged());
+    this.#endMembership = deps.membership.onChange(() => this.#membershipChanged());
     this.#membershipChanged();
     this.#wake(bootClockMs());
   }
@@ -63,16 +63,16 @@ export class GossipServer {
       // Who has started anew takes in only what names its session.
       this.#listen();
       const nowMs = bootClockMs();
-      this.#send(this.#gossip.leave(this.#parts.sample(nowMs), nowMs));
+      this.#send(this.#gossip.leave(this.#deps.sample(nowMs), nowMs));
     }
     this.#close();
   }
 
   #membershipChanged(): void {
-    const roster = this.#parts.membership.roster();
+    const roster = this.#deps.membership.roster();
     if (roster === undefined) return;
     this.#gossip.setRoster(roster);
-    const address = roster.byId.get(this.#parts.membership.own.id)?.address;
+    const address = roster.byId.get(this.#deps.membership.own.id)?.address;
     if (address === this.#socket?.address) return;
     this.#close();
     if (address !== undefined) this.#open(address);
@@ -108,7 +108,7 @@ export class GossipServer {
   /** @returns when the next is due: a period after this one was, not after it was done */
   #round(dueMs: number): number {
     const nowMs = bootClockMs();
-    this.#send(this.#gossip.tick(this.#parts.sample(nowMs), nowMs));
+    this.#send(this.#gossip.tick(this.#deps.sample(nowMs), nowMs));
     const { periodMs } = this.#gossip.plan;
     return Math.max(dueMs + periodMs, nowMs + periodMs / 2);
   }
@@ -128,10 +128,10 @@ export class GossipServer {
     if (datagram === undefined) return false;
     const { outgoing, refused } = this.#gossip.receive(datagram.bytes, nowMs, datagram.arrivedMs);
     if (refused !== undefined) {
-      const member = this.#parts.membership.roster()?.byId.get(refused.from ?? -1);
+      const member = this.#deps.membership.roster()?.byId.get(refused.from ?? -1);
       const who = member === undefined ? socket.sender() : `${member.name} (by ${socket.sender()})`;
       const line = this.#refusals.note(refused.reason, who, nowMs);
-      if (line !== undefined) this.#parts.say(line);
+      if (line !== undefined) this.#deps.say(line);
     }
     this.#send(outgoing);
     return true;
@@ -150,7 +150,7 @@ export class GossipServer {
   /** Gossip does without, and says so once. */
   #failed(error: unknown): void {
     const failure = error instanceof Error ? error.message : String(error);
-    if (this.#failure !== failure) this.#parts.say(`gossip: ${failure}`);
+    if (this.#failure !== failure) this.#deps.say(`gossip: ${failure}`);
     this.#failure = failure;
   }
 }

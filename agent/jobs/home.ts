@@ -23,7 +23,7 @@ export type Placer = (
   options: { signal: AbortSignal; command?: string; waits?: (line: string) => void },
 ) => Promise<Place>;
 
-export type HomeParts = {
+export type HomeDeps = {
   /** Our own name. */
   node: string;
   host: JobHost;
@@ -45,10 +45,10 @@ const placesTried = 3;
 
 /** Commands of this machine's users: placed, sent there, and what they say sent back. */
 export class JobHome {
-  readonly #parts: HomeParts;
+  readonly #deps: HomeDeps;
 
-  constructor(parts: HomeParts) {
-    this.#parts = parts;
+  constructor(deps: HomeDeps) {
+    this.#deps = deps;
   }
 
   /** A connection of mexec whose first frame is this request; the process is its next. */
@@ -86,7 +86,7 @@ export class JobHome {
 
   /** Sends a job to the place that it got. Undefined: the listener has been told that it is lost. */
   async start(place: StartedPlace, job: JobWords, listener: JobListener): Promise<JobPort | undefined> {
-    const { host, node } = this.#parts;
+    const { host, node } = this.#deps;
     const { owner, spec, bytes } = job;
     if (place.kind === "home")
       return host.start(owner, spec, bytes, node, place.place, (type, payload) => {
@@ -94,7 +94,7 @@ export class JobHome {
         else listener.frame(type, payload);
       });
     try {
-      return await sendJob(this.#parts.peers, place, job, listener);
+      return await sendJob(this.#deps.peers, place, job, listener);
     } catch (error) {
       place.end();
       listener.lost(error instanceof Error ? error.message : String(error));
@@ -105,12 +105,12 @@ export class JobHome {
   /** Names of the nodes to choose from; null: every one. Undefined: a refusal, which has been said. */
   #names(connection: LocalConnection, { nodes, exclude }: RunRequest): readonly string[] | null | undefined {
     try {
-      const members = this.#parts.members();
+      const members = this.#deps.members();
       if (nodes === undefined && exclude.length === 0) return null;
       const names =
         nodes === undefined
           ? members.map(({ name }) => name)
-          : namesInRange(nodes, members, this.#parts.allMembers());
+          : namesInRange(nodes, members, this.#deps.allMembers());
       return names.filter((name) => !exclude.includes(name));
     } catch (error) {
       if (!(error instanceof MemberRangeError)) throw error;
@@ -120,7 +120,7 @@ export class JobHome {
   }
 
   #allNames(names: readonly string[] | null): readonly string[] {
-    return names ?? this.#parts.members().flatMap(({ role, name }) => (role === "node" ? [name] : []));
+    return names ?? this.#deps.members().flatMap(({ role, name }) => (role === "node" ? [name] : []));
   }
 
   #placementRequest(request: RunRequest, names: readonly string[] | null, uid: number): PlacementRequest {
@@ -142,7 +142,7 @@ export class JobHome {
   ): Promise<void> {
     const signal = abortOnClose(connection);
     const wanted = this.#placementRequest(request, names, connection.caller.uid);
-    const place = await orRefused(this.#parts.place(wanted, { signal }), { connection, signal });
+    const place = await orRefused(this.#deps.place(wanted, { signal }), { connection, signal });
     if (place === undefined) return;
     giveBack(place);
     connection.send(frame.text, `${place.why().join("\n")}\n`);
@@ -156,7 +156,7 @@ export class JobHome {
     names: readonly string[] | null,
     job: JobWords,
   ): Promise<void> {
-    const { isShared, node } = this.#parts;
+    const { isShared, node } = this.#deps;
     const { directory, command } = job.spec;
     if (names === null && !request.best && !isShared(directory)) {
       goHome(connection, `${directory} is a directory of this machine alone`);
@@ -167,7 +167,7 @@ export class JobHome {
     const name = request.command ?? nameOf(command);
     const learning: JobWords = {
       ...job,
-      ended: (peakMiB) => this.#parts.learn(job.owner.uid, name, peakMiB),
+      ended: (peakMiB) => this.#deps.learn(job.owner.uid, name, peakMiB),
     };
     const waits = (line: string): void => connection.send(frame.note, `mexec: ${line}\n`);
     for (let tried = 1; ; tried += 1) {
@@ -176,7 +176,7 @@ export class JobHome {
         command: name,
         ...(request.verbose ? { waits } : {}),
       };
-      const place = await orRefused(this.#parts.place(wanted, options), { connection, signal });
+      const place = await orRefused(this.#deps.place(wanted, options), { connection, signal });
       if (place === undefined) return;
       if (signal.aborted) {
         giveBack(place);
@@ -189,7 +189,7 @@ export class JobHome {
         return;
       }
       if (place.kind === "home") {
-        this.#parts.watchProcess(connection.caller.pid, place.place);
+        this.#deps.watchProcess(connection.caller.pid, place.place);
         goHome(connection, `${node} is the best place`);
         return;
       }

@@ -11,7 +11,7 @@ export type Owner = Omit<Caller, "pid">;
 /** The place that was promised to a job; `end` is called once. */
 export type HeldPlace = { usedMiB: number; end: () => void };
 
-export type HostParts = {
+export type HostDeps = {
   /** This node's name. */
   node: string;
   native: () => Native | undefined;
@@ -57,14 +57,14 @@ const jobFrameMost = 1 << 20;
 
 /** The jobs that run on this machine, whoever sent them. */
 export class JobHost {
-  readonly #parts: HostParts;
+  readonly #deps: HostDeps;
   readonly #running = new Map<number, Running>();
   /** Each ends a job that somebody else has sent. */
   readonly #guests = new Set<(reason: string) => void>();
   #last = 0;
 
-  constructor(parts: HostParts) {
-    this.#parts = parts;
+  constructor(deps: HostDeps) {
+    this.#deps = deps;
   }
 
   get count(): number {
@@ -113,14 +113,14 @@ export class JobHost {
 
   #begin(channel: Channel, { hello, from, spec, bytes, over }: Arrived): NativeJob | undefined {
     const { owner, reservation } = hello;
-    const refusal = this.#parts.refusal(owner.uid) ?? groupRefusal(owner);
+    const refusal = this.#deps.refusal(owner.uid) ?? groupRefusal(owner);
     if (refusal !== undefined) {
-      this.#parts.say(`refused a job of user ${owner.uid} from ${from.name}: ${refusal}`);
+      this.#deps.say(`refused a job of user ${owner.uid} from ${from.name}: ${refusal}`);
       channel.send(frame.error, Buffer.from(refusal));
       channel.end();
       return undefined;
     }
-    const place = this.#parts.claim(reservation, from.id);
+    const place = this.#deps.claim(reservation, from.id);
     if (place === undefined) {
       channel.destroy(noPlace);
       return undefined;
@@ -151,7 +151,7 @@ export class JobHost {
     place: HeldPlace | undefined,
     listener: (type: number, payload: Uint8Array) => void,
   ): NativeJob | undefined {
-    const { node, native, userName, nowMs } = this.#parts;
+    const { node, native, userName, nowMs } = this.#deps;
     const maker = native();
     if (maker === undefined) {
       place?.end();
@@ -199,7 +199,7 @@ export class JobHost {
   /** Sends a signal to a job. Returns why not, or undefined. */
   signal(number: number, signal: number, uid: number): string | undefined {
     const running = this.#running.get(number);
-    const id = `${this.#parts.node}:${number}`;
+    const id = `${this.#deps.node}:${number}`;
     if (running === undefined) return `there is no job ${id}`;
     const { record, job } = running;
     if (uid !== 0 && record.uid !== uid) return `job ${id} is ${record.user}'s, not yours`;

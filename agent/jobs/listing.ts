@@ -9,7 +9,7 @@ import type { Channel, Peers } from "../peers/channel.ts";
 import type { JobHost } from "./host.ts";
 import { MemberRangeError, namesInRange } from "./member-range.ts";
 
-export type ListingParts = {
+export type ListingDeps = {
   node: string;
   host: JobHost;
   peers: Peers;
@@ -30,16 +30,16 @@ const answerKind = 1;
 
 /** mps and mkill, on the machine whose user asks and on the nodes that are asked. */
 export class JobListing {
-  readonly #parts: ListingParts;
+  readonly #deps: ListingDeps;
 
-  constructor(parts: ListingParts) {
-    this.#parts = parts;
-    parts.peers.handle("jobs", (channel) => void this.#answerJobs(channel));
-    parts.peers.handle("kill", (channel, hello) => this.#answerKill(channel, hello));
+  constructor(deps: ListingDeps) {
+    this.#deps = deps;
+    deps.peers.handle("jobs", (channel) => void this.#answerJobs(channel));
+    deps.peers.handle("kill", (channel, hello) => this.#answerKill(channel, hello));
   }
 
   async list(connection: LocalConnection, request: LocalRequest): Promise<void> {
-    const { node, host, members, allMembers, nowMs } = this.#parts;
+    const { node, host, members, allMembers, nowMs } = this.#deps;
     const { uid } = connection.caller;
     let asked = members();
     try {
@@ -73,13 +73,13 @@ export class JobListing {
   }
 
   async kill(connection: LocalConnection, request: LocalRequest): Promise<void> {
-    const { node, host, members } = this.#parts;
+    const { node, host, members } = this.#deps;
     const { uid } = connection.caller;
     const job = textOf(request["job"]);
-    const parts = /^(?<name>.+):(?<number>\d{1,15})$/.exec(job)?.groups;
+    const deps = /^(?<name>.+):(?<number>\d{1,15})$/.exec(job)?.groups;
     const signal = typeof request["signal"] === "number" ? request["signal"] : 0;
-    const member = members().find(({ name }) => name === parts?.["name"]);
-    const number = Number(parts?.["number"]);
+    const member = members().find(({ name }) => name === deps?.["name"]);
+    const number = Number(deps?.["number"]);
     let refusal: string | undefined;
     if (member === undefined) refusal = `there is no job ${job} on a node that is heard from`;
     else if (!Number.isInteger(signal) || signal < 1 || signal > 64) refusal = `there is no signal ${signal}`;
@@ -96,7 +96,7 @@ export class JobListing {
   /** The text that a member answers; undefined: none in time. */
   #ask(member: Member, kind: string, hello: object): Promise<string | undefined> {
     const { promise, resolve } = Promise.withResolvers<string | undefined>();
-    void this.#parts.sleep(answerLimitMs).then(() => resolve(undefined));
+    void this.#deps.sleep(answerLimitMs).then(() => resolve(undefined));
     const opened = (channel: Channel): void => {
       channel.onMessage = (_kind, bytes) => {
         resolve(Buffer.from(bytes).toString());
@@ -105,18 +105,18 @@ export class JobListing {
       channel.onClose = () => resolve(undefined);
     };
     // Not waited for: to a node that is dead it takes longer than an answer may.
-    this.#parts.peers.open(member.id, kind, hello).then(opened, () => resolve(undefined));
+    this.#deps.peers.open(member.id, kind, hello).then(opened, () => resolve(undefined));
     return promise;
   }
 
   async #answerJobs(channel: Channel): Promise<void> {
-    channel.send(answerKind, Buffer.from(JSON.stringify(await this.#parts.host.list())));
+    channel.send(answerKind, Buffer.from(JSON.stringify(await this.#deps.host.list())));
     channel.end();
   }
 
   #answerKill(channel: Channel, bytes: Uint8Array): void {
     const hello = JSON.parse(Buffer.from(bytes).toString()) as Record<string, unknown>;
-    const refusal = this.#parts.host.signal(
+    const refusal = this.#deps.host.signal(
       Number(hello["number"]),
       Number(hello["signal"]),
       Number(hello["uid"]),

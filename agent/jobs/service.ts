@@ -7,7 +7,7 @@ import { JobHome, type Placer } from "./home.ts";
 import { type HeldPlace, JobHost } from "./host.ts";
 import { JobListing } from "./listing.ts";
 
-export type JobServiceParts = {
+export type JobServiceDeps = {
   /** This machine's name. */
   node: string;
   local: LocalServer;
@@ -34,14 +34,14 @@ export type JobServiceParts = {
 };
 
 /** Jobs of this machine's users, wherever they run, and of the others' that run here: answers to mexec, mps and mkill. */
-export function serveJobs(parts: JobServiceParts): JobHost {
-  const { node, local, peers, members, allMembers, place, learn, shared, say, nowMs, sleep } = parts;
+export function serveJobs(deps: JobServiceDeps): JobHost {
+  const { node, local, peers, members, allMembers, place, learn, shared, say, nowMs, sleep } = deps;
   const host = new JobHost({
     node,
     native: () => local.native,
-    claim: parts.claim,
-    refusal: parts.refusal,
-    userName: parts.userName,
+    claim: deps.claim,
+    refusal: deps.refusal,
+    userName: deps.userName,
     nowMs,
     say,
   });
@@ -56,7 +56,7 @@ export function serveJobs(parts: JobServiceParts): JobHost {
     members,
     allMembers,
     isShared,
-    watchProcess: parts.watchProcess,
+    watchProcess: deps.watchProcess,
   });
   const listing = new JobListing({ node, host, peers, members, allMembers, sleep, nowMs });
   peers.handle("job", (channel, hello, from) => host.take(channel, hello, from));

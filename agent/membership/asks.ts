@@ -1,13 +1,13 @@
 import type { Channel, Peers } from "../peers/channel.ts";
 import {
-  decodeAnswer,
+  decodeReply,
   decodeAsk,
   decodeRelease,
-  encodeAnswer,
+  encodeReply,
   encodeAsk,
   encodeRelease,
 } from "../placement/ask-codec.ts";
-import type { Answer, JobAsk } from "../placement/reserve.ts";
+import type { Reply, JobAsk } from "../placement/reserve.ts";
 
 /** Kinds of message on a channel `ask` (placement/ask-codec.ts). */
 const kinds = { ask: 1, answer: 2, release: 3 } as const;
@@ -21,47 +21,47 @@ const answerLimitMs = 1000;
 /** So long a conversation without questions goes on where there are too many members to be connected to all. */
 const idleLimitMs = 60_000;
 
-export type AskParts = {
+export type AskDeps = {
   peers: Peers;
   /** What this node answers; undefined: it knows its own load not yet. */
-  answer: (ask: JobAsk, from: number) => Answer | undefined;
+  answer: (ask: JobAsk, from: number) => Reply | undefined;
   release: (reservation: number, from: number) => void;
   /** Calls back after so long, and not at all once what it returns has been called. */
   later: (ms: number, callback: () => void) => () => void;
   nowMs: () => number;
 };
 
-type Asked = { resolve: (answer: Answer) => void; reject: (error: Error) => void };
+type Asked = { resolve: (answer: Reply) => void; reject: (error: Error) => void };
 
 /** One channel to a member, for all questions to it. */
 type Conversation = { channel: Promise<Channel>; asked: Map<number, Asked>; usedMs: number };
 
 /** Questions to other members whether they take a job, and the answers to theirs. */
 export class Asks {
-  readonly #parts: AskParts;
+  readonly #deps: AskDeps;
   readonly #conversations = new Map<number, Conversation>();
   #last = 0;
 
-  constructor(parts: AskParts) {
-    this.#parts = parts;
-    parts.peers.handle("ask", (channel, _hello, from) => {
+  constructor(deps: AskDeps) {
+    this.#deps = deps;
+    deps.peers.handle("ask", (channel, _hello, from) => {
       channel.awaited = false;
       channel.onMessage = (kind, bytes) => this.#heard(channel, from.id, kind, bytes);
     });
   }
 
   /** Rejects when the member cannot be reached or does not answer in time. */
-  async ask(member: number, ask: JobAsk): Promise<Answer> {
+  async ask(member: number, ask: JobAsk): Promise<Reply> {
     const conversation = this.#conversation(member);
     const { channel, asked } = conversation;
-    conversation.usedMs = this.#parts.nowMs();
+    conversation.usedMs = this.#deps.nowMs();
     this.#last = (this.#last + 1) >>> 0;
     const number = this.#last;
     const question = encodeAsk(number, ask);
-    const { promise, resolve, reject } = Promise.withResolvers<Answer>();
+    const { promise, resolve, reject } = Promise.withResolvers<Reply>();
     asked.set(number, { resolve, reject });
     const within = (ms: number, what: string): (() => void) =>
-      this.#parts.later(ms, () => reject(new Error(`no ${what} in time`)));
+      this.#deps.later(ms, () => reject(new Error(`no ${what} in time`)));
     let cancel = within(connectionLimitMs, "connection");
     const send = (opened: Channel): void => {
       if (!asked.has(number)) return;
@@ -91,7 +91,7 @@ export class Asks {
 
   /** A connection is given up only when nothing is open on it. */
   endIdle(): void {
-    const sinceMs = this.#parts.nowMs() - idleLimitMs;
+    const sinceMs = this.#deps.nowMs() - idleLimitMs;
     for (const [member, { channel, asked, usedMs }] of this.#conversations) {
       if (asked.size > 0 || usedMs > sinceMs) continue;
       // At once, as the next question needs another channel.
@@ -119,7 +119,7 @@ export class Asks {
       if (this.#conversations.get(member) === conversation) this.#conversations.delete(member);
       for (const { reject } of asked.values()) reject(error);
     };
-    const opened = this.#parts.peers.open(member, "ask", {}).then((channel) => {
+    const opened = this.#deps.peers.open(member, "ask", {}).then((channel) => {
       channel.awaited = false;
       channel.onMessage = (kind, bytes) => {
         this.#answered(member, asked, kind, bytes);
@@ -130,13 +130,13 @@ export class Asks {
       return channel;
     });
     opened.catch(over);
-    const conversation: Conversation = { channel: opened, asked, usedMs: this.#parts.nowMs() };
+    const conversation: Conversation = { channel: opened, asked, usedMs: this.#deps.nowMs() };
     this.#conversations.set(member, conversation);
     return conversation;
   }
 
   #answered(member: number, asked: Conversation["asked"], kind: number, bytes: Uint8Array): void {
-    const told = kind === kinds.answer ? decodeAnswer(bytes) : undefined;
+    const told = kind === kinds.answer ? decodeReply(bytes) : undefined;
     if (told === undefined) return;
     const waiting = asked.get(told.number);
     asked.delete(told.number);
@@ -148,14 +148,14 @@ export class Asks {
   #heard(channel: Channel, from: number, kind: number, bytes: Uint8Array): void {
     if (kind === kinds.release) {
       const reservation = decodeRelease(bytes);
-      if (reservation !== undefined) this.#parts.release(reservation, from);
+      if (reservation !== undefined) this.#deps.release(reservation, from);
       return;
     }
     const asked = kind === kinds.ask ? decodeAsk(bytes) : undefined;
     if (asked === undefined) return;
-    const answer = this.#parts.answer(asked.ask, from);
+    const answer = this.#deps.answer(asked.ask, from);
     // Silence would cost whoever asks its time limit.
     if (answer === undefined) channel.destroy("it does not know its own load yet");
-    else channel.send(kinds.answer, encodeAnswer(asked.number, answer));
+    else channel.send(kinds.answer, encodeReply(asked.number, answer));
   }
 }

@@ -20,7 +20,7 @@ import type { Peers } from "../peers/channel.ts";
 import { Placement } from "../placement/placement.ts";
 import type { RunningJob } from "../placement/reserve.ts";
 
-export type MemberParts = {
+export type MemberDeps = {
   members: Members;
   own: OwnIdentity;
   local: LocalServer;
@@ -44,7 +44,7 @@ const speedPauseMs = 20;
 
 /** Load, placement and jobs of one member, by its number: what is heard feeds what is decided. */
 export class ClusterMember {
-  readonly #parts: MemberParts;
+  readonly #deps: MemberDeps;
   readonly #asks: Asks;
   readonly #placement: Placement;
   readonly #sampler: LoadSampler;
@@ -57,9 +57,9 @@ export class ClusterMember {
   #lastMet = 0;
   #stopped = false;
 
-  constructor(parts: MemberParts) {
-    this.#parts = parts;
-    const { own, members, peers, local, shared, say } = parts;
+  constructor(deps: MemberDeps) {
+    this.#deps = deps;
+    const { own, members, peers, local, shared, say } = deps;
     const asks = new Asks({
       peers,
       answer: (ask, from) => this.#placement.answer(ask, from),
@@ -161,8 +161,8 @@ export class ClusterMember {
   }
 
   #startGossip(): void {
-    const { members, say } = this.#parts;
-    const { id, boot } = members.own ?? this.#parts.own;
+    const { members, say } = this.#deps;
+    const { id, boot } = members.own ?? this.#deps.own;
     const server = new GossipServer({
       membership: {
         own: { id, incarnation: boot },
@@ -181,7 +181,7 @@ export class ClusterMember {
 
   /** Another certificate is of another boot, as the head counts them: what was said before is not to be mistaken for it. */
   #identityChanged(): void {
-    const boot = this.#parts.members.own?.boot;
+    const boot = this.#deps.members.own?.boot;
     if (boot === undefined || boot === this.#gossip?.boot) return;
     this.#gossip?.server.stop({ leaving: false });
     this.#startGossip();
@@ -189,15 +189,15 @@ export class ClusterMember {
 
   /** A node that is drained at once does not wait for the jobs of others. */
   #endUnwanted(): void {
-    const own = this.#parts.members.byId(this.#parts.own.id);
+    const own = this.#deps.members.byId(this.#deps.own.id);
     if (own?.evicts === true) this.#host.endGuests(`${own.name} is drained`);
   }
 
   /** Those that have been heard of and may be there. */
   #alive(): Member[] {
-    return (this.#parts.members.current?.members ?? []).filter(({ id }) => {
+    return (this.#deps.members.current?.members ?? []).filter(({ id }) => {
       const state = this.#gossip?.server.table().state(id);
-      return id === this.#parts.own.id || state === "alive" || state === "suspect";
+      return id === this.#deps.own.id || state === "alive" || state === "suspect";
     });
   }
 
@@ -205,7 +205,7 @@ export class ClusterMember {
   #meet(): void {
     if (this.#stopped) return;
     const asks = this.#asks;
-    const { members, own } = this.#parts;
+    const { members, own } = this.#deps;
     if ((members.current?.members.length ?? 0) > meetMost) {
       asks.endIdle();
       return;
@@ -219,7 +219,7 @@ export class ClusterMember {
   }
 
   #refusal(uid: number): string | undefined {
-    const { members, own } = this.#parts;
+    const { members, own } = this.#deps;
     const rule = members.current?.users;
     if (!isClusterUser(uid, members.current))
       return `user ${uid} is none of the cluster's (${rule?.uidMin}-${rule?.uidMax})`;

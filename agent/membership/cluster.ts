@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { JobsReport } from "../../common/contract.ts";
 import { bootClockMs } from "../gossip/clock.ts";
-import { ClusterMember, type MemberParts } from "./cluster-member.ts";
+import { ClusterMember, type MemberDeps } from "./cluster-member.ts";
 import { LocalServer } from "../local/server.ts";
 import type { Members } from "./members.ts";
 import { Mesh } from "../peers/mesh.ts";
 
-export type ClusterParts = Pick<MemberParts, "shared" | "say"> & {
+export type ClusterDeps = Pick<MemberDeps, "shared" | "say"> & {
   members: Members;
   /** The native program, which is mexecd by another name. */
   program: string;
@@ -27,7 +27,7 @@ export type Cluster = {
  * This machine's part in the cluster: it tells its load and hears the others', takes their jobs and gives away its own. Begins when the members are known
  * and this one has its certificate; what is in the way of one part is said, and keeps no other from its work.
  */
-export function startCluster({ members, program, socket, shared, say }: ClusterParts): Cluster {
+export function startCluster({ members, program, socket, shared, say }: ClusterDeps): Cluster {
   const mesh = new Mesh({ members, say, nowMs: bootClockMs });
   const stop = new AbortController();
   const local = new LocalServer({

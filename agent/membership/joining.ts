@@ -1,12 +1,12 @@
 import { createHash, generateKeyPairSync, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { savePrivate } from "../session/credential.ts";
-import type { Answer, HeadClient } from "../session/head-client.ts";
+import type { HeadResponse, HeadClient } from "../session/head-client.ts";
 import type { Members, OwnIdentity } from "./members.ts";
-import type { CertificateAnswer, Membership } from "../../common/membership.ts";
+import type { CertificateResponse, Membership } from "../../common/membership.ts";
 import { readIdentity } from "../peers/verify.ts";
 
-export type JoiningParts = {
+export type JoiningDeps = {
   head: HeadClient;
   members: Members;
   /** Where the key of this boot is kept, for an agent that is started again: the head certifies one key for a credential. */
@@ -19,18 +19,18 @@ type KeyPair = { privateKey: string; publicKey: string };
 
 /** Gets this node's certificate and the list of members from the head, and both again when they have changed. */
 export class Joining {
-  readonly #parts: JoiningParts;
+  readonly #deps: JoiningDeps;
   #secret: string | undefined;
   #busy = false;
   #failure = "";
 
-  constructor(parts: JoiningParts) {
-    this.#parts = parts;
+  constructor(deps: JoiningDeps) {
+    this.#deps = deps;
   }
 
   /** Whatever could not be had now is asked for after the next report. `version`: undefined from a head that knows of no cluster. */
   async reported(secret: string, version: string | undefined): Promise<void> {
-    const { members, say } = this.#parts;
+    const { members, say } = this.#deps;
     const isCurrent = secret === this.#secret && version === members.current?.version;
     if (version === undefined || isCurrent || this.#busy) return;
     this.#busy = true;
@@ -48,10 +48,10 @@ export class Joining {
   }
 
   async #identify(secret: string): Promise<void> {
-    const { head, members, say } = this.#parts;
+    const { head, members, say } = this.#deps;
     const { privateKey, publicKey } = this.#openKey(secret);
     const answer = await head.post("/certificate", secret, { publicKey });
-    const { certificate, authority } = parsed(answer, "/certificate") as CertificateAnswer;
+    const { certificate, authority } = parsed(answer, "/certificate") as CertificateResponse;
     const identity = readIdentity(new X509Certificate(certificate).subjectAltName);
     if (identity === undefined) throw new Error("the head's certificate names no member");
     const own: OwnIdentity = { ...identity, certificate, key: privateKey, authority };
@@ -61,7 +61,7 @@ export class Joining {
   }
 
   async #learnMembers(secret: string): Promise<void> {
-    const { head, members, say } = this.#parts;
+    const { head, members, say } = this.#deps;
     const membership = parsed(await head.get("/members", secret), "/members") as Membership;
     const before = members.current?.members.length;
     members.update(membership);
@@ -69,7 +69,7 @@ export class Joining {
   }
 
   #openKey(secret: string): KeyPair {
-    const { keyFile, say } = this.#parts;
+    const { keyFile, say } = this.#deps;
     const credential = createHash("sha256").update(secret).digest("hex");
     const kept = readKept(keyFile);
     if (kept?.credential === credential) return kept;
@@ -87,7 +87,7 @@ export class Joining {
   }
 }
 
-function parsed({ status, body }: Answer, path: string): unknown {
+function parsed({ status, body }: HeadResponse, path: string): unknown {
   if (status !== 200) throw new Error(`the head answers ${path} with HTTP status ${status}`);
   return JSON.parse(body);
 }

@@ -2,7 +2,7 @@ import type { JobsReport, RebootWhen } from "../../common/contract.ts";
 import type { Members } from "./members.ts";
 import { shortText } from "../probes/short-text.ts";
 
-export type RebootOrderParts = {
+export type RebootOrderDeps = {
   members: Members;
   /** Undefined until this node has joined. */
   jobs: () => JobsReport | undefined;
@@ -13,19 +13,19 @@ export type RebootOrderParts = {
 
 /** Drains this node for as long as the head orders a reboot, and reboots it when no job is left that would end by it. */
 export class RebootOrder {
-  readonly #parts: RebootOrderParts;
+  readonly #deps: RebootOrderDeps;
   #when: RebootWhen | undefined;
   #wasDue = false;
   #begun = false;
   #fault: string | undefined;
 
-  constructor(parts: RebootOrderParts) {
-    this.#parts = parts;
+  constructor(deps: RebootOrderDeps) {
+    this.#deps = deps;
   }
 
   /** For the head: the node's jobs, and what an order waits for. */
   report = (): JobsReport | undefined => {
-    const jobs = this.#parts.jobs();
+    const jobs = this.#deps.jobs();
     if (jobs === undefined || this.#when === undefined) return jobs;
     const fault = this.#fault === undefined ? {} : { fault: this.#fault };
     return { ...jobs, reboot: { jobsLeft: this.#jobsLeft(), ...fault } };
@@ -38,14 +38,14 @@ export class RebootOrder {
   async heard(when: RebootWhen | undefined): Promise<void> {
     if (when !== this.#when) {
       this.#when = when;
-      this.#parts.members.drainOwn(when && { evicts: when === "now" });
+      this.#deps.members.drainOwn(when && { evicts: when === "now" });
     }
     const wasDue = this.#wasDue;
     this.#wasDue = when !== undefined && this.#jobsLeft() === 0;
     if (!wasDue || !this.#wasDue || this.#begun) return;
     this.#begun = true;
     try {
-      await this.#parts.reboot();
+      await this.#deps.reboot();
       this.#fault = undefined;
     } catch (error) {
       this.#fault = shortText(error instanceof Error ? error.message : String(error));
@@ -55,7 +55,7 @@ export class RebootOrder {
 
   /** `now` waits for none: one that hangs in the kernel may be the very reason. */
   #jobsLeft(): number {
-    const { jobs, ownJobs } = this.#parts;
+    const { jobs, ownJobs } = this.#deps;
     return this.#when === "now" ? 0 : (jobs()?.guests ?? 0) + ownJobs();
   }
 }

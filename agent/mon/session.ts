@@ -7,7 +7,7 @@ import type { Source } from "./source.ts";
 import { beginningAt, type Field, press, type View } from "./view.ts";
 
 /** What a session needs of the terminal and of the clock. */
-export type Surroundings = {
+export type SessionContext = {
   source: Source;
   capabilities: Capabilities;
   size: () => { width: number; height: number };
@@ -17,7 +17,7 @@ export type Surroundings = {
 
 /** One user looking: keys and samples go in, pictures come out. */
 export class Session {
-  readonly #around: Surroundings;
+  readonly #around: SessionContext;
   #view: View;
   #startAt: number | undefined;
   #field: Field = { ids: [], perBand: 1, perPage: 1, lines: 0, linesPerPage: 1 };
@@ -27,7 +27,7 @@ export class Session {
   #asking = false;
   #trouble: string | undefined;
 
-  constructor(around: Surroundings, view: View, startAt: number | undefined) {
+  constructor(around: SessionContext, view: View, startAt: number | undefined) {
     this.#around = around;
     this.#view = view;
     this.#startAt = startAt;

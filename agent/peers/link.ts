@@ -9,7 +9,7 @@ import { Mux } from "./mux.ts";
 /** A connection without channels is given up by the side that dialled it after this long. */
 const idleLimitMs = 120_000;
 
-export type LinkParts = {
+export type LinkDeps = {
   socket: TLSSocket;
   member: Member;
   dialled: boolean;
@@ -27,7 +27,7 @@ export class Link {
   readonly boot: number;
   /** Resolves when the other side has taken this one's certificate. */
   readonly welcomed: Promise<void>;
-  readonly #parts: LinkParts;
+  readonly #deps: LinkDeps;
   readonly #mux: Mux;
   readonly #keepAlive: KeepAlive;
   readonly #welcome = Promise.withResolvers<void>();
@@ -38,11 +38,11 @@ export class Link {
   #retiring = false;
   #retired = false;
 
-  constructor(parts: LinkParts) {
-    const { socket, member, dialled, nowMs } = parts;
-    this.#parts = parts;
+  constructor(deps: LinkDeps) {
+    const { socket, member, dialled, nowMs } = deps;
+    this.#deps = deps;
     this.member = member;
-    this.boot = parts.boot;
+    this.boot = deps.boot;
     this.#usedMs = nowMs();
     this.#keepAlive = new KeepAlive(nowMs(), () => acknowledgedAgoMs(socket));
     this.welcomed = this.#welcome.promise;
@@ -51,7 +51,7 @@ export class Link {
       peer: member,
       dialled,
       transport: { write: (header, payload) => this.#write(header, payload) },
-      opened: (kind, channel, hello) => parts.opened(kind, channel, hello, member),
+      opened: (kind, channel, hello) => deps.opened(kind, channel, hello, member),
       control: (frame) => this.#control(frame),
     });
     socket.setNoDelay(true);
@@ -68,7 +68,7 @@ export class Link {
   }
 
   open(kind: string, hello: Uint8Array): Channel {
-    this.#usedMs = this.#parts.nowMs();
+    this.#usedMs = this.#deps.nowMs();
     return this.#mux.open(kind, hello);
   }
 
@@ -80,7 +80,7 @@ export class Link {
       this.end(`the connection to ${this.member.name} was idle`);
       return;
     }
-    if (this.#parts.dialled && !this.#retiring && nowMs - this.#usedMs > idleLimitMs) {
+    if (this.#deps.dialled && !this.#retiring && nowMs - this.#usedMs > idleLimitMs) {
       this.#retiring = true;
       this.#mux.control(frameType.retire);
     }
@@ -95,13 +95,13 @@ export class Link {
     const error = new Error(reason);
     this.#welcome.reject(error);
     this.#mux.die(error);
-    this.#parts.socket.destroy();
-    this.#parts.over(error);
+    this.#deps.socket.destroy();
+    this.#deps.over(error);
   }
 
   /** All that is said in one turn goes in one write. */
   #write(header: Buffer, payload?: Uint8Array): boolean {
-    const { socket } = this.#parts;
+    const { socket } = this.#deps;
     if (!this.#corked) {
       this.#corked = true;
       socket.cork();
@@ -115,7 +115,7 @@ export class Link {
   }
 
   #received(chunk: Buffer): void {
-    this.#keepAlive.heard(this.#parts.nowMs());
+    this.#keepAlive.heard(this.#deps.nowMs());
     try {
       this.#mux.received(chunk);
     } catch (error) {

@@ -20,7 +20,7 @@ const handshakeLimitMs = 10_000;
 const listenAgainMs = 5000;
 
 /** Connections whose other side has not proved who it is. */
-const strangerLimit = 128;
+const unknownMachineLimit = 128;
 
 export type MeshMembers = KnownMembers & {
   own: { id: number; certificate: string; key: string; authority: string } | undefined;
@@ -28,7 +28,7 @@ export type MeshMembers = KnownMembers & {
   onChange: (listener: () => void) => () => void;
 };
 
-export type MeshParts = {
+export type MeshDeps = {
   members: MeshMembers;
   /** Default: peerPort. */
   port?: number;
@@ -38,7 +38,7 @@ export type MeshParts = {
 
 /** Everybody else in the cluster, by TLS 1.3: both sides prove themselves, one connection serves all channels of a pair. */
 export class Mesh implements Peers {
-  readonly #parts: MeshParts;
+  readonly #deps: MeshDeps;
   readonly #port: number;
   readonly #refusals: Refusals;
   readonly #handlers = new Map<string, ChannelHandler>();
@@ -51,15 +51,15 @@ export class Mesh implements Peers {
   #timer: NodeJS.Timeout | undefined;
   #listenTimer: NodeJS.Timeout | undefined;
 
-  constructor(parts: MeshParts) {
-    this.#parts = parts;
-    this.#port = parts.port ?? peerPort;
-    this.#refusals = new Refusals(parts.say);
+  constructor(deps: MeshDeps) {
+    this.#deps = deps;
+    this.#port = deps.port ?? peerPort;
+    this.#refusals = new Refusals(deps.say);
   }
 
   /** Listens as soon as this member has its certificate, at its address only. */
   start(): void {
-    this.#unsubscribe = this.#parts.members.onChange(() => this.#membersChanged());
+    this.#unsubscribe = this.#deps.members.onChange(() => this.#membersChanged());
     this.#timer = setInterval(() => this.#check(), checkIntervalMs);
     this.#membersChanged();
   }
@@ -100,7 +100,7 @@ export class Mesh implements Peers {
   }
 
   async #dial(memberId: number): Promise<Link> {
-    const { members, nowMs } = this.#parts;
+    const { members, nowMs } = this.#deps;
     const { own } = members;
     const member = members.byId(memberId);
     if (member === undefined) throw new Error(`there is no member ${memberId}`);
@@ -137,7 +137,7 @@ export class Mesh implements Peers {
 
   /** Checks who it is. A text: why not. */
   #admit(socket: TLSSocket, dialled: boolean, wanted?: Member): Link | string {
-    const { members, nowMs } = this.#parts;
+    const { members, nowMs } = this.#deps;
     const claim = readIdentity(socket.getPeerX509Certificate()?.subjectAltName);
     const member = admission(claim, members);
     if ("refused" in member) return member.refused;
@@ -164,7 +164,7 @@ export class Mesh implements Peers {
   }
 
   #accept(socket: TLSSocket): void {
-    const { nowMs } = this.#parts;
+    const { nowMs } = this.#deps;
     const address = socket.remoteAddress ?? "somebody";
     const reason = socket.authorized ? this.#admit(socket, false) : unauthorizedText(socket);
     if (typeof reason !== "string") return;
@@ -179,10 +179,10 @@ export class Mesh implements Peers {
   }
 
   #membersChanged(): void {
-    const { own } = this.#parts.members;
+    const { own } = this.#deps.members;
     this.#endSuperseded();
     if (own === undefined) return;
-    const address = this.#parts.members.byId(own.id)?.address;
+    const address = this.#deps.members.byId(own.id)?.address;
     const identity = `${address} ${own.certificate} ${own.authority}`;
     if (address === undefined || identity === this.#identity) return;
     this.#identity = identity;
@@ -191,7 +191,7 @@ export class Mesh implements Peers {
   }
 
   #listen(address: string, own: ReturnType<typeof secrets>): void {
-    const { say, nowMs } = this.#parts;
+    const { say, nowMs } = this.#deps;
     clearTimeout(this.#listenTimer);
     // Whoever shows no good certificate is let through to where it is refused with a word in the log.
     const server = createServer({
@@ -202,7 +202,7 @@ export class Mesh implements Peers {
       handshakeTimeout: handshakeLimitMs,
     });
     server.on("connection", (socket) => {
-      if (this.#strangers.size >= strangerLimit) socket.destroy();
+      if (this.#strangers.size >= unknownMachineLimit) socket.destroy();
       this.#strangers.add(socket);
       socket.once("close", () => this.#strangers.delete(socket));
     });
@@ -228,7 +228,7 @@ export class Mesh implements Peers {
 
   /** Of members that are no more, and of boots that are over. */
   #endSuperseded(): void {
-    const { members } = this.#parts;
+    const { members } = this.#deps;
     for (const link of this.#all()) {
       const { member, boot } = link;
       if (members.byId(member.id)?.name !== member.name) link.end(`${member.name} is not a member any more`);
@@ -237,7 +237,7 @@ export class Mesh implements Peers {
   }
 
   #check(): void {
-    const nowMs = this.#parts.nowMs();
+    const nowMs = this.#deps.nowMs();
     for (const link of this.#all()) link.check(nowMs);
   }
 

@@ -15,7 +15,7 @@ const messageCost = 16;
 
 type Piece = { kind: number; bytes: Uint8Array; at: number };
 
-export type ChannelParts = {
+export type ChannelDeps = {
   number: number;
   kind: string;
   peer: Member;
@@ -31,7 +31,7 @@ export class MuxChannel implements Channel {
   readonly kind: string;
   awaited = true;
   onDrain: (() => void) | undefined;
-  readonly #parts: ChannelParts;
+  readonly #deps: ChannelDeps;
   #onMessage: Channel["onMessage"];
   #onClose: Channel["onClose"];
   /** To be sent. */
@@ -54,10 +54,10 @@ export class MuxChannel implements Channel {
   #isClosed = false;
   #closedWith: { error?: Error } | undefined;
 
-  constructor(parts: ChannelParts) {
-    this.#parts = parts;
-    this.peer = parts.peer;
-    this.kind = parts.kind;
+  constructor(deps: ChannelDeps) {
+    this.#deps = deps;
+    this.peer = deps.peer;
+    this.kind = deps.kind;
   }
 
   get onMessage(): Channel["onMessage"] {
@@ -105,7 +105,7 @@ export class MuxChannel implements Channel {
   destroy(reason: string): void {
     if (this.#isClosed) return;
     const why = Buffer.from(reason);
-    this.#parts.write(frameHeader(frameType.reset, this.#parts.number, 0, why.length), why);
+    this.#deps.write(frameHeader(frameType.reset, this.#deps.number, 0, why.length), why);
     this.#inbox = [];
     this.closed(new Error(reason));
   }
@@ -159,15 +159,15 @@ export class MuxChannel implements Channel {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#queue = [];
-    this.#parts.forget();
+    this.#deps.forget();
     this.#closedWith = error === undefined ? {} : { error };
     this.#deliver();
   }
 
   #flush(): void {
     for (let [piece] = this.#queue; piece !== undefined && this.#credit > 0; [piece] = this.#queue) {
-      if (this.#parts.isFull()) {
-        this.#parts.wait(this);
+      if (this.#deps.isFull()) {
+        this.#deps.wait(this);
         return;
       }
       this.#write(piece);
@@ -183,9 +183,9 @@ export class MuxChannel implements Channel {
     this.#credit -= payload.length + messageCost;
     if (last) this.#queue.shift();
     else piece.at = end;
-    const { number } = this.#parts;
+    const { number } = this.#deps;
     const type = last ? frameType.message : frameType.part;
-    this.#parts.write(frameHeader(type, number, last ? kind : 0, payload.length), payload);
+    this.#deps.write(frameHeader(type, number, last ? kind : 0, payload.length), payload);
   }
 
   /** Nothing waits any more. */
@@ -193,7 +193,7 @@ export class MuxChannel implements Channel {
     if (this.#queue.length > 0) return;
     if (this.#ended && !this.#endSent) {
       this.#endSent = true;
-      this.#parts.write(frameHeader(frameType.end, this.#parts.number));
+      this.#deps.write(frameHeader(frameType.end, this.#deps.number));
       this.#closeWhenOver();
     } else if (this.#stuffed) {
       this.#stuffed = false;
@@ -228,7 +228,7 @@ export class MuxChannel implements Channel {
     credit.writeUInt32LE(this.#toGrant, 0);
     this.#granted += this.#toGrant;
     this.#toGrant = 0;
-    this.#parts.write(frameHeader(frameType.credit, this.#parts.number, 0, 4), credit);
+    this.#deps.write(frameHeader(frameType.credit, this.#deps.number, 0, 4), credit);
   }
 
   #closeWhenOver(): void {

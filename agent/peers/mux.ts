@@ -9,7 +9,7 @@ const lastChannel = 0xffff_fff0;
 /** Channels that the other side may have open at once. */
 const channelLimit = 10_000;
 
-export type MuxParts = {
+export type MuxDeps = {
   peer: Member;
   /** The dialling side. */
   dialled: boolean;
@@ -22,7 +22,7 @@ export type MuxParts = {
 
 /** Many channels over one connection, which it neither makes nor ends. */
 export class Mux {
-  readonly #parts: MuxParts;
+  readonly #deps: MuxDeps;
   readonly #reader = new FrameReader();
   readonly #channels = new Map<number, MuxChannel>();
   /** Channels with something to send, in turn. */
@@ -32,9 +32,9 @@ export class Mux {
   #full = false;
   #dead: Error | undefined;
 
-  constructor(parts: MuxParts) {
-    this.#parts = parts;
-    this.#next = parts.dialled ? 1 : 2;
+  constructor(deps: MuxDeps) {
+    this.#deps = deps;
+    this.#next = deps.dialled ? 1 : 2;
   }
 
   /** Open channels. */
@@ -95,7 +95,7 @@ export class Mux {
     const channel = new MuxChannel({
       number,
       kind,
-      peer: this.#parts.peer,
+      peer: this.#deps.peer,
       write: (header, payload) => this.#write(header, payload),
       isFull: () => this.#full,
       wait: (waiting) => this.#waiting.add(waiting),
@@ -109,13 +109,13 @@ export class Mux {
   }
 
   #write(header: Buffer, payload?: Uint8Array): void {
-    if (this.#dead === undefined && !this.#parts.transport.write(header, payload)) this.#full = true;
+    if (this.#dead === undefined && !this.#deps.transport.write(header, payload)) this.#full = true;
   }
 
   #take(frame: Frame): void {
     if (this.#dead !== undefined) return;
     if (frame.channel === 0) {
-      this.#parts.control(frame);
+      this.#deps.control(frame);
       return;
     }
     if (frame.type === frameType.open) {
@@ -148,7 +148,7 @@ export class Mux {
   }
 
   #takeOpen({ channel: number, kind: nameLength, payload }: Frame): void {
-    const theirs = number % 2 === (this.#parts.dialled ? 0 : 1);
+    const theirs = number % 2 === (this.#deps.dialled ? 0 : 1);
     if (!theirs || number <= this.#newestOfPeer || nameLength > payload.length)
       throw new PeerFrameError(`channel ${number} cannot be opened`);
     this.#newestOfPeer = number;
@@ -156,7 +156,7 @@ export class Mux {
     const kind = payload.toString("utf8", 0, nameLength);
     const channel = this.#add(number, kind);
     try {
-      this.#parts.opened(kind, channel, payload.subarray(nameLength));
+      this.#deps.opened(kind, channel, payload.subarray(nameLength));
     } catch (error) {
       channel.destroy(error instanceof Error ? error.message : String(error));
     }

@@ -1,6 +1,6 @@
 import type { Estimate } from "./estimate.ts";
 import type { Refusal } from "./request.ts";
-import type { Answer, JobAsk } from "./reserve.ts";
+import type { Reply, JobAsk } from "./reserve.ts";
 
 /**
  * Messages of a channel of kind `ask`, little-endian. One channel serves all questions of one member to another; `number` is the asker's.
@@ -40,7 +40,7 @@ export function decodeAsk(bytes: Uint8Array): { number: number; ask: JobAsk } | 
   };
 }
 
-export function encodeAnswer(number: number, answer: Answer): Uint8Array {
+export function encodeReply(number: number, answer: Reply): Uint8Array {
   const view = new DataView(new ArrayBuffer(answerBytes));
   const { estimate } = answer;
   view.setUint32(0, number, true);
@@ -57,7 +57,7 @@ export function encodeAnswer(number: number, answer: Answer): Uint8Array {
 }
 
 /** Undefined: not such a message, or of a node that cannot be. */
-export function decodeAnswer(bytes: Uint8Array): { number: number; answer: Answer } | undefined {
+export function decodeReply(bytes: Uint8Array): { number: number; answer: Reply } | undefined {
   if (bytes.length !== answerBytes) return undefined;
   const view = viewOf(bytes);
   const estimate: Estimate = {

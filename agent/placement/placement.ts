@@ -1,5 +1,5 @@
 import type { JobsReport, KnownLoad } from "../../common/contract.ts";
-import type { OwnJobsTold, Placed, PlacementMember, PlacementParts, PlaceOptions } from "./parts.ts";
+import type { LocalJobsReport, Placed, PlacementMember, PlacementDeps, PlaceOptions } from "./deps.ts";
 import {
   askedAtOnce,
   type Candidate,
@@ -14,12 +14,12 @@ import { CommandMemory } from "./command-memory.ts";
 import { type Estimate, fits, headroomMiB } from "./estimate.ts";
 import { InFlight } from "./in-flight.ts";
 import type { JobNeeds, PlacementRequest } from "./request.ts";
-import { type Answer, type Host, type JobAsk, Reservations, type RunningJob } from "./reserve.ts";
+import { type Reply, type Host, type JobAsk, Reservations, type RunningJob } from "./reserve.ts";
 import { costOf } from "./score.ts";
 import {
-  type Answers,
+  type Replies,
   homeReason,
-  type NodeAnswer,
+  type NodeReply,
   mayPass,
   nowhereText,
   type Outcome,
@@ -32,16 +32,16 @@ const lookedAt = 32;
 /** Nodes that a job is confined to are all looked at where they are a smaller share of the cluster: a draw from everybody has too few of them. */
 const drawnShare = 1 / 4;
 
-type ViewParts = Pick<PlacementParts, "own" | "members" | "member" | "load" | "some"> & {
+type ViewDeps = Pick<PlacementDeps, "own" | "members" | "member" | "load" | "some"> & {
   /** What this node is like now, by what it has promised. */
   estimate: (load: KnownLoad, nowMs: number) => Estimate;
 };
 
 /** The cluster as choices look at it. */
 class ClusterView {
-  readonly #parts: ViewParts;
+  readonly #parts: ViewDeps;
 
-  constructor(parts: ViewParts) {
+  constructor(parts: ViewDeps) {
     this.#parts = parts;
   }
 
@@ -97,7 +97,7 @@ const mostOfNode = 0.75;
 
 /** The placement of an agent: sends its own jobs away, and answers for the others'. */
 export class Placement {
-  readonly #parts: PlacementParts;
+  readonly #parts: PlacementDeps;
   readonly inFlight = new InFlight();
   readonly #reservations = new Reservations();
   readonly #memory = new CommandMemory();
@@ -108,7 +108,7 @@ export class Placement {
   /** Called right before loads are told, to look at what running jobs have taken. */
   onTold: () => void = () => undefined;
 
-  constructor(parts: PlacementParts) {
+  constructor(parts: PlacementDeps) {
     this.#parts = parts;
     const estimate = this.#reservations.estimate.bind(this.#reservations);
     this.#view = new ClusterView({ ...parts, estimate });
@@ -140,7 +140,7 @@ export class Placement {
   }
 
   /** What this node answers to another. */
-  answer(ask: JobAsk, from: number): Answer | undefined {
+  answer(ask: JobAsk, from: number): Reply | undefined {
     const host = this.#host();
     return host && this.#reservations.ask(ask, from, host, this.#parts.nowMs());
   }
@@ -182,7 +182,7 @@ export class Placement {
   }
 
   /** For gossip, called right before the free memory is read. */
-  ownJobs(): OwnJobsTold {
+  ownJobs(): LocalJobsReport {
     this.onTold();
     const { own, member, load, nowMs } = this.#parts;
     const counted = this.#reservations.told();
@@ -226,7 +226,7 @@ export class Placement {
 
   async #carryOut(request: PlacementRequest, choice: Choice): Promise<Placed> {
     const { decision, needs } = choice;
-    const answers = new Map<number, NodeAnswer>();
+    const answers = new Map<number, NodeReply>();
     if (decision.kind === "home") {
       const job = this.startOwn(needs);
       const end = this.inFlight.start(this.#parts.own, { ...needs, startedAtMs: this.#parts.nowMs() });
@@ -252,7 +252,7 @@ export class Placement {
     };
   }
 
-  #atHome(choice: Choice, answers: Answers, reason: string, started: HomeJob): Placed {
+  #atHome(choice: Choice, answers: Replies, reason: string, started: HomeJob): Placed {
     const outcome: Outcome = { answers, winner: { id: this.#parts.own, reason } };
     const { job } = started;
     const { end } = job;
@@ -263,7 +263,7 @@ export class Placement {
     return { kind: "home", job, why: () => whyTable(choice, outcome) };
   }
 
-  #elsewhere(choice: Choice, answers: Answers, winner: Winner): Placed {
+  #elsewhere(choice: Choice, answers: Replies, winner: Winner): Placed {
     const { candidate, reservation, end } = winner;
     const reason = `${candidate.name}: the least cost of those that agreed`;
     const outcome: Outcome = { answers, winner: { id: candidate.id, reason } };
@@ -281,7 +281,7 @@ export class Placement {
     { asked, home }: { asked: readonly Candidate[]; home: Candidate | undefined },
     ask: JobAsk,
     request: PlacementRequest,
-    answers: Map<number, NodeAnswer>,
+    answers: Map<number, NodeReply>,
   ): Promise<Winner | undefined> {
     const { own, nowMs } = this.#parts;
     const [first] = asked;
@@ -329,7 +329,7 @@ export class Placement {
   async #answerOf(
     candidate: Candidate,
     ask: JobAsk,
-    answers: Map<number, NodeAnswer>,
+    answers: Map<number, NodeReply>,
   ): Promise<Willing | undefined> {
     try {
       const answer = candidate.home
@@ -355,7 +355,7 @@ function willingHome(candidate: Candidate): Willing {
   return { candidate, answer: { kind: "accepted", reservation: 0, estimate: candidate.estimate } };
 }
 
-type Willing = { candidate: Candidate; answer: Answer & { kind: "accepted" } };
+type Willing = { candidate: Candidate; answer: Reply & { kind: "accepted" } };
 type HomeJob = { job: RunningJob; end: (nowMs: number) => void };
 /** `job`: at home it runs already. */
 type Winner = {
@@ -372,7 +372,7 @@ type Known = { member: PlacementMember | undefined; load: KnownLoad | undefined;
 function toldOf(
   { guests, own, owedMiB }: { guests: number; own: number; owedMiB: number },
   { member, load, leaving }: Known,
-): OwnJobsTold {
+): LocalJobsReport {
   const blocked = member?.guests !== true;
   const draining = leaving || member?.drained === true;
   const cores = load?.cores ?? 1;

@@ -13,7 +13,7 @@ import type { JobNeeds, Refusal } from "./request.ts";
 export type JobAsk = JobNeeds & { uid: number };
 
 /** `estimate`: what the node is like before this job, so that whoever asked several can compare. */
-export type Answer =
+export type Reply =
   | { kind: "accepted"; reservation: number; estimate: Estimate }
   | { kind: "refused"; refusal: Refusal; estimate: Estimate };
 
@@ -61,7 +61,7 @@ export class Reservations {
   #last = 0;
 
   /** A job that whoever asks may send within five seconds, or the reason why not. */
-  ask(ask: JobAsk, from: number, host: Host, nowMs: number): Answer {
+  ask(ask: JobAsk, from: number, host: Host, nowMs: number): Reply {
     this.#expire(nowMs);
     const estimate = this.estimate(host.load, nowMs);
     const refusal = this.#refusal(ask, host, estimate);

@@ -1,13 +1,13 @@
 import type { Choice } from "./choose.ts";
-import type { Answer } from "./reserve.ts";
+import type { Reply } from "./reserve.ts";
 import { passingRefusals, refusalText } from "./request.ts";
 
-export type NodeAnswer = Answer | { kind: "failed"; message: string };
-export type Answers = ReadonlyMap<number, NodeAnswer>;
+export type NodeReply = Reply | { kind: "failed"; message: string };
+export type Replies = ReadonlyMap<number, NodeReply>;
 
 /** What became of a choice: who answered what, and where the job went. */
 export type Outcome = {
-  answers: Answers;
+  answers: Replies;
   /** Absent: nowhere. */
   winner?: { id: number; reason: string };
 };
@@ -58,7 +58,7 @@ export function whyTable(choice: Choice, outcome: Outcome): string[] {
   ];
 }
 
-function answerText(answer: NodeAnswer | undefined): string {
+function answerText(answer: NodeReply | undefined): string {
   if (answer === undefined) return "";
   switch (answer.kind) {
     case "accepted":
@@ -90,7 +90,7 @@ export const homeReason = {
 } as const;
 
 /** Whether what kept nodes from taking the job may pass: refusals do sooner than a connection that failed. Undefined: it stays. */
-export function mayPass(choice: Choice, answers: Answers): "refusals" | "failures" | undefined {
+export function mayPass(choice: Choice, answers: Replies): "refusals" | "failures" | undefined {
   if (choice.decision.kind === "nowhere" && choice.decision.wait) return "refusals";
   const all = [...answers.values()];
   if (all.some((answer) => answer.kind === "refused" && passingRefusals.has(answer.refusal)))
@@ -99,7 +99,7 @@ export function mayPass(choice: Choice, answers: Answers): "refusals" | "failure
 }
 
 /** The three most telling reasons, each with a node. */
-export function nowhereText(choice: Choice, answers: Answers): string {
+export function nowhereText(choice: Choice, answers: Replies): string {
   const refused = [...answers].flatMap(([id, answer]) => {
     const name = choice.ranked.find((one) => one.id === id)?.name ?? String(id);
     if (answer.kind === "failed") return [`${name}: ${answer.message}`];

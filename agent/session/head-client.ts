@@ -13,9 +13,9 @@ export type HeadClient = {
    * aborts. Sent a second time when a kept connection turns out to be closed:
    * every request of the contract may be repeated.
    */
-  post: (path: string, secret: string, body: object, options?: PostOptions) => Promise<Answer>;
+  post: (path: string, secret: string, body: object, options?: PostOptions) => Promise<HeadResponse>;
   /** The same without a body to send. */
-  get: (path: string, secret: string, options?: PostOptions) => Promise<Answer>;
+  get: (path: string, secret: string, options?: PostOptions) => Promise<HeadResponse>;
   close: () => void;
 };
 
@@ -23,7 +23,7 @@ export type HeadClient = {
  * `newConnection`: this was the first request of its connection, so the head may be another than that of the request before. `members`: the version of the
  * list of members that the head told with it; `reboot`: its order.
  */
-export type Answer = {
+export type HeadResponse = {
   status: number;
   newConnection: boolean;
   body: string;
@@ -42,8 +42,13 @@ const bodyLimit = 64 << 20;
 export function connectHead(url: string): HeadClient {
   const agent = new Agent({ keepAlive: true, maxFreeSockets: 1 });
   const base = url.replace(/\/+$/, "");
-  const ask = async (path: string, secret: string, sent: Sent, options: PostOptions): Promise<Answer> => {
-    const send = (): Promise<Answer> => askOnce(agent, `${base}${path}`, secret, sent, options);
+  const ask = async (
+    path: string,
+    secret: string,
+    sent: Sent,
+    options: PostOptions,
+  ): Promise<HeadResponse> => {
+    const send = (): Promise<HeadResponse> => askOnce(agent, `${base}${path}`, secret, sent, options);
     try {
       return await send();
     } catch (error) {
@@ -70,8 +75,8 @@ function askOnce(
   secret: string,
   sent: Sent,
   { limitMs = defaultLimitMs, signal }: PostOptions,
-): Promise<Answer> {
-  const { promise, resolve, reject } = Promise.withResolvers<Answer>();
+): Promise<HeadResponse> {
+  const { promise, resolve, reject } = Promise.withResolvers<HeadResponse>();
   const outgoing = request(url, {
     agent,
     method: sent.method,

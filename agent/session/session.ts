@@ -1,17 +1,17 @@
 import { type AgentConfig, bondCheckMs, type PhaseReport, reportIntervalMs } from "../../common/contract.ts";
 import { type Credential, credentialRequest, openCredential, saveCredential } from "./credential.ts";
-import type { Answer, HeadClient } from "./head-client.ts";
+import type { HeadResponse, HeadClient } from "./head-client.ts";
 import { type Backoff, refusedBackoff, retryDelayMs, unansweredBackoff } from "./retry.ts";
 import { type Machine, Sampler } from "../probes/sampler.ts";
 
-export type SessionParts = {
+export type SessionDeps = {
   config: AgentConfig;
   credentialFile: string;
   head: HeadClient;
   machine: Machine;
   clock: SessionClock;
   /** Called after every report that the head took, with what proves this node. */
-  reported?: (secret: string, answer: Answer) => void;
+  reported?: (secret: string, answer: HeadResponse) => void;
   /** One plain line per event, for the journal. */
   say: (line: string) => void;
 };
@@ -38,7 +38,7 @@ export type SessionClock = {
  * from a backup that knows nothing of this boot.
  */
 export class Session {
-  readonly #parts: SessionParts;
+  readonly #deps: SessionDeps;
   readonly #signal: AbortSignal;
   readonly #sampler: Sampler;
   #credential: Credential;
@@ -48,17 +48,17 @@ export class Session {
   /** Whether the last answer was the first of its connection. */
   #newConnection = true;
 
-  constructor(parts: SessionParts, signal: AbortSignal) {
-    this.#parts = parts;
+  constructor(deps: SessionDeps, signal: AbortSignal) {
+    this.#deps = deps;
     this.#signal = signal;
-    this.#sampler = new Sampler(parts.machine);
-    this.#credential = openCredential(parts.credentialFile, parts.config.token);
+    this.#sampler = new Sampler(deps.machine);
+    this.#credential = openCredential(deps.credentialFile, deps.config.token);
     this.#save();
   }
 
   /** What the node can prove itself with now. */
   get #secret(): string {
-    return this.#credential.stage === "made" ? this.#parts.config.token : this.#credential.secret;
+    return this.#credential.stage === "made" ? this.#deps.config.token : this.#credential.secret;
   }
 
   /**
@@ -66,7 +66,7 @@ export class Session {
    * after a soft reboot, says `up` again.
    */
   async sayStopping(limitMs: number): Promise<void> {
-    const { head, clock, say } = this.#parts;
+    const { head, clock, say } = this.#deps;
     const body: PhaseReport = { phase: "stopping", uptimeSeconds: clock.uptimeSeconds() };
     try {
       const { status } = await head.post("/phase", this.#secret, body, { limitMs });
@@ -104,11 +104,11 @@ export class Session {
   }
 
   #phaseUp(): PhaseReport {
-    return { phase: "up", uptimeSeconds: this.#parts.clock.uptimeSeconds() };
+    return { phase: "up", uptimeSeconds: this.#deps.clock.uptimeSeconds() };
   }
 
   async #report(): Promise<boolean> {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const startedMs = clock.nowMs();
     const accepted = await this.#insist("/report", () =>
       this.#sampler.next(clock.nowMs(), clock.uptimeSeconds()),
@@ -123,7 +123,7 @@ export class Session {
 
   /** Until the next report is due, or a bond has changed. */
   async #sleepUntil(dueMs: number): Promise<void> {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     for (let leftMs = dueMs - clock.nowMs(); ; leftMs = dueMs - clock.nowMs()) {
       const napMs = this.#sampler.hasBonds ? Math.min(bondCheckMs, leftMs) : leftMs;
       await this.#sleep(Math.max(0, napMs));
@@ -145,13 +145,13 @@ export class Session {
   }
 
   async #post(path: string, body: object): Promise<"accepted" | "refused" | { failure: string }> {
-    const { head } = this.#parts;
+    const { head } = this.#deps;
     try {
       const answer = await head.post(path, this.#secret, body, { signal: this.#signal });
       const { status, newConnection } = answer;
       this.#newConnection = newConnection;
       if (status >= 200 && status < 300) {
-        if (path === "/report") this.#parts.reported?.(this.#secret, answer);
+        if (path === "/report") this.#deps.reported?.(this.#secret, answer);
         return "accepted";
       }
       // 404: the node is not in the inventory any more. It may be added again.
@@ -165,7 +165,7 @@ export class Session {
 
   async #refused(stage: Credential["stage"]): Promise<void> {
     this.#refusals += 1;
-    if (this.#refusals === 1) this.#parts.say(refusalText[stage]);
+    if (this.#refusals === 1) this.#deps.say(refusalText[stage]);
     if (stage !== "made") this.#advance("made");
     this.#sampler.notTaken();
     await this.#backOff(refusedBackoff, this.#refusals);
@@ -174,12 +174,12 @@ export class Session {
   #advance(stage: Credential["stage"], line?: string): void {
     this.#credential = { ...this.#credential, stage };
     this.#save();
-    if (line !== undefined) this.#parts.say(line);
+    if (line !== undefined) this.#deps.say(line);
   }
 
   /** An agent that cannot write to /run works all the same, as long as it lives. */
   #save(): void {
-    const { credentialFile, config, say } = this.#parts;
+    const { credentialFile, config, say } = this.#deps;
     try {
       saveCredential(credentialFile, config.token, this.#credential);
     } catch (error) {
@@ -190,25 +190,25 @@ export class Session {
   #unanswered(path: string, failure: string): void {
     this.#sampler.notTaken();
     if (this.#silentSinceMs !== undefined) return; // said so already
-    this.#silentSinceMs = this.#parts.clock.nowMs();
-    this.#parts.say(
-      `no good answer from the head to POST ${this.#parts.config.url}${path} (${failure}); trying on`,
+    this.#silentSinceMs = this.#deps.clock.nowMs();
+    this.#deps.say(
+      `no good answer from the head to POST ${this.#deps.config.url}${path} (${failure}); trying on`,
     );
   }
 
   #answered(): void {
     if (this.#silentSinceMs === undefined) return;
-    const seconds = Math.round((this.#parts.clock.nowMs() - this.#silentSinceMs) / 1000);
+    const seconds = Math.round((this.#deps.clock.nowMs() - this.#silentSinceMs) / 1000);
     this.#silentSinceMs = undefined;
-    this.#parts.say(`the head answers again, after ${seconds} s`);
+    this.#deps.say(`the head answers again, after ${seconds} s`);
   }
 
   async #backOff(backoff: Backoff, attempt: number): Promise<void> {
-    await this.#sleep(retryDelayMs(backoff, attempt, this.#parts.clock.chance()));
+    await this.#sleep(retryDelayMs(backoff, attempt, this.#deps.clock.chance()));
   }
 
   async #sleep(ms: number): Promise<void> {
-    await this.#parts.clock.sleep(ms, this.#signal);
+    await this.#deps.clock.sleep(ms, this.#signal);
   }
 }
 

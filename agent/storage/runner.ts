@@ -5,7 +5,7 @@ import type { Scene } from "./plan.ts";
 import type { Outcome } from "./report.ts";
 import { type Step, stepKey, stepSubject, stepText } from "./steps.ts";
 
-export type RunnerParts = {
+export type RunnerDeps = {
   config: Scene["config"];
   generation: string;
   observe: () => Promise<Observed>;
@@ -21,19 +21,19 @@ export type RunnerParts = {
 const mostRounds = 60;
 
 /** Looks, decides and does, until there is nothing more that can be done. Never throws for what a disk does. */
-export async function runStorage(parts: RunnerParts): Promise<Outcome> {
+export async function runStorage(deps: RunnerDeps): Promise<Outcome> {
   const failed = new Map<string, StorageRefusal>();
   const done: string[] = [];
   const created = new Set<string>();
-  let { config } = parts;
+  let { config } = deps;
   let patient = true;
   for (let round = 1; ; round++) {
-    const observed = await parts.observe();
-    const scene = { config, observed, generation: parts.generation, patient, failed: new Set(failed.keys()) };
+    const observed = await deps.observe();
+    const scene = { config, observed, generation: deps.generation, patient, failed: new Set(failed.keys()) };
     const plan = decide(scene);
     if (plan.steps.length === 0 && patient && plan.missing.length > 0) {
-      patient = !(await parts.waited());
-      if (!patient) parts.say(`goes on without: ${plan.missing.join("; ")}`);
+      patient = !(await deps.waited());
+      if (!patient) deps.say(`goes on without: ${plan.missing.join("; ")}`);
       round -= 1;
       continue;
     }
@@ -41,7 +41,7 @@ export async function runStorage(parts: RunnerParts): Promise<Outcome> {
       return { scene, refusals: [...plan.refusals, ...failed.values()], done, created };
     }
     for (const step of plan.steps) {
-      const ok = await attempt(step, observed, parts, failed);
+      const ok = await attempt(step, observed, deps, failed);
       if (step.kind === "wipe") {
         const { wipe, ...rest } = config;
         const left = (wipe?.disks ?? []).filter((disk) => disk !== step.identity);
@@ -60,7 +60,7 @@ export async function runStorage(parts: RunnerParts): Promise<Outcome> {
 async function attempt(
   step: Step,
   observed: Observed,
-  { execute, say }: RunnerParts,
+  { execute, say }: RunnerDeps,
   failed: Map<string, StorageRefusal>,
 ): Promise<boolean> {
   const text = stepText(step);

@@ -3,7 +3,7 @@ import { ErrorList, type Report } from "../inventory/validate/report.ts";
 import { AppError, type ValidationError } from "../lib/errors.ts";
 import type {
   AddNodesRequest,
-  ChangeAnswer,
+  ChangeResponse,
   ChangeResult,
   GroupRequest,
   UpdateNodesRequest,
@@ -25,23 +25,26 @@ import {
 /** Calls a service, directly or through the API. */
 type Send<Request> = (request: Request) => Promise<ChangeResult>;
 
-export function addNodesFromFlags(flags: AddNodesFlags, send: Send<AddNodesRequest>): Promise<ChangeAnswer> {
+export function addNodesFromFlags(
+  flags: AddNodesFlags,
+  send: Send<AddNodesRequest>,
+): Promise<ChangeResponse> {
   return submit((report) => parseAddNodes(flags, report), send, rejection.addNodes(flags.range));
 }
 
 export function updateNodesFromFlags(
   flags: UpdateNodesFlags,
   send: Send<UpdateNodesRequest>,
-): Promise<ChangeAnswer> {
+): Promise<ChangeResponse> {
   return submit((report) => parseUpdateNodes(flags, report), send, rejection.updateNodes(flags.range));
 }
 
-export function saveGroupFromFlags(flags: GroupFlags, send: Send<GroupRequest>): Promise<ChangeAnswer> {
+export function saveGroupFromFlags(flags: GroupFlags, send: Send<GroupRequest>): Promise<ChangeResponse> {
   return submit((report) => parseGroup(flags, report), send, rejection.group(flags.name));
 }
 
 /** Converts the outcome of a node or group service to the response and errors that the commands print. */
-export async function flagAnswer(result: Promise<ChangeResult>): Promise<ChangeAnswer> {
+export async function flagResponse(result: Promise<ChangeResult>): Promise<ChangeResponse> {
   const { dryRun, changed, unchanged, failed, lines } = await mapErrors(result, flagErrors);
   return {
     dryRun,
@@ -73,11 +76,11 @@ function submit<Request extends { dryRun?: boolean }>(
   parse: (report: Report) => Request,
   send: Send<Request>,
   rejected: string,
-): Promise<ChangeAnswer> {
+): Promise<ChangeResponse> {
   const syntax = new ErrorList();
   const request = parse(syntax.report);
   const errors = syntax.list();
-  return flagAnswer(
+  return flagResponse(
     errors.length === 0 ? send(request) : rejectWithAll(errors, send({ ...request, dryRun: true }), rejected),
   );
 }

@@ -1,12 +1,12 @@
 import { z } from "zod";
 import { AppError } from "../lib/errors.ts";
-import type { ApplyRequest, PlanRequest, RollbackRequest } from "../model/plan-answers.ts";
+import type { ApplyRequest, PlanRequest, RollbackRequest } from "../model/plan-responses.ts";
 import type {
   CollectImagesRequest,
   PromoteImageRequest,
   RemoveImageRequest,
   RollbackImageRequest,
-} from "../model/answers.ts";
+} from "../model/responses.ts";
 import type { JobRulesRequest } from "../model/job-rules.ts";
 import type { WipeDisksRequest } from "../model/wipe-orders.ts";
 import type { AddNodesFlags, GroupFlags, UpdateNodesFlags } from "./flag-requests.ts";

@@ -10,15 +10,15 @@ import {
 import type { Ipv4 } from "../lib/ipv4.ts";
 import type { Ipv6 } from "../lib/ipv6.ts";
 import type { Mac } from "../lib/mac.ts";
-import type * as answers from "../model/answers.ts";
+import type * as answers from "../model/responses.ts";
 import { loaderKinds } from "../model/arch.ts";
-import type { ChangeAnswer, ChangeResult } from "../model/change-requests.ts";
-import type { JobStandingsAnswer } from "../model/job-rules.ts";
+import type { ChangeResponse, ChangeResult } from "../model/change-requests.ts";
+import type { JobStatusResponse } from "../model/job-rules.ts";
 import type { RelayPort, Uuid } from "../model/machine-identity.ts";
 import { bootSteps } from "../model/phase.ts";
-import type { ClusterAnswer, HistoryAnswer, PlanAnswer } from "../model/plan-answers.ts";
+import type { ClusterResponse, HistoryResponse, PlanResponse } from "../model/plan-responses.ts";
 import { settingsSchema } from "../model/settings/schema.ts";
-import type { WipeDisksAnswer } from "../model/wipe-orders.ts";
+import type { WipeDisksResponse } from "../model/wipe-orders.ts";
 import { schemaFor } from "./schema-for.ts";
 
 // The fields are documented on the types in model/.
@@ -45,7 +45,7 @@ const uuid = branded<Uuid>(z.guid());
 
 // The head
 
-export const statusSchema = schemaFor<answers.StatusAnswer>()(
+export const statusSchema = schemaFor<answers.StatusResponse>()(
   z.strictObject({
     version: text,
     running: flag,
@@ -87,11 +87,11 @@ export const statusSchema = schemaFor<answers.StatusAnswer>()(
   }),
 );
 
-export const checkSchema = schemaFor<answers.CheckAnswer>()(
+export const checkSchema = schemaFor<answers.CheckResponse>()(
   z.strictObject({ faults: z.array(z.strictObject({ place: text, message: text })) }),
 );
 
-export const snapshotSchema = schemaFor<answers.SnapshotAnswer>()(z.strictObject({ file: text }));
+export const snapshotSchema = schemaFor<answers.SnapshotResponse>()(z.strictObject({ file: text }));
 
 // Jobs and disks
 
@@ -107,14 +107,14 @@ const nodeJobs = z.strictObject({
   reboot: rebootReportSchema.exactOptional(),
 });
 
-export const jobRulesSchema = schemaFor<JobStandingsAnswer>()(
+export const jobRulesSchema = schemaFor<JobStatusResponse>()(
   z.strictObject({
     running: flag,
     nodes: z.array(nodeJobs.extend({ name: text, phase, bootId: optionalNumber })),
   }),
 );
 
-export const wipeDisksSchema = schemaFor<WipeDisksAnswer>()(
+export const wipeDisksSchema = schemaFor<WipeDisksResponse>()(
   z.strictObject({ node: text, dryRun: flag, cancelled: flag, disks: z.array(diskContentSchema) }),
 );
 
@@ -138,7 +138,7 @@ const nodeSummary = {
   lastHeartbeatMs: optionalNumber,
 };
 
-export const nodeSchema = schemaFor<answers.NodeAnswer>()(
+export const nodeSchema = schemaFor<answers.NodeResponse>()(
   z.strictObject({
     ...nodeSummary,
     ...inheritable,
@@ -162,7 +162,7 @@ export const nodeSchema = schemaFor<answers.NodeAnswer>()(
   }),
 );
 
-export const briefNodeSchema = schemaFor<answers.BriefNodeAnswer>()(
+export const briefNodeSchema = schemaFor<answers.BriefNodeResponse>()(
   z.strictObject({
     ...nodeSummary,
     storage: optionalText,
@@ -178,14 +178,14 @@ export const briefNodeSchema = schemaFor<answers.BriefNodeAnswer>()(
   }),
 );
 
-export const nodeOriginsSchema = schemaFor<answers.NodeOriginsAnswer>()(
+export const nodeOriginsSchema = schemaFor<answers.NodeOriginsResponse>()(
   z.strictObject({
     name: text,
     values: z.array(z.strictObject({ place: text, value: z.unknown(), text, from: text })),
   }),
 );
 
-export const groupsSchema = schemaFor<answers.GroupsAnswer>()(
+export const groupsSchema = schemaFor<answers.GroupsResponse>()(
   z.strictObject({ groups: z.array(z.strictObject({ name: text, groups: optionalTexts, ...inheritable })) }),
 );
 
@@ -197,11 +197,11 @@ const changeFields = {
   lines: texts,
 };
 
-export const changeSchema = schemaFor<ChangeAnswer>()(z.strictObject(changeFields));
+export const changeSchema = schemaFor<ChangeResponse>()(z.strictObject(changeFields));
 
 // The cluster file and the history
 
-export const clusterSchema = schemaFor<ClusterAnswer>()(z.strictObject({ text }));
+export const clusterSchema = schemaFor<ClusterResponse>()(z.strictObject({ text }));
 
 const plannedChanges = z.array(
   z.strictObject({
@@ -218,7 +218,7 @@ export const changeResultSchema = schemaFor<ChangeResult>()(
   z.strictObject({ ...changeFields, changes: plannedChanges }),
 );
 
-export const planSchema = schemaFor<PlanAnswer>()(
+export const planSchema = schemaFor<PlanResponse>()(
   z.strictObject({
     hash: text,
     groups: plannedChanges,
@@ -230,7 +230,7 @@ export const planSchema = schemaFor<PlanAnswer>()(
   }),
 );
 
-export const historySchema = schemaFor<HistoryAnswer>()(
+export const historySchema = schemaFor<HistoryResponse>()(
   z.strictObject({
     changes: z.array(
       z.strictObject({ number, atMs: number, user: text, command: text, summary: text, lines: texts }),
@@ -240,7 +240,7 @@ export const historySchema = schemaFor<HistoryAnswer>()(
 
 // Images
 
-export const imagesSchema = schemaFor<answers.ImagesAnswer>()(
+export const imagesSchema = schemaFor<answers.ImagesResponse>()(
   z.strictObject({
     images: z.array(
       z.strictObject({
@@ -266,13 +266,13 @@ export const imagesSchema = schemaFor<answers.ImagesAnswer>()(
   }),
 );
 
-export const imageChangeSchema = schemaFor<answers.ImageChangeAnswer>()(
+export const imageChangeSchema = schemaFor<answers.ImageChangeResponse>()(
   z.strictObject({ dryRun: flag, lines: texts, changed: texts, freedBytes: number }),
 );
 
 // Boots
 
-export const leaseSchema = schemaFor<answers.LeaseAnswer>()(
+export const leaseSchema = schemaFor<answers.LeaseResponse>()(
   z.strictObject({
     ip: ipv4,
     client: text,
@@ -287,7 +287,7 @@ export const leaseSchema = schemaFor<answers.LeaseAnswer>()(
   }),
 );
 
-export const discoveredSchema = schemaFor<answers.DiscoveredAnswer>()(
+export const discoveredSchema = schemaFor<answers.DiscoveredResponse>()(
   z.strictObject({
     machines: z.array(
       z.strictObject({
@@ -314,7 +314,7 @@ const event = z.strictObject({
   text,
 });
 
-export const eventSchema = schemaFor<answers.EventAnswer>()(
+export const eventSchema = schemaFor<answers.EventResponse>()(
   z.discriminatedUnion("kind", [
     event.extend({
       kind: z.literal("offered"),
@@ -372,11 +372,11 @@ export const eventSchema = schemaFor<answers.EventAnswer>()(
   ]),
 );
 
-export const eventsSchema = schemaFor<answers.EventsAnswer>()(
+export const eventsSchema = schemaFor<answers.EventsResponse>()(
   z.strictObject({ events: z.array(eventSchema) }),
 );
 
-export const whySchema = schemaFor<answers.WhyAnswer>()(
+export const whySchema = schemaFor<answers.WhyResponse>()(
   z.strictObject({
     subject: text,
     phase,
@@ -397,7 +397,7 @@ export const whySchema = schemaFor<answers.WhyAnswer>()(
   }),
 );
 
-export const renderSchema = schemaFor<answers.RenderAnswer>()(
+export const renderSchema = schemaFor<answers.RenderResponse>()(
   z.strictObject({
     node: text,
     image: text,

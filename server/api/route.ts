@@ -1,6 +1,6 @@
 import { z } from "zod";
 import type { LazyList } from "../lib/lazy-list.ts";
-import type { EventAnswer } from "../model/answers.ts";
+import type { EventResponse } from "../model/responses.ts";
 import type { EventFeed } from "../services/events.ts";
 import type { Services } from "../services/services.ts";
 import type { Author } from "../store/history-store.ts";
@@ -23,7 +23,7 @@ type ListRoute<Request, Response, Item> = Definition<Request, Response, LazyList
   field: string;
 };
 
-type EventRoute<Request> = Definition<Request, EventAnswer, EventFeed> & { kind: "events" };
+type EventRoute<Request> = Definition<Request, EventResponse, EventFeed> & { kind: "events" };
 
 export type Route = JsonRoute<unknown, unknown> | ListRoute<unknown, unknown, unknown> | EventRoute<unknown>;
 
@@ -48,7 +48,7 @@ export function listRoute<Field extends string, Item, Request = undefined>({
 
 /** Defines a route that sends server-sent events. `response` describes the data of one event. */
 export function eventRoute<Request>(
-  definition: Definition<Request, EventAnswer, EventFeed>,
+  definition: Definition<Request, EventResponse, EventFeed>,
 ): EventRoute<Request> {
   return { kind: "events", ...definition };
 }

@@ -5,7 +5,7 @@ import * as changes from "../model/change-requests.ts";
 import { clusterFile } from "../services/cluster.ts";
 import {
   addNodesFromFlags,
-  flagAnswer,
+  flagResponse,
   saveGroupFromFlags,
   storedErrors,
   updateNodesFromFlags,
@@ -100,7 +100,7 @@ export const routes = {
   "DELETE /api/nodes": jsonRoute({
     request: changes.removeNodesSchema,
     response: responses.changeSchema,
-    handler: (request, { nodes, author }) => flagAnswer(nodes.remove(request, author)),
+    handler: (request, { nodes, author }) => flagResponse(nodes.remove(request, author)),
   }),
   "POST /api/groups": jsonRoute({
     request: requests.groupFlagsSchema,
@@ -117,7 +117,7 @@ export const routes = {
   "DELETE /api/groups": jsonRoute({
     request: changes.removeGroupSchema,
     response: responses.changeSchema,
-    handler: (request, { groups, author }) => flagAnswer(groups.remove(request, author)),
+    handler: (request, { groups, author }) => flagResponse(groups.remove(request, author)),
   }),
 
   // The cluster file and the history

@@ -6,12 +6,12 @@ import type { KeyedDigest } from "./keyed-digest.ts";
  * digits, and a seal that only a head with this key can have made for this node (HMAC-SHA-256, cut to 20 digits). So a
  * number says by itself that it was given out, and which of two is the newer: nothing has to be on a disk for that.
  */
-export type NumberParts = { sequence: number; random: string };
+export type BootNumberFields = { sequence: number; random: string };
 
 const form = /^(?<body>[0-9a-f]{20})(?<seal>[0-9a-f]{20})$/;
 const numberDigits = 40;
 
-export function bootNumber(key: KeyedDigest, nodeId: number, { sequence, random }: NumberParts): string {
+export function bootNumber(key: KeyedDigest, nodeId: number, { sequence, random }: BootNumberFields): string {
   const body = sequence.toString(16).padStart(12, "0") + random;
   return body + sealOf(key, nodeId, body);
 }

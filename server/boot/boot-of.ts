@@ -7,14 +7,14 @@ import type { ImageCatalog, ImageVersion } from "../model/image.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { Credentials } from "./credentials.ts";
 
-export type BootOfParts = { directory: Directory; credentials: Credentials };
+export type BootOfDeps = { directory: Directory; credentials: Credentials };
 
 /**
  * The node of a machine, in the boot with this number. @throws AppError "not-found" for a stranger and for the number of an
  * earlier boot: its script is out of date.
  */
 export function bootOf(
-  { directory, credentials }: BootOfParts,
+  { directory, credentials }: BootOfDeps,
   machine: BootIdentity,
   nonce: string,
 ): { subject: Subject; node: ClusterNode } {
@@ -27,7 +27,7 @@ export function bootOf(
 
 /** The node of a machine. @throws AppError "not-found" for a stranger */
 export function nodeOf(
-  { directory }: Pick<BootOfParts, "directory">,
+  { directory }: Pick<BootOfDeps, "directory">,
   machine: BootIdentity,
 ): { subject: Subject; node: ClusterNode } {
   const node = nodeOfIdentity(machine, directory);
@@ -51,12 +51,12 @@ export function imageOf(catalog: Pick<ImageCatalog, "find">, reference: string):
 
 /** The node's own files in this boot. @throws AppError "forbidden" when their token has been spent. */
 export async function overlayOf(
-  parts: BootOfParts & { overlay: (node: ClusterNode, token: string) => Promise<Rope> },
+  deps: BootOfDeps & { overlay: (node: ClusterNode, token: string) => Promise<Rope> },
   node: ClusterNode,
   nonce: string,
 ): Promise<Rope> {
-  if (parts.credentials.stateOfBoot(node, nonce) === "spent") {
+  if (deps.credentials.stateOfBoot(node, nonce) === "spent") {
     throw new AppError("forbidden", "this boot's settings have been used: boot the machine again");
   }
-  return await parts.overlay(node, parts.credentials.tokenOf(node, nonce));
+  return await deps.overlay(node, deps.credentials.tokenOf(node, nonce));
 }

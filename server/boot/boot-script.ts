@@ -15,7 +15,7 @@ export type Asker = { dialect: Dialect; via: Via; family: IpFamily };
 export const ipxeAsker: Asker = { dialect: "ipxe", via: "http", family: "ipv4" };
 
 /** What a loader that asks is to be told. */
-export type ScriptAnswer =
+export type ScriptResponse =
   | {
       kind: "boot";
       machine: BootIdentity;
@@ -56,7 +56,7 @@ function fileUrl(
 
 /** The variables of an answer's script; its template is `KIND.DIALECT`. */
 export function scriptView(
-  answer: ScriptAnswer,
+  answer: ScriptResponse,
   { dialect, via }: Pick<Asker, "dialect" | "via">,
   urls: BootUrls,
 ): object {

@@ -7,7 +7,7 @@ import { type BootIdentity, nodeOfIdentity, subjectOf } from "../model/boot-iden
 import type { Directory } from "../model/directory.ts";
 import type { ImageCatalog, ImageVersion } from "../model/image.ts";
 import type { ClusterNode } from "../model/node.ts";
-import type { BootDesk } from "./boot-desk.ts";
+import type { BootScriptService } from "./script-service.ts";
 import type { Asker } from "./boot-script.ts";
 import { bootOf, imageOf, overlayOf } from "./boot-of.ts";
 import {
@@ -20,8 +20,8 @@ import {
 } from "./boot-urls.ts";
 import type { Credentials } from "./credentials.ts";
 
-export type TftpFilesParts<File> = {
-  desk: BootDesk;
+export type TftpFilesDeps<File> = {
+  desk: BootScriptService;
   directory: Directory;
   credentials: Credentials;
   catalog: Pick<ImageCatalog, "find">;
@@ -47,8 +47,8 @@ export type TftpFiles<File> = {
   fetched: (path: string, bytes: number, durationMs: number) => void;
 };
 
-export function createTftpFiles<File>(parts: TftpFilesParts<File>): TftpFiles<File> {
-  const files = new Files(parts);
+export function createTftpFiles<File>(deps: TftpFilesDeps<File>): TftpFiles<File> {
+  const files = new Files(deps);
   return {
     open: (path, family) => files.open(path, family),
     fetched: (path, bytes, durationMs) => files.fetched(path, bytes, durationMs),
@@ -56,29 +56,29 @@ export function createTftpFiles<File>(parts: TftpFilesParts<File>): TftpFiles<Fi
 }
 
 class Files<File> {
-  readonly #parts: TftpFilesParts<File>;
+  readonly #deps: TftpFilesDeps<File>;
 
-  constructor(parts: TftpFilesParts<File>) {
-    this.#parts = parts;
+  constructor(deps: TftpFilesDeps<File>) {
+    this.#deps = deps;
   }
 
   async open(path: string, family: IpFamily): Promise<File | undefined> {
     const grub = readGrubConfig(path);
     if (grub !== undefined)
-      return this.#fromText(this.#parts.desk.grubConfig(grub.machine, { via: "tftp", family }));
+      return this.#fromText(this.#deps.desk.grubConfig(grub.machine, { via: "tftp", family }));
     const pxelinux = readPxelinuxConfig(path);
     if (pxelinux !== undefined) {
       const asker: Asker = { dialect: "pxelinux", via: pxelinux.via, family };
-      return this.#fromText(this.#parts.desk.beginBoot(pxelinux.machine, asker));
+      return this.#fromText(this.#deps.desk.beginBoot(pxelinux.machine, asker));
     }
     const own = readOwnPath(path);
-    return own === undefined ? await this.#parts.openLoader(path) : await this.#openOwn(own, family);
+    return own === undefined ? await this.#deps.openLoader(path) : await this.#openOwn(own, family);
   }
 
   fetched(path: string, bytes: number, durationMs: number): void {
     const own = readOwnPath(path);
     if (own === undefined || own.file.kind === "script") return;
-    const { directory, desk, record, clock } = this.#parts;
+    const { directory, desk, record, clock } = this.#deps;
     const { step, file } = stepOf(own.file);
     const node = nodeOfIdentity(own.machine, directory);
     if (step !== "loader" && node !== undefined) desk.loaded(node, step);
@@ -90,14 +90,14 @@ class Files<File> {
     switch (file.kind) {
       case "script": {
         const asker: Asker = { dialect: file.dialect, via: "tftp", family };
-        return this.#fromText(this.#parts.desk.beginBoot(machine, asker));
+        return this.#fromText(this.#deps.desk.beginBoot(machine, asker));
       }
       case "loader": {
         return await this.#openLoader(machine, file.name);
       }
       case "overlay": {
         const { node } = this.#begun(machine, file.nonce, "overlay");
-        return this.#parts.fromBytes(await overlayOf(this.#parts, node, file.nonce));
+        return this.#deps.fromBytes(await overlayOf(this.#deps, node, file.nonce));
       }
       case "image-file": {
         return await this.#openImageFile(machine, file);
@@ -106,18 +106,18 @@ class Files<File> {
   }
 
   async #openLoader(machine: BootIdentity, name: string): Promise<File | undefined> {
-    const file = await this.#parts.openLoader(name);
+    const file = await this.#deps.openLoader(name);
     // Loaders look for further files beside themselves (iPXE: autoexec.ipxe); only what we name must be there.
     if (file === undefined && loaderFiles().includes(name)) {
-      const subject = subjectOf(machine.mac, nodeOfIdentity(machine, this.#parts.directory));
+      const subject = subjectOf(machine.mac, nodeOfIdentity(machine, this.#deps.directory));
       this.#refuse(subject, "loader", `the boot loader ${name} is missing`);
     }
     return file;
   }
 
   #begun(machine: BootIdentity, nonce: string, file: BootFile): ReturnType<typeof bootOf> {
-    const begun = bootOf(this.#parts, machine, nonce);
-    this.#parts.desk.begins(begun.node, file);
+    const begun = bootOf(this.#deps, machine, nonce);
+    this.#deps.desk.begins(begun.node, file);
     return begun;
   }
 
@@ -127,7 +127,7 @@ class Files<File> {
   ): Promise<File | undefined> {
     const { subject, node } = this.#begun(machine, nonce, file);
     const image = this.#imageOf(reference, subject, file);
-    const { desk, openImageFile } = this.#parts;
+    const { desk, openImageFile } = this.#deps;
     const opened = await openImageFile(image[file], () => desk.progress(node));
     if (opened === undefined) this.#refuse(subject, file, `${image[file]} is missing`);
     return opened;
@@ -135,7 +135,7 @@ class Files<File> {
 
   #imageOf(reference: string, subject: Subject, step: "kernel" | "initrd"): ImageVersion {
     try {
-      return imageOf(this.#parts.catalog, reference);
+      return imageOf(this.#deps.catalog, reference);
     } catch (error) {
       this.#refuse(subject, step, messageOf(error));
       throw error;
@@ -143,12 +143,12 @@ class Files<File> {
   }
 
   #refuse(subject: Subject, step: "loader" | "kernel" | "initrd", message: string): void {
-    const { record, clock } = this.#parts;
+    const { record, clock } = this.#deps;
     record({ kind: "refused", ...subject, atMs: clock.nowMs(), step, message });
   }
 
   #fromText(text: string): File {
-    return this.#parts.fromBytes(Buffer.from(text));
+    return this.#deps.fromBytes(Buffer.from(text));
   }
 }
 

@@ -5,7 +5,7 @@ import { text } from "node:stream/consumers";
 import { type Method, parseRouteKey } from "../api/route-key.ts";
 import type { EventRouteKey, JsonRouteKey, RequestArguments, RouteResponse } from "../api/routes.ts";
 import { AppError, errnoOf, type ErrorCode, exitStatusOf } from "../lib/errors.ts";
-import type { EventAnswer, ProblemAnswer } from "../model/answers.ts";
+import type { EventResponse, ProblemResponse } from "../model/responses.ts";
 import { socketProblem } from "./output/problem.ts";
 
 type HttpRequest = { method: Method; path: string; body?: object };
@@ -35,7 +35,7 @@ export class HeadClient {
   async follow<Key extends EventRouteKey>(
     key: Key,
     ...[request]: RequestArguments<Key>
-  ): Promise<AsyncIterable<EventAnswer>> {
+  ): Promise<AsyncIterable<EventResponse>> {
     const response = await this.#send(encodeRequest(key, request), this.#signal);
     if (!isSuccess(response)) throw problemOf(response, await textOf(response));
     return eventsOf(response);
@@ -165,7 +165,7 @@ function problemOf(response: http.IncomingMessage, body: string): AppError {
   });
 }
 
-function parseProblem(body: string): Partial<ProblemAnswer> | undefined {
+function parseProblem(body: string): Partial<ProblemResponse> | undefined {
   try {
     const value: unknown = JSON.parse(body);
     return typeof value === "object" && value !== null ? value : undefined;
@@ -175,10 +175,10 @@ function parseProblem(body: string): Partial<ProblemAnswer> | undefined {
 }
 
 /** The `data:` lines of server-sent events (WHATWG HTML, section 9.2); ours carry one line each. */
-async function* eventsOf(response: http.IncomingMessage): AsyncGenerator<EventAnswer> {
+async function* eventsOf(response: http.IncomingMessage): AsyncGenerator<EventResponse> {
   try {
     for await (const line of createInterface({ input: response })) {
-      if (line.startsWith("data:")) yield JSON.parse(line.slice("data:".length)) as EventAnswer;
+      if (line.startsWith("data:")) yield JSON.parse(line.slice("data:".length)) as EventResponse;
     }
   } catch (error) {
     if (!wasCut(error)) throw error; // being killed is one way for a head to stop

@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { Run, type SharedOptions, type Surroundings } from "./run.ts";
+import { Run, type SharedOptions, type CliContext } from "./run.ts";
 import { type ColorChoice, colorChoices } from "./output/terminal.ts";
 
 /** What a command's help says, besides its arguments and flags. */
@@ -43,7 +43,7 @@ export function act<Options extends object>(
   command: Command,
   text: CommandText,
   kind: CommandKind,
-  surroundings: Surroundings,
+  context: CliContext,
   handler: (run: Run<Options>, ...args: string[]) => Promise<number | void> | number | void,
 ): void {
   if (kind === "changes") {
@@ -54,15 +54,11 @@ export function act<Options extends object>(
   addGeneralOptions(command, kind !== "other");
   command.addHelpText("after", endOfHelp(text, kind));
   command.action(async (...args: unknown[]) => {
-    if (kind === "changes") surroundings.finishUnread();
+    if (kind === "changes") context.finishUnread();
     const named = args.slice(0, command.registeredArguments.length).flat();
-    const run = new Run<Options>(
-      surroundings,
-      command.optsWithGlobals<Options & SharedOptions>(),
-      command.name(),
-    );
+    const run = new Run<Options>(context, command.optsWithGlobals<Options & SharedOptions>(), command.name());
     const status = await handler(run, ...(named as string[]));
-    if (status !== undefined) surroundings.setExitStatus(status);
+    if (status !== undefined) context.setExitStatus(status);
   });
 }
 

@@ -2,7 +2,7 @@ import { CommanderError } from "commander";
 import { AppError, errnoOf } from "../lib/errors.ts";
 import { describeError, exitStatusOfError, interruptedStatus } from "./output/problem.ts";
 import { createProgram } from "./program.ts";
-import type { Surroundings } from "./run.ts";
+import type { CliContext } from "./run.ts";
 
 let interrupt: AbortController | undefined;
 
@@ -58,7 +58,7 @@ function usageHint(error: CommanderError, words: readonly string[]): string {
 }
 
 async function main(words: readonly string[]): Promise<void> {
-  const surroundings: Surroundings = {
+  const context: CliContext = {
     streams: process,
     env: process.env,
     interrupt: interruptSignal,
@@ -69,7 +69,7 @@ async function main(words: readonly string[]): Promise<void> {
       process.exitCode = status;
     },
   };
-  const program = createProgram(surroundings);
+  const program = createProgram(context);
   try {
     await program.parseAsync(words, { from: "user" });
   } catch (error) {

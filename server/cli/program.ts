@@ -47,9 +47,9 @@ import { addWipeDisks } from "./commands/nodes/wipe-disks.ts";
 import { addWhy } from "./commands/inspect/why.ts";
 import { addGeneralOptions } from "./define.ts";
 import { quickStartHelp, rangesHelp } from "./help-topics.ts";
-import type { Surroundings } from "./run.ts";
+import type { CliContext } from "./run.ts";
 
-type AddCommand = (program: Command, surroundings: Surroundings) => void;
+type AddCommand = (program: Command, context: CliContext) => void;
 
 const commandGroups: readonly { heading: string; commands: readonly AddCommand[] }[] = [
   { heading: "Set up:", commands: [addInit, addDoctor, addServe, addStatus] },
@@ -100,8 +100,8 @@ const commandGroups: readonly { heading: string; commands: readonly AddCommand[]
 ];
 
 /** The whole command line. Errors of usage are thrown (CommanderError), never printed or exited on. */
-export function createProgram(surroundings: Surroundings): Command {
-  const { stdout, stderr } = surroundings.streams;
+export function createProgram(context: CliContext): Command {
+  const { stdout, stderr } = context.streams;
   const program = new Command("provision")
     .description("Turns a rack of machines without disks into one computer, from one head node.")
     .usage("COMMAND [ARGUMENTS] [OPTIONS]")
@@ -125,7 +125,7 @@ export function createProgram(surroundings: Surroundings): Command {
   addGeneralOptions(program, false);
   for (const { heading, commands } of commandGroups) {
     program.commandsGroup(heading);
-    for (const add of commands) add(program, surroundings);
+    for (const add of commands) add(program, context);
   }
   return program;
 }

@@ -8,7 +8,7 @@ import { withHead } from "./head.ts";
 import { type ColorChoice, createTerminal, type Streams, type Terminal } from "./output/terminal.ts";
 
 /** What the process gives a command; only main.ts takes it from the process. */
-export type Surroundings = {
+export type CliContext = {
   streams: Streams;
   env: Readonly<Record<string, string | undefined>>;
   /** Aborted by Ctrl-C. Asking for it takes Ctrl-C over: whoever does so has to end soon after. */
@@ -25,22 +25,22 @@ export type SharedOptions = { config?: string; color?: ColorChoice; json?: boole
 export class Run<Options = object> {
   readonly options: Options & SharedOptions;
   readonly terminal: Terminal;
-  readonly surroundings: Surroundings;
+  readonly context: CliContext;
   readonly #command: string;
   #configFile: string | undefined;
 
-  constructor(surroundings: Surroundings, options: Options & SharedOptions, command: string) {
-    const noColor = (surroundings.env["NO_COLOR"] ?? "") !== "";
-    this.surroundings = surroundings;
+  constructor(context: CliContext, options: Options & SharedOptions, command: string) {
+    const noColor = (context.env["NO_COLOR"] ?? "") !== "";
+    this.context = context;
     this.#command = command;
     this.options = options;
-    this.terminal = createTerminal(surroundings.streams, options.color ?? "auto", noColor);
+    this.terminal = createTerminal(context.streams, options.color ?? "auto", noColor);
   }
 
   /** The configuration's file; says so where it is a lab's. */
   configFile(): string {
     if (this.#configFile === undefined) {
-      const { file, lab } = chooseConfigFile(this.options.config, this.surroundings.env["PROVISION_CONFIG"]);
+      const { file, lab } = chooseConfigFile(this.options.config, this.context.env["PROVISION_CONFIG"]);
       if (lab) this.terminal.err(`provision: using the lab's head (${labDirectory})`);
       this.#configFile = file;
     }
@@ -54,8 +54,8 @@ export class Run<Options = object> {
   /** Asks the running head, or the store where no head runs. */
   head<T>(ask: (head: HeadClient) => Promise<T>): Promise<T> {
     const config = this.config();
-    const author = { user: userOf(this.surroundings.env), command: this.#command };
-    return withHead(config, { signal: this.surroundings.interrupt(), log: this.log(), author }, ask);
+    const author = { user: userOf(this.context.env), command: this.#command };
+    return withHead(config, { signal: this.context.interrupt(), log: this.log(), author }, ask);
   }
 
   /** Warnings and errors of parts that a command uses go to standard error, everything only for debugging. */
@@ -65,7 +65,7 @@ export class Run<Options = object> {
       this.terminal.err(`provision: ${level}: ${message}${facts}`);
     };
     const ignore = (): undefined => undefined;
-    const debug = this.surroundings.env["PROVISION_DEBUG"] === "1";
+    const debug = this.context.env["PROVISION_DEBUG"] === "1";
     return {
       debug: debug ? write("debug") : ignore,
       info: debug ? write("info") : ignore,
@@ -80,7 +80,7 @@ export class Run<Options = object> {
 }
 
 /** Who is at the keyboard, as far as sudo(8) and the system say. */
-function userOf(env: Surroundings["env"]): string {
+function userOf(env: CliContext["env"]): string {
   const name = userInfo().username;
   const sudo = env["SUDO_USER"] ?? "";
   return sudo === "" ? name : `${sudo} (as ${name})`;

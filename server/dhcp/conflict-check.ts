@@ -1,6 +1,6 @@
 import { type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../lib/ipv4.ts";
 import type { Mac } from "../lib/mac.ts";
-import type { AddressProbe, ProbeAnswer, ProbeMeans } from "../net/address-probe.ts";
+import type { AddressProbe, ProbeReply, ProbeMeans } from "../net/address-probe.ts";
 
 /** How long an answer is waited for. On a wire it comes within a millisecond; a busy machine may need some more. */
 const answerWithinMs = 150;
@@ -79,7 +79,7 @@ export class ConflictCheck {
     if (this.#asked.size === 0) this.#rest();
   }
 
-  #taken({ address, mac }: ProbeAnswer): void {
+  #taken({ address, mac }: ProbeReply): void {
     const ip = ipv4FromNumber(address);
     const question = this.#asked.get(ip);
     if (question === undefined) return;

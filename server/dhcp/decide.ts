@@ -15,7 +15,7 @@ import { settingsOf } from "./option-settings.ts";
 import { type DhcpPacket, noAddress } from "./packet.ts";
 import { type Grant, informReply, leaseReply, nakReply, noAddressReply } from "./reply.ts";
 import type { DhcpView } from "./site.ts";
-import { type Context, chooseAddress, knows, offeredAddress, standing } from "./standing.ts";
+import { type Context, chooseAddress, knows, offeredAddress, ownership } from "./ownership.ts";
 
 /** Why a request gets no answer; these are counter names too. */
 type IgnoreReason =
@@ -147,7 +147,7 @@ function decideRequest(context: Context): Decision {
   const renewing = ciaddr !== noAddress;
   const asked = renewing ? ciaddr : (request.requestedIp ?? offeredAddress(context));
   if (asked === undefined) return ignore("no-address-asked");
-  switch (standing(asked, context)) {
+  switch (ownership(asked, context)) {
     case "own": {
       return acknowledge(context, asked);
     }
@@ -240,7 +240,7 @@ function decline(context: Context): Decision {
   if (request.serverId !== undefined && request.serverId !== view.site.address) return ignore("other-server");
   const ip = request.requestedIp;
   if (ip === undefined) return ignore("no-address-asked");
-  if (standing(ip, context) !== "own") return ignore("not-holder");
+  if (ownership(ip, context) !== "own") return ignore("not-holder");
   const events = [refused(context, `${ip} is in use by another machine: ${request.mac} found it taken`)];
   if (node !== undefined) return { kind: "note", leases: [], events };
   return { kind: "note", leases: [quarantined(ip, request, nowMs)], events };

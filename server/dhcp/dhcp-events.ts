@@ -5,18 +5,18 @@ import { subjectOf } from "../model/boot-identity.ts";
 import { saidOf } from "../model/identify.ts";
 import { networkOf } from "../model/network.ts";
 import type { ClusterNode } from "../model/node.ts";
-import { type BootAnswer, bootAnswer, bootFileOf } from "./boot-answer.ts";
+import { type BootOffer, bootOffer, bootFileOf } from "./boot-offer.ts";
 import { type DhcpRequest, firmwareOf } from "./client.ts";
 import { rowOf } from "./option-table.ts";
-import type { Context } from "./standing.ts";
+import type { Context } from "./ownership.ts";
 
 /** Whose request is told of, and when it was made. */
-export type Told = { request: DhcpRequest; node: ClusterNode | undefined; nowMs: number };
+export type EventSubject = { request: DhcpRequest; node: ClusterNode | undefined; nowMs: number };
 
 /** What was offered; `ip` is left out by a server that gives out none. */
 export function offered(
-  { request, node, nowMs }: Told,
-  given: { ip?: Ipv4; heldBy?: Mac; network?: string; server?: Ipv4; answer?: BootAnswer },
+  { request, node, nowMs }: EventSubject,
+  given: { ip?: Ipv4; heldBy?: Mac; network?: string; server?: Ipv4; answer?: BootOffer },
 ): BootEvent {
   const { mac, client, vendorClass } = request;
   const { ip, heldBy, network, server, answer } = given;
@@ -40,7 +40,7 @@ export function offered(
 /** An address that was offered, and what is wrong with what is to be booted. */
 export function offerEvents(context: Context, ip: Ipv4): BootEvent[] {
   const { request, node, view, link } = context;
-  const answer = bootAnswer(request, node, view.site);
+  const answer = bootOffer(request, node, view.site);
   const network = view.site.networks.length === 1 ? undefined : networkOf(ip, link);
   const heldBy = otherHolder(context, ip);
   const given = {
@@ -60,18 +60,18 @@ function otherHolder({ request: { mac }, node, view, nowMs }: Context, ip: Ipv4)
 }
 
 /** That there is no loader for a machine's firmware, where that is so. */
-export function loaderRefusals(told: Told, answer: BootAnswer): BootEvent[] {
+export function loaderRefusals(told: EventSubject, answer: BootOffer): BootEvent[] {
   if (answer.kind !== "no-loader") return [];
   return [refused(told, `there is no loader for ${answer.architecture.name} firmware`)];
 }
 
 /** Options that an administrator has set and a client of BOOTP has no room for. */
-export function noRoomEvents(told: Told, codes: readonly number[]): BootEvent[] {
+export function noRoomEvents(told: EventSubject, codes: readonly number[]): BootEvent[] {
   if (codes.length === 0) return [];
   const names = codes.map((code) => rowOf(code)?.name ?? `option ${code}`).join(", ");
   return [refused(told, `its BOOTP request has no room for ${names}`)];
 }
 
-export function refused({ request, node, nowMs }: Told, message: string): BootEvent {
+export function refused({ request, node, nowMs }: EventSubject, message: string): BootEvent {
   return { kind: "refused", ...subjectOf(request.mac, node), atMs: nowMs, step: "offered", message };
 }

@@ -4,7 +4,7 @@ import { conflictEvents, identify } from "../model/identify.ts";
 import type { Directory } from "../model/directory.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { UuidSightings } from "../model/uuid-sightings.ts";
-import { type BootAnswer, bootAnswer, proxyFields } from "./boot-answer.ts";
+import { type BootOffer, bootOffer, proxyFields } from "./boot-offer.ts";
 import type { BootingClient, DhcpRequest } from "./client.ts";
 import { type Destination, destinationOf } from "./destination.ts";
 import { loaderRefusals, offered } from "./dhcp-events.ts";
@@ -72,8 +72,8 @@ export function proxyOffer(
   client: BootingClient,
   node: ClusterNode | undefined,
   site: BootSite,
-): { answer: BootAnswer; packet?: DhcpPacket } {
-  const answer = bootAnswer(request, node, site);
+): { answer: BootOffer; packet?: DhcpPacket } {
+  const answer = bootOffer(request, node, site);
   const fields = proxyFields(answer, client.architecture, site);
   if (fields === undefined) return { answer };
   const { options, ...header } = fields;
@@ -100,7 +100,7 @@ export function decideBootServer(request: DhcpRequest, view: ProxyView, nowMs: n
   if (client.kind === "system") return ignore("not-booting");
   const identity = identify(request, view, nowMs);
   if (identity.kind === "conflict") return ignore("conflict");
-  const answer = bootAnswer(request, identity.kind === "node" ? identity.node : undefined, view.site);
+  const answer = bootOffer(request, identity.kind === "node" ? identity.node : undefined, view.site);
   const fields = proxyFields(answer, client.architecture, view.site);
   if (fields === undefined) return ignore("nothing-to-boot");
   const item = menuItem(packet);

@@ -1,7 +1,7 @@
 import { type Ipv4, broadcastOf, netmaskOf, parseIpv4 } from "../lib/ipv4.ts";
 import type { Network } from "../model/network.ts";
 import type { ClusterNode } from "../model/node.ts";
-import { bootAnswer, type BootFields, bootFields } from "./boot-answer.ts";
+import { bootOffer, type BootFields, bootFields } from "./boot-offer.ts";
 import type { DhcpRequest } from "./client.ts";
 import { type Settings, withSettings } from "./option-settings.ts";
 import { option, optionOf } from "./option-table.ts";
@@ -25,7 +25,7 @@ export function leaseReply(
   site: DhcpSite,
 ): DhcpPacket {
   const { ip, node } = grant;
-  const boot = bootFields(bootAnswer(request, node, site), site);
+  const boot = bootFields(bootOffer(request, node, site), site);
   const options = together(
     commonOptions(type, request, site),
     leaseTimes(grant.network),
@@ -44,7 +44,7 @@ export function leaseReply(
 /** The answer to INFORM: parameters only, no address and no times (RFC 2131 section 4.3.5). */
 export function informReply(request: DhcpRequest, grant: Omit<Grant, "ip">, site: DhcpSite): DhcpPacket {
   const { node } = grant;
-  const boot = bootFields(bootAnswer(request, node, site), site);
+  const boot = bootFields(bootOffer(request, node, site), site);
   const options = together(commonOptions("ACK", request, site), networkOptions(grant), boot.options);
   const reply = replyHeader(request.packet);
   reply.ciaddr = request.packet.ciaddr;

@@ -6,7 +6,7 @@ import { subjectOf } from "../model/boot-identity.ts";
 import { conflictEvents, identify, saidOf } from "../model/identify.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { addressFor } from "./addresses.ts";
-import { bootAnswer6, bootOptions6 } from "./boot-answer.ts";
+import { bootOffer6, bootOptions6 } from "./boot-offer.ts";
 import type { Request6 } from "./client.ts";
 import {
   associationOption,
@@ -192,8 +192,8 @@ function givenBack(context: Context): Decision6 {
   return reply(context, "REPLY", options, events, declined);
 }
 
-function answerOf({ request, view, node }: Context): ReturnType<typeof bootAnswer6> {
-  return bootAnswer6(request, node, view.site);
+function answerOf({ request, view, node }: Context): ReturnType<typeof bootOffer6> {
+  return bootOffer6(request, node, view.site);
 }
 
 function offered(context: Context): BootEvent[] {

@@ -2,7 +2,7 @@ import type { Config } from "../config/config.ts";
 import { debianLoaderDirectories, grub, placesOfLoader, pxelinux, shim } from "../model/arch.ts";
 import { addressCommand, type MachineNetwork, machineFaults } from "../config/machine.ts";
 import { type AppError, type ErrorDetail, messageOf } from "../lib/errors.ts";
-import type { StatusAnswer } from "../model/answers.ts";
+import type { StatusResponse } from "../model/responses.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { type Check, fail, ok, warn } from "./check.ts";
 import type { DhcpSearch } from "./other-servers.ts";
@@ -23,7 +23,7 @@ export type HeadFacts = {
   otherServers?: DhcpSearch;
   /** What the head, or the store where no head runs, says of itself. */
   store:
-    | { status: StatusAnswer; images: readonly ImageVersion[]; faults: readonly ErrorDetail[] }
+    | { status: StatusResponse; images: readonly ImageVersion[]; faults: readonly ErrorDetail[] }
     | { problem: unknown };
 };
 

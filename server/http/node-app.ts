@@ -1,17 +1,17 @@
 import type { IncomingMessage, RequestListener, Server } from "node:http";
 import express, { type Express } from "express";
 import { AppError } from "../lib/errors.ts";
-import type { PartStatus } from "../model/answers.ts";
-import { bootHandler, type BootHandlerParts } from "./boot/boot-handler.ts";
+import type { PartStatus } from "../model/responses.ts";
+import { bootHandler, type BootHandlerDeps } from "./boot/boot-handler.ts";
 import { ConnectionGate } from "./connection-gate.ts";
 import { FileCache, type FileCacheLimits } from "./boot/file-cache.ts";
-import { type NodeRouteParts, nodeRoutes } from "./agent/node-routes.ts";
+import { type NodeRouteDeps, nodeRoutes } from "./agent/node-routes.ts";
 import { problemHandler } from "./problem.ts";
 import { ScriptBatch } from "./boot/script-batch.ts";
 import { Transfers } from "./boot/transfers.ts";
 
-export type NodeFacingParts = Omit<BootHandlerParts, "files" | "scripts" | "transfers" | "isExcess"> &
-  NodeRouteParts;
+export type NodeFacingDeps = Omit<BootHandlerDeps, "files" | "scripts" | "transfers" | "isExcess"> &
+  NodeRouteDeps;
 
 export type NodeFacingLimits = FileCacheLimits & {
   /** A client that takes nothing for so long is cut off. 256 KiB in that time is the slowest that is served. */
@@ -35,7 +35,7 @@ export type NodeFacing = {
 };
 
 /** Everything that machines on the nodes' network may ask for over HTTP. */
-export function nodeFacing(parts: NodeFacingParts, limits: NodeFacingLimits): NodeFacing {
+export function nodeFacing(parts: NodeFacingDeps, limits: NodeFacingLimits): NodeFacing {
   const gate = new ConnectionGate(limits.connections);
   const files = new FileCache(limits, () => parts.clock.nowMs());
   const transfers = new Transfers(limits);
@@ -69,7 +69,7 @@ export function nodeFacing(parts: NodeFacingParts, limits: NodeFacingLimits): No
   };
 }
 
-function nodeApp(parts: NodeRouteParts, isExcess: (request: IncomingMessage) => boolean): Express {
+function nodeApp(parts: NodeRouteDeps, isExcess: (request: IncomingMessage) => boolean): Express {
   const app = express();
   app.disable("x-powered-by");
   app.use((request, response, next) => {

@@ -1,7 +1,7 @@
 import type { ErrorRequestHandler, Response } from "express";
 import { AppError, httpStatusOf, messageOf, toErrorDetail } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
-import type { ProblemAnswer } from "../model/answers.ts";
+import type { ProblemResponse } from "../model/responses.ts";
 
 /** Errors as JSON, for the command line and the agents. With `fieldPaths` the response also has `errors`. */
 export function problemHandler(
@@ -11,7 +11,7 @@ export function problemHandler(
   return handler(log, (response, error) => {
     const { code, message, hint } = error;
     const faults = error.faults.map(toErrorDetail);
-    const problem: ProblemAnswer = { code, message, faults, ...(hint === undefined ? {} : { hint }) };
+    const problem: ProblemResponse = { code, message, faults, ...(hint === undefined ? {} : { hint }) };
     response.json(fieldPaths ? { ...problem, errors: error.faults } : problem);
   });
 }

@@ -21,11 +21,11 @@ export type ImageDefinition = {
   /** The program that the initrd hands over to; it must be in the finished tree. */
   init: string;
   /** One of the two: what the initrd is made of, or the image whose kernel, modules and initrd are taken as they are. */
-  dracut?: InitrdParts;
+  dracut?: InitrdContents;
   kernelOf?: string;
 };
 
-export type InitrdParts = { modules: readonly string[]; drivers: readonly string[] };
+export type InitrdContents = { modules: readonly string[]; drivers: readonly string[] };
 
 /** systemd's, where a definition does not say another. */
 export const systemdInit = "/usr/lib/systemd/systemd";

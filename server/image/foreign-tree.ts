@@ -75,7 +75,7 @@ export function inspectTree(
     },
     entries: (place) => entriesOf(root, place),
   };
-  if (dracut !== undefined) lookForInitrdParts(look, dracut.modules);
+  if (dracut !== undefined) lookForInitrdContents(look, dracut.modules);
   // Another init is customize.sh's to bring.
   const hasInit = init !== systemdInit || look.has(init);
   look.need(hasInit, init, "there is no systemd, which starts a node");
@@ -93,7 +93,7 @@ type Look = {
 };
 
 /** A kernel, and what an initrd is made of by dracut. */
-function lookForInitrdParts({ has, need, entries }: Look, dracutModules: readonly string[]): void {
+function lookForInitrdContents({ has, need, entries }: Look, dracutModules: readonly string[]): void {
   const kernels = entries("/usr/lib/modules");
   need(
     kernels.length === 1,

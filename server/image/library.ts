@@ -3,7 +3,7 @@ import path from "node:path";
 import { foldNames } from "../../common/fold-names.ts";
 import type { Clock } from "../lib/clock.ts";
 import { AppError, errnoOf } from "../lib/errors.ts";
-import type { ImageChangeAnswer as ImageChange } from "../model/answers.ts";
+import type { ImageChangeResponse as ImageChange } from "../model/responses.ts";
 import type { ImageCatalog, ImageUsers, ImageVersion } from "../model/image.ts";
 import { currentTag, imageNameOf, isTagName, parseReference } from "../model/image-reference.ts";
 import { nearestName } from "../model/nearest-name.ts";
@@ -11,7 +11,7 @@ import { removeVersions, sweepRemovals } from "./removal.ts";
 import { collectable } from "./retention.ts";
 import { earlierVersions, moveTag, readHistory, removeTag, taggedVersion, type TagMove } from "./tags.ts";
 
-export type LibraryParts = {
+export type LibraryDeps = {
   store: string;
   catalog: ImageCatalog;
   clock: Clock;
@@ -30,10 +30,10 @@ export type ImageUses = {
 
 /** What an administrator does with the versions of images. Every method checks everything before it changes anything. */
 export class ImageLibrary {
-  readonly #parts: LibraryParts;
+  readonly #deps: LibraryDeps;
 
-  constructor(parts: LibraryParts) {
-    this.#parts = parts;
+  constructor(deps: LibraryDeps) {
+    this.#deps = deps;
   }
 
   /** Lets `tag` name the version that `reference` means. */
@@ -45,12 +45,12 @@ export class ImageLibrary {
     }
     const image = this.#find(reference);
     checkWhole(image);
-    return this.#move(image, { atMs: this.#parts.clock.nowMs(), tag, version: image.version }, dryRun);
+    return this.#move(image, { atMs: this.#deps.clock.nowMs(), tag, version: image.version }, dryRun);
   }
 
   /** Lets a tag name again what it named before. Again: what it named before that. */
   rollback(name: string, tag: string, dryRun: boolean): ImageChange {
-    const { store, catalog, clock } = this.#parts;
+    const { store, catalog, clock } = this.#deps;
     this.#checkName(name);
     // It may name what is no version any more: then, above all, it has to go back.
     const now = taggedVersion(store, name, tag);
@@ -76,7 +76,7 @@ export class ImageLibrary {
         hint: `provision list-images, or provision collect-images ${reference}`,
       });
     }
-    const uses = await this.#parts.uses();
+    const uses = await this.#deps.uses();
     const image = this.#find(reference);
     const users = usersText(uses.ofVersion(image));
     const tags = image.tags.map((tag) => `tag ${tag}`);
@@ -94,9 +94,9 @@ export class ImageLibrary {
 
   /** Removes what nobody needs; of each image, or of one, the newest `keep` untagged versions stay. */
   async collect(name: string | undefined, keep: number, dryRun: boolean): Promise<ImageChange> {
-    const { store, catalog } = this.#parts;
+    const { store, catalog } = this.#deps;
     if (name !== undefined) this.#checkName(name);
-    const uses = await this.#parts.uses();
+    const uses = await this.#deps.uses();
     const images = catalog.list().filter((image) => name === undefined || image.name === name);
     const ways = new Set(
       [...new Set(images.map((image) => image.name))].flatMap((each) => this.#waysBack(each)),
@@ -113,7 +113,7 @@ export class ImageLibrary {
 
   /** For each tag of an image, the version that a rollback would go to. */
   #waysBack(name: string): string[] {
-    const { store, catalog } = this.#parts;
+    const { store, catalog } = this.#deps;
     const history = readHistory(store, name);
     return [...new Set(history.map(({ tag }) => tag))].flatMap((tag) => {
       const now = taggedVersion(store, name, tag);
@@ -125,7 +125,7 @@ export class ImageLibrary {
   }
 
   #move(image: ImageVersion, move: TagMove & { version: string }, dryRun: boolean): ImageChange {
-    const { store } = this.#parts;
+    const { store } = this.#deps;
     const before = taggedVersion(store, image.name, move.tag);
     const lines = [`${image.name}:${move.tag}: ${before ?? "none"} -> ${image.version}`];
     if (before === image.version) {
@@ -136,8 +136,8 @@ export class ImageLibrary {
   }
 
   async #removeTag(name: string, tag: string, dryRun: boolean): Promise<ImageChange> {
-    const { store, clock } = this.#parts;
-    const uses = await this.#parts.uses();
+    const { store, clock } = this.#deps;
+    const uses = await this.#deps.uses();
     const image = this.#find(`${name}:${tag}`);
     if (tag === currentTag) {
       throw new AppError("conflict", `${name} would be without a current version`, {
@@ -160,7 +160,7 @@ export class ImageLibrary {
   }
 
   async #removeAll(images: readonly ImageVersion[], dryRun: boolean): Promise<ImageChange> {
-    const { store } = this.#parts;
+    const { store } = this.#deps;
     if (!dryRun) await removeVersions(store, images);
     const freedBytes = images.reduce((sum, { bytes, squashfsBytes = 0 }) => sum + bytes + squashfsBytes, 0);
     return { dryRun, lines: images.map(nameOf), changed: images.map(nameOf), freedBytes };
@@ -174,7 +174,7 @@ export class ImageLibrary {
       });
     }
     this.#checkName(wanted.name);
-    const image = this.#parts.catalog.find(reference);
+    const image = this.#deps.catalog.find(reference);
     if (image !== undefined) return image;
     throw new AppError("not-found", `the image ${reference} is not in the store`, {
       hint: "provision list-images",
@@ -182,7 +182,7 @@ export class ImageLibrary {
   }
 
   #checkName(name: string): void {
-    const names = [...new Set(this.#parts.catalog.list().map((image) => image.name))];
+    const names = [...new Set(this.#deps.catalog.list().map((image) => image.name))];
     if (names.includes(name)) return;
     const near = nearestName(imageNameOf(name), names);
     throw new AppError("not-found", `there is no image ${name} in the store`, {

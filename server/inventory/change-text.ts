@@ -1,7 +1,7 @@
 import { optionText } from "../dhcp/option-text.ts";
 import { clientIdText, relayPortText } from "../model/machine-identity.ts";
 import type { Group } from "../model/node.ts";
-import type { PlannedChange } from "../model/plan-answers.ts";
+import type { PlannedChange } from "../model/plan-responses.ts";
 import { type OwnSetting, ownSettings } from "../model/settings/own.ts";
 import { parsePath, shapeAt } from "../model/settings/path.ts";
 import { settingText } from "../model/settings/text.ts";

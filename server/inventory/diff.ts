@@ -1,7 +1,7 @@
 import { optionNameAndText } from "../dhcp/option-text.ts";
 import { clientIdText, relayPortText } from "../model/machine-identity.ts";
 import type { DhcpOption, Group } from "../model/node.ts";
-import type { PlannedChange, ValueChange } from "../model/plan-answers.ts";
+import type { PlannedChange, ValueChange } from "../model/plan-responses.ts";
 import { hiddenText, isSecret } from "../model/settings/hidden.ts";
 import { pathText, shapeAt } from "../model/settings/path.ts";
 import type { Settings } from "../model/settings/settings.ts";

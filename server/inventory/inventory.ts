@@ -17,7 +17,7 @@ import { ErrorList } from "./validate/report.ts";
 /** Lines of one change that the history keeps. */
 const linesKept = 50;
 
-export type InventoryParts = {
+export type InventoryDeps = {
   store: NodeStore;
   directory: LiveDirectory;
   /** Everything a change is checked against, as it is now. */
@@ -33,17 +33,17 @@ export type InventoryParts = {
  * address. A change is on disk before the directory shows it.
  */
 export class Inventory {
-  readonly isUp: InventoryParts["isUp"];
-  readonly renderFaults: InventoryParts["renderFaults"];
-  readonly #parts: InventoryParts;
+  readonly isUp: InventoryDeps["isUp"];
+  readonly renderFaults: InventoryDeps["renderFaults"];
+  readonly #deps: InventoryDeps;
   readonly #listeners: (() => void)[] = [];
   #last: Promise<unknown> = Promise.resolve();
   #number = 0;
 
-  constructor(parts: InventoryParts) {
-    this.#parts = parts;
-    this.isUp = parts.isUp;
-    this.renderFaults = parts.renderFaults;
+  constructor(deps: InventoryDeps) {
+    this.#deps = deps;
+    this.isUp = deps.isUp;
+    this.renderFaults = deps.renderFaults;
   }
 
   /** The number of the newest change in the history. */
@@ -53,12 +53,12 @@ export class Inventory {
 
   /** Fills the directory from the database. @throws AppError("invalid") when the site no longer fits its nodes. */
   async load(): Promise<void> {
-    const { nodes, groups } = await this.#parts.store.load();
-    this.#parts.directory.apply(nodes);
-    this.#parts.directory.applyGroups(groups);
-    this.#number = await this.#parts.history.newest();
+    const { nodes, groups } = await this.#deps.store.load();
+    this.#deps.directory.apply(nodes);
+    this.#deps.directory.applyGroups(groups);
+    this.#number = await this.#deps.history.newest();
     const errors = new ErrorList();
-    const { site } = this.#parts.view();
+    const { site } = this.#deps.view();
     for (const { name, ip } of nodes) {
       const message = addressError(ip, site);
       if (message !== undefined) errors.report([`pool, address or subnet: node ${name}`], message);
@@ -68,7 +68,7 @@ export class Inventory {
 
   /** The whole inventory, with what is secret of it. */
   async describe(): Promise<Description> {
-    const { directory, store } = this.#parts;
+    const { directory, store } = this.#deps;
     const keys = await store.sshHostKeys();
     const nodes = directory.nodes().map(({ id, sshPublicKey: _key, addedAtMs: _added, ...node }) => {
       const sshHostKey = keys.get(id);
@@ -79,7 +79,7 @@ export class Inventory {
 
   /** Returns the errors in stored settings that a later change of the configuration or of a template has caused. */
   async faults(): Promise<readonly ValidationError[]> {
-    const { directory, view } = this.#parts;
+    const { directory, view } = this.#deps;
     const [groups, nodes, { lineage }] = [directory.groups(), directory.nodes(), directory];
     const found = await inSlices(inventoryFaults({ groups, nodes, site: view().site, lineage }));
     const rendered = nodes.filter((node) => hasTemplates(effectiveSettings(node, directory)));
@@ -88,7 +88,7 @@ export class Inventory {
 
   /** Runs a task after all earlier ones have finished. */
   exclusive<T>(task: (view: InventoryView) => Promise<T>): Promise<T> {
-    const result = this.#last.then(() => task(this.#parts.view()));
+    const result = this.#last.then(() => task(this.#deps.view()));
     this.#last = result.catch(() => undefined);
     return result;
   }
@@ -98,7 +98,7 @@ export class Inventory {
    * @throws AppError("invalid") with file, line and variable
    */
   async checkTemplates({ added = [], updated = [], savedGroups = [] }: Partial<Change>): Promise<void> {
-    const { directory } = this.#parts;
+    const { directory } = this.#deps;
     const nodes = [...added.map(asNode), ...updated.map(({ after }) => after)];
     const groups = [...directory.groups(), ...savedGroups.map(({ after }) => after)];
     if (![...groups, ...nodes].some(({ settings }) => hasTemplates(settings))) return;
@@ -125,7 +125,7 @@ export class Inventory {
 
   /** Stores a validated change with its history record, then applies it to the directory. Call it inside `exclusive`. */
   async commit(partial: Partial<Change>, lines: readonly string[], author: Author): Promise<void> {
-    const { directory, store, history, view } = this.#parts;
+    const { directory, store, history, view } = this.#deps;
     const change: Change = { ...noChange, ...partial };
     const number = this.#number + 1;
     const removedIds = change.removed.map((node) => node.id);

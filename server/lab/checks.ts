@@ -20,14 +20,14 @@ export type LabNeeds = {
 };
 
 /** What the machine has. */
-export type LabSurroundings = {
+export type LabHost = {
   isRoot: boolean;
   exists: (file: string) => boolean;
   findProgram: (name: string) => string | undefined;
   availableMiB: number;
 };
 
-export function readSurroundings(searchPath: string): LabSurroundings {
+export function readLabHost(searchPath: string): LabHost {
   return {
     isRoot: process.getuid?.() === 0,
     exists: existsSync,
@@ -69,7 +69,7 @@ const programs: readonly { name: string; debianPackage: string }[] = [
 ];
 
 /** Everything that keeps a lab from being made, all at once; empty when nothing does. */
-export function labFaults(needs: LabNeeds, has: LabSurroundings): ValidationError[] {
+export function labFaults(needs: LabNeeds, has: LabHost): ValidationError[] {
   const missing = [
     ...programs
       .filter(({ name }) => has.findProgram(name) === undefined)
@@ -124,7 +124,7 @@ function buildCommand({ image, imageStore }: LabNeeds): string {
 }
 
 /** @throws AppError("environment") with every fault */
-export function checkLab(needs: LabNeeds, has: LabSurroundings): void {
+export function checkLab(needs: LabNeeds, has: LabHost): void {
   const faults = labFaults(needs, has);
   if (faults.length > 0) throw new AppError("environment", "a lab cannot be made here", { faults });
 }

@@ -1,8 +1,8 @@
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { renderConfigFile } from "../config/template.ts";
 import { AppError } from "../lib/errors.ts";
-import type { EventAnswer, NodeAnswer, StatusAnswer } from "../model/answers.ts";
-import type { ChangeAnswer } from "../model/change-requests.ts";
+import type { EventResponse, NodeResponse, StatusResponse } from "../model/responses.ts";
+import type { ChangeResponse } from "../model/change-requests.ts";
 import { labNetwork } from "./addresses.ts";
 import type { LabAddresses } from "./lab-subnet.ts";
 import { labKernelArguments } from "./kernel-arguments.ts";
@@ -14,10 +14,10 @@ import type { Accelerator } from "./qemu.ts";
 
 /** What the lab asks of its head. */
 export type LabHead = {
-  status: () => Promise<StatusAnswer>;
-  nodes: (range?: string) => Promise<{ nodes: readonly NodeAnswer[] }>;
-  events: (range: string | undefined, limit: number) => Promise<{ events: readonly EventAnswer[] }>;
-  addNodes: (request: { range: string; macs: readonly string[]; ip?: string }) => Promise<ChangeAnswer>;
+  status: () => Promise<StatusResponse>;
+  nodes: (range?: string) => Promise<{ nodes: readonly NodeResponse[] }>;
+  events: (range: string | undefined, limit: number) => Promise<{ events: readonly EventResponse[] }>;
+  addNodes: (request: { range: string; macs: readonly string[]; ip?: string }) => Promise<ChangeResponse>;
   /** Makes the inventory that of a cluster file. */
   apply: (request: { text: string; file: string }) => Promise<unknown>;
 };

@@ -4,7 +4,7 @@ import { AppError, errnoOf } from "../lib/errors.ts";
 import { pinnedNode, workerEntryPoints } from "../paths.ts";
 import { maxMachines } from "./addresses.ts";
 import { bootMethod } from "./boot-loader.ts";
-import { checkLab, type LabNeeds, readSurroundings } from "./checks.ts";
+import { checkLab, type LabNeeds, readLabHost } from "./checks.ts";
 import { bringUpHead, type ConnectHead, killHead, type LabHead, prepareHead } from "./head.ts";
 import { type Acceleration, probeAcceleration } from "./kvm-probe.ts";
 import { qemuProgram } from "./machine.ts";
@@ -71,7 +71,7 @@ export async function labUp(options: LabUpOptions, context: LabContext): Promise
       boots: machines.map((machine) => bootMethod(machine)),
       findImage: context.findImage,
     },
-    readSurroundings(context.searchPath),
+    readLabHost(context.searchPath),
   );
   claim(paths);
   try {
@@ -159,7 +159,7 @@ async function makeLab(
   signal.throwIfAborted();
   await prepareHead(paths, { ...options, accelerator: acceleration.accelerator });
   const client = await bringUpHead(paths, context);
-  await startMinder(paths);
+  await startWatchdog(paths);
   say(`the head serves in the network namespace ${paths.namespace}`);
   await options.describeNodes?.(client);
   const startedAtMs = performance.now();
@@ -179,8 +179,8 @@ function accelerationFor(paths: LabPaths, wanted: LabUpOptions["accelerator"]): 
   return probeAcceleration(inNamespace(paths.namespace, [qemuProgram]), `${paths.directory}/boot-sector`);
 }
 
-/** See minder.ts. */
-async function startMinder(paths: LabPaths): Promise<void> {
+/** See watchdog.ts. */
+async function startWatchdog(paths: LabPaths): Promise<void> {
   const argv = [pinnedNode, workerEntryPoints.labWatchdog, paths.name];
   await startDetached(inNamespace(paths.namespace, argv), `${paths.directory}/minder.log`);
 }

@@ -1,7 +1,7 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { execa } from "execa";
 import { AppError } from "../lib/errors.ts";
-import type { NodeAnswer } from "../model/answers.ts";
+import type { NodeResponse } from "../model/responses.ts";
 import type { ConnectHead } from "./head.ts";
 import { inNamespace } from "../system/namespace.ts";
 import { type LabPaths, labPaths } from "./paths.ts";
@@ -31,7 +31,7 @@ export function sshArguments(paths: LabPaths, ip: string, words: readonly string
 }
 
 /** known_hosts of all nodes: the public halves of what the inventory gave them. */
-export function knownHosts(nodes: readonly Pick<NodeAnswer, "ip" | "sshHostKey">[]): string {
+export function knownHosts(nodes: readonly Pick<NodeResponse, "ip" | "sshHostKey">[]): string {
   return nodes.map(({ ip, sshHostKey }) => `${ip} ${sshHostKey.split(" ").slice(0, 2).join(" ")}\n`).join("");
 }
 
@@ -60,7 +60,7 @@ export async function labSsh(
 }
 
 /** Undefined while no head answers. */
-async function askNodes(paths: LabPaths, connect: ConnectHead): Promise<readonly NodeAnswer[] | undefined> {
+async function askNodes(paths: LabPaths, connect: ConnectHead): Promise<readonly NodeResponse[] | undefined> {
   try {
     return (await connect(paths.socket).nodes()).nodes;
   } catch (error) {

@@ -1,4 +1,4 @@
-import type { EventAnswer, NodeAnswer } from "../model/answers.ts";
+import type { EventResponse, NodeResponse } from "../model/responses.ts";
 import { type BootStep, bootSteps, type Phase, stepIndex } from "../model/phase.ts";
 import { portsToBoot } from "./boot-loader.ts";
 import type { Firmware } from "./firmware.ts";
@@ -63,7 +63,7 @@ export async function readStatus(paths: LabPaths, state: LabState, connect: Conn
   };
 }
 
-type Seen = { nodes: readonly NodeAnswer[]; events: readonly EventAnswer[] };
+type Seen = { nodes: readonly NodeResponse[]; events: readonly EventResponse[] };
 
 /** Undefined when it does not answer: it may have been killed a moment ago. */
 async function askHead(paths: LabPaths, state: LabState, connect: ConnectHead): Promise<Seen | undefined> {
@@ -99,7 +99,7 @@ function nodeOf(machine: LabMachine, seen: Seen | undefined): LabNode {
   };
 }
 
-function stateOf(machine: LabMachine, node: NodeAnswer | undefined, seen: Seen | undefined): MachineState {
+function stateOf(machine: LabMachine, node: NodeResponse | undefined, seen: Seen | undefined): MachineState {
   if (!isRunning(machine.process)) return "off";
   if (seen === undefined) return "unwatched";
   return node?.phase ?? "unregistered";
@@ -108,7 +108,7 @@ function stateOf(machine: LabMachine, node: NodeAnswer | undefined, seen: Seen |
 /** When each step was first reached since the machine was switched on. */
 export function secondsOfSteps(
   machine: { ports: readonly Pick<LabPort, "mac">[]; startedAtMs: number },
-  events: readonly Pick<EventAnswer, "mac" | "kind" | "atMs">[],
+  events: readonly Pick<EventResponse, "mac" | "kind" | "atMs">[],
 ): Partial<Record<BootStep, number>> {
   const macs = new Set<string>(machine.ports.map(({ mac }) => mac));
   const own = events.filter(({ mac, atMs }) => macs.has(mac) && atMs >= machine.startedAtMs);

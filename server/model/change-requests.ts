@@ -3,7 +3,7 @@ import { parseIpv4 } from "../lib/ipv4.ts";
 import { parseMac } from "../lib/mac.ts";
 import { loaderKinds } from "./arch.ts";
 import { parseClientId, parseStoredRelayPort, parseUuid } from "./machine-identity.ts";
-import type { PlannedChange } from "./plan-answers.ts";
+import type { PlannedChange } from "./plan-responses.ts";
 import { settingsSchema } from "./settings/schema.ts";
 import type { Settings } from "./settings/settings.ts";
 
@@ -114,7 +114,7 @@ export type CommonFields = Omit<GroupRequest, "name">;
 export type NodeFields = Omit<AddNodesRequest, "fromDiscovered">;
 
 /** What was changed, or would be. `failed` is not empty only where others of the range went through. */
-export type ChangeAnswer = {
+export type ChangeResponse = {
   dryRun: boolean;
   /** Names, in the order of the range. */
   changed: readonly string[];
@@ -126,4 +126,4 @@ export type ChangeAnswer = {
 };
 
 /** The result of a change to nodes or groups. `changes` has the old and new values, except the content of files. */
-export type ChangeResult = ChangeAnswer & { changes: readonly PlannedChange[] };
+export type ChangeResult = ChangeResponse & { changes: readonly PlannedChange[] };

@@ -36,7 +36,7 @@ export const mostGuestJobs = 1023;
 export type HeardJobs = { jobs?: JobsReport };
 
 /** How a node stands to others' jobs, as the API shows it. */
-export type NodeJobsAnswer = JobRules & {
+export type NodeJobsResponse = JobRules & {
   /** Jobs of others that run there, as it said last. Absent: it has not said. */
   guests?: number;
   /** Of a drained node: no job of others runs there, and none can come. */
@@ -46,9 +46,9 @@ export type NodeJobsAnswer = JobRules & {
 };
 
 /** `running`: a head runs, to tell the nodes. `bootId`: of the node's last boot on record. */
-export type JobStandingsAnswer = {
+export type JobStatusResponse = {
   running: boolean;
-  nodes: readonly (NodeJobsAnswer & { name: string; phase: Phase; bootId?: number })[];
+  nodes: readonly (NodeJobsResponse & { name: string; phase: Phase; bootId?: number })[];
 };
 
 /** The rules after a change; the very same object when it changes nothing. */
@@ -124,7 +124,7 @@ export function checkChange(change: JobRulesChange): void {
  * counts), or when it runs no jobs at all: it is not
  * up, or its agent does not speak of jobs.
  */
-export function nodeJobs(rules: JobRules, phase: Phase, heard: HeardJobs | undefined): NodeJobsAnswer {
+export function nodeJobs(rules: JobRules, phase: Phase, heard: HeardJobs | undefined): NodeJobsResponse {
   const { drained } = rules;
   const isUp = phase === "up";
   const jobs = heard?.jobs;
@@ -144,7 +144,7 @@ export function jobsWord({
   limit,
   guests = 0,
   settled,
-}: NodeJobsAnswer): string | undefined {
+}: NodeJobsResponse): string | undefined {
   if (rebooting !== undefined) return reboot === undefined ? "rebooting" : `rebooting, ${rebootText(reboot)}`;
   if (drained !== undefined) return settled === true ? "drained" : `draining, ${jobsOf(guests)} left`;
   if (blocked === true) return "blocked";

@@ -18,7 +18,7 @@ export type WipeDisksRequest = {
 };
 
 /** What was ordered, or would be, with what each disk holds as far as it is known. */
-export type WipeDisksAnswer = {
+export type WipeDisksResponse = {
   node: string;
   dryRun: boolean;
   cancelled: boolean;

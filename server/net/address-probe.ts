@@ -22,14 +22,14 @@ export type AddressProbe = {
   /** Asks once; that nobody answers is seen by the answer not coming. A question that cannot be sent is none. */
   ask: (address: number, by: ProbeMeans) => void;
   /** What has come since the last call; it does not wait. */
-  answers: () => ProbeAnswer[];
+  answers: () => ProbeReply[];
   close: () => void;
 };
 
 export type ProbeMeans = "arp" | "echo";
 
 /** `mac`: whose answer it is, when it came by ARP. */
-export type ProbeAnswer = { address: number; mac?: Mac };
+export type ProbeReply = { address: number; mac?: Mac };
 
 // Linux: packet(7), raw(7), socket(7).
 const ETH_P_ARP = 0x0806;
@@ -86,8 +86,8 @@ class Probe implements AddressProbe {
     this.#send(this.#echo, echo(), to);
   }
 
-  answers(): ProbeAnswer[] {
-    const found: ProbeAnswer[] = [];
+  answers(): ProbeReply[] {
+    const found: ProbeReply[] = [];
     for (const [fd, read] of [
       [this.#arp, readArpReply],
       [this.#echo, readEchoReply],
@@ -129,14 +129,14 @@ class Probe implements AddressProbe {
 }
 
 /** RFC 826; undefined for anything else. */
-export function readArpReply(bytes: Buffer): ProbeAnswer | undefined {
+export function readArpReply(bytes: Buffer): ProbeReply | undefined {
   if (bytes.length < arpBytes || bytes.readUInt16BE(6) !== arpReply) return undefined;
   const mac = macFromBytes(bytes.subarray(8, 14));
   return { address: bytes.readUInt32BE(14), ...(mac === undefined ? {} : { mac }) };
 }
 
 /** RFC 792, behind its IP header, as a raw socket has it; undefined for anything else. */
-export function readEchoReply(bytes: Buffer): ProbeAnswer | undefined {
+export function readEchoReply(bytes: Buffer): ProbeReply | undefined {
   const headerBytes = ((bytes[0] ?? 0) & 15) * 4;
   if (headerBytes < leastIpHeaderBytes || bytes.length < headerBytes + 8) return undefined;
   return bytes[headerBytes] === echoReply ? { address: bytes.readUInt32BE(12) } : undefined;

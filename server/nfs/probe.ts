@@ -12,13 +12,13 @@ import {
 } from "./rpc.ts";
 
 /** What a question to the server gave; `message` says why it failed. */
-export type Answer = { ok: true } | { ok: false; message: string };
+export type ProbeResult = { ok: true } | { ok: false; message: string };
 
 export type Probe = {
   /** Does the server answer at all? */
-  alive: () => Promise<Answer>;
+  alive: () => Promise<ProbeResult>;
   /** Does it serve this directory to the head itself? */
-  serves: (path: string) => Promise<Answer>;
+  serves: (path: string) => Promise<ProbeResult>;
 };
 
 /** How long a server may take to answer before it counts as unresponsive. */
@@ -44,7 +44,7 @@ export function createProbe(place: { address: string; port: number; timeoutMs?: 
   };
 }
 
-async function answer(ask: () => Promise<string | undefined>): Promise<Answer> {
+async function answer(ask: () => Promise<string | undefined>): Promise<ProbeResult> {
   try {
     const message = await ask();
     return message === undefined ? { ok: true } : { ok: false, message };

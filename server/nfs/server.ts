@@ -12,7 +12,7 @@ import { chooseBackend } from "./choice.ts";
 import { type ExportConfig, type NfsExports, exportsOf } from "./exports.ts";
 import { ganeshaBackend } from "./ganesha.ts";
 import { exportsFile, kernelBackend } from "./kernel.ts";
-import { type Answer, createProbe } from "./probe.ts";
+import { type ProbeResult, createProbe } from "./probe.ts";
 import { findServers, withSystemDirectories } from "./servers-found.ts";
 import { type Sleep, Supervisor, type SupervisorStatus } from "./supervisor.ts";
 
@@ -35,7 +35,7 @@ export type NfsServer = {
   leave: () => Promise<void>;
   status: () => NfsStatus;
   /** Asks the server itself for each export. */
-  checkExports: () => Promise<readonly ({ path: string } & Answer)[]>;
+  checkExports: () => Promise<readonly ({ path: string } & ProbeResult)[]>;
 };
 
 export type NfsServerOptions = {

@@ -3,7 +3,7 @@ import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import type { NfsBackend } from "./backend.ts";
 import type { Child, ChildHost } from "./child.ts";
-import type { Answer, Probe } from "./probe.ts";
+import type { ProbeResult, Probe } from "./probe.ts";
 import { decideRestart, steadyMs } from "./restart-policy.ts";
 
 /** `failed`: it died ten times in a row and is now tried once a minute only. */
@@ -198,7 +198,7 @@ export class Supervisor {
     }
   }
 
-  #patienceOver(answer: Answer, missed: number, ranMs: number): string | undefined {
+  #patienceOver(answer: ProbeResult, missed: number, ranMs: number): string | undefined {
     if (answer.ok) return undefined;
     if (this.#status.state === "starting") {
       return ranMs < startLimitMs

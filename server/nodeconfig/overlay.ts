@@ -4,7 +4,7 @@ import { ClusterFiles } from "./cluster-files.ts";
 import { type CpioEntry, newcArchive } from "./cpio.ts";
 import { networkFiles } from "./network/files.ts";
 import type { OverlayFile } from "./overlay-file.ts";
-import { ownFiles } from "./own-files.ts";
+import { ownFiles } from "./custom-files.ts";
 import { type NodeView, nodeView, type OverlayInput } from "./view.ts";
 
 type Row = {

@@ -3,7 +3,7 @@ import { systemClock } from "../lib/clock.ts";
 import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import type { Database } from "../store/database.ts";
-import type { Lifecycle } from "../system/parts.ts";
+import type { Lifecycle } from "../system/components.ts";
 
 /** Delay of the first backup, so that it does not compete with nodes that reconnect after a start. */
 const firstBackupMs = 60_000;

@@ -7,20 +7,25 @@ import {
   checkPlan,
   isEmptyPlan,
   linesOf,
-  planAnswer,
+  planResponse,
   planHash,
   touchedNodes,
-} from "../inventory/plan-answer.ts";
+} from "../inventory/plan-response.ts";
 import { planTarget, type Target } from "../inventory/target.ts";
 import type { ValidationError } from "../lib/errors.ts";
 import { inSlices } from "../lib/steps.ts";
-import type { HistoryEntryAnswer, PlanAnswer, PlanRequest, RollbackRequest } from "../model/plan-answers.ts";
+import type {
+  HistoryEntryResponse,
+  PlanResponse,
+  PlanRequest,
+  RollbackRequest,
+} from "../model/plan-responses.ts";
 import type { Author, HistoryStore } from "../store/history-store.ts";
 
 /** `plan` is the hash of the plan to apply. Without it, the current plan is applied. */
 type ApplyOptions = Omit<RollbackRequest, "to">;
 
-type Plan = { target: Target; answer: PlanAnswer };
+type Plan = { target: Target; answer: PlanResponse };
 
 /** Returns the desired state that a cluster file describes. The file is parsed when it is needed, in a worker thread. */
 export function clusterFile({ text, file }: PlanRequest): Described {
@@ -53,22 +58,22 @@ export class ClusterService {
   }
 
   /** Returns the changes that would lead to the desired state. @throws AppError("invalid") */
-  plan(desired: Described): Promise<PlanAnswer> {
+  plan(desired: Described): Promise<PlanResponse> {
     return this.#inventory.exclusive(async (view) => (await this.#plan(desired, view)).answer);
   }
 
   /** Changes the inventory to the desired state in one transaction. @throws AppError */
-  apply(desired: Described, options: ApplyOptions, author: Author): Promise<PlanAnswer> {
+  apply(desired: Described, options: ApplyOptions, author: Author): Promise<PlanResponse> {
     return this.#inventory.exclusive((view) => this.#apply(desired, options, view, author));
   }
 
   /** Returns the latest changes, newest first. */
-  history(limit: number): Promise<HistoryEntryAnswer[]> {
+  history(limit: number): Promise<HistoryEntryResponse[]> {
     return this.#history.list(limit);
   }
 
   /** Restores the state after change `to`. @throws AppError */
-  rollback({ to, ...options }: RollbackRequest, author: Author): Promise<PlanAnswer> {
+  rollback({ to, ...options }: RollbackRequest, author: Author): Promise<PlanResponse> {
     return this.#inventory.exclusive(async (view) => {
       const stores = { directory: view.directory, history: this.#history };
       const desired = await describeFormer(to, this.#inventory.changeNumber, stores);
@@ -82,7 +87,7 @@ export class ClusterService {
     const { target, faults } = await inSlices(planTarget(description, view));
     await check(faults);
     const answer = await inSlices(
-      planAnswer(target, view.directory, { hash: planHash(changeNumber, text), isUp }),
+      planResponse(target, view.directory, { hash: planHash(changeNumber, text), isUp }),
     );
     await check(await renderFaults(touchedNodes(target, answer), target.directory));
     this.#cached = { target, answer };
@@ -102,7 +107,7 @@ export class ClusterService {
     options: ApplyOptions,
     view: InventoryView,
     author: Author,
-  ): Promise<PlanAnswer> {
+  ): Promise<PlanResponse> {
     const cached = options.plan === undefined ? undefined : this.#cachedPlan(desired.text);
     const { target, answer } = cached ?? (await this.#plan(desired, view));
     checkPlan(answer, options);

@@ -1,8 +1,8 @@
-import type { BootDesk } from "../boot/boot-desk.ts";
+import type { BootScriptService } from "../boot/script-service.ts";
 import type { BootUrls } from "../boot/boot-urls.ts";
 import type { Config } from "../config/config.ts";
 import type { Inventory } from "../inventory/inventory.ts";
-import type { PartStatus } from "../model/answers.ts";
+import type { PartStatus } from "../model/responses.ts";
 import type { LoaderKind } from "../model/arch.ts";
 import type { Directory } from "../model/directory.ts";
 import type { HeadFault } from "../model/head-fault.ts";
@@ -36,7 +36,7 @@ export type ServiceDeps = {
   history: HistoryStore;
   tracker: Tracker;
   catalog: ImageCatalog;
-  desk: BootDesk;
+  desk: BootScriptService;
   urls: BootUrls;
   leaseLog: LeaseLog;
   bootStore: BootStore;

@@ -2,7 +2,7 @@ import { diskFaults } from "../boot/head-faults.ts";
 import { systemClock } from "../lib/clock.ts";
 import { AppError } from "../lib/errors.ts";
 import { parseMac } from "../lib/mac.ts";
-import type { WhyAnswer } from "../model/answers.ts";
+import type { WhyResponse } from "../model/responses.ts";
 import { debianLoaderDirectories } from "../model/arch.ts";
 import { storageFindings } from "../model/storage-word.ts";
 import { linkTroubles } from "../tracker/bond-changes.ts";
@@ -26,7 +26,7 @@ export class DiagnoseService {
    * Diagnoses the last boot of a node or an unknown machine. `subject` is a node name or a MAC address.
    * @throws AppError("not-found") if it is neither
    */
-  async why(subject: string): Promise<WhyAnswer> {
+  async why(subject: string): Promise<WhyResponse> {
     const deps = this.#deps;
     const running = deps.running();
     const { directory, tracker } = deps;

@@ -1,4 +1,4 @@
-import type { DiscoveredAnswerMachine } from "../model/answers.ts";
+import type { DiscoveredMachineResponse } from "../model/responses.ts";
 import { relayPortText } from "../model/machine-identity.ts";
 import type { DiscoveredMachine } from "../model/node.ts";
 import type { ServiceDeps } from "./deps.ts";
@@ -13,11 +13,11 @@ export class DiscoveryService {
     this.#deps = deps;
   }
 
-  list(): DiscoveredAnswerMachine[] {
-    return this.#deps.tracker.discovered().map(machineAnswer);
+  list(): DiscoveredMachineResponse[] {
+    return this.#deps.tracker.discovered().map(machineResponse);
   }
 }
 
-function machineAnswer({ relayPort, ...machine }: DiscoveredMachine): DiscoveredAnswerMachine {
+function machineResponse({ relayPort, ...machine }: DiscoveredMachine): DiscoveredMachineResponse {
   return { ...machine, ...(relayPort === undefined ? {} : { relayPort: relayPortText(relayPort) }) };
 }

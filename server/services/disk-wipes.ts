@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import type { DiskContent, DiskIdentity } from "../../common/contract.ts";
 import { systemClock } from "../lib/clock.ts";
 import { AppError } from "../lib/errors.ts";
-import type { WipeDisksAnswer, WipeDisksRequest } from "../model/wipe-orders.ts";
+import type { WipeDisksResponse, WipeDisksRequest } from "../model/wipe-orders.ts";
 import type { StorageChange } from "../model/boot-event.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { nodeNamed } from "../model/node-lookup.ts";
@@ -19,7 +19,7 @@ export class DiskWipeService {
   }
 
   /** Schedules a wipe, or cancels the pending one. @throws AppError, and nothing is changed */
-  async request(request: WipeDisksRequest): Promise<WipeDisksAnswer> {
+  async request(request: WipeDisksRequest): Promise<WipeDisksResponse> {
     const deps = this.#deps;
     const { directory, wipeOrders } = deps;
     const node = nodeNamed(request.node, directory);

@@ -1,4 +1,4 @@
-import type { EventAnswer } from "../model/answers.ts";
+import type { EventResponse } from "../model/responses.ts";
 import type { RecordedEvent } from "../model/boot-record.ts";
 import type { Directory } from "../model/directory.ts";
 import { nodesOfRange } from "../model/node-lookup.ts";
@@ -8,7 +8,7 @@ import type { ServiceDeps } from "./deps.ts";
 type Deps = Pick<ServiceDeps, "directory" | "tracker" | "bootStore">;
 
 /** Calls `listener` for each new event. Returns a function that unsubscribes. */
-export type EventFeed = (listener: (event: EventAnswer) => void) => () => void;
+export type EventFeed = (listener: (event: EventResponse) => void) => () => void;
 
 /** Reads boot events. Without a range, the events of all machines are included, unknown ones too. */
 export class EventService {
@@ -19,12 +19,12 @@ export class EventService {
   }
 
   /** Returns the last `limit` events, oldest first. @throws AppError if the range is invalid */
-  async recent(limit: number, range?: string): Promise<EventAnswer[]> {
+  async recent(limit: number, range?: string): Promise<EventResponse[]> {
     const { directory, tracker, bootStore } = this.#deps;
     const nodeIds = this.#nodeIds(range);
     await tracker.flush();
     const events = await bootStore.newestEvents(limit, nodeIds);
-    return events.map((recorded) => eventAnswer(recorded, directory));
+    return events.map((recorded) => eventResponse(recorded, directory));
   }
 
   /** Returns a feed of future events. The range is resolved once, now. @throws AppError if it is invalid */
@@ -34,7 +34,7 @@ export class EventService {
     const wanted = nodeIds === undefined ? undefined : new Set<number | undefined>(nodeIds);
     return (listener) =>
       tracker.subscribe((recorded) => {
-        if (wanted === undefined || wanted.has(recorded.nodeId)) listener(eventAnswer(recorded, directory));
+        if (wanted === undefined || wanted.has(recorded.nodeId)) listener(eventResponse(recorded, directory));
       });
   }
 
@@ -43,7 +43,7 @@ export class EventService {
   }
 }
 
-function eventAnswer(recorded: RecordedEvent, directory: Directory): EventAnswer {
+function eventResponse(recorded: RecordedEvent, directory: Directory): EventResponse {
   const { nodeId, ...event } = recorded.event;
   const node = nodeId === undefined ? directory.byMac(event.mac) : directory.byId(nodeId);
   return {

@@ -8,7 +8,7 @@ import { AppError } from "../lib/errors.ts";
 import type { ChangeResult, GroupRequest, RemoveGroupRequest } from "../model/change-requests.ts";
 import type { Directory } from "../model/directory.ts";
 import { type Group, nameError } from "../model/node.ts";
-import type { PlannedChange } from "../model/plan-answers.ts";
+import type { PlannedChange } from "../model/plan-responses.ts";
 import type { Author } from "../store/history-store.ts";
 
 /** Adds, updates and removes groups. A change is validated for every node that inherits from the group. Errors are as in `NodeService`. */

@@ -12,13 +12,13 @@ import type { Config } from "../config/config.ts";
 import type { Clock } from "../lib/clock.ts";
 import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
-import type { PartStatus } from "../model/answers.ts";
+import type { PartStatus } from "../model/responses.ts";
 import { decideRestart } from "../nfs/restart-policy.ts";
 import { pinnedNode } from "../paths.ts";
 import type { Programs } from "./node-files.ts";
 import type { Registry } from "../trust/registry.ts";
 
-export type HeadAgentParts = {
+export type HeadAgentDeps = {
   config: Pick<Config, "address" | "socket" | "stateDirectory">;
   registry: Pick<Registry, "certify" | "membership" | "version">;
   /** The head's own name as a member. */
@@ -51,14 +51,14 @@ export function agentSocket({ socket }: Pick<Config, "socket">): string {
  * new key, and is of a new boot, whenever it is started. Its end is not the head's: it is started again, and the head serves on.
  */
 export class HeadAgent {
-  readonly #parts: HeadAgentParts;
+  readonly #deps: HeadAgentDeps;
   readonly #stopping = new AbortController();
   #run: Promise<void> = Promise.resolve();
   #status: Pick<PartStatus, "state" | "detail"> = { state: "stopped", detail: "" };
   #restarts = 0;
 
-  constructor(parts: HeadAgentParts) {
-    this.#parts = parts;
+  constructor(deps: HeadAgentDeps) {
+    this.#deps = deps;
   }
 
   status(): Pick<PartStatus, "state" | "detail" | "counters"> {
@@ -67,7 +67,7 @@ export class HeadAgent {
 
   /** Does not wait: machines are answered meanwhile. */
   async start(): Promise<void> {
-    this.#tell("starting", agentSocket(this.#parts.config));
+    this.#tell("starting", agentSocket(this.#deps.config));
     this.#run = this.#supervise().catch((error: unknown) => this.#give(messageOf(error)));
   }
 
@@ -78,7 +78,7 @@ export class HeadAgent {
   }
 
   async #supervise(): Promise<void> {
-    const { native, head, fault } = await this.#parts.programs();
+    const { native, head, fault } = await this.#deps.programs();
     if (this.#stopped) return;
     if (native === undefined) {
       this.#give(fault ?? "there is no native program");
@@ -92,7 +92,7 @@ export class HeadAgent {
       if (this.#stopped) return;
       ranMs.push(performance.now() - startedAtMs);
       const { afterMs, kind } = decideRestart(ranMs.slice(-longestHistory));
-      this.#parts.log.warn({ reason, afterMs }, "the head's agent has ended, and is started again");
+      this.#deps.log.warn({ reason, afterMs }, "the head's agent has ended, and is started again");
       this.#tell(kind === "retry" ? "backing-off" : "failed", reason);
       await sleep(afterMs, undefined, { signal: this.#stopping.signal }).catch(() => undefined);
       if (this.#stopped) return;
@@ -102,7 +102,7 @@ export class HeadAgent {
 
   /** Puts the agent's file beside the native program, and says where that is to those who come by the socket. */
   #place(agent: Uint8Array, native: string): string {
-    const { config, log } = this.#parts;
+    const { config, log } = this.#deps;
     const directory = dirname(native);
     const program = join(directory, "head.mjs");
     writeFileSync(program, agent);
@@ -120,7 +120,7 @@ export class HeadAgent {
 
   /** One life of the child, from its certificate to its end; in words, how it ended. */
   async #live(program: string, native: string): Promise<string> {
-    const { config, searchPath, log } = this.#parts;
+    const { config, searchPath, log } = this.#deps;
     const identity = await this.#identity();
     const argv = ["--disable-warning=ExperimentalWarning", program, agentSocket(config), native];
     const child = execa(pinnedNode, argv, {
@@ -154,7 +154,7 @@ export class HeadAgent {
   }
 
   async #identity(): Promise<Extract<HeadLine, { identity: unknown }>["identity"]> {
-    const { config, registry, name, clock } = this.#parts;
+    const { config, registry, name, clock } = this.#deps;
     const pair = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
     const publicKey = pair.publicKey.export({ type: "spki", format: "pem" });
     const credentialDigest = createHash("sha256").update(publicKey).digest("hex");
@@ -166,7 +166,7 @@ export class HeadAgent {
 
   /** At once, and whenever the list has changed. */
   async #tellMembers(say: (line: HeadLine) => void, signal: AbortSignal): Promise<void> {
-    const { registry, clock, log } = this.#parts;
+    const { registry, clock, log } = this.#deps;
     let told = "";
     let failure = "";
     while (!signal.aborted) {
@@ -196,7 +196,7 @@ export class HeadAgent {
 
   /** The head serves on. */
   #give(reason: string): void {
-    this.#parts.log.error({ reason }, "the head has no agent: no mexec, mpmake and mon here");
+    this.#deps.log.error({ reason }, "the head has no agent: no mexec, mpmake and mon here");
     this.#tell("failed", reason);
   }
 }

@@ -9,7 +9,7 @@ import type { ImageService } from "./images.ts";
 /** One build, to its end; rejects with what went wrong. Aborted: it is ended, and leaves nothing. */
 export type BuildImage = (name: string, tag: string, signal: AbortSignal) => Promise<void>;
 
-export type ImageSchedulesParts = {
+export type ImageSchedulesDeps = {
   config: Pick<Config, "images">;
   images: Pick<ImageService, "collect">;
   build: BuildImage;
@@ -22,12 +22,12 @@ export type ImageSchedulesParts = {
  * Builds images anew when their schedule says so. A tag moves only when the version is whole, so a build that fails leaves the
  * rack with what it has. One at a time: a store takes no two builds at once.
  */
-export function createImageSchedules(parts: ImageSchedulesParts): {
+export function createImageSchedules(deps: ImageSchedulesDeps): {
   start: () => Promise<void>;
   stop: () => Promise<void>;
 } {
-  const { config, log } = parts;
-  const begin = parts.schedule ?? schedule;
+  const { config, log } = deps;
+  const begin = deps.schedule ?? schedule;
   const end = new AbortController();
   let tasks: Pick<ScheduledTask, "destroy">[] = [];
   let last: Promise<void> = Promise.resolve();
@@ -35,8 +35,8 @@ export function createImageSchedules(parts: ImageSchedulesParts): {
     if (end.signal.aborted) return;
     try {
       log.info({ image, tag }, "image is built anew, as scheduled");
-      await parts.build(image, tag, end.signal);
-      await parts.images.collect({ name: image, keep });
+      await deps.build(image, tag, end.signal);
+      await deps.images.collect({ name: image, keep });
     } catch (error) {
       if (end.signal.aborted) return;
       log.error({ image, error: messageOf(error) }, "the scheduled build failed: nodes boot what they had");

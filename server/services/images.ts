@@ -2,12 +2,12 @@ import { ImageLibrary } from "../image/library.ts";
 import { systemClock } from "../lib/clock.ts";
 import type {
   CollectImagesRequest,
-  ImageAnswer,
-  ImageChangeAnswer,
+  ImageResponse,
+  ImageChangeResponse,
   PromoteImageRequest,
   RemoveImageRequest,
   RollbackImageRequest,
-} from "../model/answers.ts";
+} from "../model/responses.ts";
 import { currentTag } from "../model/image-reference.ts";
 import { type ImageUseDeps, imageUses } from "./image-uses.ts";
 
@@ -30,28 +30,28 @@ export class ImageService {
   }
 
   /** Returns every version with the groups and nodes that use it. */
-  async list(): Promise<ImageAnswer[]> {
+  async list(): Promise<ImageResponse[]> {
     const uses = await imageUses(this.#deps);
     return this.#deps.catalog.list().map((image) => ({ ...image, users: uses.ofVersion(image) }));
   }
 
   /** Moves a tag to a version. */
-  promote({ reference, tag = currentTag, dryRun = false }: PromoteImageRequest): ImageChangeAnswer {
+  promote({ reference, tag = currentTag, dryRun = false }: PromoteImageRequest): ImageChangeResponse {
     return this.#library.promote(reference, tag, dryRun);
   }
 
   /** Moves a tag back to its previous version. */
-  rollback({ name, tag = currentTag, dryRun = false }: RollbackImageRequest): ImageChangeAnswer {
+  rollback({ name, tag = currentTag, dryRun = false }: RollbackImageRequest): ImageChangeResponse {
     return this.#library.rollback(name, tag, dryRun);
   }
 
   /** Removes an image, a version or a tag. */
-  remove({ reference, dryRun = false }: RemoveImageRequest): Promise<ImageChangeAnswer> {
+  remove({ reference, dryRun = false }: RemoveImageRequest): Promise<ImageChangeResponse> {
     return this.#library.remove(reference, dryRun);
   }
 
   /** Removes old versions that are neither tagged nor in use. */
-  collect({ name, keep = defaultKeep, dryRun = false }: CollectImagesRequest): Promise<ImageChangeAnswer> {
+  collect({ name, keep = defaultKeep, dryRun = false }: CollectImagesRequest): Promise<ImageChangeResponse> {
     return this.#library.collect(name, keep, dryRun);
   }
 }

@@ -1,14 +1,19 @@
 import type { StorageReport } from "../../common/contract.ts";
 import { planBoot } from "../boot/boot-plan.ts";
 import { type LazyList, lazyList } from "../lib/lazy-list.ts";
-import type { BriefNodeAnswer, GroupAnswer, NodeAnswer, NodeOriginsAnswer } from "../model/answers.ts";
+import type {
+  BriefNodeResponse,
+  GroupResponse,
+  NodeResponse,
+  NodeOriginsResponse,
+} from "../model/responses.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { inherited } from "../model/inherited.ts";
 import { nodesOfRange } from "../model/node-lookup.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { ServiceDeps } from "./deps.ts";
 import { jobsOfNode } from "./job-rules.ts";
-import { briefNodeAnswer, groupAnswer, nodeAnswer } from "./node-answers.ts";
+import { briefNodeResponse, groupResponse, nodeResponse } from "./node-responses.ts";
 import { nodeOrigins } from "./origins.ts";
 
 type Deps = Pick<
@@ -25,25 +30,25 @@ export class InventoryQueryService {
   }
 
   /** Returns the nodes in the range (default: all) with their settings, state and hardware. */
-  nodes(range?: string): LazyList<NodeAnswer> {
-    return lazyList(this.#select(range), (nodes) => nodeAnswers(this.#deps, nodes));
+  nodes(range?: string): LazyList<NodeResponse> {
+    return lazyList(this.#select(range), (nodes) => nodeResponses(this.#deps, nodes));
   }
 
   /** Like `nodes`, with only the fields that a table shows. */
-  briefNodes(range?: string): LazyList<BriefNodeAnswer> {
+  briefNodes(range?: string): LazyList<BriefNodeResponse> {
     return lazyList(this.#select(range), async (nodes) =>
-      (await nodeAnswers(this.#deps, nodes)).map(briefNodeAnswer),
+      (await nodeResponses(this.#deps, nodes)).map(briefNodeResponse),
     );
   }
 
   /** Returns each node's effective values and the level that sets each one. */
-  origins(range = "all"): LazyList<NodeOriginsAnswer> {
+  origins(range = "all"): LazyList<NodeOriginsResponse> {
     return lazyList(this.#select(range), (nodes) => nodes.map((node) => nodeOrigins(this.#deps, node)));
   }
 
-  groups(): GroupAnswer[] {
+  groups(): GroupResponse[] {
     const { directory } = this.#deps;
-    return directory.groups().map((group) => groupAnswer(group, directory.lineage));
+    return directory.groups().map((group) => groupResponse(group, directory.lineage));
   }
 
   #select(range: string | undefined): readonly ClusterNode[] {
@@ -53,7 +58,7 @@ export class InventoryQueryService {
 }
 
 /** Looks up each image only once, because the catalog reads the disk. */
-async function nodeAnswers(deps: Deps, nodes: readonly ClusterNode[]): Promise<NodeAnswer[]> {
+async function nodeResponses(deps: Deps, nodes: readonly ClusterNode[]): Promise<NodeResponse[]> {
   const { catalog, config, directory, tracker } = deps;
   const images = new Map<string, ImageVersion | undefined>();
   const find = (reference: string): ImageVersion | undefined => {
@@ -67,7 +72,7 @@ async function nodeAnswers(deps: Deps, nodes: readonly ClusterNode[]): Promise<N
     if (report !== undefined) reports.set(id, report);
   }
   return nodes.map((node) =>
-    nodeAnswer(node, {
+    nodeResponse(node, {
       storage: reports.get(node.id),
       toBeWiped: deps.wipeOrders.pending(node.id)?.disks.map(({ serial, path }) => serial ?? path ?? "?"),
       jobs: jobsOfNode(deps, node),

@@ -1,13 +1,13 @@
 import { systemClock } from "../lib/clock.ts";
-import type { ChangeAnswer } from "../model/change-requests.ts";
+import type { ChangeResponse } from "../model/change-requests.ts";
 import {
   changedRules,
   changeText,
   checkChange,
   type JobRulesRequest,
-  type JobStandingsAnswer,
+  type JobStatusResponse,
   nodeJobs,
-  type NodeJobsAnswer,
+  type NodeJobsResponse,
 } from "../model/job-rules.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { nodesOfRange } from "../model/node-lookup.ts";
@@ -27,7 +27,7 @@ export class JobRuleService {
    * Applies one change to every node in the range and stores it before resolving. `by` is the administrator's name.
    * @throws AppError, and nothing is changed
    */
-  async change({ range, change, dryRun = false }: JobRulesRequest, by: string): Promise<ChangeAnswer> {
+  async change({ range, change, dryRun = false }: JobRulesRequest, by: string): Promise<ChangeResponse> {
     const { directory, tracker, jobRules } = this.#deps;
     checkChange(change);
     // An order for a node that is away would lie in wait for it.
@@ -55,7 +55,7 @@ export class JobRuleService {
   }
 
   /** Returns the rules and job counts of the nodes in the range. */
-  list(range = "all"): JobStandingsAnswer {
+  list(range = "all"): JobStatusResponse {
     const deps = this.#deps;
     const nodes = nodesOfRange(range, deps.directory);
     return {
@@ -76,6 +76,6 @@ export class JobRuleService {
 export function jobsOfNode(
   { tracker, jobRules }: Pick<Deps, "tracker" | "jobRules">,
   node: ClusterNode,
-): NodeJobsAnswer {
+): NodeJobsResponse {
   return nodeJobs(jobRules.of(node.id), tracker.stateOf(node).phase, tracker.jobsOf(node));
 }

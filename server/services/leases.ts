@@ -1,6 +1,6 @@
 import { systemClock } from "../lib/clock.ts";
 import { type LazyList, lazyList } from "../lib/lazy-list.ts";
-import type { LeaseAnswer } from "../model/answers.ts";
+import type { LeaseResponse } from "../model/responses.ts";
 import type { Directory } from "../model/directory.ts";
 import type { Lease } from "../model/node.ts";
 import type { ServiceDeps } from "./deps.ts";
@@ -16,14 +16,14 @@ export class LeaseService {
   }
 
   /** Returns the leases of the running DHCP server, or the stored ones when no head is running. */
-  async list(): Promise<LazyList<LeaseAnswer>> {
+  async list(): Promise<LazyList<LeaseResponse>> {
     const { directory, leaseLog, running } = this.#deps;
     const leases = running()?.leases() ?? (await leaseLog.loadLeases());
-    return lazyList(leases, (some) => leaseAnswers(some, directory, systemClock.nowMs()));
+    return lazyList(leases, (some) => leaseResponses(some, directory, systemClock.nowMs()));
   }
 }
 
-function leaseAnswers(leases: readonly Lease[], directory: Directory, nowMs: number): LeaseAnswer[] {
+function leaseResponses(leases: readonly Lease[], directory: Directory, nowMs: number): LeaseResponse[] {
   return leases.map((lease) => {
     const { knownBy: _, ...shown } = lease;
     // Of a machine that is known by something else than its port, the address tells.

@@ -15,7 +15,7 @@ import { type Bundles, bundlePrograms, type NodePrograms } from "../nodeconfig/a
 import { ClusterFiles } from "../nodeconfig/cluster-files.ts";
 import { nativeProgram } from "../nodeconfig/native-program.ts";
 import type { OverlayFile } from "../nodeconfig/overlay-file.ts";
-import { ownFileFaults } from "../nodeconfig/own-files.ts";
+import { ownFileFaults } from "../nodeconfig/custom-files.ts";
 import { overlayFiles } from "../nodeconfig/overlay.ts";
 import { storageConfig } from "../nodeconfig/storage.ts";
 import { nodeView, type OverlayInput } from "../nodeconfig/view.ts";
@@ -23,7 +23,7 @@ import { templateDirectory } from "../paths.ts";
 import { createTemplates } from "../template/engine.ts";
 
 /** What is one node's alone, and one boot's. */
-type OwnParts = Pick<OverlayInput, "token" | "sshHostKey" | "programs"> & {
+type OverlayIdentity = Pick<OverlayInput, "token" | "sshHostKey" | "programs"> & {
   storage: Parameters<typeof storageConfig>[1];
 };
 
@@ -72,7 +72,7 @@ export class NodeFiles {
   async of(
     node: ClusterNode,
     directory: Directory,
-    own: Omit<OwnParts, "programs">,
+    own: Omit<OverlayIdentity, "programs">,
   ): Promise<readonly OverlayFile[]> {
     const input = this.#input(node, directory, { ...own, programs: await this.programs() });
     return overlayFiles(this.#templates, input, this.#common);
@@ -130,7 +130,7 @@ export class NodeFiles {
     }
   }
 
-  #input(node: ClusterNode, directory: Directory, { storage, ...own }: OwnParts): OverlayInput {
+  #input(node: ClusterNode, directory: Directory, { storage, ...own }: OverlayIdentity): OverlayInput {
     const { address, domain, authorizedKeys } = this.#config;
     const settings = effectiveSettings(node, directory);
     return {

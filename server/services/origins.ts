@@ -1,7 +1,7 @@
 import { planBoot } from "../boot/boot-plan.ts";
 import { settingsOf } from "../dhcp/option-settings.ts";
 import { optionNameAndText } from "../dhcp/option-text.ts";
-import type { NodeOriginsAnswer, OriginAnswer } from "../model/answers.ts";
+import type { NodeOriginsResponse, OriginResponse } from "../model/responses.ts";
 import { settingOrigins } from "../model/settings/effective.ts";
 import { hiddenText, isSecret, secretFiles } from "../model/settings/hidden.ts";
 import { inherited } from "../model/inherited.ts";
@@ -14,11 +14,11 @@ import type { ServiceDeps } from "./deps.ts";
 type Deps = Pick<ServiceDeps, "config" | "directory" | "catalog">;
 
 /** Returns every effective value of a node and the level that sets it. */
-export function nodeOrigins(deps: Deps, node: ClusterNode): NodeOriginsAnswer {
+export function nodeOrigins(deps: Deps, node: ClusterNode): NodeOriginsResponse {
   return { name: node.name, values: valuesOf(deps, node) };
 }
 
-function valuesOf(deps: Deps, node: ClusterNode): OriginAnswer[] {
+function valuesOf(deps: Deps, node: ClusterNode): OriginResponse[] {
   const { config, directory, catalog } = deps;
   const loader = inherited("loader", node, directory, config);
   const plan = planBoot(node, directory, catalog, config.image);
@@ -39,7 +39,7 @@ function kernelArguments(
   { config, directory }: Deps,
   node: ClusterNode,
   image: readonly string[],
-): OriginAnswer[] {
+): OriginResponse[] {
   const layers = [
     { list: image, from: "image" },
     { list: config.kernelArguments, from: "site" },
@@ -52,7 +52,7 @@ function kernelArguments(
   return layers.flatMap(({ list, from }) => list.map((argument) => said("kernelArgument", argument, from)));
 }
 
-function dhcpOptions({ config, directory }: Deps, node: ClusterNode): OriginAnswer[] {
+function dhcpOptions({ config, directory }: Deps, node: ClusterNode): OriginResponse[] {
   const network = networkOf(node.ip, config.networks);
   if (network === undefined) return [];
   return [...settingsOf(node, network, config, directory)]
@@ -63,7 +63,7 @@ function dhcpOptions({ config, directory }: Deps, node: ClusterNode): OriginAnsw
     });
 }
 
-function settings({ directory }: Deps, node: ClusterNode): OriginAnswer[] {
+function settings({ directory }: Deps, node: ClusterNode): OriginResponse[] {
   const secret = secretFiles(node.settings, directory.lineage(node.groups));
   return settingOrigins(node, directory).map((origin) => {
     const { path, from } = origin;
@@ -75,6 +75,6 @@ function settings({ directory }: Deps, node: ClusterNode): OriginAnswer[] {
   });
 }
 
-function said(place: string, value: string, from: string): OriginAnswer {
+function said(place: string, value: string, from: string): OriginResponse {
   return { place, value, text: value, from };
 }

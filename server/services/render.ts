@@ -7,7 +7,7 @@ import type { LoaderKind } from "../model/arch.ts";
 import { networkOf } from "../model/network.ts";
 import { nodeNamed } from "../model/node-lookup.ts";
 import type { ClusterNode } from "../model/node.ts";
-import type { RenderAnswer } from "../model/answers.ts";
+import type { RenderResponse } from "../model/responses.ts";
 import type { ServiceDeps } from "./deps.ts";
 
 type Deps = Pick<ServiceDeps, "config" | "directory" | "desk" | "urls" | "loaderFor" | "overlay">;
@@ -21,7 +21,7 @@ export class RenderService {
   }
 
   /** Returns the DHCP options, boot script, kernel arguments and overlay files of a node. @throws AppError("not-found") */
-  async node(name: string): Promise<RenderAnswer> {
+  async node(name: string): Promise<RenderResponse> {
     const deps = this.#deps;
     const { directory, desk } = deps;
     const node = nodeNamed(name, directory);
@@ -73,7 +73,10 @@ function networkText(node: ClusterNode, { config }: Deps): { network?: string } 
  * What DHCP gives to each client of a node: both kinds of PC firmware, iPXE, and, where the head gives out addresses, the
  * running system.
  */
-function dhcpPreviews(node: ClusterNode, { config, urls, loaderFor, directory }: Deps): RenderAnswer["dhcp"] {
+function dhcpPreviews(
+  node: ClusterNode,
+  { config, urls, loaderFor, directory }: Deps,
+): RenderResponse["dhcp"] {
   const site = { ...config, urls, loaderFor };
   const [bios = [], uefi = []] = ["bios", "uefi-x64"].map((firmware) =>
     (config.dhcp.mode === "proxy"

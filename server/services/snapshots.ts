@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import type { SnapshotAnswer } from "../model/answers.ts";
+import type { SnapshotResponse } from "../model/responses.ts";
 import type { ServiceDeps } from "./deps.ts";
 
 type Deps = Pick<ServiceDeps, "database">;
@@ -13,7 +13,7 @@ export class SnapshotService {
   }
 
   /** Writes a copy, secrets included, to the state directory. The caller deletes it. */
-  async create(): Promise<SnapshotAnswer> {
+  async create(): Promise<SnapshotResponse> {
     return { file: await this.#deps.database.snapshot(`snapshot-${randomBytes(8).toString("hex")}.db`) };
   }
 }

@@ -1,5 +1,5 @@
 import { formatIpv4Range, formatSubnet } from "../lib/ipv4.ts";
-import type { StatusAnswer } from "../model/answers.ts";
+import type { StatusResponse } from "../model/responses.ts";
 import { type LoaderKind, loaderKinds } from "../model/arch.ts";
 import { storageWord } from "../model/storage-word.ts";
 import { provisionVersion } from "../paths.ts";
@@ -22,7 +22,7 @@ export class StatusService {
     this.#leases = leases;
   }
 
-  async get(): Promise<StatusAnswer> {
+  async get(): Promise<StatusResponse> {
     const { length: leases } = await this.#leases.list();
     const deps = this.#deps;
     const running = deps.running();

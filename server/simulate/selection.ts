@@ -1,7 +1,7 @@
 import { foldNames } from "../../common/fold-names.ts";
 import { AppError } from "../lib/errors.ts";
 import { parseIpv4 } from "../lib/ipv4.ts";
-import type { NodeAnswer } from "../model/answers.ts";
+import type { NodeResponse } from "../model/responses.ts";
 import { networkOf, type Network, onWireOf } from "../model/network.ts";
 import type { WalkFirmware } from "./effects.ts";
 import type { WalkMachine } from "./spec.ts";
@@ -14,7 +14,7 @@ export type Selection = { machines: readonly WalkMachine[]; notes: readonly stri
  * left out. @throws AppError("invalid") when a node has no port to boot by, or none is left
  */
 export function selectNodes(
-  nodes: readonly Pick<NodeAnswer, "name" | "macs" | "ip">[],
+  nodes: readonly Pick<NodeResponse, "name" | "macs" | "ip">[],
   firmware: readonly WalkFirmware[],
   networks: readonly [Network, ...Network[]],
 ): Selection {

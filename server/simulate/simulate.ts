@@ -4,7 +4,7 @@ import { foldNames } from "../../common/fold-names.ts";
 import type { Config } from "../config/config.ts";
 import { AppError } from "../lib/errors.ts";
 import { parseMac } from "../lib/mac.ts";
-import type { EventAnswer, NodeAnswer, StatusAnswer, WhyAnswer } from "../model/answers.ts";
+import type { EventResponse, NodeResponse, StatusResponse, WhyResponse } from "../model/responses.ts";
 import type { ImageCatalog } from "../model/image.ts";
 import { pinnedNode, workerEntryPoints } from "../paths.ts";
 import { inNamespace } from "../system/namespace.ts";
@@ -13,9 +13,9 @@ import type { WalkFirmware } from "./effects.ts";
 import { type ReportInput, reportOf, type SimulationReport } from "./report.ts";
 import { type Selection, selectNodes, selectPorts } from "./selection.ts";
 import type { WalkLine, WalkOutcome, WalkSpec } from "./spec.ts";
-import { checkAlive, makeTwin, removeTwin } from "./twin.ts";
-import { inventedFirst, inventedLimit } from "./twin-config.ts";
-import { machinesDevice } from "./twin-network.ts";
+import { checkAlive, createSandbox, removeSandbox } from "./sandbox.ts";
+import { inventedFirst, inventedLimit } from "./sandbox-config.ts";
+import { machinesDevice } from "./sandbox-network.ts";
 
 export type SimulateOptions = {
   /** Which machines: so many that are made up, nodes of the inventory by a range, or ports by their MACs. */
@@ -32,12 +32,12 @@ export type SimulateOptions = {
 
 /** What of a head's API a simulation needs. */
 export type SimulatedHead = {
-  status: () => Promise<StatusAnswer>;
-  nodes: (range?: string) => Promise<{ nodes: readonly NodeAnswer[] }>;
+  status: () => Promise<StatusResponse>;
+  nodes: (range?: string) => Promise<{ nodes: readonly NodeResponse[] }>;
   addNodes: (request: { range: string; macs: readonly string[]; ip?: string }) => Promise<unknown>;
-  events: (range: string | undefined, limit: number) => Promise<{ events: readonly EventAnswer[] }>;
+  events: (range: string | undefined, limit: number) => Promise<{ events: readonly EventResponse[] }>;
   render: (node: string) => Promise<unknown>;
-  why: (subject: string) => Promise<WhyAnswer>;
+  why: (subject: string) => Promise<WhyResponse>;
 };
 
 export type SimulateContext = {
@@ -55,7 +55,7 @@ export type SimulateContext = {
 };
 
 /** `why`: what the twin makes of the one machine that did not come up. */
-export type Simulation = { report: SimulationReport; why?: WhyAnswer };
+export type Simulation = { report: SimulationReport; why?: WhyResponse };
 
 /** Walks machines through their boots and sums up. Nothing of a twin is left, however it ends. */
 export async function simulate(options: SimulateOptions, context: SimulateContext): Promise<Simulation> {
@@ -64,12 +64,12 @@ export async function simulate(options: SimulateOptions, context: SimulateContex
   }
   if (options.device !== undefined) return simulateLive(options.device, options, context);
   try {
-    return await simulateTwin(options, context);
+    return await simulateInSandbox(options, context);
   } catch (error) {
     context.signal.throwIfAborted();
     throw error;
   } finally {
-    await removeTwin(context.config);
+    await removeSandbox(context.config);
   }
 }
 
@@ -90,11 +90,11 @@ async function simulateLive(
   return { report: reportOf({ outcomes, seed: spec.seed, durationMs, walkerCpuMs: cpuMs, notes }) };
 }
 
-async function simulateTwin(options: SimulateOptions, context: SimulateContext): Promise<Simulation> {
+async function simulateInSandbox(options: SimulateOptions, context: SimulateContext): Promise<Simulation> {
   const { machines } = options;
   const { config, signal, connectHead, findImage } = context;
   context.say("making a twin of the head");
-  const twin = await makeTwin({
+  const twin = await createSandbox({
     signal,
     config,
     store:

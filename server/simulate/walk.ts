@@ -4,7 +4,7 @@ import { Ledger } from "./ledger.ts";
 import type { TranscriptEntry, WalkOutcome } from "./spec.ts";
 import { entryOfEffect, entryOfEvent } from "./transcript.ts";
 
-export type WalkParts = {
+export type WalkDeps = {
   perform: (effect: Effect) => Event | Promise<Event>;
   /** Milliseconds, from anywhere. */
   nowMs: () => number;
@@ -15,11 +15,11 @@ export type WalkParts = {
 };
 
 /** Walks one machine from power on to its end, up or not. Never rejects but with a defect. */
-export async function walk(name: string, machine: Machine, parts: WalkParts): Promise<WalkOutcome> {
-  const { nowMs, entry } = parts;
+export async function walk(name: string, machine: Machine, deps: WalkDeps): Promise<WalkOutcome> {
+  const { nowMs, entry } = deps;
   const startedMs = nowMs();
   const ledger = new Ledger();
-  const failure = await failureOf(machine, ledger, parts);
+  const failure = await failureOf(machine, ledger, deps);
   if (failure !== undefined) entry?.({ mark: "-", title: `failed: ${failure.message}` }, ledger.phase);
   return {
     name,
@@ -44,7 +44,7 @@ export async function walk(name: string, machine: Machine, parts: WalkParts): Pr
 async function failureOf(
   machine: Machine,
   ledger: Ledger,
-  { perform, nowMs, reached, entry }: WalkParts,
+  { perform, nowMs, reached, entry }: WalkDeps,
 ): Promise<BootFailure | undefined> {
   const steps = boot(machine);
   try {

@@ -1,4 +1,4 @@
-import type { HistoryEntryAnswer } from "../model/plan-answers.ts";
+import type { HistoryEntryResponse } from "../model/plan-responses.ts";
 import type { ClusterNode, Group, SshHostKey } from "../model/node.ts";
 import type { Database } from "./database.ts";
 import { insertInto, type Write } from "./statements.ts";
@@ -99,7 +99,7 @@ export class HistoryStore {
   }
 
   /** The newest first. */
-  async list(limit: number): Promise<HistoryEntryAnswer[]> {
+  async list(limit: number): Promise<HistoryEntryResponse[]> {
     const rows = await this.#database.db
       .selectFrom("history")
       .select(["number", "at_ms", "user", "command", "summary", "lines"])

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { AppError } from "../lib/errors.ts";
-import type { StatusAnswer } from "../model/answers.ts";
+import type { StatusResponse } from "../model/responses.ts";
 import { provisionCommand } from "../paths.ts";
 import { inNamespace } from "./namespace.ts";
 import { isRunning, lastLines, type ProcessIdentity, startDetached } from "./processes.ts";
@@ -29,7 +29,7 @@ export function startHead({ namespace, config, log }: HeadPlace): Promise<Proces
 export async function waitForHead(
   place: Pick<HeadPlace, "name" | "log">,
   head: ProcessIdentity,
-  status: () => Promise<StatusAnswer>,
+  status: () => Promise<StatusResponse>,
   signal: AbortSignal,
 ): Promise<void> {
   const deadline = performance.now() + startTimeoutMs;

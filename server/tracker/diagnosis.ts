@@ -1,5 +1,5 @@
 import { formatRoundedDuration } from "../../common/time.ts";
-import type { WhyAnswer } from "../model/answers.ts";
+import type { WhyResponse } from "../model/responses.ts";
 import type { BootEvent } from "../model/boot-event.ts";
 import type { HeadFault } from "../model/head-fault.ts";
 import type { ClusterNode, DiscoveredMachine } from "../model/node.ts";
@@ -44,7 +44,7 @@ const patienceMs: Readonly<Record<string, number>> = {
 type Verdict = { summary: string; findings: string[]; tryNext: string[]; stuck: boolean };
 
 /** Says in words what the last boot did, where it stands or where it stopped, and what to try. */
-export function diagnose(given: Case): WhyAnswer {
+export function diagnose(given: Case): WhyResponse {
   const verdict = verdictOn(given);
   const faults =
     given.phase === "up" ? [] : given.headFaults.filter((fault) => !verdict.findings.includes(fault.message));

@@ -6,7 +6,7 @@ import type { NodeState, TrackerBatch, WrittenEvent } from "../model/boot-record
 import type { DiscoveredMachine } from "../model/node.ts";
 
 /** Where what is to be written is found when its turn comes: only its newest state is. */
-export type JournalParts = {
+export type JournalDeps = {
   save: (batch: TrackerBatch) => Promise<void>;
   state: (nodeId: number) => NodeState | undefined;
   machine: (mac: Mac) => DiscoveredMachine | undefined;
@@ -20,7 +20,7 @@ const queueLimit = 100_000;
 
 /** What the tracker has yet to write. Nothing is lost while the disk refuses, up to a bound. */
 export class Journal {
-  readonly #parts: JournalParts;
+  readonly #deps: JournalDeps;
   #events: WrittenEvent[] = [];
   readonly #states = new Set<number>();
   readonly #hardware = new Map<number, Hardware>();
@@ -28,8 +28,8 @@ export class Journal {
   readonly #forgotten = new Set<Mac>();
   #writing: Promise<void> | undefined;
 
-  constructor(parts: JournalParts) {
-    this.#parts = parts;
+  constructor(deps: JournalDeps) {
+    this.#deps = deps;
   }
 
   event(event: WrittenEvent): void {
@@ -66,11 +66,11 @@ export class Journal {
   async #writeAll(): Promise<void> {
     for (let batch = this.#take(); batch !== undefined; batch = this.#take()) {
       try {
-        await this.#parts.save(batch);
+        await this.#deps.save(batch);
       } catch (error) {
         this.#putBack(batch);
         const fields = { error: messageOf(error), events: this.#events.length };
-        this.#parts.log.error(fields, "boot events could not be written, trying again");
+        this.#deps.log.error(fields, "boot events could not be written, trying again");
         return;
       }
     }
@@ -78,7 +78,7 @@ export class Journal {
 
   /** Events before what is to be forgotten: a machine's last events go with it. */
   #take(): TrackerBatch | undefined {
-    const { state, machine } = this.#parts;
+    const { state, machine } = this.#deps;
     const batch: TrackerBatch = {
       events: this.#events.slice(0, rowsOfCommit),
       states: takeFrom(this.#states).flatMap((nodeId) => state(nodeId) ?? []),

@@ -1,14 +1,14 @@
 import type { ArrayReport, StorageRefusal } from "../../common/contract.ts";
 import type { StorageChange } from "../model/boot-event.ts";
 
-type Standing = {
+type BootState = {
   arrays: readonly ArrayReport[];
   refusals: readonly StorageRefusal[];
   unmounted: readonly string[];
 };
 
 /** What is worth a line in the record between two reports of one node. */
-export function storageChanges(before: Standing | undefined, after: Standing): StorageChange[] {
+export function storageChanges(before: BootState | undefined, after: BootState): StorageChange[] {
   const arrays = after.arrays.flatMap((array) =>
     arrayChanges(
       before?.arrays.find(({ name }) => name === array.name),

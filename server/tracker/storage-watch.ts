@@ -7,7 +7,7 @@ import type { Record as RecordEvent, Subject } from "../model/boot-event.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { storageChanges } from "./storage-changes.ts";
 
-export type StorageWatchParts = {
+export type StorageWatchDeps = {
   store: {
     saveReport: (nodeId: number, report: StorageReport) => Promise<void>;
     reportOf: (nodeId: number) => Promise<StorageReport | undefined>;
@@ -20,7 +20,7 @@ export type StorageWatchParts = {
 };
 
 /** What is kept in memory of every node with disks: the rest is only shown, and in the database. */
-export type StorageStanding = {
+export type StorageState = {
   arrays: readonly ArrayReport[];
   refusals: readonly StorageRefusal[];
   unmounted: readonly string[];
@@ -30,21 +30,21 @@ export type StorageStanding = {
 
 /** How the disks of all nodes are, and what changes is recorded. */
 export class StorageWatch {
-  readonly #parts: StorageWatchParts;
-  readonly #standings = new Map<number, StorageStanding>();
+  readonly #deps: StorageWatchDeps;
+  readonly #standings = new Map<number, StorageState>();
 
-  constructor(parts: StorageWatchParts) {
-    this.#parts = parts;
+  constructor(deps: StorageWatchDeps) {
+    this.#deps = deps;
   }
 
   async load(): Promise<void> {
-    for (const [nodeId, report] of await this.#parts.store.reports())
+    for (const [nodeId, report] of await this.#deps.store.reports())
       this.#standings.set(nodeId, standingOf(report));
   }
 
   /** What a node says of its disks. */
   heard(node: ClusterNode, report: StorageReport): void {
-    const { store, record, subjectOf, clock, log } = this.#parts;
+    const { store, record, subjectOf, clock, log } = this.#deps;
     const before = this.#standings.get(node.id);
     const after = standingOf(report);
     this.#standings.set(node.id, after);
@@ -65,7 +65,7 @@ export class StorageWatch {
     });
   }
 
-  standingOf(nodeId: number): StorageStanding | undefined {
+  standingOf(nodeId: number): StorageState | undefined {
     return this.#standings.get(nodeId);
   }
 
@@ -73,12 +73,12 @@ export class StorageWatch {
   async reportOf(nodeId: number): Promise<StorageReport | undefined> {
     const standing = this.#standings.get(nodeId);
     if (standing === undefined) return undefined;
-    const report = await this.#parts.store.reportOf(nodeId);
+    const report = await this.#deps.store.reportOf(nodeId);
     return report === undefined ? undefined : { ...report, arrays: standing.arrays };
   }
 }
 
-function standingOf({ arrays, ...rest }: StorageReport): StorageStanding {
+function standingOf({ arrays, ...rest }: StorageReport): StorageState {
   return {
     arrays,
     refusals: rest.refusals,
@@ -87,6 +87,6 @@ function standingOf({ arrays, ...rest }: StorageReport): StorageStanding {
   };
 }
 
-function settled({ arrays, ...rest }: StorageStanding): object {
+function settled({ arrays, ...rest }: StorageState): object {
   return { ...rest, arrays: arrays.map((array) => ({ ...array, percent: 0 })) };
 }

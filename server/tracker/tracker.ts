@@ -17,10 +17,15 @@ import type { ClusterNode, DiscoveredMachine } from "../model/node.ts";
 import type { Phase } from "../model/phase.ts";
 import { bondChanges } from "./bond-changes.ts";
 import { Bus } from "./bus.ts";
-import { HeardOrder } from "./heard-order.ts";
+import { HeardOrder } from "./last-seen.ts";
 import { Journal } from "./journal.ts";
-import { isKept, isWithinRate, newStanding, type Standing, type Step, stepOf } from "./standing.ts";
-import { machineSeen, type Stranger, type StrangerLimits, Strangers } from "./strangers.ts";
+import { isKept, isWithinRate, newBootState, type BootState, type Step, stepOf } from "./boot-state.ts";
+import {
+  machineSeen,
+  type UnknownMachine,
+  type UnknownMachineLimits,
+  UnknownMachines,
+} from "./unknown-machines.ts";
 
 /** What the tracker needs of the database. */
 export type TrackerStore = {
@@ -36,16 +41,16 @@ export type TrackerStore = {
   hardwareOf: (nodeIds: readonly number[]) => Promise<Map<number, Hardware>>;
 };
 
-type TrackerParts = {
+type TrackerDeps = {
   directory: Directory;
   store: TrackerStore;
   clock: Clock;
   log: Log;
-  strangerLimits?: StrangerLimits;
+  unknownMachineLimits?: UnknownMachineLimits;
 };
 
 /** A node's place, and what it said of itself last. */
-type NodeStanding = Standing & {
+type NodeBootState = BootState & {
   lastHeartbeatMs: number | undefined;
   load: Load | undefined;
   /** As reported last in this boot. */
@@ -56,9 +61,9 @@ type NodeStanding = Standing & {
   jobs: HeardJobs | undefined;
 };
 
-function newNodeStanding(phaseSinceMs: number): NodeStanding {
+function newNodeBootState(phaseSinceMs: number): NodeBootState {
   return {
-    ...newStanding(phaseSinceMs),
+    ...newBootState(phaseSinceMs),
     lastHeartbeatMs: undefined,
     load: undefined,
     bonds: undefined,
@@ -79,11 +84,11 @@ const sweepEveryMs = 600_000;
 
 /** What is happening to each machine: the only writer of phases. `record` never waits; writing follows in batches. */
 export class Tracker {
-  readonly #parts: TrackerParts;
+  readonly #deps: TrackerDeps;
   readonly #bus = new Bus<RecordedEvent>();
-  readonly #nodes = new Map<number, NodeStanding>();
+  readonly #nodes = new Map<number, NodeBootState>();
   /** By port: a machine that is not in the inventory has no other name. */
-  readonly #strangers: Strangers;
+  readonly #strangers: UnknownMachines;
   /** The nodes that are up. */
   readonly #heard = new HeardOrder();
   readonly #journal: Journal;
@@ -92,32 +97,32 @@ export class Tracker {
   #sequence = 0;
   #timers: NodeJS.Timeout[] = [];
 
-  constructor(parts: TrackerParts) {
-    this.#parts = parts;
-    this.#strangers = new Strangers(parts.strangerLimits);
+  constructor(deps: TrackerDeps) {
+    this.#deps = deps;
+    this.#strangers = new UnknownMachines(deps.unknownMachineLimits);
     this.#journal = new Journal({
-      save: (batch) => parts.store.save(batch),
+      save: (batch) => deps.store.save(batch),
       state: (nodeId) => this.#stateOf(nodeId),
       machine: (mac) => this.#strangers.get(mac)?.machine,
-      log: parts.log,
+      log: deps.log,
     });
   }
 
   async load(): Promise<void> {
-    const loaded = await this.#parts.store.load();
-    const nowMs = this.#parts.clock.nowMs();
+    const loaded = await this.#deps.store.load();
+    const nowMs = this.#deps.clock.nowMs();
     this.#sweptMs = nowMs;
     this.#bootId = loaded.lastBootId;
     this.#sequence = loaded.lastSequence;
     for (const { machine, boot } of loaded.discovered) {
-      const standing = { ...newStanding(boot?.startedAtMs ?? machine.firstSeenMs), boot, machine };
+      const standing = { ...newBootState(boot?.startedAtMs ?? machine.firstSeenMs), boot, machine };
       if (boot !== undefined) standing.phase = "offered";
       this.#remember(standing);
     }
     for (const { state, boot } of loaded.states) {
       const { nodeId, phase, phaseSinceMs, lastHeartbeatMs } = state;
       const standing = {
-        ...newNodeStanding(phaseSinceMs),
+        ...newNodeBootState(phaseSinceMs),
         phase,
         boot,
         lastHeartbeatMs,
@@ -142,15 +147,15 @@ export class Tracker {
 
   /** Takes in what a server saw. */
   record = (event: BootEvent): void => {
-    const { directory } = this.#parts;
+    const { directory } = this.#deps;
     const node = event.nodeId === undefined ? directory.byMac(event.mac) : directory.byId(event.nodeId);
-    if (node === undefined) this.#recordStranger(event);
+    if (node === undefined) this.#recordUnknownMachine(event);
     else this.#recordNode(event, node);
   };
 
   /** A node's own word that it lives, with its load. */
   heartbeat(node: ClusterNode, report: NodeReport): void {
-    const nowMs = this.#parts.clock.nowMs();
+    const nowMs = this.#deps.clock.nowMs();
     const subject = this.subjectOf(node);
     const standing = this.#standingOf(node);
     if (subject !== undefined && standing.phase === "lost") {
@@ -173,10 +178,10 @@ export class Tracker {
 
   /** Declares nodes lost that were up and have been silent for too long. @returns true when there may be more. */
   lookForSilence(): boolean {
-    const nowMs = this.#parts.clock.nowMs();
+    const nowMs = this.#deps.clock.nowMs();
     const silent = this.#heard.silentFor(lostAfterMs, nowMs, lostAtOnce);
     for (const { nodeId, silentMs } of silent) {
-      const node = this.#parts.directory.byId(nodeId);
+      const node = this.#deps.directory.byId(nodeId);
       const subject = node === undefined ? undefined : this.subjectOf(node);
       if (subject === undefined) this.#heard.forget(nodeId);
       else this.record({ kind: "lost", ...subject, atMs: nowMs, silentMs });
@@ -218,7 +223,7 @@ export class Tracker {
   /** What nodes last reported to be made of, by their numbers. Kept in the database: it is only shown. */
   async hardwareOf(nodeIds: readonly number[]): Promise<Map<number, Hardware>> {
     await this.flush();
-    return this.#parts.store.hardwareOf(nodeIds);
+    return this.#deps.store.hardwareOf(nodeIds);
   }
 
   /** The last boot of a node, or of a machine that is none's. */
@@ -231,7 +236,7 @@ export class Tracker {
   /** The node under the port it booted by last, else under its first; undefined while it has had neither. */
   subjectOf(node: ClusterNode): Subject | undefined {
     const booted = this.#nodes.get(node.id)?.boot?.mac;
-    const owner = booted === undefined ? undefined : this.#parts.directory.byMac(booted);
+    const owner = booted === undefined ? undefined : this.#deps.directory.byMac(booted);
     // A port that is nobody's: the machine is known by something else. One that is another node's by now does not count.
     const isOwn = owner === undefined || owner.id === node.id;
     // Without a port of its own it still runs, and can fall silent.
@@ -247,11 +252,11 @@ export class Tracker {
   /** The node that a machine which waits in its loader has become since, by what it said of itself by DHCP. */
   nodeSeenAt(mac: Mac): ClusterNode | undefined {
     const machine = this.#strangers.get(mac)?.machine;
-    return machine === undefined ? undefined : nodeOfSeen(machine, this.#parts.directory);
+    return machine === undefined ? undefined : nodeOfSeen(machine, this.#deps.directory);
   }
 
   discovered(): DiscoveredMachine[] {
-    const { directory } = this.#parts;
+    const { directory } = this.#deps;
     return [...this.#strangers.values()]
       .map(({ machine }) => machine)
       .filter((machine) => nodeOfSeen(machine, directory) === undefined)
@@ -284,13 +289,13 @@ export class Tracker {
       standing.missingPorts = [];
     }
     if (standing.phase !== "up") this.#heard.forget(node.id);
-    else if (!this.#heard.has(node.id)) this.#heard.hear(node.id, this.#parts.clock.nowMs());
+    else if (!this.#heard.has(node.id)) this.#heard.hear(node.id, this.#deps.clock.nowMs());
     this.#journal.state(node.id);
   }
 
-  #recordStranger(event: BootEvent): void {
+  #recordUnknownMachine(event: BootEvent): void {
     const known = this.#strangers.get(event.mac);
-    const standing = known ?? newStanding(event.atMs);
+    const standing = known ?? newBootState(event.atMs);
     const step = stepOf(standing, event);
     if (!step.begins && standing.boot === undefined) return;
     if (known === undefined && !this.#strangers.admits(event.atMs)) return;
@@ -300,7 +305,7 @@ export class Tracker {
     this.#journal.machine(event.mac);
   }
 
-  #advance(standing: Standing, event: BootEvent, step: Step, nodeId: number | undefined): void {
+  #advance(standing: BootState, event: BootEvent, step: Step, nodeId: number | undefined): void {
     let begun: Boot | undefined;
     if (step.begins || standing.boot === undefined) {
       this.#bootId += 1;
@@ -317,14 +322,14 @@ export class Tracker {
     this.#bus.publish(recorded);
   }
 
-  #remember(stranger: Stranger): void {
+  #remember(stranger: UnknownMachine): void {
     for (const mac of this.#strangers.seen(stranger)) this.#journal.forget(mac);
   }
 
-  #standingOf(node: ClusterNode): NodeStanding {
+  #standingOf(node: ClusterNode): NodeBootState {
     let standing = this.#nodes.get(node.id);
     if (standing === undefined) {
-      standing = newNodeStanding(node.addedAtMs);
+      standing = newNodeBootState(node.addedAtMs);
       this.#nodes.set(node.id, standing);
     }
     return standing;
@@ -340,7 +345,7 @@ export class Tracker {
   #sweep(nowMs: number): void {
     this.#sweptMs = nowMs;
     for (const nodeId of this.#nodes.keys()) {
-      if (this.#parts.directory.byId(nodeId) === undefined) this.#nodes.delete(nodeId);
+      if (this.#deps.directory.byId(nodeId) === undefined) this.#nodes.delete(nodeId);
     }
   }
 }

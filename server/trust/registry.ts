@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from "node:crypto";
-import type { CertificateAnswer, Member, Membership, UserRule } from "../../common/membership.ts";
+import type { CertificateResponse, Member, Membership, UserRule } from "../../common/membership.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import type { JobRules } from "../model/job-rules.ts";
 import type { ClusterNode } from "../model/node.ts";
@@ -15,7 +15,7 @@ export type TrustStore = {
   saveBinding: (binding: MemberBinding) => Promise<void>;
 };
 
-export type RegistryParts = {
+export type RegistryDeps = {
   store: TrustStore;
   nodes: () => readonly ClusterNode[];
   jobRules: (nodeId: number) => JobRules;
@@ -48,7 +48,7 @@ type Known = {
 
 /** Who is a member, by which keys, and by which certificates. */
 export class Registry {
-  readonly #parts: RegistryParts;
+  readonly #deps: RegistryDeps;
   readonly #bindings = new Map<number, MemberBinding>();
   readonly #certifying = new Map<number, Promise<unknown>>();
   #authority: Authority | undefined;
@@ -58,12 +58,12 @@ export class Registry {
   /** Changes of what running nodes were given: the inventory's revision does not tell of them. */
   #given = 0;
 
-  constructor(parts: RegistryParts) {
-    this.#parts = parts;
+  constructor(deps: RegistryDeps) {
+    this.#deps = deps;
   }
 
   async load(): Promise<void> {
-    const { store } = this.#parts;
+    const { store } = this.#deps;
     this.#authority = await store.authority(makeAuthority);
     this.#kept = (await store.keys()) ?? this.#kept;
     for (const binding of await store.bindings()) this.#bindings.set(binding.nodeId, binding);
@@ -76,7 +76,7 @@ export class Registry {
   async certify(
     node: Holder,
     { credentialDigest, publicKey, nowMs }: { credentialDigest: string; publicKey: string; nowMs: number },
-  ): Promise<CertificateAnswer | undefined> {
+  ): Promise<CertificateResponse | undefined> {
     // One at a time for a node, or two keys that come at once would both be the first.
     const turn = (this.#certifying.get(node.id) ?? Promise.resolve())
       .catch(() => {})
@@ -109,7 +109,7 @@ export class Registry {
     return {
       version,
       keys,
-      users: this.#parts.users,
+      users: this.#deps.users,
       members: members.map((member) => ({ ...member, boot: this.#bindings.get(member.id)?.boot ?? 0 })),
     };
   }
@@ -128,7 +128,7 @@ export class Registry {
   }
 
   get #revision(): number {
-    return this.#parts.revision() + this.#given;
+    return this.#deps.revision() + this.#given;
   }
 
   async #bind(
@@ -143,7 +143,7 @@ export class Registry {
     // Newer than all before, even where the clock was set back.
     const boot = Math.max(Math.floor(nowMs / 1000), (known?.boot ?? 0) + 1);
     const binding = { nodeId, boot, credentialDigest, publicKey, given: { name, ip } };
-    await this.#parts.store.saveBinding(binding);
+    await this.#deps.store.saveBinding(binding);
     this.#give(node, binding);
     return binding;
   }
@@ -156,7 +156,7 @@ export class Registry {
   }
 
   #members(): Member[] {
-    const { head, nodes, groupsOf, jobRules, rootJobs } = this.#parts;
+    const { head, nodes, groupsOf, jobRules, rootJobs } = this.#deps;
     const owners = new Map(nodes().map(({ id, name }) => [name, id]));
     return [
       { id: 0, ...head, groups: [], role: "head", guests: false, drained: false, rootJobs },
@@ -181,12 +181,12 @@ export class Registry {
     const ids = members.map(({ id }) => id).join(" ");
     if (ids !== this.#kept.members) {
       const kept = this.#keysOf(ids, nowMs);
-      await this.#parts.store.saveKeys(kept);
+      await this.#deps.store.saveKeys(kept);
       this.#kept = kept;
     }
     const taken = this.#kept.keys.filter(({ retiredAtMs = Infinity }) => nowMs - retiredAtMs < formerKeyMs);
     const keys = taken.map(({ id, key }) => ({ id, key }));
-    const version = digest(JSON.stringify([keys, members, this.#parts.users])).slice(0, 16);
+    const version = digest(JSON.stringify([keys, members, this.#deps.users])).slice(0, 16);
     const staleAtMs = Math.min(...taken.map(({ retiredAtMs = Infinity }) => retiredAtMs + formerKeyMs));
     this.#known = { revision, version, keys, members, staleAtMs };
     return this.#known;

@@ -1,5 +1,5 @@
 import { LoadTable } from "../../agent/gossip/table.ts";
-import type { PlacementMember } from "../../agent/placement/parts.ts";
+import type { PlacementMember } from "../../agent/placement/deps.ts";
 import { Placement } from "../../agent/placement/placement.ts";
 import { idleLoad } from "../simulate-cluster/cluster.ts";
 import { someEntry, wireEntries } from "../support/gossip-entries.ts";

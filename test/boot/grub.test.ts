@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { EventAnswer } from "../../server/model/answers.ts";
+import type { EventResponse } from "../../server/model/responses.ts";
 import { eventsUntil, startFirmwareMachine } from "../support/firmware-machine.ts";
 import { createHeadProcess } from "../support/head-process.ts";
 import { createRack } from "../support/netns.ts";
@@ -29,7 +29,7 @@ test(
     const machine = { host, bridge: host.device, directory, memoryMebibytes: 640 };
     await startFirmwareMachine(rack, { ...machine, mac, boots: "pxe" });
     await startFirmwareMachine(rack, { ...machine, mac: byHttp, boots: "http" });
-    const print = (event: EventAnswer): string => {
+    const print = (event: EventResponse): string => {
       const who = event.mac === byHttp ? "n002" : "n001";
       if (event.kind === "script") return `${who} script ${event.known ? "known" : "unknown"}`;
       return "via" in event ? `${who} ${event.kind} ${event.via}` : `${who} ${event.kind}`;

@@ -3,8 +3,8 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
-import type { EventsAnswer, ImageChangeAnswer, ImagesAnswer } from "../../server/model/answers.ts";
-import type { RenderAnswer } from "../../server/model/answers.ts";
+import type { EventsResponse, ImageChangeResponse, ImagesResponse } from "../../server/model/responses.ts";
+import type { RenderResponse } from "../../server/model/responses.ts";
 import { bootLab, expectSuccess } from "../support/boot-lab.ts";
 import { type BrokenImages, brokenImages, removeOldStores } from "../support/broken-images.ts";
 
@@ -74,7 +74,7 @@ async function addNode(name: string, macs: readonly string[], ip: string, ...wor
   expectSuccess(await provision("add-node", name, ...ports, "--ip", ip, ...words), ["add-node", name]);
 }
 
-const bootsNext = async (node: string): Promise<string> => (await json<RenderAnswer>("render", node)).image;
+const bootsNext = async (node: string): Promise<string> => (await json<RenderResponse>("render", node)).image;
 
 test(
   "a root in memory and one by NFS come up side by side, each of its own version of one image",
@@ -109,7 +109,7 @@ test(
     );
     t.diagnostic(`n001: ${await on("n001", "free -m | sed -n 2p; df -m /run/provision-image | tail -1")}`);
 
-    const { events } = await json<EventsAnswer>("events", "n001", "--limit", "200");
+    const { events } = await json<EventsResponse>("events", "n001", "--limit", "200");
     const fetched = events.find(({ kind }) => kind === "image");
     assert.match(fetched?.text ?? "", new RegExp(`fetched its root debian-13@${stable} by HTTP`));
     const kinds = events.map(({ kind }) => kind);
@@ -125,13 +125,13 @@ test(
   async () => {
     const now = async (): Promise<string[]> => [await bootsNext("n001"), await bootsNext("n002")];
     assert.deepEqual(await now(), [`debian-13@${stable}`, `debian-13@${canary}`]);
-    await json<ImageChangeAnswer>("promote-image", "debian-13:canary");
+    await json<ImageChangeResponse>("promote-image", "debian-13:canary");
     assert.deepEqual(await now(), [`debian-13@${canary}`, `debian-13@${canary}`]);
     assert.match(
-      (await json<RenderAnswer>("render", "n001")).kernelArguments,
+      (await json<RenderResponse>("render", "n001")).kernelArguments,
       new RegExp(`root=ram:\\S+/${canary}/`),
     );
-    const users = (await json<ImagesAnswer>("list-images")).images.map(
+    const users = (await json<ImagesResponse>("list-images")).images.map(
       ({ name, version, users: { site, groups, running } }) => [`${name}@${version}`, site, groups, running],
     );
     assert.deepEqual(
@@ -147,10 +147,10 @@ test(
     assert.equal(refused.exitCode, 1);
     assert.match(refused.stderr, /is used: running on n001/);
     assert.deepEqual(
-      (await json<ImageChangeAnswer>("collect-images", "debian-13", "--keep", "0")).changed,
+      (await json<ImageChangeResponse>("collect-images", "debian-13", "--keep", "0")).changed,
       [],
     );
-    await json<ImageChangeAnswer>("rollback-image", "debian-13");
+    await json<ImageChangeResponse>("rollback-image", "debian-13");
     assert.deepEqual(await now(), [`debian-13@${stable}`, `debian-13@${canary}`]);
   },
 );

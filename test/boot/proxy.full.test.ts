@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
-import type { EventsAnswer, StatusAnswer } from "../../server/model/answers.ts";
+import type { EventsResponse, StatusResponse } from "../../server/model/responses.ts";
 import { bootLab, expectSuccess } from "../support/boot-lab.ts";
 import { foreignServer, startDnsmasq } from "../support/foreign-dhcp.ts";
 
@@ -68,7 +68,7 @@ test("both are up, with the addresses of the other server and the root of the he
 
 test("what they were told, by whom they were addressed, and that the head gave out nothing", async () => {
   for (const { name, ip, client } of nodes) {
-    const { events } = await json<EventsAnswer>("events", name);
+    const { events } = await json<EventsResponse>("events", name);
     const offers = events.filter((event) => event.kind === "offered");
     const told = offers.find((event) => event.client === client && event.bootFile !== undefined);
     assert.ok(told !== undefined && told.ip === undefined, `${name}: ${JSON.stringify(offers)}`);
@@ -78,7 +78,7 @@ test("what they were told, by whom they were addressed, and that the head gave o
       new Set([`${ip} of ${foreignServer}`]),
     );
   }
-  const { parts, leases } = await json<StatusAnswer>("status");
+  const { parts, leases } = await json<StatusResponse>("status");
   const counters = parts.find(({ name }) => name === "proxy-dhcp")?.counters ?? {};
   // EDK2 asks port 4011, and iPXE, chained or in the card's ROM, takes the offer.
   assert.ok((counters["sent.ACK"] ?? 0) >= 1 && (counters["sent.OFFER"] ?? 0) >= 3, JSON.stringify(counters));

@@ -5,7 +5,7 @@ import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
 import type { JobRecord } from "../../agent/jobs/job-record.ts";
-import type { EventsAnswer, NodesAnswer, WhyAnswer } from "../../server/model/answers.ts";
+import type { EventsResponse, NodesResponse, WhyResponse } from "../../server/model/responses.ts";
 import {
   bootLab,
   command,
@@ -132,7 +132,7 @@ test("root is NFS from the head, read-only, below an overlay in RAM", async () =
 });
 
 test("hostname, hosts, machine identity and host keys are a node's own", async () => {
-  const { nodes: known } = await json<NodesAnswer>("list-nodes");
+  const { nodes: known } = await json<NodesResponse>("list-nodes");
   const seen = new Set<string>();
   const script = [
     "hostname",
@@ -281,7 +281,7 @@ longTest(
 
 test("list-nodes shows processor, memory, ports and the last heartbeat", async () => {
   const askedAtMs = Date.now();
-  const answer = await json<NodesAnswer>("list-nodes");
+  const answer = await json<NodesResponse>("list-nodes");
   for (const { name, mac, firmware } of nodes) {
     const node = answer.nodes.find((candidate) => candidate.name === name);
     const hardware = node?.hardware;
@@ -303,7 +303,7 @@ test("list-nodes shows processor, memory, ports and the last heartbeat", async (
 
 test("why says of a healthy node that it is up, with every step of its boot", async () => {
   for (const { name, firmware } of nodes) {
-    const answer = await json<WhyAnswer>("why", name);
+    const answer = await json<WhyResponse>("why", name);
     assert.equal(answer.phase, "up");
     assert.match(answer.summary, new RegExp(`^${name} is up: it booted in .* ago; last heard`));
     // A BIOS machine's card has iPXE in its ROM and needs no other loader.
@@ -382,7 +382,7 @@ longTest(
     );
     assert.match(`${answer.summary} ${answer.findings.join(" ")}`, /kernel/);
     assert.match(answer.tryNext.join("\n"), /provision build-image no-kernel --force/);
-    const { events } = await json<EventsAnswer>("events", "n004");
+    const { events } = await json<EventsResponse>("events", "n004");
     const offered = events.find(({ kind }) => kind === "offered");
     assert.ok(offered !== undefined && offered.atMs > addedAtMs);
     assert.equal(offered.kind === "offered" && offered.ip, "10.77.0.14");
@@ -420,7 +420,7 @@ test("a node whose power is cut is lost, and why says what that may be", async (
   const cutAtMs = Date.now();
   expectSuccess(await lab("power", "n002", "off"), ["power off"]);
   await waitForPhase("n002", 60, "lost");
-  const { events } = await json<EventsAnswer>("events", "n002");
+  const { events } = await json<EventsResponse>("events", "n002");
   const lost = events.findLast(({ kind }) => kind === "lost");
   assert.ok(lost !== undefined);
   t.diagnostic(`lost ${((lost.atMs - cutAtMs) / 1000).toFixed(1)} s after the power was cut`);

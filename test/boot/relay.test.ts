@@ -3,7 +3,7 @@ import { appendFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import type { EventAnswer } from "../../server/model/answers.ts";
+import type { EventResponse } from "../../server/model/responses.ts";
 import { eventsUntil, type FirmwareMachine, startFirmwareMachine } from "../support/firmware-machine.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
 import { createRack, type Rack } from "../support/netns.ts";
@@ -113,7 +113,7 @@ async function startRelay(rack: Rack): Promise<void> {
   rack.spawn(relay, "dhcrelay -4 -d --no-pid -a -id far -id farther -iu eth0 10.77.0.1".split(" "));
 }
 
-function print(event: EventAnswer): string {
+function print(event: EventResponse): string {
   if (event.kind === "offered") return `offered ${event.ip} ${event.client} ${event.firmware}`;
   if (event.kind === "loader") return `loader ${event.file} ${event.via}`;
   return event.kind;

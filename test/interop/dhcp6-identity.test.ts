@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import type { EventsAnswer } from "../../server/model/answers.ts";
+import type { EventsResponse } from "../../server/model/responses.ts";
 import { type Uuid, uuidTheOtherWayRound } from "../../server/model/machine-identity.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
 import { createRack, type Rack, type RackHost } from "../support/netns.ts";
@@ -92,7 +92,7 @@ describe("by DHCPv6 a machine is its node", () => {
 
   async function offeredTo(node: string): Promise<Record<string, unknown>> {
     return await until(`${node} is offered an address`, async () => {
-      const { events } = await readFromHead<EventsAnswer>(
+      const { events } = await readFromHead<EventsResponse>(
         join(head.directory, "api.sock"),
         `/api/events?range=${node}`,
       );

@@ -15,9 +15,9 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
-import type { CertificateAnswer, Membership } from "../../common/membership.ts";
+import type { CertificateResponse, Membership } from "../../common/membership.ts";
 import { readIdentity } from "../../agent/peers/verify.ts";
-import type { StatusAnswer } from "../../server/model/answers.ts";
+import type { StatusResponse } from "../../server/model/responses.ts";
 import { writeSyntheticImage } from "../../server/simulate/synthetic-image.ts";
 import type { ClusterFile } from "../support/cluster-driver.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
@@ -122,7 +122,7 @@ before(async () => {
   const pair = freshKey();
   publicKey = pair.publicKey.export({ type: "spki", format: "pem" });
   const { text } = await ask("a", "/node/n001/certificate", secret, { publicKey });
-  const certified = JSON.parse(text) as CertificateAnswer;
+  const certified = JSON.parse(text) as CertificateResponse;
   const claim = readIdentity(new X509Certificate(certified.certificate).subjectAltName);
   assert.ok(claim);
   await until("the head's native program", () => existsSync(join(place, "state/native/mpmake/sh")));
@@ -158,7 +158,7 @@ describe("the head as a member of its cluster", { timeout: 120_000 }, () => {
     assert.equal(here.stdout, readlinkSync("/proc/self/ns/net"));
     assert.equal((await run("mps")).exitCode, 0);
     assert.match((await run("mpmake", "--version")).stdout, /GNU Make/);
-    const status = JSON.parse((await head.provision("status", "--json")).stdout) as StatusAnswer;
+    const status = JSON.parse((await head.provision("status", "--json")).stdout) as StatusResponse;
     const agent = status.parts.find(({ name }) => name === "agent");
     assert.deepEqual([agent?.state, agent?.detail], ["running", join(place, "agent.sock")]);
   });
@@ -209,7 +209,7 @@ describe("a stranger asks the head for a certificate or the members", { timeout:
     assert.equal(stolen.status, 403);
     await logged(/"node":"n001".*refused: another key for a credential that has one/);
     const replayed = await ask("b", "/node/n001/certificate", secret, { publicKey });
-    const { certificate } = JSON.parse(replayed.text) as CertificateAnswer;
+    const { certificate } = JSON.parse(replayed.text) as CertificateResponse;
     assert.equal(
       new X509Certificate(certificate).publicKey.export({ type: "spki", format: "pem" }),
       publicKey,

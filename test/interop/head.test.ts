@@ -4,7 +4,12 @@ import { once } from "node:events";
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import type { EventsAnswer, LeasesAnswer, NodesAnswer, StatusAnswer } from "../../server/model/answers.ts";
+import type {
+  EventsResponse,
+  LeasesResponse,
+  NodesResponse,
+  StatusResponse,
+} from "../../server/model/responses.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
 import { createRack, type Rack, type RackOptions } from "../support/netns.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
@@ -110,7 +115,7 @@ test("kill -9 loses no lease and no change, and the NFS server goes on under the
   await head.stop("SIGKILL");
   assert.equal(await nfsPid(rack), serverBefore, "the NFS server lives on");
 
-  const offline = JSON.parse((await head.provision("list-nodes", "--json")).stdout) as NodesAnswer;
+  const offline = JSON.parse((await head.provision("list-nodes", "--json")).stdout) as NodesResponse;
   assert.deepEqual(
     offline.nodes.map((node) => node.name),
     ["n001", "n002", "n003"],
@@ -118,7 +123,7 @@ test("kill -9 loses no lease and no change, and the NFS server goes on under the
 
   await head.start();
   assert.equal(await nfsPid(rack), serverBefore, "the next head has taken it over");
-  const leases = JSON.parse((await head.provision("list-leases", "--json")).stdout) as LeasesAnswer;
+  const leases = JSON.parse((await head.provision("list-leases", "--json")).stdout) as LeasesResponse;
   assert.ok(leases.leases.some((lease) => lease.ip === address && lease.mac === rack.client("a").mac));
   assert.equal(await askForAddress(rack, "a"), address);
   await head.stop();
@@ -307,7 +312,7 @@ test("hostile packets on every port are dropped and counted, and the head lives"
     reject: false,
     input: seededBytes(4096),
   });
-  const status = JSON.parse((await head.provision("status", "--json")).stdout) as StatusAnswer;
+  const status = JSON.parse((await head.provision("status", "--json")).stdout) as StatusResponse;
   const counted = (part: string): number =>
     Object.entries(status.parts.find(({ name }) => name === part)?.counters ?? {}).reduce(
       (sum, [name, count]) => (name.startsWith("dropped.") ? sum + count : sum),
@@ -365,14 +370,14 @@ test("what happened is told as it happens, and is there after a restart", async 
   await head.start();
   const url = "http://10.77.0.1:8080/boot/52-54-00-77-00-42/script.ipxe";
   await rack.exec(rack.client("b"), ["curl", "-sS", "-o", "/dev/null", url]);
-  const before = JSON.parse((await head.provision("events", "--json")).stdout) as EventsAnswer;
+  const before = JSON.parse((await head.provision("events", "--json")).stdout) as EventsResponse;
   assert.deepEqual(
     before.events.map((event) => [event.kind, event.mac]),
     [["script", "52:54:00:77:00:42"]],
   );
   await head.stop();
   await head.start();
-  const after = JSON.parse((await head.provision("events", "--json")).stdout) as EventsAnswer;
+  const after = JSON.parse((await head.provision("events", "--json")).stdout) as EventsResponse;
   assert.deepEqual(after.events, before.events);
   const why = await head.provision("why", "52:54:00:77:00:42");
   assert.match(why.stdout, /is not in the inventory: it asked for a boot .* waits in its loader/);

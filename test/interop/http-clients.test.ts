@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, renameSync, statSync, symlinkSync, writeFileSy
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import type { StatusAnswer, WhyAnswer } from "../../server/model/answers.ts";
+import type { StatusResponse, WhyResponse } from "../../server/model/responses.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
 import { createRack } from "../support/netns.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
@@ -130,10 +130,10 @@ test("a machine that waits for its turn is told so, and `status` and `why` tell 
   assert.match(await script(1), /n1 boots/);
   assert.match(await script(2), /n2 waits for its turn at \S+: 0 before it/);
   assert.match(await script(3), /n3 waits for its turn at \S+: 1 before it/);
-  const status = JSON.parse((await head.provision("status", "--json")).stdout) as StatusAnswer;
+  const status = JSON.parse((await head.provision("status", "--json")).stdout) as StatusResponse;
   const counters = status.parts.find(({ name }) => name === "http")?.counters;
   assert.deepEqual([counters?.["loading"], counters?.["waiting"]], [1, 2]);
-  const why = JSON.parse((await head.provision("why", "n3", "--json")).stdout) as WhyAnswer;
+  const why = JSON.parse((await head.provision("why", "n3", "--json")).stdout) as WhyResponse;
   assert.match(why.summary, /n3 is waiting for its turn: 1 before it/);
   const { stdout } = await head.provision("events");
   assert.match(stdout, /n3.*waiting for its turn: 1 before it/);

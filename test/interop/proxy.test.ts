@@ -4,7 +4,7 @@ import { after, before, describe, it } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { decode } from "../../server/dhcp/decode.ts";
 import { option } from "../../server/dhcp/option-table.ts";
-import type { EventsAnswer, StatusAnswer, WhyAnswer } from "../../server/model/answers.ts";
+import type { EventsResponse, StatusResponse, WhyResponse } from "../../server/model/responses.ts";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { read } from "../support/dhcp-scene.ts";
@@ -122,14 +122,14 @@ describe("beside dnsmasq", () => {
     assertShared(result);
     assert.deepEqual([result.bootFile, result.asked4011], [`boot/${path("uefi")}/loader/snponly.efi`, true]);
     assert.equal(result.address, "10.77.0.111", "which dnsmasq reserves");
-    const { events } = JSON.parse((await provision("events", "n001", "--json")).stdout) as EventsAnswer;
+    const { events } = JSON.parse((await provision("events", "n001", "--json")).stdout) as EventsResponse;
     const texts = events.map(({ text }) => text);
     assert.ok(texts.includes(`firmware (uefi-x64) was offered ${result.bootFile}`), texts.join("\n"));
     assert.ok(
       texts.includes(`firmware (uefi-x64) takes 10.77.0.111 of the DHCP server ${foreign}`),
       texts.join("\n"),
     );
-    const why = JSON.parse((await provision("why", "n001", "--json")).stdout) as WhyAnswer;
+    const why = JSON.parse((await provision("why", "n001", "--json")).stdout) as WhyResponse;
     assert.match(why.findings.join("\n"), /gave it 10\.77\.0\.111, and the inventory has 10\.77\.0\.11:/);
   });
 
@@ -208,7 +208,7 @@ describe("beside dnsmasq", () => {
     await rack.exec(host, ["ip", "address", "replace", "10.77.0.99/24", "dev", "eth0"]);
     const stopCapture = await captureReplies(rack);
     await rack.exec(host, [process.execPath, join(support, "dhcp-noise-driver.ts"), "50", "foreign"]);
-    const status = JSON.parse((await provision("status", "--json")).stdout) as StatusAnswer;
+    const status = JSON.parse((await provision("status", "--json")).stdout) as StatusResponse;
     assert.deepEqual(await stopCapture(), []);
     const counters = status.parts.find(({ name }) => name === "proxy-dhcp")?.counters ?? {};
     assert.deepEqual([counters["dropped.foreign-relay"], counters["dropped.foreign-network"]], [700, 100]);
@@ -230,7 +230,7 @@ describe("beside dnsmasq", () => {
       for (const code of [1, 3, 51, 58, 59]) assert.equal(packet.options.has(code), false, `option ${code}`);
     }
     assert.deepEqual([...kinds.keys()].sort(), ["4011 ACK", "67 OFFER"]);
-    const status = JSON.parse((await provision("status", "--json")).stdout) as StatusAnswer;
+    const status = JSON.parse((await provision("status", "--json")).stdout) as StatusResponse;
     assert.equal(status.leases, 0);
     assert.deepEqual(
       status.parts.map(({ name }) => name).filter((name) => name === "dhcp" || name === "proxy-dhcp"),
@@ -266,7 +266,7 @@ it(
       ["OFFER", "ACK"],
     );
     assert.equal(Number(stdout), 400);
-    const status = JSON.parse((await process_.provision("status", "--json")).stdout) as StatusAnswer;
+    const status = JSON.parse((await process_.provision("status", "--json")).stdout) as StatusResponse;
     const counters = status.parts.find(({ name }) => name === "dhcp")?.counters ?? {};
     assert.equal(counters["dropped.foreign-relay"], 350);
     assert.equal(counters["dropped.foreign-network"], 50);

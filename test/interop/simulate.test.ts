@@ -3,7 +3,7 @@ import { existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
-import type { EventsAnswer, LeasesAnswer, NodesAnswer } from "../../server/model/answers.ts";
+import type { EventsResponse, LeasesResponse, NodesResponse } from "../../server/model/responses.ts";
 import type { SimulationReport } from "../../server/simulate/report.ts";
 import { writeSyntheticImage } from "../../server/simulate/synthetic-image.ts";
 import { createHeadProcess } from "../support/head-process.ts";
@@ -49,11 +49,11 @@ test("a node is walked by each firmware against a twin, and its own head does no
     assert.match(stdout, /1 of 1 machine up/);
     assert.match(stdout, /every step of 1 boot/);
   }
-  const { events } = JSON.parse((await head.provision("events", "--json")).stdout) as EventsAnswer;
+  const { events } = JSON.parse((await head.provision("events", "--json")).stdout) as EventsResponse;
   assert.deepEqual(events, []);
-  const { leases } = JSON.parse((await head.provision("list-leases", "--json")).stdout) as LeasesAnswer;
+  const { leases } = JSON.parse((await head.provision("list-leases", "--json")).stdout) as LeasesResponse;
   assert.deepEqual(leases, []);
-  const { nodes } = JSON.parse((await head.provision("list-nodes", "--json")).stdout) as NodesAnswer;
+  const { nodes } = JSON.parse((await head.provision("list-nodes", "--json")).stdout) as NodesResponse;
   assert.deepEqual(new Set(nodes.map(({ phase }) => phase)), new Set(["new"]));
   assert.deepEqual(
     readdirSync(join(head.directory, "state")).filter((name) => name.startsWith("snapshot")),
@@ -133,7 +133,7 @@ test("by an interface, against the head that is there: it knows the boot, and th
   const flags = ["--interface", host.device, "--firmware", "uefi", "--pace", "0", "--json"];
   const { stdout } = await rack.exec(host, [command, "simulate", "52:54:00:00:00:01", ...flags]);
   assert.equal((JSON.parse(stdout) as SimulationReport).up, 1);
-  const { nodes } = JSON.parse((await head.provision("list-nodes", "--json")).stdout) as NodesAnswer;
+  const { nodes } = JSON.parse((await head.provision("list-nodes", "--json")).stdout) as NodesResponse;
   assert.deepEqual(
     nodes.map(({ name, phase }) => [name, phase]),
     [["n1", "up"]],

@@ -1,5 +1,5 @@
 import { setImmediate as turn } from "node:timers/promises";
-import type { Placed, PlacementMember } from "../../agent/placement/parts.ts";
+import type { Placed, PlacementMember } from "../../agent/placement/deps.ts";
 import { Placement } from "../../agent/placement/placement.ts";
 import type { RunningJob } from "../../agent/placement/reserve.ts";
 import { randomFrom } from "../../server/simulate/random.ts";

@@ -5,12 +5,12 @@ import { execa, execaSync } from "execa";
 import { labPaths, type LabPaths } from "../../server/lab/paths.ts";
 import type { LabStatus } from "../../server/lab/status.ts";
 import type {
-  EventAnswer,
-  EventsAnswer,
-  NodeAnswer,
-  NodesAnswer,
-  WhyAnswer,
-} from "../../server/model/answers.ts";
+  EventResponse,
+  EventsResponse,
+  NodeResponse,
+  NodesResponse,
+  WhyResponse,
+} from "../../server/model/responses.ts";
 import { readFromHead } from "./head-socket.ts";
 import { nodeShell } from "./node-shell.ts";
 
@@ -36,9 +36,9 @@ export type BootLab = {
   on: (node: string, script: string) => Promise<string>;
   status: () => Promise<LabStatus>;
   /** `nodeOf`, `eventsOf` and `why` read the head's socket, and are cheap enough for polling. */
-  nodeOf: (node: string) => Promise<NodeAnswer>;
-  eventsOf: (node: string) => Promise<readonly EventAnswer[]>;
-  why: (subject: string) => Promise<WhyAnswer>;
+  nodeOf: (node: string) => Promise<NodeResponse>;
+  eventsOf: (node: string) => Promise<readonly EventResponse[]>;
+  why: (subject: string) => Promise<WhyResponse>;
   /** Waits until the node is in one of the phases. Rejects with the output of `why`. */
   waitForPhase: (node: string, seconds: number, ...phases: string[]) => Promise<void>;
 };
@@ -62,7 +62,7 @@ export function bootLab(name = `test-${process.pid}`): BootLab {
     return JSON.parse(stdout) as T;
   };
   const nodeOf: BootLab["nodeOf"] = async (node) => {
-    const [found] = (await readFromHead<NodesAnswer>(paths.socket, `/api/nodes?range=${node}`)).nodes;
+    const [found] = (await readFromHead<NodesResponse>(paths.socket, `/api/nodes?range=${node}`)).nodes;
     if (found === undefined) throw new Error(`the lab has no node ${node}`);
     return found;
   };
@@ -76,7 +76,7 @@ export function bootLab(name = `test-${process.pid}`): BootLab {
   return {
     nodeOf,
     eventsOf: async (node) =>
-      (await readFromHead<EventsAnswer>(paths.socket, `/api/events?range=${node}&limit=500`)).events,
+      (await readFromHead<EventsResponse>(paths.socket, `/api/events?range=${node}&limit=500`)).events,
     why: (subject) => readFromHead(paths.socket, `/api/why/${subject}`),
     waitForPhase: async (node, seconds, ...phases) => {
       await eventually(

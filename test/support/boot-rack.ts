@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { Admission, type AdmissionLimits, defaultTurnLimits } from "../../server/boot/admission.ts";
-import { BootDesk } from "../../server/boot/boot-desk.ts";
+import { BootScriptService } from "../../server/boot/script-service.ts";
 import { bootUrls } from "../../server/boot/boot-urls.ts";
 import { Credentials } from "../../server/boot/credentials.ts";
 import { defaultNodeFacingLimits, nodeFacing, type NodeFacingLimits } from "../../server/http/node-app.ts";
@@ -104,7 +104,7 @@ export async function openBootRack(
   const { port } = server.address() as AddressInfo;
   const urls = bootUrls("127.0.0.1", port);
   const urls6 = bootUrls("::1", port);
-  const desk = new BootDesk({
+  const desk = new BootScriptService({
     directory,
     nodeSeenAt: (mac) => tracker.nodeSeenAt(mac),
     credentials,

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { execa } from "execa";
 import { uefiCode, uefiVariables } from "../../server/lab/firmware.ts";
-import type { EventAnswer, EventsAnswer } from "../../server/model/answers.ts";
+import type { EventResponse, EventsResponse } from "../../server/model/responses.ts";
 import type { HeadProcess } from "./head-process.ts";
 import { readFromHead } from "./head-socket.ts";
 import type { Rack, RackHost } from "./netns.ts";
@@ -102,14 +102,14 @@ function uefiWords(mac: string, boots: "pxe" | "pxe6" | "secure" | "http", direc
 export async function eventsUntil(
   head: HeadProcess,
   wanted: string,
-  print: (event: EventAnswer) => string,
+  print: (event: EventResponse) => string,
   seconds: number,
   node?: string,
 ): Promise<string[]> {
   const deadline = Date.now() + seconds * 1000;
   const path = `/api/events?limit=500${node === undefined ? "" : `&range=${node}`}`;
   for (;;) {
-    const { events } = await readFromHead<EventsAnswer>(join(head.directory, "api.sock"), path);
+    const { events } = await readFromHead<EventsResponse>(join(head.directory, "api.sock"), path);
     const seen = events.map(print);
     if (seen.includes(wanted)) return seen;
     if (Date.now() > deadline) throw new Error(`no "${wanted}" within ${seconds} s: ${seen.join(", ")}`);

@@ -1,6 +1,6 @@
 import {
   addNodesFromFlags,
-  flagAnswer,
+  flagResponse,
   saveGroupFromFlags,
   storedErrors,
   updateNodesFromFlags,
@@ -14,13 +14,13 @@ import type { Ipv4 } from "../../server/lib/ipv4.ts";
 import type { Mac } from "../../server/lib/mac.ts";
 import { atOnce } from "../../server/lib/steps.ts";
 import type { RemoveGroupRequest, RemoveNodesRequest } from "../../server/model/change-requests.ts";
-import type { RollbackRequest } from "../../server/model/plan-answers.ts";
+import type { RollbackRequest } from "../../server/model/plan-responses.ts";
 import { ClusterService } from "../../server/services/cluster.ts";
 import { GroupService } from "../../server/services/groups.ts";
 import { NodeService } from "../../server/services/nodes.ts";
 import type { Services } from "../../server/services/services.ts";
 import { type Author, type HistoryLimits, HistoryStore } from "../../server/store/history-store.ts";
-import { Inventory, type InventoryParts } from "../../server/inventory/inventory.ts";
+import { Inventory, type InventoryDeps } from "../../server/inventory/inventory.ts";
 import { type Database, openDatabase } from "../../server/store/database.ts";
 import { LiveDirectory } from "../../server/inventory/live-directory.ts";
 import type { Site } from "../../server/inventory/change.ts";
@@ -51,12 +51,12 @@ export function inventoryCommands({ nodes, groups, cluster }: InventoryServices)
       addNodesFromFlags(flags, (request) => nodes.add(request, by)),
     setNodes: (flags: UpdateNodesFlags, by = testAuthor) =>
       updateNodesFromFlags(flags, (request) => nodes.update(request, by)),
-    removeNodes: (request: RemoveNodesRequest, by = testAuthor) => flagAnswer(nodes.remove(request, by)),
+    removeNodes: (request: RemoveNodesRequest, by = testAuthor) => flagResponse(nodes.remove(request, by)),
     addGroup: (flags: GroupFlags, by = testAuthor) =>
       saveGroupFromFlags(flags, (request) => groups.add(request, by)),
     setGroup: (flags: GroupFlags, by = testAuthor) =>
       saveGroupFromFlags(flags, (request) => groups.update(request, by)),
-    removeGroup: (request: RemoveGroupRequest, by = testAuthor) => flagAnswer(groups.remove(request, by)),
+    removeGroup: (request: RemoveGroupRequest, by = testAuthor) => flagResponse(groups.remove(request, by)),
     faults: async () => storedErrors(await cluster.check()),
     plan: (desired: Described) => withFlagWording(cluster.plan(desired)),
     apply: (desired: Described, options: Omit<RollbackRequest, "to">, by = testAuthor) =>
@@ -75,7 +75,7 @@ export async function openInventory(
     site?: Site;
     makeSshHostKey?: () => SshHostKey;
     historyLimits?: HistoryLimits;
-    renderFaults?: InventoryParts["renderFaults"];
+    renderFaults?: InventoryDeps["renderFaults"];
   } = {},
 ): Promise<{
   inventory: TestInventory;

@@ -141,7 +141,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
     "simulate.ts",
     "synthetic-image.ts",
     "tftp-port.ts",
-    "twin.ts",
+    "sandbox.ts",
     "walker.ts",
     "wires.ts",
   ],

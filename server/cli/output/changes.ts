@@ -1,5 +1,5 @@
 import { foldNames } from "../../../common/fold-names.ts";
-import type { ChangeAnswer } from "../../model/change-requests.ts";
+import type { ChangeResponse } from "../../model/change-requests.ts";
 import type { Run } from "../run.ts";
 
 /** More lines than this are a flood; --json has them all. */
@@ -12,7 +12,7 @@ const maxLines = 50;
 export function reportChange(
   run: Run,
   verb: { done: string; wouldBe: string },
-  answer: ChangeAnswer,
+  answer: ChangeResponse,
 ): number {
   const { terminal } = run;
   if (run.options.json === true) run.json(answer);

@@ -23,7 +23,7 @@ import {
   wipeRequestSchema,
 } from "./node-schemas.ts";
 
-export type NodeRouteParts = {
+export type NodeRouteDeps = {
   directory: Directory;
   credentials: Credentials;
   tracker: Tracker;
@@ -36,74 +36,74 @@ export type NodeRouteParts = {
 };
 
 /** What nodes say of themselves (common/contract.ts). Every request proves who sent it. */
-export function nodeRoutes(parts: NodeRouteParts): Router {
+export function nodeRoutes(deps: NodeRouteDeps): Router {
   const router = Router({ caseSensitive: true });
   const body = json({ limit: "256kb" });
 
   router.post("/node/:id/phase", body, (request, response) => {
-    const { node, proof } = senderOf(parts, request);
-    if (proof === "nothing") throw refusal(parts, node, "its phase report proves nothing");
+    const { node, proof } = senderOf(deps, request);
+    if (proof === "nothing") throw refusal(deps, node, "its phase report proves nothing");
     const report = checked(phaseReportSchema, request.body);
-    const subject = parts.tracker.subjectOf(node);
-    if (subject !== undefined) parts.tracker.record(eventOf(report, subject, parts.clock.nowMs()));
+    const subject = deps.tracker.subjectOf(node);
+    if (subject !== undefined) deps.tracker.record(eventOf(report, subject, deps.clock.nowMs()));
     response.status(204).end();
   });
 
   router.post("/node/:id/credential", body, async (request, response) => {
-    const { node, bearer, proof } = senderOf(parts, request);
+    const { node, bearer, proof } = senderOf(deps, request);
     const { credentialDigest } = checked(credentialRequestSchema, request.body);
     // Before it has a credential, by which it would hear of the order again.
-    if (proof === "boot-token") await parts.jobRules.booted(node.id);
-    if (!(await parts.credentials.exchange(node, bearer, credentialDigest))) {
-      throw refusal(parts, node, "a boot token that is wrong or has been used");
+    if (proof === "boot-token") await deps.jobRules.booted(node.id);
+    if (!(await deps.credentials.exchange(node, bearer, credentialDigest))) {
+      throw refusal(deps, node, "a boot token that is wrong or has been used");
     }
     response.status(204).end();
   });
 
   router.post("/node/:id/report", body, async (request, response) => {
-    const { node, proof } = senderOf(parts, request);
-    if (proof !== "credential") throw refusal(parts, node, "a credential that is not this boot's");
+    const { node, proof } = senderOf(deps, request);
+    if (proof !== "credential") throw refusal(deps, node, "a credential that is not this boot's");
     const report = checked(nodeReportSchema, request.body);
-    parts.tracker.heartbeat(node, report);
-    if (report.storage !== undefined) parts.storage.heard(node, report.storage);
-    parts.registry.heardFrom(node, request.ip);
-    response.set(membersHeader, await parts.registry.version(parts.clock.nowMs()));
-    const { rebooting } = parts.jobRules.of(node.id);
+    deps.tracker.heartbeat(node, report);
+    if (report.storage !== undefined) deps.storage.heard(node, report.storage);
+    deps.registry.heardFrom(node, request.ip);
+    response.set(membersHeader, await deps.registry.version(deps.clock.nowMs()));
+    const { rebooting } = deps.jobRules.of(node.id);
     if (rebooting !== undefined) response.set(rebootHeader, rebooting.evicts ? "now" : "drained");
     response.status(204).end();
   });
 
   router.post("/node/:id/certificate", body, async (request, response) => {
-    const { node, proof, bearer } = senderOf(parts, request);
-    if (proof !== "credential") throw refusal(parts, node, "a credential that is not this boot's");
+    const { node, proof, bearer } = senderOf(deps, request);
+    if (proof !== "credential") throw refusal(deps, node, "a credential that is not this boot's");
     const { publicKey } = checked(certificateRequestSchema, request.body);
     const credentialDigest = createHash("sha256").update(bearer).digest("hex");
-    const asked = { credentialDigest, publicKey, nowMs: parts.clock.nowMs() };
-    const certified = await parts.registry.certify(node, asked);
-    if (certified === undefined) throw refusal(parts, node, "another key for a credential that has one");
+    const asked = { credentialDigest, publicKey, nowMs: deps.clock.nowMs() };
+    const certified = await deps.registry.certify(node, asked);
+    if (certified === undefined) throw refusal(deps, node, "another key for a credential that has one");
     response.json(certified);
   });
 
   router.get("/node/:id/members", async (request, response) => {
-    const { node, proof } = senderOf(parts, request);
-    if (proof !== "credential") throw refusal(parts, node, "a credential that is not this boot's");
-    response.json(await parts.registry.membership(parts.clock.nowMs()));
+    const { node, proof } = senderOf(deps, request);
+    if (proof !== "credential") throw refusal(deps, node, "a credential that is not this boot's");
+    response.json(await deps.registry.membership(deps.clock.nowMs()));
   });
 
   router.post("/node/:id/wipe", body, async (request, response) => {
-    const { node, proof, bearer } = senderOf(parts, request);
+    const { node, proof, bearer } = senderOf(deps, request);
     const ofThisBoot = proof === "boot-token" || proof === "spent-token";
     const asked = checked(wipeRequestSchema, request.body);
-    const order = ofThisBoot ? await parts.wipeOrders.spend(node.id, { ...asked, token: bearer }) : undefined;
-    if (order === undefined) throw refusal(parts, node, "a wipe order that is not this boot's, or is spent");
-    const subject = parts.tracker.subjectOf(node);
+    const order = ofThisBoot ? await deps.wipeOrders.spend(node.id, { ...asked, token: bearer }) : undefined;
+    if (order === undefined) throw refusal(deps, node, "a wipe order that is not this boot's, or is spent");
+    const subject = deps.tracker.subjectOf(node);
     const names = order.disks.map(({ serial, path }) => serial ?? path ?? "?").join(", ");
     const message = `begins to wipe ${names}; the order is spent`;
     if (subject !== undefined)
-      parts.tracker.record({
+      deps.tracker.record({
         kind: "storage",
         ...subject,
-        atMs: parts.clock.nowMs(),
+        atMs: deps.clock.nowMs(),
         change: "wipe-begun",
         message,
       });
@@ -116,34 +116,34 @@ export function nodeRoutes(parts: NodeRouteParts): Router {
 const idTold = 64;
 
 function senderOf(
-  parts: NodeRouteParts,
+  deps: NodeRouteDeps,
   request: Request,
 ): { node: ClusterNode; bearer: string; proof: Proof } {
   const id = String(request.params["id"]);
   const bearer = /^Bearer ([\x21-\x7e]{1,200})$/.exec(request.get("authorization") ?? "")?.[1];
   // An agent that an older head gave its address to has the node's name there, which may be another's number.
-  const nodes = [parts.directory.byId(Number(id)), parts.directory.byName(id)].filter(
+  const nodes = [deps.directory.byId(Number(id)), deps.directory.byName(id)].filter(
     (node) => node !== undefined,
   );
   const [first] = nodes;
   // One answer for both: a stranger does not learn which nodes there are.
   if (first === undefined || bearer === undefined) {
     const asked = { id: id.slice(0, idTold), path: request.path.slice(-idTold), ip: request.ip };
-    parts.log.warn(asked, first === undefined ? "refused: no such node" : "refused: no credential");
+    deps.log.warn(asked, first === undefined ? "refused: no such node" : "refused: no credential");
     throw new AppError("forbidden", "not a member of this cluster");
   }
-  const senders = nodes.map((node) => ({ node, bearer, proof: parts.credentials.prove(node, bearer) }));
+  const senders = nodes.map((node) => ({ node, bearer, proof: deps.credentials.prove(node, bearer) }));
   return senders.find(({ proof }) => proof !== "nothing") ?? { node: first, bearer, proof: "nothing" };
 }
 
-function refusal(parts: NodeRouteParts, node: ClusterNode, what: string): AppError {
-  parts.log.warn({ node: node.name }, `refused: ${what}`);
-  const subject = parts.tracker.subjectOf(node);
+function refusal(deps: NodeRouteDeps, node: ClusterNode, what: string): AppError {
+  deps.log.warn({ node: node.name }, `refused: ${what}`);
+  const subject = deps.tracker.subjectOf(node);
   if (subject !== undefined) {
-    parts.tracker.record({
+    deps.tracker.record({
       kind: "refused",
       ...subject,
-      atMs: parts.clock.nowMs(),
+      atMs: deps.clock.nowMs(),
       step: "credential",
       message: `somebody sent ${what}`,
     });

@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { BootDesk } from "../../boot/boot-desk.ts";
+import type { BootScriptService } from "../../boot/script-service.ts";
 import { bootOf, imageOf, nodeOf, overlayOf } from "../../boot/boot-of.ts";
 import type { Asker } from "../../boot/boot-script.ts";
 import { type Dialect, readIdentity } from "../../boot/boot-urls.ts";
@@ -14,18 +14,18 @@ import { type BootIdentity, nodeOfIdentity, subjectOf } from "../../model/boot-i
 import type { Directory } from "../../model/directory.ts";
 import type { ImageCatalog, ImageVersion } from "../../model/image.ts";
 import type { ClusterNode } from "../../model/node.ts";
-import { type FileSending, sendBytes, sendFile, sendText } from "./boot-answer.ts";
+import { type FileSending, sendBytes, sendFile, sendText } from "./boot-response.ts";
 import { type BootTarget, readBootTarget } from "./boot-target.ts";
 import type { FileCache } from "./file-cache.ts";
 import { memoryFile } from "./open-file.ts";
 import type { ScriptBatch } from "./script-batch.ts";
 import type { Transfers } from "./transfers.ts";
 
-export type BootHandlerParts = {
+export type BootHandlerDeps = {
   directory: Directory;
   credentials: Credentials;
   catalog: Pick<ImageCatalog, "find">;
-  desk: BootDesk;
+  desk: BootScriptService;
   record: RecordEvent;
   clock: Clock;
   log: Log;
@@ -59,22 +59,22 @@ type Exchange = { request: IncomingMessage; response: ServerResponse };
  *     /boot/MACHINE/NUMBER/IMAGE/VERSION/{kernel,initrd}
  *     /boot/MACHINE/IMAGE/VERSION/root.squashfs
  */
-export function bootHandler(parts: BootHandlerParts): BootHandler {
+export function bootHandler(deps: BootHandlerDeps): BootHandler {
   return (request, response) => {
     const target = readBootTarget(request.url ?? "");
     if (target === undefined) return false;
     const exchange = { request, response };
     try {
-      const answering = answer(parts, exchange, target);
-      answering?.catch((error: unknown) => fail(parts, exchange, error));
+      const answering = answer(deps, exchange, target);
+      answering?.catch((error: unknown) => fail(deps, exchange, error));
     } catch (error) {
-      fail(parts, exchange, error);
+      fail(deps, exchange, error);
     }
     return true;
   };
 }
 
-function answer(parts: BootHandlerParts, exchange: Exchange, target: BootTarget): Promise<void> | undefined {
+function answer(deps: BootHandlerDeps, exchange: Exchange, target: BootTarget): Promise<void> | undefined {
   const { request, response } = exchange;
   const { method } = request;
   if (method !== "GET" && method !== "HEAD") {
@@ -90,27 +90,27 @@ function answer(parts: BootHandlerParts, exchange: Exchange, target: BootTarget)
     sendText(response, 413, "a request here has no body: leave it out\n", ["connection", "close"]);
     return undefined;
   }
-  if (parts.isExcess(request)) {
-    putOff(parts, exchange, target);
+  if (deps.isExcess(request)) {
+    putOff(deps, exchange, target);
     return undefined;
   }
   switch (target.kind) {
     case "script": {
-      sendScript(parts, exchange, target);
+      sendScript(deps, exchange, target);
       return undefined;
     }
     case "grub-config": {
-      sendText(response, 200, parts.desk.grubConfig(target.machine, askerOf(request, "grub")));
+      sendText(response, 200, deps.desk.grubConfig(target.machine, askerOf(request, "grub")));
       return undefined;
     }
     case "loader": {
-      return sendLoader(parts, exchange, target);
+      return sendLoader(deps, exchange, target);
     }
     case "overlay": {
-      return sendOverlay(parts, exchange, target);
+      return sendOverlay(deps, exchange, target);
     }
     case "image-file": {
-      return sendImageFile(parts, exchange, target);
+      return sendImageFile(deps, exchange, target);
     }
     case "malformed": {
       throw new AppError("invalid", `${request.url} is no path: "%" is followed by two hexadecimal digits`);
@@ -122,25 +122,25 @@ function answer(parts: BootHandlerParts, exchange: Exchange, target: BootTarget)
 }
 
 function sendScript(
-  parts: BootHandlerParts,
+  deps: BootHandlerDeps,
   exchange: Exchange,
   target: Extract<BootTarget, { kind: "script" }>,
 ): void {
   const { request, response } = exchange;
-  const { desk, scripts } = parts;
+  const { desk, scripts } = deps;
   const machine = machineOf(target.machine);
   const asker = askerOf(request, target.dialect);
   scripts.add({
     response,
     render: () => (request.method === "HEAD" ? desk.peek(machine, asker) : desk.beginBoot(machine, asker)),
-    onError: (error) => fail(parts, exchange, error),
+    onError: (error) => fail(deps, exchange, error),
   });
 }
 
 /** A loader that is turned away by an error falls to a shell: one that asks for its script is told to wait instead. */
-function putOff(parts: BootHandlerParts, { request, response }: Exchange, target: BootTarget): void {
+function putOff(deps: BootHandlerDeps, { request, response }: Exchange, target: BootTarget): void {
   if (target.kind === "script") {
-    sendText(response, 200, parts.desk.putOff(machineOf(target.machine), askerOf(request, target.dialect)), [
+    sendText(response, 200, deps.desk.putOff(machineOf(target.machine), askerOf(request, target.dialect)), [
       "connection",
       "close",
     ]);
@@ -151,25 +151,25 @@ function putOff(parts: BootHandlerParts, { request, response }: Exchange, target
 }
 
 async function sendLoader(
-  parts: BootHandlerParts,
+  deps: BootHandlerDeps,
   { request, response }: Exchange,
   target: { machine: string; file: string },
 ): Promise<void> {
   const { file } = target;
   const machine = machineOf(target.machine);
-  const subject = subjectOf(machine.mac, nodeOfIdentity(machine, parts.directory));
+  const subject = subjectOf(machine.mac, nodeOfIdentity(machine, deps.directory));
   if (!loaderFiles().includes(file)) throw new AppError("not-found", `there is no loader ${file}`);
-  const sending = sendingOf(parts, subject, "loader", file);
-  const opened = await openLoader(parts, file).catch((error: unknown) => {
-    throw missing(parts, subject, "loader", `the boot loader ${file} ${faultOf(error)}`);
+  const sending = sendingOf(deps, subject, "loader", file);
+  const opened = await openLoader(deps, file).catch((error: unknown) => {
+    throw missing(deps, subject, "loader", `the boot loader ${file} ${faultOf(error)}`);
   });
   sendFile(request, response, opened, sending);
 }
 
 async function openLoader(
-  { files, loaderPlaces }: BootHandlerParts,
+  { files, loaderPlaces }: BootHandlerDeps,
   file: string,
-): ReturnType<BootHandlerParts["files"]["open"]> {
+): ReturnType<BootHandlerDeps["files"]["open"]> {
   const paths = placesOfLoader(file, loaderPlaces).map((place) => `${place.directory}/${place.file}`);
   for (const path of paths.slice(0, -1)) {
     try {
@@ -182,21 +182,21 @@ async function openLoader(
 }
 
 async function sendImageFile(
-  parts: BootHandlerParts,
+  deps: BootHandlerDeps,
   { request, response }: Exchange,
   target: Extract<BootTarget, { kind: "image-file" }>,
 ): Promise<void> {
   const machine = machineOf(target.machine);
   const { subject, node } =
-    target.nonce === undefined ? nodeOf(parts, machine) : bootOf(parts, machine, target.nonce);
+    target.nonce === undefined ? nodeOf(deps, machine) : bootOf(deps, machine, target.nonce);
   const step = target.file;
-  const image = storedImage(parts, subject, target);
+  const image = storedImage(deps, subject, target);
   const file = step === "image" ? (image.squashfs ?? image.root) : image[step];
-  const sending = sendingOf(parts, subject, step, target.image);
-  const opened = await parts.files.open(file).catch((error: unknown) => {
-    throw missing(parts, subject, step, `${file} ${faultOf(error)}`);
+  const sending = sendingOf(deps, subject, step, target.image);
+  const opened = await deps.files.open(file).catch((error: unknown) => {
+    throw missing(deps, subject, step, `${file} ${faultOf(error)}`);
   });
-  const { desk } = parts;
+  const { desk } = deps;
   if (request.method === "GET") desk.begins(node, step);
   sendFile(request, response, opened, {
     ...sending,
@@ -209,17 +209,17 @@ async function sendImageFile(
 }
 
 function storedImage(
-  parts: BootHandlerParts,
+  deps: BootHandlerDeps,
   subject: Subject,
   { image, file }: Extract<BootTarget, { kind: "image-file" }>,
 ): ImageVersion {
   try {
-    return imageOf(parts.catalog, image);
+    return imageOf(deps.catalog, image);
   } catch (error) {
-    parts.record({
+    deps.record({
       kind: "refused",
       ...subject,
-      atMs: parts.clock.nowMs(),
+      atMs: deps.clock.nowMs(),
       step: file,
       message: messageOf(error),
     });
@@ -228,14 +228,14 @@ function storedImage(
 }
 
 async function sendOverlay(
-  parts: BootHandlerParts,
+  deps: BootHandlerDeps,
   { request, response }: Exchange,
   target: { machine: string; nonce: string },
 ): Promise<void> {
-  const { desk } = parts;
-  const { subject, node } = bootOf(parts, machineOf(target.machine), target.nonce);
-  const sending = sendingOf(parts, subject, "overlay", "overlay");
-  const archive = await overlayOf(parts, node, target.nonce);
+  const { desk } = deps;
+  const { subject, node } = bootOf(deps, machineOf(target.machine), target.nonce);
+  const sending = sendingOf(deps, subject, "overlay", "overlay");
+  const archive = await overlayOf(deps, node, target.nonce);
   const onProgress = (): void => desk.progress(node);
   const onSent = (bytes: number): void => {
     sending.onSent(bytes);
@@ -245,17 +245,17 @@ async function sendOverlay(
 }
 
 /** Records a transfer once all of it has gone out. A HEAD, a part and a broken connection are none. */
-function sendingOf(parts: BootHandlerParts, subject: Subject, step: Step, file: string): FileSending {
+function sendingOf(deps: BootHandlerDeps, subject: Subject, step: Step, file: string): FileSending {
   const startedMs = performance.now();
   return {
-    transfers: parts.transfers,
-    nowMs: parts.clock.nowMs(),
+    transfers: deps.transfers,
+    nowMs: deps.clock.nowMs(),
     onSent: (bytes) => {
       const durationMs = Math.round(performance.now() - startedMs);
-      parts.record({
+      deps.record({
         kind: step,
         ...subject,
-        atMs: parts.clock.nowMs(),
+        atMs: deps.clock.nowMs(),
         file,
         bytes,
         durationMs,
@@ -265,16 +265,16 @@ function sendingOf(parts: BootHandlerParts, subject: Subject, step: Step, file: 
   };
 }
 
-function missing(parts: BootHandlerParts, subject: Subject, step: Step, message: string): AppError {
-  parts.record({ kind: "refused", ...subject, atMs: parts.clock.nowMs(), step, message });
+function missing(deps: BootHandlerDeps, subject: Subject, step: Step, message: string): AppError {
+  deps.record({ kind: "refused", ...subject, atMs: deps.clock.nowMs(), step, message });
   return new AppError("not-found", message, { hint: "provision doctor" });
 }
 
 /** Plain text, which firmware and loaders may show. */
-function fail(parts: BootHandlerParts, { request, response }: Exchange, error: unknown): void {
+function fail(deps: BootHandlerDeps, { request, response }: Exchange, error: unknown): void {
   if (!(error instanceof AppError)) {
     const stack = error instanceof Error ? error.stack : String(error);
-    parts.log.error({ error: stack, path: request.url }, "request failed");
+    deps.log.error({ error: stack, path: request.url }, "request failed");
   }
   if (response.headersSent) {
     response.destroy();

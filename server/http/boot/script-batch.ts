@@ -1,5 +1,5 @@
 import type { ServerResponse } from "node:http";
-import { sendText } from "./boot-answer.ts";
+import { sendText } from "./boot-response.ts";
 
 /** So many wait at most: a client that asks without reading is held back by what has been written to it. */
 const batchLimit = 128;

@@ -6,7 +6,12 @@ import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { claimOffset, madeOffset } from "../../../agent/storage/claim.ts";
 import { diskFile } from "../../../server/lab/paths.ts";
-import type { EventAnswer, NodeAnswer, NodesAnswer, StatusAnswer } from "../../../server/model/answers.ts";
+import type {
+  EventResponse,
+  NodeResponse,
+  NodesResponse,
+  StatusResponse,
+} from "../../../server/model/responses.ts";
 import {
   bootLab,
   checkout,
@@ -98,7 +103,7 @@ async function restart(port: string, settings: readonly string[] = []): Promise<
   expectSuccess(await lab("power", "n001", "on"), ["power on"]);
 }
 
-const events = (): Promise<readonly EventAnswer[]> => eventsOf("n001");
+const events = (): Promise<readonly EventResponse[]> => eventsOf("n001");
 
 async function story(): Promise<string> {
   const said = [await provision("why", "n001"), await provision("show-node", "n001")];
@@ -106,7 +111,7 @@ async function story(): Promise<string> {
 }
 
 /** The events since n001 was last switched on, once it has come to a phase, by the port that it was to boot by. */
-async function reached(kind: string, seconds: number): Promise<readonly EventAnswer[]> {
+async function reached(kind: string, seconds: number): Promise<readonly EventResponse[]> {
   const boot = await eventually(
     `n001 comes to ${kind}`,
     seconds,
@@ -123,7 +128,7 @@ async function reached(kind: string, seconds: number): Promise<readonly EventAns
 }
 
 /** Up in the boot that was begun last, and what it says of its disks is of this boot. */
-async function upWithDisks(): Promise<NodeAnswer> {
+async function upWithDisks(): Promise<NodeResponse> {
   const sinceMs = (await reached("up", 300)).find(({ kind }) => kind === "up")?.atMs ?? 0;
   return eventually(
     "n001 has told of its disks",
@@ -136,7 +141,7 @@ async function upWithDisks(): Promise<NodeAnswer> {
   );
 }
 
-const states = ({ storage }: NodeAnswer): string[] =>
+const states = ({ storage }: NodeResponse): string[] =>
   (storage?.arrays ?? []).map(({ name: array, level, state }) => `${array} ${level} ${state}`);
 
 const stateReached = (state: string, seconds: number): Promise<true> =>
@@ -147,7 +152,7 @@ const stateReached = (state: string, seconds: number): Promise<true> =>
     story,
   );
 
-const mounted = ({ storage }: NodeAnswer): string[] =>
+const mounted = ({ storage }: NodeResponse): string[] =>
   (storage?.filesystems ?? []).flatMap((each) => (each.mounted ? [each.target] : [])).toSorted();
 
 const changes = async (): Promise<string[]> =>
@@ -188,7 +193,7 @@ ip -br -4 address | awk '$1 != "lo" { print $1, $3 }'
 ip -4 route get 10.77.0.1 | sed -n 's/.* dev \\([^ ]*\\) .*/\\1/p'
 hostname`;
 
-async function assertNetwork({ name: node, macs, ip }: NodeAnswer): Promise<void> {
+async function assertNetwork({ name: node, macs, ip }: NodeResponse): Promise<void> {
   const bond = ["active-backup 1", "500", "10.77.0.1", "lan0", `bond0 ${ip}/24`, "bond0", node];
   // The bond has the node's first MAC, whichever NIC booted.
   assert.deepEqual((await on(node, networkScript)).split("\n"), [...macs, macs[0], ...bond], node);
@@ -219,7 +224,7 @@ test("a node with disks comes up as the cluster file describes it", { timeout: 4
   );
   // All sixteen are in the inventory as the file has them.
   assert.match((await provision("plan", description)).stdout, /^no difference$/m);
-  assert.equal((await json<NodesAnswer>("list-nodes")).nodes.length, 16);
+  assert.equal((await json<NodesResponse>("list-nodes")).nodes.length, 16);
 });
 
 test("the arrays are made, and a disk that is somebody else's is as it was", async () => {
@@ -309,7 +314,7 @@ renameSync("/shared/copy.new", "/shared/copy.json");
  * Cuts the active port's cable and waits for the failover. Under emulation an answer to ARP may be late, and the bond
  * then has left the port before it is cut: the port that it has gone to is cut as well.
  */
-async function cutActive(): Promise<{ event: EventAnswer; seconds: number }> {
+async function cutActive(): Promise<{ event: EventResponse; seconds: number }> {
   for (;;) {
     const known = (await events()).at(-1)?.sequence ?? 0;
     const active = await eventually("the bond has an active port", 20, activePort);
@@ -371,7 +376,7 @@ test("a copy goes on while the active link is cut, and then the next", { timeout
     await growing(copied());
   }
   assert.match((await provision("list-nodes")).stdout, /up, degraded/);
-  assert.deepEqual((await json<StatusAnswer>("status")).degraded, ["n001"]);
+  assert.deepEqual((await json<StatusResponse>("status")).degraded, ["n001"]);
   // An emulated machine may find a link lost that is only late; those that are cut are among them.
   const shown =
     /no link on ([^;]*)/.exec((await provision("show-node", "n001")).stdout)?.[1]?.split(", ") ?? [];

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { EventAnswer } from "../../../server/model/answers.ts";
+import type { EventResponse } from "../../../server/model/responses.ts";
 import { imageStore } from "../../support/boot-lab.ts";
 import { eventsUntil, startFirmwareMachine } from "../../support/firmware-machine.ts";
 import { createHeadProcess } from "../../support/head-process.ts";
@@ -27,7 +27,7 @@ test(
     await head.start();
     const machine = { mac, host, bridge: host.device, directory, memoryMebibytes: 640 };
     await startFirmwareMachine(rack, { ...machine, boots: "pxe6" });
-    const print = (event: EventAnswer): string => {
+    const print = (event: EventResponse): string => {
       if (event.kind === "offered")
         return `offered ${event.client} ${event.ip?.includes(":") === true ? 6 : 4}`;
       if (event.kind === "loader") return `loader ${event.file} ${event.via}`;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { EventAnswer } from "../../../server/model/answers.ts";
+import type { EventResponse } from "../../../server/model/responses.ts";
 import { eventsUntil, startFirmwareMachine } from "../../support/firmware-machine.ts";
 import { createHeadProcess } from "../../support/head-process.ts";
 import { createRack } from "../../support/netns.ts";
@@ -21,7 +21,7 @@ test(
     const { head: host } = rack;
     const machine = { mac, host, bridge: host.device, directory, memoryMebibytes: 256 };
     await startFirmwareMachine(rack, { ...machine, boots: "bios" });
-    const print = (event: EventAnswer): string => {
+    const print = (event: EventResponse): string => {
       if (event.kind === "offered") return `offered ${event.client} ${event.firmware}`;
       if (event.kind === "loader") return `loader ${event.file} ${event.via}`;
       return event.kind;

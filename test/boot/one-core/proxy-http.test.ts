@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { EventAnswer } from "../../../server/model/answers.ts";
+import type { EventResponse } from "../../../server/model/responses.ts";
 import { eventsUntil, startFirmwareMachine } from "../../support/firmware-machine.ts";
 import { foreignServer, startDnsmasq } from "../../support/foreign-dhcp.ts";
 import { createHeadProcess } from "../../support/head-process.ts";
@@ -26,7 +26,7 @@ test(
     const { head: host } = rack;
     const machine = { mac, host, bridge: host.device, directory, memoryMebibytes: 512 };
     await startFirmwareMachine(rack, { ...machine, boots: "http" });
-    const print = (event: EventAnswer): string => {
+    const print = (event: EventResponse): string => {
       if (event.kind === "loader") return `loader ${event.file} ${event.via}`;
       if (event.kind !== "offered") return event.kind;
       const by = event.server === undefined ? "told" : `addressed by ${event.server}`;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { EventAnswer } from "../../../server/model/answers.ts";
+import type { EventResponse } from "../../../server/model/responses.ts";
 import { brokenImages, removeOldStores } from "../../support/broken-images.ts";
 import { eventsUntil, startFirmwareMachine } from "../../support/firmware-machine.ts";
 import { createHeadProcess } from "../../support/head-process.ts";
@@ -29,7 +29,7 @@ test(
     const { head: host } = rack;
     const machine = { mac, host, bridge: host.device, directory, memoryMebibytes: 640 };
     await startFirmwareMachine(rack, { ...machine, boots: "bios" });
-    const print = (event: EventAnswer): string => {
+    const print = (event: EventResponse): string => {
       if (event.kind === "script") return `script ${event.known ? "known" : "unknown"}`;
       return "via" in event ? `${event.kind} ${event.via}` : event.kind;
     };

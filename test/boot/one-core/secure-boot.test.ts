@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import type { EventAnswer } from "../../../server/model/answers.ts";
+import type { EventResponse } from "../../../server/model/responses.ts";
 import { eventsUntil, startFirmwareMachine } from "../../support/firmware-machine.ts";
 import { createHeadProcess } from "../../support/head-process.ts";
 import { createRack } from "../../support/netns.ts";
@@ -34,7 +34,7 @@ test(
     const { head: host } = rack;
     const machine = { mac, host, bridge: host.device, directory, memoryMebibytes: 768 };
     await startFirmwareMachine(rack, { ...machine, boots: "secure" });
-    const print = (event: EventAnswer): string =>
+    const print = (event: EventResponse): string =>
       event.kind === "loader" ? `loader ${event.file} ${event.via}` : event.kind;
     const seen = await eventsUntil(head, "overlay", print, 150, "n001");
     assert.deepEqual(

@@ -4,13 +4,13 @@ import { once } from "node:events";
 import { mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { describe, it } from "node:test";
-import type { PlanAnswer } from "../../../server/model/plan-answers.ts";
+import type { PlanResponse } from "../../../server/model/plan-responses.ts";
 import { fakeHead, headDirectory, problem, provision } from "./fake-head.ts";
 import { provisionInProcess } from "./in-process.ts";
 
 const main = resolve(import.meta.dirname, "../../../server/cli/main.ts");
 
-const plan: PlanAnswer = {
+const plan: PlanResponse = {
   hash: "3f9a1c04d2b7e865",
   groups: [
     {
@@ -51,7 +51,7 @@ const plan: PlanAnswer = {
   applied: false,
 };
 
-const removing: PlanAnswer = {
+const removing: PlanResponse = {
   ...plan,
   nodes: [{ name: "n9", change: "removed", values: [] }],
   protected: ["n9"],

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { DatabaseSync } from "node:sqlite";
 import { chooseConfigFile } from "../../../server/cli/config-file.ts";
-import { briefNodeAnswer } from "../../../server/services/node-answers.ts";
+import { briefNodeResponse } from "../../../server/services/node-responses.ts";
 import { fakeHead, headDirectory, provision } from "./fake-head.ts";
 import { event, upNode } from "./fixtures.ts";
 
@@ -151,7 +151,7 @@ describe("a running head", { concurrency: 2 }, () => {
 
   it("a reader that wants no more is no failure", async (context) => {
     const nodes = Array.from({ length: 5000 }, (_, index) => ({
-      ...briefNodeAnswer(upNode),
+      ...briefNodeResponse(upNode),
       name: `n${index}`,
     }));
     const head = await fakeHead(context, { "GET /api/nodes": { nodes } });

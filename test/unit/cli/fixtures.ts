@@ -1,10 +1,10 @@
-import type * as api from "../../../server/model/answers.ts";
-import type { ChangeAnswer } from "../../../server/model/change-requests.ts";
-import type { RenderAnswer } from "../../../server/model/answers.ts";
+import type * as api from "../../../server/model/responses.ts";
+import type { ChangeResponse } from "../../../server/model/change-requests.ts";
+import type { RenderResponse } from "../../../server/model/responses.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
 import type { Mac } from "../../../server/lib/mac.ts";
 
-export const upNode: api.NodeAnswer = {
+export const upNode: api.NodeResponse = {
   name: "n001",
   macs: ["52:54:00:00:00:01", "52:54:00:00:01:01"],
   ip: "10.9.0.2",
@@ -51,7 +51,7 @@ export const upNode: api.NodeAnswer = {
   addedAtMs: Date.UTC(2026, 10, 22, 12, 0, 0),
 };
 
-export const newNode: api.NodeAnswer = {
+export const newNode: api.NodeResponse = {
   name: "n002",
   macs: [],
   ip: "10.9.0.3",
@@ -71,7 +71,7 @@ export const newNode: api.NodeAnswer = {
   addedAtMs: Date.UTC(2026, 10, 22, 12, 0, 0),
 };
 
-export const status: api.StatusAnswer = {
+export const status: api.StatusResponse = {
   version: "0.1.0",
   running: true,
   pid: 4711,
@@ -101,7 +101,7 @@ export const status: api.StatusAnswer = {
   images: 1,
 };
 
-export const image: api.ImageAnswer = {
+export const image: api.ImageResponse = {
   name: "debian-13",
   version: "20261122-3f9a1c04",
   architecture: "amd64",
@@ -119,7 +119,7 @@ export const image: api.ImageAnswer = {
   users: { site: true, groups: ["compute"], nodes: ["n001", "n002"], running: ["n001"] },
 };
 
-export const lease: api.LeaseAnswer = {
+export const lease: api.LeaseResponse = {
   ip: "10.9.0.201" as Ipv4,
   client: "mac:52:54:00:00:00:07",
   mac: "52:54:00:00:00:07" as Mac,
@@ -131,7 +131,7 @@ export const lease: api.LeaseAnswer = {
   expired: false,
 };
 
-export function event(sequence: number, node: string, words: string): api.EventAnswer {
+export function event(sequence: number, node: string, words: string): api.EventResponse {
   return {
     sequence,
     node,
@@ -143,7 +143,7 @@ export function event(sequence: number, node: string, words: string): api.EventA
   };
 }
 
-export const why: api.WhyAnswer = {
+export const why: api.WhyResponse = {
   subject: "n001",
   phase: "kernel",
   summary: "n001 stopped after its kernel was sent, 40 s ago",
@@ -170,7 +170,7 @@ export const why: api.WhyAnswer = {
   tryNext: ["provision build-image debian-13 --force"],
 };
 
-export const render: RenderAnswer = {
+export const render: RenderResponse = {
   node: "n001",
   image: "debian-13@20261122-3f9a1c04",
   dhcp: [
@@ -191,6 +191,6 @@ export const render: RenderAnswer = {
   ],
 };
 
-export function changed(answer: Partial<ChangeAnswer>): ChangeAnswer {
+export function changed(answer: Partial<ChangeResponse>): ChangeResponse {
   return { dryRun: false, changed: [], unchanged: [], failed: [], lines: [], ...answer };
 }

@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 import type { Command } from "commander";
 import { parseOptions } from "../../../agent/mon/options.ts";
 import { createProgram } from "../../../server/cli/program.ts";
-import type { Surroundings } from "../../../server/cli/run.ts";
+import type { CliContext } from "../../../server/cli/run.ts";
 import { provision } from "./fake-head.ts";
 
 /** The command line in this process, and what it writes. */
@@ -16,14 +16,14 @@ function commandLine(): { program: Command; written: () => string } {
       text += part;
     },
   };
-  const surroundings: Surroundings = {
+  const context: CliContext = {
     streams: { stdin: {}, stdout: stream, stderr: stream },
     env: {},
     interrupt: () => assert.fail("help does not take Ctrl-C over"),
     finishUnread: () => undefined,
     setExitStatus: () => undefined,
   };
-  return { program: createProgram(surroundings), written: () => text };
+  return { program: createProgram(context), written: () => text };
 }
 
 function everyCommand(

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import type { ServerResponse } from "node:http";
 import { describe, it, type TestContext } from "node:test";
-import type { ChangeAnswer } from "../../../server/model/change-requests.ts";
-import type { JobStandingsAnswer } from "../../../server/model/job-rules.ts";
+import type { ChangeResponse } from "../../../server/model/change-requests.ts";
+import type { JobStatusResponse } from "../../../server/model/job-rules.ts";
 import { fakeHead, provision } from "./fake-head.ts";
 
-const changed: ChangeAnswer = {
+const changed: ChangeResponse = {
   dryRun: false,
   changed: ["n001", "n002"],
   unchanged: [],
@@ -15,7 +15,7 @@ const changed: ChangeAnswer = {
 const drained = { atMs: 1, by: "root", evicts: false };
 
 /** Jobs left on n001 and n002; undefined: no word yet. */
-function standings(...left: readonly (number | undefined)[]): JobStandingsAnswer {
+function standings(...left: readonly (number | undefined)[]): JobStatusResponse {
   return {
     running: true,
     nodes: left.map((guests, index) => ({
@@ -29,7 +29,7 @@ function standings(...left: readonly (number | undefined)[]): JobStandingsAnswer
 }
 
 /** A head that is asked again and again how the nodes stand, and gives the next answer each time. */
-async function draining(context: TestContext, answers: readonly JobStandingsAnswer[]) {
+async function draining(context: TestContext, answers: readonly JobStatusResponse[]) {
   let asked = 0;
   return await fakeHead(context, {
     "POST /api/job-rules": changed,
@@ -85,13 +85,13 @@ describe("drain", () => {
 });
 
 describe("reboot", () => {
-  type Standing = Partial<JobStandingsAnswer["nodes"][number]>;
-  const rack = (...nodes: readonly Standing[]): JobStandingsAnswer => ({
+  type JobStatus = Partial<JobStatusResponse["nodes"][number]>;
+  const rack = (...nodes: readonly JobStatus[]): JobStatusResponse => ({
     running: true,
     nodes: nodes.map((node, index) => ({ name: `n00${index + 1}`, phase: "up", bootId: 1, ...node })),
   });
   const [working, back] = [{ rebooting: drained, reboot: { jobsLeft: 2 } }, { bootId: 2 }];
-  const reboot = async (context: TestContext, answers: readonly JobStandingsAnswer[], ...words: string[]) => {
+  const reboot = async (context: TestContext, answers: readonly JobStatusResponse[], ...words: string[]) => {
     const head = await draining(context, answers);
     const result = await provision(["reboot", "n[1-2]", ...words, "--config", head.config]);
     return {

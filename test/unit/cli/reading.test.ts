@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { briefNodeAnswer } from "../../../server/services/node-answers.ts";
+import { briefNodeResponse } from "../../../server/services/node-responses.ts";
 import { fakeHead, provision } from "./fake-head.ts";
 import { event, image, lease, newNode, render, status, upNode, why } from "./fixtures.ts";
 import { provisionInProcess } from "./in-process.ts";
@@ -19,7 +19,7 @@ const machines = {
 };
 const answers = {
   "GET /api/nodes": nodes,
-  "GET /api/nodes?brief=1": { nodes: nodes.nodes.map(briefNodeAnswer) },
+  "GET /api/nodes?brief=1": { nodes: nodes.nodes.map(briefNodeResponse) },
   "GET /api/groups": {
     groups: [
       {

@@ -10,7 +10,7 @@ import { ipv4FromNumber } from "../../../server/lib/ipv4.ts";
 import { type Log, silentLog } from "../../../server/lib/log.ts";
 import type { BootEvent } from "../../../server/model/boot-event.ts";
 import type { ClusterNode, Lease } from "../../../server/model/node.ts";
-import type { AddressProbe, ProbeAnswer } from "../../../server/net/address-probe.ts";
+import type { AddressProbe, ProbeReply } from "../../../server/net/address-probe.ts";
 import type { LinkSender } from "../../../server/net/link-sender.ts";
 import type { DatagramHandlers, DatagramPort } from "../../../server/net/datagram-port.ts";
 import {
@@ -515,7 +515,7 @@ test("on another port than 67 the client's port is the next one", async () => {
 class Neighbours implements AddressProbe {
   readonly asked: string[] = [];
   readonly #users: ReadonlyMap<string, string | undefined>;
-  #pending: ProbeAnswer[] = [];
+  #pending: ProbeReply[] = [];
 
   constructor(users: Readonly<Record<string, string | undefined>>) {
     this.#users = new Map(Object.entries(users));
@@ -529,7 +529,7 @@ class Neighbours implements AddressProbe {
     this.#pending.push({ address, ...(user === undefined ? {} : { mac: macOf(user) }) });
   }
 
-  answers(): ProbeAnswer[] {
+  answers(): ProbeReply[] {
     const answers = this.#pending;
     this.#pending = [];
     return answers;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bootOptions6 } from "../../../server/dhcp6/boot-answer.ts";
+import { bootOptions6 } from "../../../server/dhcp6/boot-offer.ts";
 import type { Client6 } from "../../../server/dhcp6/client.ts";
 import { optionCodes } from "../../../server/dhcp6/packet.ts";
 import { architectureOf } from "../../../server/model/arch.ts";

@@ -7,7 +7,7 @@ import { machineChecks, type MachineFacts } from "../../../server/doctor/machine
 import type { DhcpSearch } from "../../../server/doctor/other-servers.ts";
 import { AppError } from "../../../server/lib/errors.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
-import type { StatusAnswer } from "../../../server/model/answers.ts";
+import type { StatusResponse } from "../../../server/model/responses.ts";
 import type { ImageVersion } from "../../../server/model/image.ts";
 
 const config = parseConfig(
@@ -15,7 +15,7 @@ const config = parseConfig(
   "provision.yaml",
 );
 
-const status: StatusAnswer = {
+const status: StatusResponse = {
   version: "0",
   running: false,
   pid: 4711,

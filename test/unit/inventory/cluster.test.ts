@@ -12,7 +12,7 @@ import type { Inventory } from "../../../server/inventory/inventory.ts";
 import type { Site } from "../../../server/inventory/change.ts";
 import { AppError, formatError } from "../../../server/lib/errors.ts";
 import { parseIpv4, parseSubnet } from "../../../server/lib/ipv4.ts";
-import type { PlanAnswer } from "../../../server/model/plan-answers.ts";
+import type { PlanResponse } from "../../../server/model/plan-responses.ts";
 import { generateSshHostKey } from "../../../server/nodeconfig/ssh-host-key.ts";
 import { soundDescription } from "../../support/descriptions.ts";
 import { openInventory } from "../../support/inventory.ts";
@@ -52,7 +52,7 @@ async function faultsOf(plan: Promise<unknown>): Promise<string[]> {
   return error.faults.map(formatError);
 }
 
-function isEmpty({ groups, nodes, reboots }: PlanAnswer): boolean {
+function isEmpty({ groups, nodes, reboots }: PlanResponse): boolean {
   return groups.length === 0 && nodes.length === 0 && reboots.length === 0;
 }
 

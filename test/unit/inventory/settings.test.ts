@@ -7,7 +7,7 @@ import { rejection } from "../../../server/model/inventory-errors.ts";
 import { fc } from "../../support/fast-check.ts";
 import { AppError, formatError, toErrorDetail } from "../../../server/lib/errors.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
-import { groupAnswer } from "../../../server/services/node-answers.ts";
+import { groupResponse } from "../../../server/services/node-responses.ts";
 import { effectiveSettings } from "../../../server/model/settings/effective.ts";
 import { inherited } from "../../../server/model/inherited.ts";
 import { nodesOfRange } from "../../../server/model/node-lookup.ts";
@@ -203,7 +203,7 @@ test("what is in files is in no line, and in no answer where it is a secret, who
   assert.equal(lines.length, 4);
   assert.doesNotMatch(lines.join("\n"), /hunter2/);
   const group = directory.group("compute") ?? assert.fail();
-  const answer = groupAnswer(group, directory.lineage);
+  const answer = groupResponse(group, directory.lineage);
   assert.deepEqual(answer.settings?.files, { "/etc/key": { content: "(secret)" } });
   const faults = await faultsOf(
     inventory.setNodes({

@@ -4,12 +4,12 @@ import {
   checkLab,
   labFaults,
   type LabNeeds,
-  type LabSurroundings,
+  type LabHost,
   parseAvailableMiB,
 } from "../../../server/lab/checks.ts";
 import { firmwareOf, missingFirmware } from "../../../server/lab/firmware.ts";
 import { bootSector, hasVirtualization, verdict } from "../../../server/lab/kvm-probe.ts";
-import { hasGivenUp } from "../../../server/lab/minder.ts";
+import { hasGivenUp } from "../../../server/lab/watchdog.ts";
 import { AppError, errorLocation } from "../../../server/lib/errors.ts";
 import type { ImageVersion } from "../../../server/model/image.ts";
 
@@ -22,7 +22,7 @@ const needs: LabNeeds = {
   imageStore: "/var/lib/provision/images",
   findImage: () => image,
 };
-const good: LabSurroundings = {
+const good: LabHost = {
   isRoot: true,
   exists: () => true,
   findProgram: (name) => `/usr/bin/${name}`,
@@ -34,7 +34,7 @@ test("a machine with everything has no fault", () => {
 });
 
 test("everything that is missing is told at once", () => {
-  const bad: LabSurroundings = {
+  const bad: LabHost = {
     isRoot: false,
     exists: () => false,
     findProgram: () => undefined,

@@ -11,7 +11,7 @@ import type { LabState } from "../../../server/lab/state.ts";
 import { notUp, readStatus, secondsOfSteps, stepsDone } from "../../../server/lab/status.ts";
 import { AppError } from "../../../server/lib/errors.ts";
 import { plainHardware } from "../../support/lab-hardware.ts";
-import type { EventAnswer, NodeAnswer } from "../../../server/model/answers.ts";
+import type { EventResponse, NodeResponse } from "../../../server/model/responses.ts";
 
 const mac = machineMac(1);
 const myself = identify(process.pid);
@@ -31,13 +31,13 @@ const state: LabState = {
   ],
 };
 
-const event = (kind: string, atMs: number, from = mac): EventAnswer =>
-  ({ mac: from, kind, atMs }) as EventAnswer;
+const event = (kind: string, atMs: number, from = mac): EventResponse =>
+  ({ mac: from, kind, atMs }) as EventResponse;
 
-function headWith(nodes: readonly object[], events: readonly EventAnswer[]): ConnectHead {
+function headWith(nodes: readonly object[], events: readonly EventResponse[]): ConnectHead {
   return () =>
     ({
-      nodes: () => Promise.resolve({ nodes: nodes as readonly NodeAnswer[] }),
+      nodes: () => Promise.resolve({ nodes: nodes as readonly NodeResponse[] }),
       events: () => Promise.resolve({ events }),
     }) as unknown as LabHead;
 }

@@ -5,7 +5,7 @@ import { AppError } from "../../../server/lib/errors.ts";
 import { silentLog } from "../../../server/lib/log.ts";
 import type { NfsBackend } from "../../../server/nfs/backend.ts";
 import type { Child, ChildHost } from "../../../server/nfs/child.ts";
-import type { Answer } from "../../../server/nfs/probe.ts";
+import type { ProbeResult } from "../../../server/nfs/probe.ts";
 import { Supervisor, type SupervisorStatus } from "../../../server/nfs/supervisor.ts";
 
 type FakeChild = Child & { die: (description: string) => void };
@@ -13,8 +13,8 @@ type FakeChild = Child & { die: (description: string) => void };
 /** A server, its process and the time, all driven by the test. */
 class Bench {
   nowMs = 1_000_000;
-  answer: Answer = { ok: true };
-  served = new Map<string, Answer>();
+  answer: ProbeResult = { ok: true };
+  served = new Map<string, ProbeResult>();
   children: FakeChild[] = [];
   log: string[] = [];
   found: ReturnType<ChildHost["find"]>;

@@ -8,7 +8,7 @@ import { Tracker } from "../../../server/tracker/tracker.ts";
 import { openInventory } from "../../support/inventory.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
-const strangerLimits = { most: 50, newcomers: { burst: 100, perSecond: 10 } };
+const unknownMachineLimits = { most: 50, newcomers: { burst: 100, perSecond: 10 } };
 
 async function rack(t: TestContext) {
   const { inventory, directory, database } = await openInventory(temporaryDirectory(t));
@@ -16,7 +16,7 @@ async function rack(t: TestContext) {
   await inventory.addNodes({ range: "n1", macs: ["52:54:00:00:00:01"], ip: "10.0.1.11" });
   const clock = { now: 1_000_000_000, nowMs: () => clock.now };
   const store = new BootStore(database, { bootsKept: () => 3 });
-  const tracker = new Tracker({ directory, store, clock, log: silentLog, strangerLimits });
+  const tracker = new Tracker({ directory, store, clock, log: silentLog, unknownMachineLimits });
   await tracker.load();
   const count = async (table: "boots" | "boot_events" | "discovered"): Promise<number> => {
     await tracker.flush();
@@ -44,10 +44,10 @@ test("made-up addresses by the thousand: a bounded number is remembered, in memo
     if (number % 10 === 0) r.clock.now += 1;
     if (number % 1000 === 0) await r.tracker.flush();
   }
-  assert.equal(r.tracker.discovered().length, strangerLimits.most);
-  assert.equal(await r.count("discovered"), strangerLimits.most);
-  assert.equal(await r.count("boots"), strangerLimits.most);
-  assert.equal(await r.count("boot_events"), strangerLimits.most);
+  assert.equal(r.tracker.discovered().length, unknownMachineLimits.most);
+  assert.equal(await r.count("discovered"), unknownMachineLimits.most);
+  assert.equal(await r.count("boots"), unknownMachineLimits.most);
+  assert.equal(await r.count("boot_events"), unknownMachineLimits.most);
 });
 
 test("a machine that keeps asking stays among the strangers, however many others come", async (t) => {
@@ -64,7 +64,7 @@ test("a machine that keeps asking stays among the strangers, however many others
 
 test("a stranger that was forgotten and comes back is there, on the disk too", async (t) => {
   const r = await rack(t);
-  for (let number = 0; number <= strangerLimits.most; number += 1) r.see(made(number), asks);
+  for (let number = 0; number <= unknownMachineLimits.most; number += 1) r.see(made(number), asks);
   r.see(made(0), asks);
   await r.tracker.flush();
   const again = new Tracker({ directory: r.directory, store: r.store, clock: r.clock, log: silentLog });

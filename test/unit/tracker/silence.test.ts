@@ -8,7 +8,7 @@ import { LiveDirectory } from "../../../server/inventory/live-directory.ts";
 import type { BootEvent } from "../../../server/model/boot-event.ts";
 import type { ClusterNode } from "../../../server/model/node.ts";
 import type { Phase } from "../../../server/model/phase.ts";
-import { longestListenedMs } from "../../../server/tracker/heard-order.ts";
+import { longestListenedMs } from "../../../server/tracker/last-seen.ts";
 import { Tracker, type TrackerStore } from "../../../server/tracker/tracker.ts";
 import { pass } from "../../support/passing-time.ts";
 

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { carryOut, type CarryOutFlags } from "./carry-out.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 import { readTextFile } from "../../text-file.ts";
 
 const text: CommandText = {
@@ -20,13 +20,13 @@ The file is the whole inventory, so what it does not name is removed: apply asks
 };
 
 /** `provision apply` */
-export function addApply(program: Command, surroundings: Surroundings): void {
+export function addApply(program: Command, context: CliContext): void {
   const command = define(program, "apply", text)
     .argument("<file>", "cluster file; - reads standard input")
     .option("--plan <hash>", "refuse if the inventory or the file is another than that plan was made of")
     .option("--yes", "remove what the file does not name, without a question")
     .option("--force", "remove nodes that are up, too");
-  act<CarryOutFlags>(command, text, "changes", surroundings, async (run, file = "") => {
+  act<CarryOutFlags>(command, text, "changes", context, async (run, file = "") => {
     const request = { text: readTextFile(file), file };
     await carryOut(
       run,

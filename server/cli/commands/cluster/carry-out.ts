@@ -1,5 +1,5 @@
 import { createInterface } from "node:readline/promises";
-import type { PlanAnswer } from "../../../model/plan-answers.ts";
+import type { PlanResponse } from "../../../model/plan-responses.ts";
 import type { HeadClient } from "../../client.ts";
 import { reportPlan } from "./plan-report.ts";
 import { usageError } from "../../output/problem.ts";
@@ -10,8 +10,8 @@ export type CarryOutFlags = { plan?: string; yes?: boolean; force?: boolean };
 /** Plans, shows, asks where something would go, and carries out that very plan. */
 export async function carryOut(
   run: Run<CarryOutFlags>,
-  plan: (head: HeadClient) => Promise<PlanAnswer>,
-  apply: (head: HeadClient, confirmed: { plan: string; force?: boolean }) => Promise<PlanAnswer>,
+  plan: (head: HeadClient) => Promise<PlanResponse>,
+  apply: (head: HeadClient, confirmed: { plan: string; force?: boolean }) => Promise<PlanResponse>,
 ): Promise<void> {
   const { json = false, dryRun = false, force = false } = run.options;
   await run.head(async (head) => {
@@ -31,12 +31,12 @@ export async function carryOut(
   });
 }
 
-async function confirm(run: Run<CarryOutFlags>, { nodes, groups }: PlanAnswer): Promise<void> {
+async function confirm(run: Run<CarryOutFlags>, { nodes, groups }: PlanResponse): Promise<void> {
   const going = [...nodes, ...groups].filter(({ change }) => change === "removed").length;
   if (going === 0 || run.options.yes === true) return;
   const what = `${going} ${going === 1 ? "is" : "are"} not in what is to be, and would be removed`;
   if (run.terminal.interactive && run.options.json !== true) {
-    if (await isYes(`${what}. Go on? [y/N] `, run.surroundings.interrupt())) return;
+    if (await isYes(`${what}. Go on? [y/N] `, run.context.interrupt())) return;
     throw usageError("", "nothing was changed");
   }
   throw usageError("--yes", `is needed: ${what}`);

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { act, type CommandText, define } from "../../define.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 import { writeTextFile } from "../../text-file.ts";
 
 const text: CommandText = {
@@ -19,11 +19,11 @@ The text of secret files is left out, and stays as it is where the file is appli
 };
 
 /** `provision export` */
-export function addExport(program: Command, surroundings: Surroundings): void {
+export function addExport(program: Command, context: CliContext): void {
   const command = define(program, "export", text)
     .argument("[file]", "where to write it; default: standard output")
     .option("--secrets", "with the text of secret files, machine ids and host keys");
-  act<{ secrets?: boolean }>(command, text, "reads", surroundings, async (run, file?: string) => {
+  act<{ secrets?: boolean }>(command, text, "reads", context, async (run, file?: string) => {
     const { secrets = false, json = false } = run.options;
     const answer = await run.head((head) => head.call("GET /api/cluster", { secrets }));
     if (file === undefined && json) run.json(answer);

@@ -1,8 +1,8 @@
 import { type Command, InvalidArgumentError } from "commander";
-import type { HistoryEntryAnswer } from "../../../model/plan-answers.ts";
+import type { HistoryEntryResponse } from "../../../model/plan-responses.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatTime } from "../../../../common/time.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 import { renderTable } from "../../output/table.ts";
 
 const text: CommandText = {
@@ -16,11 +16,11 @@ const text: CommandText = {
 };
 
 /** `provision history` */
-export function addHistory(program: Command, surroundings: Surroundings): void {
+export function addHistory(program: Command, context: CliContext): void {
   const command = define(program, "history", text)
     .argument("[number]", "show this change alone")
     .option("--limit <changes>", "how many to list (default: 20)", atLeastOne);
-  act<{ limit?: number }>(command, text, "reads", surroundings, async (run, number?: string) => {
+  act<{ limit?: number }>(command, text, "reads", context, async (run, number?: string) => {
     const limit = number === undefined ? (run.options.limit ?? 20) : 100_000;
     const { changes } = await run.head((head) => head.call("GET /api/history", { limit }));
     const some =
@@ -37,14 +37,18 @@ export function addHistory(program: Command, surroundings: Surroundings): void {
 }
 
 const columns = [
-  { title: "NUMBER", value: (change: HistoryEntryAnswer) => String(change.number), align: "right" as const },
-  { title: "WHEN", value: (change: HistoryEntryAnswer) => formatTime(change.atMs) },
-  { title: "WHO", value: (change: HistoryEntryAnswer) => change.user },
-  { title: "COMMAND", value: (change: HistoryEntryAnswer) => change.command },
-  { title: "WHAT", value: (change: HistoryEntryAnswer) => change.summary, least: 20 },
+  {
+    title: "NUMBER",
+    value: (change: HistoryEntryResponse) => String(change.number),
+    align: "right" as const,
+  },
+  { title: "WHEN", value: (change: HistoryEntryResponse) => formatTime(change.atMs) },
+  { title: "WHO", value: (change: HistoryEntryResponse) => change.user },
+  { title: "COMMAND", value: (change: HistoryEntryResponse) => change.command },
+  { title: "WHAT", value: (change: HistoryEntryResponse) => change.summary, least: 20 },
 ];
 
-function detail({ number, atMs, user, command, summary, lines }: HistoryEntryAnswer): string[] {
+function detail({ number, atMs, user, command, summary, lines }: HistoryEntryResponse): string[] {
   return [
     `change ${number}, ${formatTime(atMs)}, ${user}, ${command}: ${summary}`,
     ...lines.map((line) => `  ${line}`),

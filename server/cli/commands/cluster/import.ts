@@ -7,7 +7,7 @@ import type { Imported } from "../../../inventory/file/import/notes.ts";
 import { importWarewulf } from "../../../inventory/file/import/warewulf.ts";
 import { writeCluster } from "../../../inventory/file/write-cluster.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 import { readTextFile, writeTextFile } from "../../text-file.ts";
 
 const importers = {
@@ -42,7 +42,7 @@ What is not taken over is named on standard error, each with its line and the re
 };
 
 /** `provision import` */
-export function addImport(program: Command, surroundings: Surroundings): void {
+export function addImport(program: Command, context: CliContext): void {
   const command = define(program, "import", text)
     .argument("<file>", "the other program's file; - reads standard input")
     .addOption(
@@ -56,7 +56,7 @@ export function addImport(program: Command, surroundings: Surroundings): void {
     command,
     text,
     "reads",
-    surroundings,
+    context,
     (run, file = "") => {
       const { from, output, strict = false, json = false } = run.options;
       const shownAs = file === "-" ? "standard input" : basename(file);

@@ -1,5 +1,5 @@
 import { foldNames } from "../../../../common/fold-names.ts";
-import type { PlanAnswer, PlannedChange, ValueChange } from "../../../model/plan-answers.ts";
+import type { PlanResponse, PlannedChange, ValueChange } from "../../../model/plan-responses.ts";
 import type { Run } from "../../run.ts";
 import type { Style } from "../../output/terminal.ts";
 
@@ -10,7 +10,7 @@ const signs: Readonly<Record<PlannedChange["change"], { sign: string; style: Sty
 };
 
 /** What would change, or was changed: nodes that change alike are told once. */
-export function reportPlan({ terminal }: Run, answer: PlanAnswer): void {
+export function reportPlan({ terminal }: Run, answer: PlanResponse): void {
   const { groups, nodes, reboots } = answer;
   for (const group of groups) {
     for (const line of changeLines(`group ${group.name}`, group, [group]))
@@ -80,7 +80,7 @@ function countsText(nodes: readonly PlannedChange[], groups: readonly PlannedCha
 }
 
 /** Only what runs now has to be booted; the others take it with their next boot. */
-function rebootLines(reboots: PlanAnswer["reboots"]): string[] {
+function rebootLines(reboots: PlanResponse["reboots"]): string[] {
   const alike = Map.groupBy(reboots, ({ up, because }) => JSON.stringify([up, because]));
   return [...alike.values()].flatMap((some) => {
     const [first] = some;

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { act, type CommandText, define } from "../../define.ts";
 import { reportPlan } from "./plan-report.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 import { readTextFile } from "../../text-file.ts";
 
 const text: CommandText = {
@@ -26,9 +26,9 @@ Values are written as with add-node and add-group; + counts up through a range. 
 };
 
 /** `provision plan` */
-export function addPlan(program: Command, surroundings: Surroundings): void {
+export function addPlan(program: Command, context: CliContext): void {
   const command = define(program, "plan", text).argument("<file>", "cluster file; - reads standard input");
-  act(command, text, "reads", surroundings, async (run, file = "") => {
+  act(command, text, "reads", context, async (run, file = "") => {
     const request = { text: readTextFile(file), file };
     const answer = await run.head((head) => head.call("POST /api/cluster/plan", request));
     if (run.options.json === true) run.json(answer);

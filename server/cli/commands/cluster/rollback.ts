@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { carryOut, type CarryOutFlags } from "./carry-out.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "make the inventory what it was after an earlier change",
@@ -14,12 +14,12 @@ const text: CommandText = {
 };
 
 /** `provision rollback` */
-export function addRollback(program: Command, surroundings: Surroundings): void {
+export function addRollback(program: Command, context: CliContext): void {
   const command = define(program, "rollback", text)
     .argument("<number>", "the change after which it was so (provision history)")
     .option("--yes", "remove what was not there then, without a question")
     .option("--force", "remove nodes that are up, too");
-  act<CarryOutFlags>(command, text, "changes", surroundings, async (run, number = "") => {
+  act<CarryOutFlags>(command, text, "changes", context, async (run, number = "") => {
     if (!/^\d{1,9}$/.test(number))
       throw usageError("", `${number} is no number of a change`, "provision history");
     const to = Number(number);

@@ -3,7 +3,7 @@ import { HeadClient, headListens } from "../../client.ts";
 import { bashCompletion } from "./completion-script.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
-import type { Run, Surroundings } from "../../run.ts";
+import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "print a completion script for bash",
@@ -18,9 +18,9 @@ const text: CommandText = {
 };
 
 /** `provision completion bash`; `completion words` is what that script asks. */
-export function addCompletion(program: Command, surroundings: Surroundings): void {
+export function addCompletion(program: Command, context: CliContext): void {
   const command = define(program, "completion", text).argument("<what>", "bash");
-  act(command, text, "other", surroundings, async (run, what = "") => {
+  act(command, text, "other", context, async (run, what = "") => {
     if (what === "bash") run.terminal.out(bashCompletion(program));
     else if (what === "words") await printWords(run);
     else throw usageError("", `there is no completion for ${what}`, "provision completion bash");
@@ -32,7 +32,7 @@ async function printWords(run: Run): Promise<void> {
   try {
     const { socket } = run.config();
     if (!(await headListens(socket))) return;
-    const head = new HeadClient(socket, run.surroundings.interrupt());
+    const head = new HeadClient(socket, run.context.interrupt());
     const [{ nodes }, { groups }, { images }] = await Promise.all([
       head.call("GET /api/nodes?brief=1"),
       head.call("GET /api/groups"),

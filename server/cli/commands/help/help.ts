@@ -1,11 +1,11 @@
 import type { Command } from "commander";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 import { helpTopics } from "../../help-topics.ts";
 import { usageError } from "../../output/problem.ts";
 import { nearestName } from "../../../model/nearest-name.ts";
 
 /** `provision help [COMMAND|TOPIC]`. Our own, since commander's knows no topics. */
-export function addHelp(program: Command, { streams }: Surroundings): void {
+export function addHelp(program: Command, { streams }: CliContext): void {
   program
     .command("help")
     .summary("print the help of a command, or of a topic: ranges, options, settings")

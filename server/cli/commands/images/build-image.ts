@@ -11,7 +11,7 @@ import {
   type NodeImageSettings,
 } from "./node-image-flags.ts";
 import { createProgressReport } from "../../output/progress.ts";
-import type { Run, Surroundings } from "../../run.ts";
+import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "build a node image from its definition",
@@ -40,12 +40,12 @@ It takes some minutes, about 1.5 GB while it runs, root, and a mirror of Debian.
 type Options = NodeImageFlags & { force?: boolean };
 
 /** `provision build-image` */
-export function addBuildImage(program: Command, surroundings: Surroundings): void {
+export function addBuildImage(program: Command, context: CliContext): void {
   const command = define(program, "build-image", text)
     .argument("<image>", "name of the image: a directory below images/")
     .option("--force", "build even when nothing in the definition has changed");
   addNodeImageFlags(command);
-  act<Options>(command, text, "changes", surroundings, async (run, name = "") => {
+  act<Options>(command, text, "changes", context, async (run, name = "") => {
     const settings = { ...nodeImageSettings(run, name), force: run.options.force === true };
     const result = run.options.dryRun === true ? await plan(settings) : await build(run, settings);
     if (run.options.json === true) run.json(result);
@@ -64,7 +64,7 @@ async function build(run: Run<Options>, settings: Settings): Promise<Outcome> {
     const result = await buildImage({
       ...settings,
       onProgress: report.update,
-      signal: run.surroundings.interrupt(),
+      signal: run.context.interrupt(),
       log: run.log(),
     });
     return { ...result, durationMs: Date.now() - startedAtMs };

@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { act, type CommandText, define } from "../../define.ts";
 import { dryRunOf, reportImageChange } from "./image-changes.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "remove versions of images that nobody needs",
@@ -13,11 +13,11 @@ const text: CommandText = {
 };
 
 /** `provision collect-images` */
-export function addCollectImages(program: Command, surroundings: Surroundings): void {
+export function addCollectImages(program: Command, context: CliContext): void {
   const command = define(program, "collect-images", text)
     .argument("[image]", "name of an image (default: all)")
     .option("--keep <count>", "versions without a tag that stay of each image (default: 3)", countOf);
-  act<{ keep?: number }>(command, text, "changes", surroundings, async (run, name) => {
+  act<{ keep?: number }>(command, text, "changes", context, async (run, name) => {
     const { keep } = run.options;
     const request = {
       ...(name === undefined ? {} : { name }),

@@ -1,9 +1,9 @@
 import { formatBytes } from "../../../../common/sizes.ts";
-import type { ImageChangeAnswer } from "../../../model/answers.ts";
+import type { ImageChangeResponse } from "../../../model/responses.ts";
 import type { Run } from "../../run.ts";
 
 /** Prints what was done to the image store, or would be: a line each, and what it has freed. */
-export function reportImageChange(run: Run, heading: string, answer: ImageChangeAnswer): void {
+export function reportImageChange(run: Run, heading: string, answer: ImageChangeResponse): void {
   const { terminal } = run;
   if (run.options.json === true) {
     run.json(answer);

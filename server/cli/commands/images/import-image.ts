@@ -6,7 +6,7 @@ import { isImageName } from "../../../model/image-reference.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { addNodeImageFlags, type NodeImageFlags, nodeImageSettings } from "./node-image-flags.ts";
 import { createProgressReport } from "../../output/progress.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "make a node image of a directory, a tar or a container image",
@@ -32,7 +32,7 @@ The tree must be a whole system: one kernel, systemd, dracut with its network mo
 type Options = NodeImageFlags & { definition: string };
 
 /** `provision import-image` */
-export function addImportImage(program: Command, surroundings: Surroundings): void {
+export function addImportImage(program: Command, context: CliContext): void {
   const command = define(program, "import-image", text)
     .argument("<name>", "name of the image, new or not")
     .argument("<source>", "directory, tar, oci:DIRECTORY:TAG or docker://REPOSITORY:TAG")
@@ -42,7 +42,7 @@ export function addImportImage(program: Command, surroundings: Surroundings): vo
       "debian-13",
     );
   addNodeImageFlags(command);
-  act<Options>(command, text, "changes", surroundings, async (run, name = "", source = "") => {
+  act<Options>(command, text, "changes", context, async (run, name = "", source = "") => {
     if (!isImageName(name)) {
       throw new AppError("invalid", `${JSON.stringify(name)} is no image name`, {
         hint: "lower-case letters, digits, dots and hyphens: fedora-43",
@@ -60,7 +60,7 @@ export function addImportImage(program: Command, surroundings: Surroundings): vo
     const report = createProgressReport(run.terminal, systemClock);
     const timer = setInterval(report.tick, 1000);
     try {
-      const signal = run.surroundings.interrupt();
+      const signal = run.context.interrupt();
       const log = run.log();
       const version = await importImage({
         ...settings,

@@ -1,11 +1,11 @@
 import type { Command } from "commander";
 import { foldNames } from "../../../../common/fold-names.ts";
 import { formatBytes } from "../../../../common/sizes.ts";
-import type { ImageAnswer } from "../../../model/answers.ts";
+import type { ImageResponse } from "../../../model/responses.ts";
 import type { ImageUsers } from "../../../model/image.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatAge } from "../../../../common/time.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 import { type Column, renderTable } from "../../output/table.ts";
 
 const text: CommandText = {
@@ -18,9 +18,9 @@ const text: CommandText = {
 };
 
 /** `provision list-images` */
-export function addListImages(program: Command, surroundings: Surroundings): void {
+export function addListImages(program: Command, context: CliContext): void {
   const command = define(program, "list-images", text);
-  act(command, text, "reads", surroundings, async (run) => {
+  act(command, text, "reads", context, async (run) => {
     const answer = await run.head((head) => head.call("GET /api/images"));
     if (run.options.json === true) run.json(answer);
     else if (answer.images.length === 0) {
@@ -29,7 +29,7 @@ export function addListImages(program: Command, surroundings: Surroundings): voi
   });
 }
 
-function imageColumns(nowMs: number): readonly Column<ImageAnswer>[] {
+function imageColumns(nowMs: number): readonly Column<ImageResponse>[] {
   return [
     { title: "IMAGE", value: (image) => `${image.name}@${image.version}` },
     {

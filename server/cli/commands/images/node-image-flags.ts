@@ -49,7 +49,7 @@ export type NodeImageSettings = {
 
 /** `definition`: name of a directory below images/. @throws AppError "not-found" when it has none of that name */
 export function nodeImageSettings(run: Run<NodeImageFlags>, definition: string): NodeImageSettings {
-  const { options, surroundings } = run;
+  const { options, context } = run;
   const definitionDirectory = join(imageDefinitions, definition);
   if (!/^[a-z0-9][a-z0-9._-]*$/.test(definition) || !existsSync(join(definitionDirectory, "image.yaml"))) {
     throw noSuchImage(definition);
@@ -60,7 +60,7 @@ export function nodeImageSettings(run: Run<NodeImageFlags>, definition: string):
     nodeBinary: options.nodeBinary ?? pinnedNode,
     architecture: options.architecture ?? (process.arch === "arm64" ? "arm64" : "amd64"),
     tag: options.tag ?? currentTag,
-    environment: surroundings.env,
+    environment: context.env,
   };
 }
 

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { act, type CommandText, define } from "../../define.ts";
 import { dryRunOf, reportImageChange } from "./image-changes.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "let a tag name another version of an image",
@@ -19,11 +19,11 @@ A canary is a tag and a group: build with --tag canary, let a few nodes boot it 
 };
 
 /** `provision promote-image` */
-export function addPromoteImage(program: Command, surroundings: Surroundings): void {
+export function addPromoteImage(program: Command, context: CliContext): void {
   const command = define(program, "promote-image", text)
     .argument("<image>", "version: NAME@VERSION or NAME:TAG")
     .option("--tag <name>", "tag that is to name it (default: current)");
-  act<{ tag?: string }>(command, text, "changes", surroundings, async (run, reference = "") => {
+  act<{ tag?: string }>(command, text, "changes", context, async (run, reference = "") => {
     const { tag } = run.options;
     const request = { reference, ...(tag === undefined ? {} : { tag }), ...dryRunOf(run) };
     const answer = await run.head((head) => head.call("POST /api/images/promote", request));

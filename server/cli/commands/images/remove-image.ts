@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { act, type CommandText, define } from "../../define.ts";
 import { dryRunOf, reportImageChange } from "./image-changes.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "remove a version of an image, or a tag",
@@ -14,12 +14,12 @@ const text: CommandText = {
 };
 
 /** `provision remove-image` */
-export function addRemoveImage(program: Command, surroundings: Surroundings): void {
+export function addRemoveImage(program: Command, context: CliContext): void {
   const command = define(program, "remove-image", text).argument(
     "<image>",
     "version or tag: NAME@VERSION or NAME:TAG",
   );
-  act(command, text, "changes", surroundings, async (run, reference = "") => {
+  act(command, text, "changes", context, async (run, reference = "") => {
     const request = { reference, ...dryRunOf(run) };
     const answer = await run.head((head) => head.call("DELETE /api/images", request));
     reportImageChange(run, "remove", answer);

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { act, type CommandText, define } from "../../define.ts";
 import { dryRunOf, reportImageChange } from "./image-changes.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "let an image's tag go back to what it named before",
@@ -14,11 +14,11 @@ const text: CommandText = {
 };
 
 /** `provision rollback-image` */
-export function addRollbackImage(program: Command, surroundings: Surroundings): void {
+export function addRollbackImage(program: Command, context: CliContext): void {
   const command = define(program, "rollback-image", text)
     .argument("<image>", "name of the image")
     .option("--tag <name>", "tag that is to go back (default: current)");
-  act<{ tag?: string }>(command, text, "changes", surroundings, async (run, name = "") => {
+  act<{ tag?: string }>(command, text, "changes", context, async (run, name = "") => {
     const { tag } = run.options;
     const request = { name, ...(tag === undefined ? {} : { tag }), ...dryRunOf(run) };
     const answer = await run.head((head) => head.call("POST /api/images/rollback", request));

@@ -5,7 +5,7 @@ import { imageNameOf } from "../../../model/image-reference.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { addNodeImageFlags, type NodeImageFlags, nodeImageSettings } from "./node-image-flags.ts";
 import { usageError } from "../../output/problem.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "change an image by hand, in a shell in a copy of it",
@@ -29,7 +29,7 @@ A definition in images/ is the better place for what is to last: the next build 
 type Options = NodeImageFlags & { definition: string; yes?: boolean };
 
 /** `provision shell-image` */
-export function addShellImage(program: Command, surroundings: Surroundings): void {
+export function addShellImage(program: Command, context: CliContext): void {
   const command = define(program, "shell-image", text)
     .argument("<image>", "NAME, NAME@VERSION or NAME:TAG")
     .option("--yes", "keep what the shell has made without a question")
@@ -39,7 +39,7 @@ export function addShellImage(program: Command, surroundings: Surroundings): voi
       "debian-13",
     );
   addNodeImageFlags(command);
-  act<Options>(command, text, "changes", surroundings, async (run, reference = "") => {
+  act<Options>(command, text, "changes", context, async (run, reference = "") => {
     const { yes = false, dryRun = false, json = false } = run.options;
     const { terminal } = run;
     const settings = nodeImageSettings(run, run.options.definition);
@@ -65,10 +65,9 @@ export function addShellImage(program: Command, surroundings: Surroundings): voi
       image,
       terminal: terminal.interactive,
       onProgress: ({ phase }) => terminal.err(`provision: ${phase}`),
-      signal: run.surroundings.interrupt(),
+      signal: run.context.interrupt(),
       log: run.log(),
-      confirm: async () =>
-        yes || (await ask(imageNameOf(reference), settings.tag, run.surroundings.interrupt())),
+      confirm: async () => yes || (await ask(imageNameOf(reference), settings.tag, run.context.interrupt())),
     });
     if (json) run.json({ version: version ?? null });
     else if (version === undefined) terminal.out("nothing was kept");

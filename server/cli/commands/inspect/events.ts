@@ -1,10 +1,10 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { AppError } from "../../../lib/errors.ts";
-import type { EventAnswer } from "../../../model/answers.ts";
+import type { EventResponse } from "../../../model/responses.ts";
 import { HeadClient, headListens } from "../../client.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatTime } from "../../../../common/time.ts";
-import type { Run, Surroundings } from "../../run.ts";
+import type { Run, CliContext } from "../../run.ts";
 import type { Style, Terminal } from "../../output/terminal.ts";
 
 const text: CommandText = {
@@ -30,12 +30,12 @@ const maxCount = 100_000;
 type Options = { limit: number; follow?: boolean };
 
 /** `provision events` */
-export function addEvents(program: Command, surroundings: Surroundings): void {
+export function addEvents(program: Command, context: CliContext): void {
   const command = define(program, "events", text)
     .argument("[range]", "only events of these nodes (provision help ranges)")
     .option("-f, --follow", "go on with events as they happen")
     .option("--limit <count>", "how many of the past to print, at most (default: 50)", countOf, 50);
-  act<Options>(command, text, "reads", surroundings, async (run, range) => {
+  act<Options>(command, text, "reads", context, async (run, range) => {
     if (run.options.follow === true) {
       await follow(run, range);
       return;
@@ -60,8 +60,8 @@ async function follow(run: Run<Options>, range: string | undefined): Promise<voi
       hint: "provision serve; or provision events, without --follow, for the past",
     });
   }
-  const head = new HeadClient(socket, run.surroundings.interrupt());
-  const print = (event: EventAnswer): void => {
+  const head = new HeadClient(socket, run.context.interrupt());
+  const print = (event: EventResponse): void => {
     run.terminal.out(run.options.json === true ? JSON.stringify(event) : eventLine(event, run.terminal));
   };
   // The stream first, so that nothing is lost between the past and it; what is in both is printed once.
@@ -76,12 +76,12 @@ async function follow(run: Run<Options>, range: string | undefined): Promise<voi
   throw new AppError("unavailable", "the head has stopped", { hint: "provision status" });
 }
 
-function eventLine(event: EventAnswer, { paint }: Terminal): string {
+function eventLine(event: EventResponse, { paint }: Terminal): string {
   const who = (event.node ?? event.mac).padEnd(17);
   return `${paint("dim", formatTime(event.atMs))}  ${who}  ${paint(kindStyle(event), event.kind.padEnd(8))}  ${event.text}`;
 }
 
-function kindStyle(event: EventAnswer): Style {
+function kindStyle(event: EventResponse): Style {
   const { kind } = event;
   if (event.kind === "bond") return event.change === "recovered" ? "green" : "yellow";
   if (kind === "failed" || kind === "refused" || kind === "lost") return "red";

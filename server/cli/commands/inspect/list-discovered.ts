@@ -1,8 +1,8 @@
 import type { Command } from "commander";
-import type { DiscoveredAnswerMachine } from "../../../model/answers.ts";
+import type { DiscoveredMachineResponse } from "../../../model/responses.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatAge } from "../../../../common/time.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 import { type Column, renderTable } from "../../output/table.ts";
 
 const text: CommandText = {
@@ -16,9 +16,9 @@ const text: CommandText = {
 };
 
 /** `provision list-discovered` */
-export function addListDiscovered(program: Command, surroundings: Surroundings): void {
+export function addListDiscovered(program: Command, context: CliContext): void {
   const command = define(program, "list-discovered", text);
-  act(command, text, "reads", surroundings, async (run) => {
+  act(command, text, "reads", context, async (run) => {
     const answer = await run.head((head) => head.call("GET /api/discovered"));
     if (run.options.json === true) run.json(answer);
     else if (answer.machines.length === 0) run.terminal.err("no unknown machine has been seen");
@@ -29,18 +29,18 @@ export function addListDiscovered(program: Command, surroundings: Surroundings):
 
 /** UUIDs are long, and only machines behind a relay have a switch port: columns for those where there are any. */
 function columnsFor(
-  machines: readonly DiscoveredAnswerMachine[],
+  machines: readonly DiscoveredMachineResponse[],
   nowMs: number,
-): readonly Column<DiscoveredAnswerMachine>[] {
+): readonly Column<DiscoveredMachineResponse>[] {
   return [
     { title: "MAC", value: (machine) => machine.mac },
     { title: "FIRMWARE", value: (machine) => machine.firmware ?? "-" },
     { title: "ADDRESS", value: (machine) => machine.ip ?? "-" },
     ...(machines.some(({ uuid }) => uuid !== undefined)
-      ? [{ title: "UUID", value: (machine: DiscoveredAnswerMachine) => machine.uuid ?? "-" }]
+      ? [{ title: "UUID", value: (machine: DiscoveredMachineResponse) => machine.uuid ?? "-" }]
       : []),
     ...(machines.some(({ relayPort }) => relayPort !== undefined)
-      ? [{ title: "SWITCH PORT", value: (machine: DiscoveredAnswerMachine) => machine.relayPort ?? "-" }]
+      ? [{ title: "SWITCH PORT", value: (machine: DiscoveredMachineResponse) => machine.relayPort ?? "-" }]
       : []),
     { title: "VENDOR CLASS", value: (machine) => machine.vendorClass ?? "-", least: 12 },
     { title: "FIRST SEEN", value: (machine) => formatAge(machine.firstSeenMs, nowMs), align: "right" },

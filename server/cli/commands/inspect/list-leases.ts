@@ -1,8 +1,8 @@
 import type { Command } from "commander";
-import type { LeaseAnswer } from "../../../model/answers.ts";
+import type { LeaseResponse } from "../../../model/responses.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatAge } from "../../../../common/time.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 import { type Column, renderTable } from "../../output/table.ts";
 
 const text: CommandText = {
@@ -15,9 +15,9 @@ const text: CommandText = {
 };
 
 /** `provision list-leases` */
-export function addListLeases(program: Command, surroundings: Surroundings): void {
+export function addListLeases(program: Command, context: CliContext): void {
   const command = define(program, "list-leases", text);
-  act(command, text, "reads", surroundings, async (run) => {
+  act(command, text, "reads", context, async (run) => {
     const answer = await run.head((head) => head.call("GET /api/leases"));
     if (run.options.json === true) run.json(answer);
     else if (answer.leases.length === 0) run.terminal.err("no address has been handed out yet");
@@ -25,8 +25,8 @@ export function addListLeases(program: Command, surroundings: Surroundings): voi
   });
 }
 
-function leaseColumns(nowMs: number): readonly Column<LeaseAnswer>[] {
-  const state = (lease: LeaseAnswer): string => (lease.expired ? "expired" : lease.state);
+function leaseColumns(nowMs: number): readonly Column<LeaseResponse>[] {
+  const state = (lease: LeaseResponse): string => (lease.expired ? "expired" : lease.state);
   return [
     { title: "ADDRESS", value: (lease) => lease.ip },
     { title: "MAC", value: (lease) => lease.mac },

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { AppError, messageOf } from "../../../lib/errors.ts";
 import { agentEntryPoints, pinnedNode } from "../../../paths.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "draw the load of every node as bars, as they change",
@@ -20,14 +20,14 @@ Keys: l load, m memory, u utilisation, s speed, d dead nodes, t totals, arrows a
 };
 
 /** `provision mon`: in this process's place, since it is a program of the agent and a terminal should have one owner. */
-export function addMon(program: Command, surroundings: Surroundings): void {
+export function addMon(program: Command, context: CliContext): void {
   const command = define(program, "mon", text)
     .argument("[options...]", "of mon: mon --help")
     .allowUnknownOption()
     .passThroughOptions();
-  act(command, text, "other", surroundings, (_run, ...words) => {
+  act(command, text, "other", context, (_run, ...words) => {
     try {
-      process.execve?.(pinnedNode, [pinnedNode, agentEntryPoints.mon, ...words], surroundings.env);
+      process.execve?.(pinnedNode, [pinnedNode, agentEntryPoints.mon, ...words], context.env);
     } catch (error) {
       throw new AppError("environment", `cannot start mon: ${messageOf(error)}`, { cause: error });
     }

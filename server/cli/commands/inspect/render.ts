@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
-import type { RenderAnswer, RenderedFile } from "../../../model/answers.ts";
+import type { RenderResponse, RenderedFile } from "../../../model/responses.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 import type { Terminal } from "../../output/terminal.ts";
 
 const text: CommandText = {
@@ -16,16 +16,16 @@ const text: CommandText = {
 };
 
 /** `provision render` */
-export function addRender(program: Command, surroundings: Surroundings): void {
+export function addRender(program: Command, context: CliContext): void {
   const command = define(program, "render", text).argument("<node>", "name of a node");
-  act(command, text, "reads", surroundings, async (run, node = "") => {
+  act(command, text, "reads", context, async (run, node = "") => {
     const answer = await run.head((head) => head.call("GET /api/render/:name", { name: node }));
     if (run.options.json === true) run.json(answer);
     else run.terminal.out(sections(answer, run.terminal.paint).join("\n\n"));
   });
 }
 
-function sections(answer: RenderAnswer, paint: Terminal["paint"]): readonly string[] {
+function sections(answer: RenderResponse, paint: Terminal["paint"]): readonly string[] {
   const heading = (title: string): string => paint("bold", `== ${title}`);
   const section = (title: string, body: string): string => `${heading(title)}\n${body}`;
   return [

@@ -1,10 +1,10 @@
 import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
-import type { WhyAnswer, WhyStep } from "../../../model/answers.ts";
+import type { WhyResponse, WhyStep } from "../../../model/responses.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatDuration, formatTime } from "../../../../common/time.ts";
 import { phaseStyle } from "../../output/phase-style.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 import { type Column, renderTable } from "../../output/table.ts";
 import type { Style, Terminal } from "../../output/terminal.ts";
 
@@ -24,16 +24,16 @@ const text: CommandText = {
 };
 
 /** `provision why` */
-export function addWhy(program: Command, surroundings: Surroundings): void {
+export function addWhy(program: Command, context: CliContext): void {
   const command = define(program, "why", text).argument("<node>", "name of a node, or a MAC address");
-  act(command, text, "reads", surroundings, async (run, subject = "") => {
+  act(command, text, "reads", context, async (run, subject = "") => {
     const answer = await run.head((head) => head.call("GET /api/why/:subject", { subject }));
     if (run.options.json === true) run.json(answer);
     else run.terminal.out(describe(answer, run.terminal));
   });
 }
 
-function describe(answer: WhyAnswer, terminal: Terminal): string {
+function describe(answer: WhyResponse, terminal: Terminal): string {
   const { paint } = terminal;
   const bullets = (title: string, lines: readonly string[]): string[] =>
     lines.length === 0 ? [] : ["", paint("bold", title), ...lines.map((line) => `  ${line}`)];

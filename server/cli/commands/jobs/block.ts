@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { type CommandText, define } from "../../define.ts";
 import { actOnJobRules } from "./job-rule-command.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "keep others' jobs away from nodes",
@@ -13,12 +13,12 @@ const text: CommandText = {
 };
 
 /** `provision block` */
-export function addBlock(program: Command, surroundings: Surroundings): void {
+export function addBlock(program: Command, context: CliContext): void {
   const command = define(program, "block", text).argument(
     "<range>",
     "nodes to block (provision help ranges)",
   );
-  actOnJobRules(command, text, surroundings, {
+  actOnJobRules(command, text, context, {
     done: "blocked",
     wouldBe: "would block",
     change: () => ({ kind: "block" }),

@@ -1,18 +1,18 @@
 import { type Command, InvalidArgumentError } from "commander";
-import type { JobStandingsAnswer } from "../../../model/job-rules.ts";
+import type { JobStatusResponse } from "../../../model/job-rules.ts";
 import type { HeadClient } from "../../client.ts";
 import type { Run } from "../../run.ts";
 
 /** Of the commands that let nodes run out of jobs, and wait. */
 export type DrainOptions = { timeout?: number; now?: boolean; wait: boolean };
 
-export type Standing = JobStandingsAnswer["nodes"][number];
+export type JobStatus = JobStatusResponse["nodes"][number];
 
 type Waiting = {
   range: string;
-  isLeft: (node: Standing) => boolean;
+  isLeft: (node: JobStatus) => boolean;
   /** One line of progress. */
-  leftText: (left: readonly Standing[]) => string;
+  leftText: (left: readonly JobStatus[]) => string;
   /** What Ctrl-C leaves behind. */
   interrupted: string;
 };
@@ -33,14 +33,14 @@ function secondsOf(value: string): number {
 }
 
 /** Shows what is left until nothing is, `--timeout` has passed or no head runs. @returns how the nodes stand then */
-export async function followStandings(
+export async function followJobStatus(
   run: Run<DrainOptions>,
   head: HeadClient,
   { range, isLeft, leftText, interrupted }: Waiting,
-): Promise<JobStandingsAnswer> {
+): Promise<JobStatusResponse> {
   const { timeout = Infinity } = run.options;
   const { terminal } = run;
-  const signal = run.surroundings.interrupt();
+  const signal = run.context.interrupt();
   const endMs = Date.now() + timeout * 1000;
   let shown = "";
   for (;;) {

@@ -1,12 +1,12 @@
 import type { Command } from "commander";
 import { foldNames } from "../../../../common/fold-names.ts";
 import { AppError } from "../../../lib/errors.ts";
-import type { ChangeAnswer } from "../../../model/change-requests.ts";
-import { jobsOf, type JobStandingsAnswer, type NodeJobsAnswer } from "../../../model/job-rules.ts";
+import type { ChangeResponse } from "../../../model/change-requests.ts";
+import { jobsOf, type JobStatusResponse, type NodeJobsResponse } from "../../../model/job-rules.ts";
 import { reportChange } from "../../output/changes.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { addDrainOptions, type DrainOptions, followStandings } from "./drain-wait.ts";
-import type { Run, Surroundings } from "../../run.ts";
+import { addDrainOptions, type DrainOptions, followJobStatus } from "./drain-wait.ts";
+import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "let nodes run out of others' jobs, before they go away",
@@ -28,13 +28,13 @@ A node stays drained until provision undrain, over reboots too. Ctrl-C and --tim
 };
 
 /** `provision drain` */
-export function addDrain(program: Command, surroundings: Surroundings): void {
+export function addDrain(program: Command, context: CliContext): void {
   const command = define(program, "drain", text).argument(
     "<range>",
     "nodes to drain (provision help ranges)",
   );
   addDrainOptions(command);
-  act<DrainOptions>(command, text, "changes", surroundings, async (run, range = "") => {
+  act<DrainOptions>(command, text, "changes", context, async (run, range = "") => {
     const { now = false, dryRun, wait } = run.options;
     const request = {
       range,
@@ -46,7 +46,7 @@ export function addDrain(program: Command, surroundings: Surroundings): void {
       const verb = { done: "draining", wouldBe: "would drain" };
       if (dryRun === true || !wait) return reportChange(run, verb, answer);
       if (run.options.json !== true) reportChange(run, verb, answer);
-      const standings = await followStandings(run, head, {
+      const standings = await followJobStatus(run, head, {
         range,
         isLeft,
         leftText,
@@ -57,9 +57,9 @@ export function addDrain(program: Command, surroundings: Surroundings): void {
   });
 }
 
-const isLeft = ({ settled }: NodeJobsAnswer): boolean => settled === false;
+const isLeft = ({ settled }: NodeJobsResponse): boolean => settled === false;
 
-function finish(run: Run<DrainOptions>, standings: JobStandingsAnswer, answer: ChangeAnswer): number {
+function finish(run: Run<DrainOptions>, standings: JobStatusResponse, answer: ChangeResponse): number {
   const { terminal } = run;
   const left = standings.nodes.filter(isLeft);
   const names = foldNames(standings.nodes.map(({ name }) => name));
@@ -83,7 +83,7 @@ function finish(run: Run<DrainOptions>, standings: JobStandingsAnswer, answer: C
   return 0;
 }
 
-function leftText(left: JobStandingsAnswer["nodes"]): string {
+function leftText(left: JobStatusResponse["nodes"]): string {
   const jobs = left.reduce((sum, { guests = 0 }) => sum + guests, 0);
   const names = foldNames(left.map(({ name }) => name));
   return jobs === 0 ? `waiting for word of ${names}` : `${jobsOf(jobs)} left on ${names}`;

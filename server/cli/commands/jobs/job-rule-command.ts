@@ -2,16 +2,16 @@ import type { Command } from "commander";
 import type { JobRulesChange } from "../../../model/job-rules.ts";
 import { reportChange } from "../../output/changes.ts";
 import { act, type CommandText } from "../../define.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 
 /** What a command does that changes the rules for others' jobs on a range of nodes, its first argument. */
 export function actOnJobRules(
   command: Command,
   text: CommandText,
-  surroundings: Surroundings,
+  context: CliContext,
   words: { done: string; wouldBe: string; change: (argument: string) => JobRulesChange },
 ): void {
-  act(command, text, "changes", surroundings, async (run, range = "", argument = "") => {
+  act(command, text, "changes", context, async (run, range = "", argument = "") => {
     const change = words.change(argument);
     const request = { range, change, ...(run.options.dryRun === true ? { dryRun: true } : {}) };
     const answer = await run.head((head) => head.call("POST /api/job-rules", request));

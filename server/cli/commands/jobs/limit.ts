@@ -3,7 +3,7 @@ import { mostGuestJobs } from "../../../model/job-rules.ts";
 import { type CommandText, define } from "../../define.ts";
 import { actOnJobRules } from "./job-rule-command.ts";
 import { usageError } from "../../output/problem.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "limit how many jobs of others nodes run at once",
@@ -15,11 +15,11 @@ const text: CommandText = {
 };
 
 /** `provision limit` */
-export function addLimit(program: Command, surroundings: Surroundings): void {
+export function addLimit(program: Command, context: CliContext): void {
   const command = define(program, "limit", text)
     .argument("<range>", "nodes to limit (provision help ranges)")
     .argument("<jobs>", `0 to ${mostGuestJobs}, or none`);
-  actOnJobRules(command, text, surroundings, {
+  actOnJobRules(command, text, context, {
     done: "limited",
     wouldBe: "would limit",
     change: (jobs) => ({ kind: "limit", limit: limitOf(jobs) }),

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { type CommandText, define } from "../../define.ts";
 import { actOnJobRules } from "./job-rule-command.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "let others' jobs onto blocked nodes again",
@@ -14,12 +14,12 @@ const text: CommandText = {
 };
 
 /** `provision unblock` */
-export function addUnblock(program: Command, surroundings: Surroundings): void {
+export function addUnblock(program: Command, context: CliContext): void {
   const command = define(program, "unblock", text).argument(
     "<range>",
     "nodes that are blocked no longer (provision help ranges)",
   );
-  actOnJobRules(command, text, surroundings, {
+  actOnJobRules(command, text, context, {
     done: "unblocked",
     wouldBe: "would unblock",
     change: () => ({ kind: "unblock" }),

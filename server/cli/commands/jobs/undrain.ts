@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { type CommandText, define } from "../../define.ts";
 import { actOnJobRules } from "./job-rule-command.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "send others' jobs to drained nodes again",
@@ -14,12 +14,12 @@ const text: CommandText = {
 };
 
 /** `provision undrain` */
-export function addUndrain(program: Command, surroundings: Surroundings): void {
+export function addUndrain(program: Command, context: CliContext): void {
   const command = define(program, "undrain", text).argument(
     "<range>",
     "nodes that take jobs again (provision help ranges)",
   );
-  actOnJobRules(command, text, surroundings, {
+  actOnJobRules(command, text, context, {
     done: "undrained",
     wouldBe: "would undrain",
     change: () => ({ kind: "undrain" }),

@@ -7,7 +7,7 @@ import { renameFields } from "../../../lib/rename-fields.ts";
 import { act, type CommandKind, type CommandText } from "../../define.ts";
 import { sandboxHead } from "../../sandbox-head.ts";
 import { createLabReport } from "./lab-report.ts";
-import type { Run, Surroundings } from "../../run.ts";
+import type { Run, CliContext } from "../../run.ts";
 
 const defaultStore = "/var/lib/provision/images";
 
@@ -16,10 +16,10 @@ export type LabOptions = { name: string };
 
 /** What a lab takes from this process. */
 export function labContext(run: Run): LabContext {
-  const { surroundings, terminal } = run;
-  const signal = surroundings.interrupt();
+  const { context, terminal } = run;
+  const signal = context.interrupt();
   return {
-    searchPath: surroundings.env["PATH"] ?? "",
+    searchPath: context.env["PATH"] ?? "",
     signal,
     connectHead: (socket) => sandboxHead(socket, signal),
     findImage: (store, reference) => createImageCatalog(store).find(reference),
@@ -46,10 +46,10 @@ export function actOnLab<Options extends LabOptions>(
   command: Command,
   text: CommandText,
   kind: CommandKind,
-  surroundings: Surroundings,
+  context: CliContext,
   handler: (run: Run<Options>, ...args: string[]) => Promise<number | void>,
 ): void {
-  act<Options>(command, text, kind, surroundings, (run, ...args) =>
+  act<Options>(command, text, kind, context, (run, ...args) =>
     renameFields({ labName: "--name" }, () => handler(run, ...args)),
   );
 }

@@ -2,15 +2,15 @@ import type { Command } from "commander";
 import { portName } from "../../../lab/hardware.ts";
 import { type CommandText, define } from "../../define.ts";
 import { actOnLab, labName, type LabOptions } from "./lab-context.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 
 /** The commands about the cables and disks of one machine of a lab. */
-export function addLabHardwareCommands(lab: Command, surroundings: Surroundings): void {
-  addCable(lab, "cut", surroundings);
-  addCable(lab, "mend", surroundings);
-  addBootPort(lab, surroundings);
-  addPullDisk(lab, surroundings);
-  addInsertDisk(lab, surroundings);
+export function addLabHardwareCommands(lab: Command, cli: CliContext): void {
+  addCable(lab, "cut", cli);
+  addCable(lab, "mend", cli);
+  addBootPort(lab, cli);
+  addPullDisk(lab, cli);
+  addInsertDisk(lab, cli);
 }
 
 const portWords = `A port is named by card and number (onboard/1, znyx/3), by its interface in the cluster file, by its place among all ports of the machine (6), or by its MAC.`;
@@ -35,13 +35,13 @@ ${portWords}`,
   },
 };
 
-function addCable(lab: Command, action: "cut" | "mend", surroundings: Surroundings): void {
+function addCable(lab: Command, action: "cut" | "mend", cli: CliContext): void {
   const text = cableTexts[action];
   const command = define(lab, action, text)
     .argument("<machine>", "name of a machine (lab status)")
     .argument("<port>", "which of its ports")
     .addOption(labName());
-  actOnLab<LabOptions>(command, text, "other", surroundings, async (run, machine = "", word = "") => {
+  actOnLab<LabOptions>(command, text, "other", cli, async (run, machine = "", word = "") => {
     const { labCable } = await import("../../../lab/cables.ts");
     const port = await labCable(run.options.name, machine, word, action);
     run.terminal.out(`${machine}: ${portName(port)} (${port.mac}) is ${port.cut ? "cut" : "plugged in"}`);
@@ -59,12 +59,12 @@ ${portWords}`,
   ],
 };
 
-function addBootPort(lab: Command, surroundings: Surroundings): void {
+function addBootPort(lab: Command, cli: CliContext): void {
   const command = define(lab, "boot-port", bootPortText)
     .argument("<machine>", "name of a machine (lab status)")
     .argument("<port...>", "its ports, the first to try first")
     .addOption(labName());
-  actOnLab<LabOptions>(command, bootPortText, "other", surroundings, async (run, machine = "", ...words) => {
+  actOnLab<LabOptions>(command, bootPortText, "other", cli, async (run, machine = "", ...words) => {
     const { labBootPort } = await import("../../../lab/cables.ts");
     const { bootPorts } = await labBootPort(run.options.name, machine, words);
     run.terminal.out(`${machine} boots from ${bootPorts.join(", then ")} when it is next switched on`);
@@ -84,12 +84,12 @@ ${diskWords}`,
   ],
 };
 
-function addPullDisk(lab: Command, surroundings: Surroundings): void {
+function addPullDisk(lab: Command, cli: CliContext): void {
   const command = define(lab, "pull-disk", pullText)
     .argument("<machine>", "name of a machine (lab status)")
     .argument("<disk>", "which of its disks")
     .addOption(labName());
-  actOnLab<LabOptions>(command, pullText, "other", surroundings, async (run, machine = "", word = "") => {
+  actOnLab<LabOptions>(command, pullText, "other", cli, async (run, machine = "", word = "") => {
     const { labPullDisk } = await import("../../../lab/disks.ts");
     const disk = await labPullDisk(run.options.name, machine, word);
     run.terminal.out(`${machine}: ${disk.name} (${disk.serial}) is out`);
@@ -107,7 +107,7 @@ ${diskWords}`,
   ],
 };
 
-function addInsertDisk(lab: Command, surroundings: Surroundings): void {
+function addInsertDisk(lab: Command, cli: CliContext): void {
   const command = define(lab, "insert-disk", insertText)
     .argument("<machine>", "name of a machine (lab status)")
     .argument("<disk>", "which of its disks")
@@ -117,7 +117,7 @@ function addInsertDisk(lab: Command, surroundings: Surroundings): void {
     command,
     insertText,
     "other",
-    surroundings,
+    cli,
     async (run, machine = "", word = "") => {
       const { labInsertDisk } = await import("../../../lab/disks.ts");
       const { name, blank } = run.options;

@@ -4,17 +4,17 @@ import { type CommandText, define } from "../../define.ts";
 import { addHardwareFlags, type HardwareOptions, wantedHardware } from "./hardware-flags.ts";
 import { actOnLab, labContext, labName, type LabOptions } from "./lab-context.ts";
 import { usageError } from "../../output/problem.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 import { addLabHardwareCommands } from "./lab-hardware.ts";
 
 /** The commands about one machine of a lab. */
-export function addLabMachineCommands(lab: Command, surroundings: Surroundings): void {
-  addConsole(lab, surroundings);
-  addSsh(lab, surroundings);
-  addPower(lab, surroundings);
-  addLabHardwareCommands(lab, surroundings);
-  addAdd(lab, surroundings);
-  addHead(lab, surroundings);
+export function addLabMachineCommands(lab: Command, cli: CliContext): void {
+  addConsole(lab, cli);
+  addSsh(lab, cli);
+  addPower(lab, cli);
+  addLabHardwareCommands(lab, cli);
+  addAdd(lab, cli);
+  addHead(lab, cli);
 }
 
 const consoleText: CommandText = {
@@ -23,15 +23,15 @@ const consoleText: CommandText = {
   examples: [["sudo provision lab console n001", "watch n001, type into it; Ctrl-] leaves"]],
 };
 
-function addConsole(lab: Command, surroundings: Surroundings): void {
+function addConsole(lab: Command, cli: CliContext): void {
   const command = define(lab, "console", consoleText)
     .argument("<machine>", "name of a machine (lab status)")
     .addOption(labName());
-  actOnLab<LabOptions>(command, consoleText, "other", surroundings, async (run, machine = "") => {
+  actOnLab<LabOptions>(command, consoleText, "other", cli, async (run, machine = "") => {
     const { labConsole } = await import("../../../lab/console.ts");
     run.terminal.err(`${machine}'s console; Ctrl-] leaves`);
     const { stdin, stdout } = process;
-    await labConsole(run.options.name, machine, { stdin, stdout }, surroundings.interrupt());
+    await labConsole(run.options.name, machine, { stdin, stdout }, cli.interrupt());
     run.terminal.err("");
   });
 }
@@ -50,12 +50,12 @@ const sshText: CommandText = {
   ],
 };
 
-function addSsh(lab: Command, surroundings: Surroundings): void {
+function addSsh(lab: Command, cli: CliContext): void {
   const command = define(lab, "ssh", sshText)
     .argument("<node>", "name of a node")
     .argument("[command...]", "what to run there; put -- before it")
     .addOption(labName());
-  actOnLab<LabOptions>(command, sshText, "other", surroundings, async (run, node = "", ...words) => {
+  actOnLab<LabOptions>(command, sshText, "other", cli, async (run, node = "", ...words) => {
     const { labSsh } = await import("../../../lab/ssh.ts");
     return labSsh(run.options.name, node, words, labContext(run).connectHead);
   });
@@ -70,12 +70,12 @@ const powerText: CommandText = {
   ],
 };
 
-function addPower(lab: Command, surroundings: Surroundings): void {
+function addPower(lab: Command, cli: CliContext): void {
   const command = define(lab, "power", powerText)
     .argument("<machine>", "name of a machine (lab status)")
     .argument("<action>", "on, off or reset")
     .addOption(labName());
-  actOnLab<LabOptions>(command, powerText, "other", surroundings, async (run, machine = "", word = "") => {
+  actOnLab<LabOptions>(command, powerText, "other", cli, async (run, machine = "", word = "") => {
     const { labPower, powerActions } = await import("../../../lab/machines.ts");
     const action = powerActions.find((known) => known === word);
     if (action === undefined) throw usageError("action", `${word}: expected ${powerActions.join(", ")}`);
@@ -96,7 +96,7 @@ const addText: CommandText = {
 
 type AddOptions = LabOptions & HardwareOptions & { firmware: Firmware; stranger?: boolean };
 
-function addAdd(lab: Command, surroundings: Surroundings): void {
+function addAdd(lab: Command, cli: CliContext): void {
   const command = addHardwareFlags(define(lab, "add", addText))
     .argument("[machine]", "its name (default: the next, such as n003)")
     .addOption(
@@ -104,7 +104,7 @@ function addAdd(lab: Command, surroundings: Surroundings): void {
     )
     .option("--stranger", "do not make it a node")
     .addOption(labName());
-  actOnLab<AddOptions>(command, addText, "other", surroundings, async (run, machine) => {
+  actOnLab<AddOptions>(command, addText, "other", cli, async (run, machine) => {
     const { labAdd } = await import("../../../lab/machines.ts");
     const { name, firmware, stranger } = run.options;
     const wanted = {
@@ -128,9 +128,9 @@ const headText: CommandText = {
   ],
 };
 
-function addHead(lab: Command, surroundings: Surroundings): void {
+function addHead(lab: Command, cli: CliContext): void {
   const command = define(lab, "head", headText).argument("<action>", "kill or start").addOption(labName());
-  actOnLab<LabOptions>(command, headText, "other", surroundings, async (run, action = "") => {
+  actOnLab<LabOptions>(command, headText, "other", cli, async (run, action = "") => {
     const { labKillHead, labStartHead } = await import("../../../lab/lab.ts");
     const { name } = run.options;
     if (action === "kill") await labKillHead(name);

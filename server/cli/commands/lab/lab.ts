@@ -14,12 +14,12 @@ import {
 } from "./hardware-flags.ts";
 import { actOnLab, labContext, labName, type LabOptions, storeOf } from "./lab-context.ts";
 import { describeLab } from "./lab-report.ts";
-import type { Run, Surroundings } from "../../run.ts";
+import type { Run, CliContext } from "../../run.ts";
 import { readTextFile } from "../../text-file.ts";
 import { addLabMachineCommands } from "./lab-machines.ts";
 
 /** `provision lab …` */
-export function addLab(program: Command, surroundings: Surroundings): void {
+export function addLab(program: Command, cli: CliContext): void {
   const lab = program
     .command("lab")
     .summary("boot real machines without a rack: a head and QEMU machines in a network of their own")
@@ -30,10 +30,10 @@ While this machine has no configuration of its own, every other command (list-no
     )
     .usage("COMMAND [ARGUMENTS] [OPTIONS]")
     .helpCommand(false);
-  addUp(lab, surroundings);
-  addStatus(lab, surroundings);
-  addLabMachineCommands(lab, surroundings);
-  addDown(lab, surroundings);
+  addUp(lab, cli);
+  addStatus(lab, cli);
+  addLabMachineCommands(lab, cli);
+  addDown(lab, cli);
 }
 
 const upText: CommandText = {
@@ -77,7 +77,7 @@ type UpOptions = LabOptions &
     keep?: boolean;
   };
 
-function addUp(lab: Command, surroundings: Surroundings): void {
+function addUp(lab: Command, cli: CliContext): void {
   const command = addHardwareFlags(define(lab, "up", upText))
     .argument("[file]", "cluster file whose nodes and hardware the lab is to have; - reads standard input")
     .option(
@@ -113,8 +113,8 @@ function addUp(lab: Command, surroundings: Surroundings): void {
     .option("--no-wait", "switch all on at once, and come back as soon as they run")
     .option("--keep", "leave a lab that failed as it is; Ctrl-C removes it all the same")
     .addOption(labName());
-  actOnLab<UpOptions>(command, upText, "other", surroundings, async (run, file) => {
-    surroundings.finishUnread();
+  actOnLab<UpOptions>(command, upText, "other", cli, async (run, file) => {
+    cli.finishUnread();
     const { labUp } = await import("../../../lab/lab.ts");
     const { options } = run;
     const wanted = file === undefined ? await plainLab(options) : await labOfFile(run, file);
@@ -198,9 +198,9 @@ STATE is the node's phase as in list-nodes; or off (its QEMU does not run), unre
   exitStatus: ["0  there is a lab, however it is", "1  there is none", "2  wrong usage"],
 };
 
-function addStatus(lab: Command, surroundings: Surroundings): void {
+function addStatus(lab: Command, cli: CliContext): void {
   const command = define(lab, "status", statusText).addOption(labName());
-  actOnLab<LabOptions>(command, statusText, "reads", surroundings, async (run) => {
+  actOnLab<LabOptions>(command, statusText, "reads", cli, async (run) => {
     const { labStatus } = await import("../../../lab/lab.ts");
     const status = await labStatus(run.options.name, labContext(run).connectHead);
     if (run.options.json === true) run.json(status);
@@ -217,9 +217,9 @@ const downText: CommandText = {
   ],
 };
 
-function addDown(lab: Command, surroundings: Surroundings): void {
+function addDown(lab: Command, cli: CliContext): void {
   const command = define(lab, "down", downText).addOption(labName());
-  actOnLab<LabOptions>(command, downText, "other", surroundings, async (run: Run<LabOptions>) => {
+  actOnLab<LabOptions>(command, downText, "other", cli, async (run: Run<LabOptions>) => {
     const { labDown } = await import("../../../lab/lab.ts");
     const removed = await labDown(run.options.name);
     run.terminal.out(removed ? "the lab is gone" : "there is no lab");

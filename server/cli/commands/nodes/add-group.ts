@@ -3,7 +3,7 @@ import { reportChange } from "../../output/changes.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { addGroupFlags, type GroupOptions, groupValues } from "./group-flags.ts";
 
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 import { saveGroup } from "./inventory-calls.ts";
 
 const text: CommandText = {
@@ -19,10 +19,10 @@ const text: CommandText = {
 };
 
 /** `provision add-group` */
-export function addAddGroup(program: Command, surroundings: Surroundings): void {
+export function addAddGroup(program: Command, context: CliContext): void {
   const command = define(program, "add-group", text).argument("<name>", "name of the group");
   addGroupFlags(command);
-  act<GroupOptions>(command, text, "changes", surroundings, async (run, name = "") => {
+  act<GroupOptions>(command, text, "changes", context, async (run, name = "") => {
     const values = groupValues(run.options);
 
     const request = { name, ...values, ...(run.options.dryRun === true ? { dryRun: true } : {}) };

@@ -4,7 +4,7 @@ import { parseMac } from "../../../lib/mac.ts";
 import { loaderKinds } from "../../../model/arch.ts";
 import { reportChange } from "../../output/changes.ts";
 import { act, collect, collectList, type CommandText, define } from "../../define.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 import { addNodes } from "./inventory-calls.ts";
 import { addSettingFlag, type SettingFlags, settingValues } from "./setting-flags.ts";
 
@@ -50,7 +50,7 @@ type Options = {
 } & SettingFlags;
 
 /** `provision add-node` */
-export function addAddNode(program: Command, surroundings: Surroundings): void {
+export function addAddNode(program: Command, context: CliContext): void {
   const command = define(program, "add-node", text)
     .argument("<names>", "names of the new nodes (provision help ranges): host names in lower case")
     .option(
@@ -98,7 +98,7 @@ export function addAddNode(program: Command, surroundings: Surroundings): void {
       discoveredMacs,
     );
   addSettingFlag(command, "the nodes");
-  act<Options>(command, text, "changes", surroundings, async (run, range = "") => {
+  act<Options>(command, text, "changes", context, async (run, range = "") => {
     const { options } = run;
     const request: AddNodesFlags = {
       range,

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { foldNames } from "../../../../common/fold-names.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 import { renderTable } from "../../output/table.ts";
 import { lineagesOf } from "../../../model/lineage.ts";
 
@@ -15,9 +15,9 @@ const text: CommandText = {
 };
 
 /** `provision list-groups` */
-export function addListGroups(program: Command, surroundings: Surroundings): void {
+export function addListGroups(program: Command, context: CliContext): void {
   const command = define(program, "list-groups", text);
-  act(command, text, "reads", surroundings, async (run) => {
+  act(command, text, "reads", context, async (run) => {
     const { answer, nodes } = await run.head(async (head) => ({
       answer: await head.call("GET /api/groups"),
       nodes: run.options.json === true ? [] : (await head.call("GET /api/nodes?brief=1")).nodes,

@@ -1,10 +1,10 @@
 import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
-import type { BriefNodeAnswer } from "../../../model/answers.ts";
+import type { BriefNodeResponse } from "../../../model/responses.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatAge } from "../../../../common/time.ts";
 import { phaseStyle } from "../../output/phase-style.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 import { type Column, renderTable } from "../../output/table.ts";
 
 const text: CommandText = {
@@ -28,11 +28,11 @@ NICS are the ports that the node's system has; "-" after one means that it has n
 };
 
 /** `provision list-nodes` */
-export function addListNodes(program: Command, surroundings: Surroundings): void {
+export function addListNodes(program: Command, context: CliContext): void {
   const command = define(program, "list-nodes", text)
     .argument("[range]", "nodes to list (default: all; provision help ranges)")
     .option("--group <group>", "only nodes of this group");
-  act<{ group?: string }>(command, text, "reads", surroundings, async (run, range) => {
+  act<{ group?: string }>(command, text, "reads", context, async (run, range) => {
     const { group } = run.options;
     const wanted = group === undefined ? range : range === undefined ? `@${group}` : inGroup(range, group);
     if (run.options.json === true)
@@ -51,7 +51,10 @@ function inGroup(range: string, group: string): string {
   return `${range},!all!@${group}`;
 }
 
-function nodeColumns(nowMs: number, nodes: readonly BriefNodeAnswer[]): readonly Column<BriefNodeAnswer>[] {
+function nodeColumns(
+  nowMs: number,
+  nodes: readonly BriefNodeResponse[],
+): readonly Column<BriefNodeResponse>[] {
   return [
     { title: "NAME", value: (node) => node.name },
     {
@@ -81,7 +84,7 @@ function nodeColumns(nowMs: number, nodes: readonly BriefNodeAnswer[]): readonly
 }
 
 /** Only where some nodes have disks. */
-const disksColumn: Column<BriefNodeAnswer> = {
+const disksColumn: Column<BriefNodeResponse> = {
   title: "DISKS",
   value: ({ storage }) => storage ?? "-",
   style: ({ storage }) => (storage === undefined || storage === "ok" ? "dim" : "yellow"),
@@ -89,17 +92,17 @@ const disksColumn: Column<BriefNodeAnswer> = {
 };
 
 /** Only where something is said of others' jobs on some node. */
-const jobsColumn: Column<BriefNodeAnswer> = {
+const jobsColumn: Column<BriefNodeResponse> = {
   title: "JOBS",
   value: ({ jobs }) => jobs ?? "-",
   style: ({ jobs }) => (jobs === undefined ? "dim" : "yellow"),
   least: 8,
 };
 
-function cpuOf({ hardware }: BriefNodeAnswer): string {
+function cpuOf({ hardware }: BriefNodeResponse): string {
   return hardware === undefined ? "-" : `${hardware.cpu.threads} × ${hardware.cpu.model}`;
 }
 
-function nicsOf({ hardware }: BriefNodeAnswer): string {
+function nicsOf({ hardware }: BriefNodeResponse): string {
   return hardware?.nics.map((nic) => nic.name + (nic.linkUp ? "" : "-")).join(",") || "-";
 }

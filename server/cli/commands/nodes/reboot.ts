@@ -1,13 +1,13 @@
 import { type Command, Option } from "commander";
 import { foldNames } from "../../../../common/fold-names.ts";
 import { AppError } from "../../../lib/errors.ts";
-import type { ChangeAnswer } from "../../../model/change-requests.ts";
+import type { ChangeResponse } from "../../../model/change-requests.ts";
 import { rebootText } from "../../../model/job-rules.ts";
 import { reportChange } from "../../output/changes.ts";
 import type { HeadClient } from "../../client.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { addDrainOptions, type DrainOptions, followStandings, type Standing } from "../jobs/drain-wait.ts";
-import type { Run, Surroundings } from "../../run.ts";
+import { addDrainOptions, type DrainOptions, followJobStatus, type JobStatus } from "../jobs/drain-wait.ts";
+import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "drain nodes, reboot them, and wait until they are up",
@@ -28,61 +28,55 @@ Ctrl-C and --timeout end the waiting, not the order; --cancel takes it back from
 };
 
 /** `provision reboot` */
-export function addReboot(program: Command, surroundings: Surroundings): void {
+export function addReboot(program: Command, context: CliContext): void {
   const command = define(program, "reboot", text).argument(
     "<range>",
     "nodes to reboot (provision help ranges)",
   );
   addDrainOptions(command);
   command.addOption(new Option("--cancel", "take the order back").conflicts(["now", "timeout"]));
-  act<DrainOptions & { cancel?: boolean }>(
-    command,
-    text,
-    "changes",
-    surroundings,
-    async (run, range = "") => {
-      const { now = false, dryRun = false, wait } = run.options;
-      return await run.head(async (head) => {
-        if (run.options.cancel === true) {
-          const answer = await head.call("POST /api/job-rules", {
-            range,
-            change: { kind: "cancel-reboot" },
-            dryRun,
-          });
-          return reportChange(run, { done: "cancelled", wouldBe: "would cancel" }, answer);
-        }
-        const { running, nodes: before } = await head.call("GET /api/job-rules", { range });
-        if (!running) {
-          throw new AppError("unavailable", "no head is running, and nodes cannot boot without it", {
-            hint: "provision serve",
-          });
-        }
+  act<DrainOptions & { cancel?: boolean }>(command, text, "changes", context, async (run, range = "") => {
+    const { now = false, dryRun = false, wait } = run.options;
+    return await run.head(async (head) => {
+      if (run.options.cancel === true) {
         const answer = await head.call("POST /api/job-rules", {
           range,
-          change: { kind: "reboot", now },
+          change: { kind: "cancel-reboot" },
           dryRun,
         });
-        const verb = { done: "rebooting", wouldBe: "would reboot" };
-        if (dryRun || !wait) return reportChange(run, verb, answer);
-        if (run.options.json !== true) reportChange(run, verb, answer);
-        return await waitUntilUp(run, head, { range, answer, before });
+        return reportChange(run, { done: "cancelled", wouldBe: "would cancel" }, answer);
+      }
+      const { running, nodes: before } = await head.call("GET /api/job-rules", { range });
+      if (!running) {
+        throw new AppError("unavailable", "no head is running, and nodes cannot boot without it", {
+          hint: "provision serve",
+        });
+      }
+      const answer = await head.call("POST /api/job-rules", {
+        range,
+        change: { kind: "reboot", now },
+        dryRun,
       });
-    },
-  );
+      const verb = { done: "rebooting", wouldBe: "would reboot" };
+      if (dryRun || !wait) return reportChange(run, verb, answer);
+      if (run.options.json !== true) reportChange(run, verb, answer);
+      return await waitUntilUp(run, head, { range, answer, before });
+    });
+  });
 }
 
 async function waitUntilUp(
   run: Run<DrainOptions>,
   head: HeadClient,
-  { range, answer, before }: { range: string; answer: ChangeAnswer; before: readonly Standing[] },
+  { range, answer, before }: { range: string; answer: ChangeResponse; before: readonly JobStatus[] },
 ): Promise<number> {
   const { terminal } = run;
   const ordered = new Set([...answer.changed, ...answer.unchanged]);
   const ran = new Map(before.filter(({ phase }) => phase === "up").map(({ name, bootId }) => [name, bootId]));
-  const isLeft = ({ name, phase, rebooting }: Standing): boolean =>
+  const isLeft = ({ name, phase, rebooting }: JobStatus): boolean =>
     ordered.has(name) && (rebooting !== undefined || phase !== "up");
   const interrupted = `the order stands; to take it back: provision reboot '${range}' --cancel`;
-  const standings = await followStandings(run, head, { range, isLeft, leftText, interrupted });
+  const standings = await followJobStatus(run, head, { range, isLeft, leftText, interrupted });
   const {
     left,
     spared,
@@ -99,10 +93,10 @@ async function waitUntilUp(
   return answer.failed.length === 0 && rebooted.length === ordered.size ? 0 : 1;
 }
 
-const namesOf = (nodes: readonly Standing[]): string => foldNames(nodes.map(({ name }) => name));
+const namesOf = (nodes: readonly JobStatus[]): string => foldNames(nodes.map(({ name }) => name));
 
 /** `n001 3 jobs left, n[002-003] kernel` */
-function leftText(left: readonly Standing[]): string {
+function leftText(left: readonly JobStatus[]): string {
   const steps = Map.groupBy(left, ({ phase, reboot }) => {
     if (phase !== "up") return phase;
     return reboot === undefined ? "no word yet" : rebootText(reboot);
@@ -110,7 +104,7 @@ function leftText(left: readonly Standing[]): string {
   return [...steps].map(([step, nodes]) => `${namesOf(nodes)} ${step}`).join(", ");
 }
 
-function advice(left: readonly Standing[]): string {
+function advice(left: readonly JobStatus[]): string {
   const working = left.filter(({ reboot }) => reboot !== undefined && reboot.jobsLeft > 0);
   return working.length > 0
     ? `provision reboot '${namesOf(working)}' --now`

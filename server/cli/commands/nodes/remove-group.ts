@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { reportChange } from "../../output/changes.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 import { removeGroup } from "./inventory-calls.ts";
 
 const text: CommandText = {
@@ -14,9 +14,9 @@ const text: CommandText = {
 };
 
 /** `provision remove-group` */
-export function addRemoveGroup(program: Command, surroundings: Surroundings): void {
+export function addRemoveGroup(program: Command, context: CliContext): void {
   const command = define(program, "remove-group", text).argument("<name>", "name of the group");
-  act(command, text, "changes", surroundings, async (run, name = "") => {
+  act(command, text, "changes", context, async (run, name = "") => {
     const request = { name, ...(run.options.dryRun === true ? { dryRun: true } : {}) };
     const answer = await run.head((head) => removeGroup(head, request));
     return reportChange(run, { done: "removed", wouldBe: "would remove" }, answer);

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { reportChange } from "../../output/changes.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 import { removeNodes } from "./inventory-calls.ts";
 
 const text: CommandText = {
@@ -14,11 +14,11 @@ const text: CommandText = {
 };
 
 /** `provision remove-node` */
-export function addRemoveNode(program: Command, surroundings: Surroundings): void {
+export function addRemoveNode(program: Command, context: CliContext): void {
   const command = define(program, "remove-node", text)
     .argument("<range>", "nodes to take out (provision help ranges)")
     .option("--force", "take out nodes that are up, too");
-  act<{ force?: boolean }>(command, text, "changes", surroundings, async (run, range = "") => {
+  act<{ force?: boolean }>(command, text, "changes", context, async (run, range = "") => {
     const { force, dryRun } = run.options;
     const request = {
       range,

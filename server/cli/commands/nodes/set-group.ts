@@ -5,7 +5,7 @@ import { addGroupFlags, type GroupOptions, groupValues } from "./group-flags.ts"
 import { saveGroup } from "./inventory-calls.ts";
 import { addUnsetFlag } from "./setting-flags.ts";
 import { usageError } from "../../output/problem.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "change a group",
@@ -25,11 +25,11 @@ const text: CommandText = {
 };
 
 /** `provision set-group` */
-export function addSetGroup(program: Command, surroundings: Surroundings): void {
+export function addSetGroup(program: Command, context: CliContext): void {
   const command = define(program, "set-group", text).argument("<name>", "name of the group");
   addGroupFlags(command);
   addUnsetFlag(command, "the group");
-  act<GroupOptions>(command, text, "changes", surroundings, async (run, name = "") => {
+  act<GroupOptions>(command, text, "changes", context, async (run, name = "") => {
     const values = groupValues(run.options);
     if (Object.keys(values).length === 0) {
       throw usageError("", "nothing to change was given", "provision help set-group");

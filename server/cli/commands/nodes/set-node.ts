@@ -4,7 +4,7 @@ import { loaderKinds } from "../../../model/arch.ts";
 import { reportChange } from "../../output/changes.ts";
 import { act, collect, collectList, type CommandText, define } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 import { updateNodes } from "./inventory-calls.ts";
 import { addSettingFlag, addUnsetFlag, type SettingFlags, settingValues } from "./setting-flags.ts";
 
@@ -43,7 +43,7 @@ type Options = {
 } & SettingFlags;
 
 /** `provision set-node` */
-export function addSetNode(program: Command, surroundings: Surroundings): void {
+export function addSetNode(program: Command, context: CliContext): void {
   const command = define(program, "set-node", text)
     .argument("<range>", "nodes to change (provision help ranges)")
     .option(
@@ -90,7 +90,7 @@ export function addSetNode(program: Command, surroundings: Surroundings): void {
     .option("--rename <name>", "a new name, for a single node");
   addSettingFlag(command, "the nodes");
   addUnsetFlag(command, "the nodes");
-  act<Options>(command, text, "changes", surroundings, async (run, range = "") => {
+  act<Options>(command, text, "changes", context, async (run, range = "") => {
     const changes = changesOf(run.options);
     if (Object.keys(changes).length === 0) {
       throw usageError("", "nothing to change was given", "provision help set-node");

@@ -1,12 +1,12 @@
 import type { Command } from "commander";
 import { foldNames } from "../../../../common/fold-names.ts";
 import { AppError } from "../../../lib/errors.ts";
-import type { GroupAnswer } from "../../../model/answers.ts";
+import type { GroupResponse } from "../../../model/responses.ts";
 import { lineagesOf } from "../../../model/lineage.ts";
 import { nearestName } from "../../../model/nearest-name.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { settingLines } from "../../output/setting-lines.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 import { renderFields } from "../../output/table.ts";
 
 const text: CommandText = {
@@ -19,9 +19,9 @@ const text: CommandText = {
 };
 
 /** `provision show-group` */
-export function addShowGroup(program: Command, surroundings: Surroundings): void {
+export function addShowGroup(program: Command, context: CliContext): void {
   const command = define(program, "show-group", text).argument("<group>", "name of the group");
-  act(command, text, "reads", surroundings, async (run, name = "") => {
+  act(command, text, "reads", context, async (run, name = "") => {
     const { groups, nodes } = await run.head(async (head) => ({
       groups: (await head.call("GET /api/groups")).groups,
       nodes: run.options.json === true ? [] : (await head.call("GET /api/nodes?brief=1")).nodes,
@@ -50,7 +50,7 @@ export function addShowGroup(program: Command, surroundings: Surroundings): void
   });
 }
 
-function unknownGroup(name: string, groups: readonly GroupAnswer[]): AppError {
+function unknownGroup(name: string, groups: readonly GroupResponse[]): AppError {
   const near = nearestName(
     name,
     groups.map((group) => group.name),

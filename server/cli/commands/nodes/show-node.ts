@@ -1,13 +1,18 @@
 import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
-import type { BondAnswer, NodeAnswer, OriginAnswer, OriginsAnswer } from "../../../model/answers.ts";
-import { jobsOf, jobsWord, type NodeJobsAnswer } from "../../../model/job-rules.ts";
+import type {
+  BondResponse,
+  NodeResponse,
+  OriginResponse,
+  OriginsResponse,
+} from "../../../model/responses.ts";
+import { jobsOf, jobsWord, type NodeJobsResponse } from "../../../model/job-rules.ts";
 import { arrayText } from "../../../model/storage-word.ts";
 import type { DiskReport, Hardware, NicReport, StorageReport } from "../../../../common/contract.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatAge, formatTime } from "../../../../common/time.ts";
 import { phaseStyle } from "../../output/phase-style.ts";
-import type { Run, Surroundings } from "../../run.ts";
+import type { Run, CliContext } from "../../run.ts";
 import { oneLine, settingLines } from "../../output/setting-lines.ts";
 import { renderFields, renderTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
@@ -26,11 +31,11 @@ const text: CommandText = {
 };
 
 /** `provision show-node` */
-export function addShowNode(program: Command, surroundings: Surroundings): void {
+export function addShowNode(program: Command, context: CliContext): void {
   const command = define(program, "show-node", text)
     .argument("<range>", "nodes to show (provision help ranges)")
     .option("--origins", "every value that holds for them, and who says so");
-  act<{ origins?: boolean }>(command, text, "reads", surroundings, async (run, range = "") => {
+  act<{ origins?: boolean }>(command, text, "reads", context, async (run, range = "") => {
     if (run.options.origins === true) {
       showOrigins(run, await run.head((head) => head.call("GET /api/origins", { range })));
       return;
@@ -46,15 +51,15 @@ export function addShowNode(program: Command, surroundings: Surroundings): void 
 }
 
 /** The node before its groups, as `from` says it: what is inherited can be told from what is its own. */
-function showOrigins(run: Run, answer: OriginsAnswer): void {
+function showOrigins(run: Run, answer: OriginsResponse): void {
   if (run.options.json === true) {
     run.json(answer);
     return;
   }
   const columns = [
-    { title: "PLACE", value: ({ place }: OriginAnswer) => place },
-    { title: "VALUE", value: ({ text }: OriginAnswer) => oneLine(text) || "-", least: 12 },
-    { title: "FROM", value: ({ from }: OriginAnswer) => from },
+    { title: "PLACE", value: ({ place }: OriginResponse) => place },
+    { title: "VALUE", value: ({ text }: OriginResponse) => oneLine(text) || "-", least: 12 },
+    { title: "FROM", value: ({ from }: OriginResponse) => from },
   ];
   const { terminal } = run;
   const tables = answer.nodes.map(
@@ -63,7 +68,7 @@ function showOrigins(run: Run, answer: OriginsAnswer): void {
   terminal.out(tables.join("\n\n"));
 }
 
-function fieldsOf(node: NodeAnswer, paint: Terminal["paint"]): (readonly [string, string])[] {
+function fieldsOf(node: NodeResponse, paint: Terminal["paint"]): (readonly [string, string])[] {
   const nowMs = Date.now();
   const ago = (atMs: number | undefined): string =>
     atMs === undefined ? "never" : `${formatAge(atMs, nowMs)} (${formatTime(atMs)})`;
@@ -127,7 +132,7 @@ function storageFields({
   ];
 }
 
-function jobFields(jobs: NodeJobsAnswer, nowMs: number): (readonly [string, string])[] {
+function jobFields(jobs: NodeJobsResponse, nowMs: number): (readonly [string, string])[] {
   const { blocked, limit, guests } = jobs;
   const drained = jobs.rebooting ?? jobs.drained;
   const words = [
@@ -141,7 +146,7 @@ function jobFields(jobs: NodeJobsAnswer, nowMs: number): (readonly [string, stri
   return words.length === 0 ? [] : [["jobs", words.join("; ")]];
 }
 
-function loadFields(load: NonNullable<NodeAnswer["load"]>): (readonly [string, string])[] {
+function loadFields(load: NonNullable<NodeResponse["load"]>): (readonly [string, string])[] {
   return [
     [
       "load",
@@ -174,7 +179,7 @@ function plural(count: number, word: string): string {
   return `${count} ${word}${count === 1 ? "" : "s"}`;
 }
 
-function bondLine({ name, mode, active, ports, failovers, trouble }: BondAnswer): string {
+function bondLine({ name, mode, active, ports, failovers, trouble }: BondResponse): string {
   const shown = ports.map((port) => {
     const words = [
       port.name,

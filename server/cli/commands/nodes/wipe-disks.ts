@@ -1,10 +1,10 @@
 import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
-import type { WipeDisksAnswer } from "../../../model/wipe-orders.ts";
-import { ask } from "../../ask.ts";
+import type { WipeDisksResponse } from "../../../model/wipe-orders.ts";
+import { ask } from "../../prompt.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
-import type { Run, Surroundings } from "../../run.ts";
+import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "order disks of a node to be emptied by its next boot",
@@ -22,7 +22,7 @@ The order names these very disks, by serial number, path and size, and lists wha
 type Options = { disk?: string[]; yes?: boolean; cancel?: boolean };
 
 /** `provision wipe-disks` */
-export function addWipeDisks(program: Command, surroundings: Surroundings): void {
+export function addWipeDisks(program: Command, context: CliContext): void {
   const command = define(program, "wipe-disks", text)
     .argument("<node>", "name of a node")
     .option(
@@ -32,7 +32,7 @@ export function addWipeDisks(program: Command, surroundings: Surroundings): void
     )
     .option("-y, --yes", "do not ask")
     .option("--cancel", "take back an order that no boot has carried yet");
-  act<Options>(command, text, "changes", surroundings, async (run, node = "") => {
+  act<Options>(command, text, "changes", context, async (run, node = "") => {
     const { disk, cancel, dryRun, yes } = run.options;
     const request = {
       node,
@@ -51,7 +51,7 @@ export function addWipeDisks(program: Command, surroundings: Surroundings): void
   });
 }
 
-async function isSure(run: Run<Options>, answer: WipeDisksAnswer): Promise<boolean> {
+async function isSure(run: Run<Options>, answer: WipeDisksResponse): Promise<boolean> {
   if (!run.terminal.interactive)
     throw usageError("--yes", "is needed where nobody can be asked", "provision help wipe-disks");
   run.terminal.err(`Lost on ${answer.node}:\n${linesOf(answer).join("\n")}`);
@@ -60,7 +60,7 @@ async function isSure(run: Run<Options>, answer: WipeDisksAnswer): Promise<boole
   );
 }
 
-function show(run: Run<Options>, answer: WipeDisksAnswer): void {
+function show(run: Run<Options>, answer: WipeDisksResponse): void {
   if (run.options.json === true) return run.json(answer);
   const { out } = run.terminal;
   if (answer.cancelled) return out(`${answer.node}: no disk is wiped`);
@@ -68,7 +68,7 @@ function show(run: Run<Options>, answer: WipeDisksAnswer): void {
   out([`${answer.node}: ${words}`, ...linesOf(answer)].join("\n"));
 }
 
-function linesOf({ disks }: WipeDisksAnswer): string[] {
+function linesOf({ disks }: WipeDisksResponse): string[] {
   return disks.map(({ name, serial, path, bytes, content }) =>
     [`  ${name}`, formatBytes(bytes), serial ?? path, content]
       .filter((word) => word !== undefined)

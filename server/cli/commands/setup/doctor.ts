@@ -10,7 +10,7 @@ import { kernelListensOn } from "../../../nfs/kernel.ts";
 import { findServers, withSystemDirectories } from "../../../nfs/servers-found.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { dhcpServersOn } from "./dhcp-servers.ts";
-import type { Run, Surroundings } from "../../run.ts";
+import type { Run, CliContext } from "../../run.ts";
 import type { Style, Terminal } from "../../output/terminal.ts";
 
 const text: CommandText = {
@@ -28,13 +28,13 @@ const text: CommandText = {
 type Options = { probe?: boolean };
 
 /** `provision doctor` */
-export function addDoctor(program: Command, surroundings: Surroundings): void {
+export function addDoctor(program: Command, context: CliContext): void {
   const command = define(program, "doctor", text).option(
     "--probe",
     "also ask for an address on the nodes' network, for 3 s, to hear whether another DHCP server answers; not while the head runs",
   );
-  act<Options>(command, text, "reads", surroundings, async (run) => {
-    const searchPath = withSystemDirectories(surroundings.env["PATH"] ?? "");
+  act<Options>(command, text, "reads", context, async (run) => {
+    const searchPath = withSystemDirectories(context.env["PATH"] ?? "");
     const checks = [...machineChecks(readMachineFacts(searchPath)), ...(await configured(run, searchPath))];
     if (run.options.json === true) run.json({ checks });
     else run.terminal.out(checks.map((check) => describe(check, run.terminal.paint)).join("\n"));

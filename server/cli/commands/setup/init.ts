@@ -6,13 +6,13 @@ import { checkMachine, readMachineNetwork } from "../../../config/machine.ts";
 import { type ConfigValues, renderConfigFile } from "../../../config/template.ts";
 import type { Config } from "../../../config/config.ts";
 import { AppError, errorLocation } from "../../../lib/errors.ts";
-import { ask } from "../../ask.ts";
+import { ask } from "../../prompt.ts";
 import { act, collectList, type CommandText, define } from "../../define.ts";
 import { dhcpServersOn } from "./dhcp-servers.ts";
 import { flagOfKey, type InitFlags, valuesOf } from "./init-values.ts";
 import { flagsOf, type Proposal, proposals, proposalsOf } from "./proposal.ts";
 import { usageError } from "../../output/problem.ts";
-import type { Run, Surroundings } from "../../run.ts";
+import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "write the head's configuration and make its database",
@@ -44,12 +44,11 @@ Before it proposes to give out addresses, init listens for another DHCP server o
 type Options = InitFlags & { force?: boolean };
 
 /** `provision init` */
-export function addInit(program: Command, surroundings: Surroundings): void {
+export function addInit(program: Command, context: CliContext): void {
   const command = define(program, "init", text);
   addFlags(command);
-  act<Options>(command, text, "changes", surroundings, async (run) => {
-    const file =
-      run.options.config ?? run.surroundings.env["PROVISION_CONFIG"] ?? "/etc/provision/provision.yaml";
+  act<Options>(command, text, "changes", context, async (run) => {
+    const file = run.options.config ?? run.context.env["PROVISION_CONFIG"] ?? "/etc/provision/provision.yaml";
     if (existsSync(file) && run.options.force !== true && run.options.dryRun !== true) {
       throw new AppError("conflict", `${file} exists`, {
         hint: "--force overwrites it, --dry-run prints the new one",

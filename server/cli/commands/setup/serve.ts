@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { act, type CommandText, define } from "../../define.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "run the head",
@@ -22,12 +22,12 @@ Ctrl-C or SIGTERM ends it in order. It may be killed at any moment: what it has 
 };
 
 /** `provision serve` */
-export function addServe(program: Command, surroundings: Surroundings): void {
+export function addServe(program: Command, context: CliContext): void {
   const command = define(program, "serve", text).option(
     "--proxy",
     "give out no addresses, whatever the configuration says: another DHCP server does",
   );
-  act<{ proxy?: boolean }>(command, text, "other", surroundings, async (run) => {
+  act<{ proxy?: boolean }>(command, text, "other", context, async (run) => {
     const { serve } = await import("../../../main.ts");
     return serve(run.configFile(), { proxy: run.options.proxy === true });
   });

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 import { foldNames } from "../../../../common/fold-names.ts";
-import type { PartStatus, StatusAnswer } from "../../../model/answers.ts";
+import type { PartStatus, StatusResponse } from "../../../model/responses.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatAge, formatTime } from "../../../../common/time.ts";
-import type { Surroundings } from "../../run.ts";
+import type { CliContext } from "../../run.ts";
 import { type Column, renderFields, renderTable } from "../../output/table.ts";
 import type { Style, Terminal } from "../../output/terminal.ts";
 
@@ -25,9 +25,9 @@ const text: CommandText = {
 };
 
 /** `provision status` */
-export function addStatus(program: Command, surroundings: Surroundings): void {
+export function addStatus(program: Command, context: CliContext): void {
   const command = define(program, "status", text);
-  act(command, text, "reads", surroundings, async (run) => {
+  act(command, text, "reads", context, async (run) => {
     const answer = await run.head((head) => head.call("GET /api/status"));
     if (run.options.json === true) run.json(answer);
     else run.terminal.out(describe(answer, run.terminal));
@@ -35,7 +35,7 @@ export function addStatus(program: Command, surroundings: Surroundings): void {
   });
 }
 
-function describe(answer: StatusAnswer, terminal: Terminal): string {
+function describe(answer: StatusResponse, terminal: Terminal): string {
   const { paint } = terminal;
   const since = `${formatAge(answer.startedAtMs, Date.now())}, ${formatTime(answer.startedAtMs)}`;
   const head = answer.running
@@ -76,7 +76,7 @@ function describe(answer: StatusAnswer, terminal: Terminal): string {
   return [renderFields(fields, paint), ...parts].join("\n");
 }
 
-function addressesOf({ pool }: StatusAnswer): string {
+function addressesOf({ pool }: StatusResponse): string {
   return pool === undefined ? "addresses by another DHCP server" : `pool ${pool}`;
 }
 

@@ -9,7 +9,7 @@ import type { WalkSpec } from "../../../simulate/spec.ts";
 import { sandboxHead } from "../../sandbox-head.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
-import type { Run, Surroundings } from "../../run.ts";
+import type { Run, CliContext } from "../../run.ts";
 import { createSimulationDisplay, describeSimulation } from "./simulate-report.ts";
 
 const text: CommandText = {
@@ -55,7 +55,7 @@ type Flags = {
 };
 
 /** `provision simulate` */
-export function addSimulate(program: Command, surroundings: Surroundings): void {
+export function addSimulate(program: Command, context: CliContext): void {
   const command = define(program, "simulate", text)
     .argument("[range]", "nodes of the inventory, or MAC addresses with commas: `provision help ranges`")
     .option(
@@ -92,8 +92,8 @@ export function addSimulate(program: Command, surroundings: Surroundings): void 
     .option("--pace <factor>", "the firmware's own pauses, multiplied (default: 1; 0: none)", factor, 1)
     .option("--no-files", "ask about loader, kernel and initrd, and fetch none of them")
     .option("--file-size <size>", "with --nodes: kernel and initrd of this size together, as 48M", size);
-  act<Flags>(command, text, "reads", surroundings, async (run, range) => {
-    surroundings.finishUnread();
+  act<Flags>(command, text, "reads", context, async (run, range) => {
+    context.finishUnread();
     const config = configOf(run);
     const options = optionsOf(run.options, range);
     const { simulate } = await import("../../../simulate/simulate.ts");
@@ -168,7 +168,7 @@ function isSingle(machines: SimulateOptions["machines"]): boolean {
 
 /** Undefined where this machine has no head and none is named. */
 function configOf(run: Run<Flags>): Config | undefined {
-  const named = run.options.config !== undefined || (run.surroundings.env["PROVISION_CONFIG"] ?? "") !== "";
+  const named = run.options.config !== undefined || (run.context.env["PROVISION_CONFIG"] ?? "") !== "";
   return named || existsSync(run.configFile()) ? run.config() : undefined;
 }
 
@@ -177,7 +177,7 @@ function contextOf(
   config: Config | undefined,
   display: ReturnType<typeof createSimulationDisplay>,
 ): SimulateContext {
-  const signal = run.surroundings.interrupt();
+  const signal = run.context.interrupt();
   return {
     signal,
     config,

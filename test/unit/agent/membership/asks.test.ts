@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { Asks } from "../../../../agent/membership/asks.ts";
-import type { Answer } from "../../../../agent/placement/reserve.ts";
+import type { Reply } from "../../../../agent/placement/reserve.ts";
 import { peerPair, testMember } from "../../../support/peer-pair.ts";
 
 const ask = { cores: 1, memoryMiB: 10, uid: 1000 };
@@ -17,7 +17,7 @@ const estimate = {
 };
 
 /** Members 1 and 2; the second answers by `answer`. */
-function pair(answer: () => Answer | undefined) {
+function pair(answer: () => Reply | undefined) {
   const { first, second, muxes } = peerPair(testMember(1), testMember(2));
   const released: number[] = [];
   /** `overMs`: what is waited for this long comes too late. */
@@ -37,7 +37,7 @@ function pair(answer: () => Answer | undefined) {
 }
 
 test("a member is asked and answers, and is told when it is not wanted", async () => {
-  const accepted: Answer = { kind: "accepted", reservation: 7, estimate };
+  const accepted: Reply = { kind: "accepted", reservation: 7, estimate };
   const { asks, released } = pair(() => accepted);
   assert.deepEqual(await asks.ask(2, ask), accepted);
   asks.release(2, 7);
@@ -46,7 +46,7 @@ test("a member is asked and answers, and is told when it is not wanted", async (
 });
 
 test("a member that does not know its load yet refuses, and is asked again by another channel", async () => {
-  const refused: Answer = { kind: "refused", refusal: "full", estimate };
+  const refused: Reply = { kind: "refused", refusal: "full", estimate };
   const answers = [undefined, refused];
   const { asks } = pair(() => answers.shift());
   await assert.rejects(asks.ask(2, ask), /load/);
@@ -54,7 +54,7 @@ test("a member that does not know its load yet refuses, and is asked again by an
 });
 
 test("whoever does not answer in time is given up, and its late promise given back", async () => {
-  const accepted: Answer = { kind: "accepted", reservation: 1, estimate };
+  const accepted: Reply = { kind: "accepted", reservation: 1, estimate };
   const { asks, released, clock } = pair(() => accepted);
   clock.overMs = 1000;
   await assert.rejects(asks.ask(2, ask), /no answer in time/);
@@ -64,7 +64,7 @@ test("whoever does not answer in time is given up, and its late promise given ba
 
 test("a question does not wait for its connection for longer than three seconds, and the next has it", async () => {
   const asked: number[] = [];
-  const refused: Answer = { kind: "refused", refusal: "full", estimate };
+  const refused: Reply = { kind: "refused", refusal: "full", estimate };
   const { asks, clock } = pair(() => {
     asked.push(clock.nowMs);
     return refused;
@@ -79,7 +79,7 @@ test("a question does not wait for its connection for longer than three seconds,
 });
 
 test("the other side is waited for from a question to an answer, and nobody waits for who asks", async () => {
-  const accepted: Answer = { kind: "accepted", reservation: 1, estimate };
+  const accepted: Reply = { kind: "accepted", reservation: 1, estimate };
   const { asks, awaited } = pair(() => accepted);
   asks.meet(2);
   await turn();
@@ -125,7 +125,7 @@ test("members meet before there is anything to ask", async () => {
 });
 
 test("a member that was not asked for a minute is left, so that its connection can end, and asked again", async () => {
-  const accepted: Answer = { kind: "accepted", reservation: 1, estimate };
+  const accepted: Reply = { kind: "accepted", reservation: 1, estimate };
   const { asks, clock, muxes } = pair(() => accepted);
   const channels = async (nowMs: number): Promise<number[]> => {
     clock.nowMs = nowMs;

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../../support/fast-check.ts";
 import {
-  decodeAnswer,
+  decodeReply,
   decodeAsk,
   decodeRelease,
-  encodeAnswer,
+  encodeReply,
   encodeAsk,
   encodeRelease,
 } from "../../../../agent/placement/ask-codec.ts";
@@ -54,7 +54,7 @@ test("what is written is what is read", () => {
   );
   fc.assert(
     fc.property(u32, answer, (number, value) => {
-      assert.deepEqual(decodeAnswer(encodeAnswer(number, value)), { number, answer: value });
+      assert.deepEqual(decodeReply(encodeReply(number, value)), { number, answer: value });
     }),
   );
   assert.equal(decodeRelease(encodeRelease(77)), 77);
@@ -72,7 +72,7 @@ test("every message that is cut, longer or of a node that cannot be is refused",
   };
   const messages = [
     { bytes: encodeAsk(1, { uid: 1, memoryMiB: 1, cores: 1 }), decode: decodeAsk },
-    { bytes: encodeAnswer(1, { kind: "accepted", reservation: 1, estimate: node }), decode: decodeAnswer },
+    { bytes: encodeReply(1, { kind: "accepted", reservation: 1, estimate: node }), decode: decodeReply },
     { bytes: encodeRelease(1), decode: decodeRelease },
   ];
   for (const { bytes, decode } of messages) {
@@ -87,10 +87,10 @@ test("every message that is cut, longer or of a node that cannot be is refused",
     { cores: 0 },
     { serving: Infinity * 0 },
   ]) {
-    const bytes = encodeAnswer(1, { kind: "accepted", reservation: 1, estimate: { ...node, ...wrong } });
-    assert.equal(decodeAnswer(bytes), undefined);
+    const bytes = encodeReply(1, { kind: "accepted", reservation: 1, estimate: { ...node, ...wrong } });
+    assert.equal(decodeReply(bytes), undefined);
   }
-  const unknown = encodeAnswer(1, { kind: "accepted", reservation: 1, estimate: node });
+  const unknown = encodeReply(1, { kind: "accepted", reservation: 1, estimate: node });
   unknown[4] = 99;
-  assert.equal(decodeAnswer(unknown), undefined);
+  assert.equal(decodeReply(unknown), undefined);
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import type { Placed } from "../../../../agent/placement/parts.ts";
+import type { Placed } from "../../../../agent/placement/deps.ts";
 import { Rack } from "./rack.ts";
 
 function whereOf(placed: Placed): string {

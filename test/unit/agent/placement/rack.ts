@@ -1,6 +1,6 @@
 import { setImmediate as turn } from "node:timers/promises";
 import type { KnownLoad } from "../../../../common/contract.ts";
-import type { Placed, PlacementMember, PlaceOptions } from "../../../../agent/placement/parts.ts";
+import type { Placed, PlacementMember, PlaceOptions } from "../../../../agent/placement/deps.ts";
 import { Placement } from "../../../../agent/placement/placement.ts";
 import type { PlacementRequest } from "../../../../agent/placement/request.ts";
 import { idleLoad } from "./views.ts";

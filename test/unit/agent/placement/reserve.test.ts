@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { fc } from "../../../support/fast-check.ts";
 import { headroomMiB } from "../../../../agent/placement/estimate.ts";
 import {
-  type Answer,
+  type Reply,
   reservationMs,
   Reservations,
   type RunningJob,
@@ -12,12 +12,12 @@ import { host } from "./views.ts";
 
 const job = { cores: 1, memoryMiB: 100, uid: 1000 };
 
-function accepted(answer: Answer): number {
+function accepted(answer: Reply): number {
   assert.equal(answer.kind, "accepted", JSON.stringify(answer));
   return answer.kind === "accepted" ? answer.reservation : 0;
 }
 
-function refused(answer: Answer): string {
+function refused(answer: Reply): string {
   return answer.kind === "refused" ? answer.refusal : "accepted";
 }
 

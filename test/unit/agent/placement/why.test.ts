@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { choose } from "../../../../agent/placement/choose.ts";
 import { InFlight } from "../../../../agent/placement/in-flight.ts";
-import type { Answer } from "../../../../agent/placement/reserve.ts";
+import type { Reply } from "../../../../agent/placement/reserve.ts";
 import { whyTable } from "../../../../agent/placement/why.ts";
 import { nodeView } from "./views.ts";
 
@@ -17,7 +17,7 @@ test("the table names every candidate with its costs, what it answered, and who 
   const choice = choose(request, view, { home: 1, inFlight: new InFlight(), nowMs: 0, chance: () => 0.5 });
   const [second, third] = choice.ranked.slice(0, 2).map(({ estimate }) => estimate);
   assert.ok(second && third);
-  const answers = new Map<number, Answer>([
+  const answers = new Map<number, Reply>([
     [2, { kind: "accepted", reservation: 1, estimate: second }],
     [3, { kind: "refused", refusal: "full", estimate: third }],
   ]);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash, generateKeyPairSync, X509Certificate } from "node:crypto";
 import { test, type TestContext } from "node:test";
-import type { CertificateAnswer, Membership } from "../../../../common/membership.ts";
+import type { CertificateResponse, Membership } from "../../../../common/membership.ts";
 import { openBootRack } from "../../../support/boot-rack.ts";
 
 type Rack = Awaited<ReturnType<typeof openBootRack>>;
@@ -48,7 +48,7 @@ test("a node gets one certificate for its credential, and the list of members; e
   const publicKey = freshKey();
   const answer = await ask(rack, "certificate", "mine", { publicKey });
   assert.equal(answer.status, 200);
-  const { certificate, authority } = (await answer.json()) as CertificateAnswer;
+  const { certificate, authority } = (await answer.json()) as CertificateResponse;
   assert.ok(new X509Certificate(certificate).verify(new X509Certificate(authority).publicKey));
   const list = (await (await ask(rack, "members", "mine")).json()) as Membership;
   assert.deepEqual(
@@ -89,12 +89,12 @@ test("authority, keys and what was certified outlive the head", async (t) => {
   const rack = await rackFor(t);
   await boot(rack, "mine");
   const publicKey = freshKey();
-  const first = (await (await ask(rack, "certificate", "mine", { publicKey })).json()) as CertificateAnswer;
+  const first = (await (await ask(rack, "certificate", "mine", { publicKey })).json()) as CertificateResponse;
   const list = (await (await ask(rack, "members", "mine")).json()) as Membership;
   await rack.close();
   const restarted = await rackFor(t, rack.state);
   const again = await ask(restarted, "certificate", "mine", { publicKey });
-  assert.equal(((await again.json()) as CertificateAnswer).authority, first.authority);
+  assert.equal(((await again.json()) as CertificateResponse).authority, first.authority);
   assert.equal((await ask(restarted, "certificate", "mine", { publicKey: freshKey() })).status, 403);
   assert.deepEqual(await (await ask(restarted, "members", "mine")).json(), list);
 });

@@ -1,6 +1,6 @@
 import { AppError, messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
-import type { PartStatus } from "../model/answers.ts";
+import type { PartStatus } from "../model/responses.ts";
 
 /** `stop` also ends what a start that failed has left open. */
 export type Lifecycle = { start: () => Promise<void>; stop: () => Promise<void> };
@@ -19,7 +19,7 @@ export type Part = Lifecycle & {
 };
 
 /** Started in order, stopped in reverse. */
-export class Parts {
+export class Components {
   readonly #parts: readonly Part[];
   readonly #log: Log;
   readonly #states = new Map<string, PartStatus["state"]>();

@@ -3,12 +3,12 @@ import type { Mac } from "../lib/mac.ts";
 import type { BootEvent } from "../model/boot-event.ts";
 import type { DiscoveredMachine } from "../model/node.ts";
 import { Allowance } from "./allowance.ts";
-import type { Standing } from "./standing.ts";
+import type { BootState } from "./boot-state.ts";
 
 /** A machine that is in no node's ports. */
-export type Stranger = Standing & { machine: DiscoveredMachine };
+export type UnknownMachine = BootState & { machine: DiscoveredMachine };
 
-export type StrangerLimits = {
+export type UnknownMachineLimits = {
   /** How many are remembered. */
   most: number;
   /** How many new ones are taken in: somebody who makes up addresses must not keep the head busy. */
@@ -16,25 +16,25 @@ export type StrangerLimits = {
 };
 
 /** As many racks as one head serves may show up at once; made-up addresses then need minutes to push a real machine out. */
-const defaultLimits: StrangerLimits = { most: 10_000, newcomers: { burst: 10_000, perSecond: 50 } };
+const defaultLimits: UnknownMachineLimits = { most: 10_000, newcomers: { burst: 10_000, perSecond: 50 } };
 
 /** The strangers, bounded: of too many, the one that was silent for longest is forgotten. */
-export class Strangers {
-  readonly #limits: StrangerLimits;
+export class UnknownMachines {
+  readonly #limits: UnknownMachineLimits;
   readonly #newcomers: Allowance;
   /** The longest silent first. */
-  readonly #byMac = new Map<Mac, Stranger>();
+  readonly #byMac = new Map<Mac, UnknownMachine>();
 
-  constructor(limits: StrangerLimits = defaultLimits) {
+  constructor(limits: UnknownMachineLimits = defaultLimits) {
     this.#limits = limits;
     this.#newcomers = new Allowance(limits.newcomers);
   }
 
-  get(mac: Mac): Stranger | undefined {
+  get(mac: Mac): UnknownMachine | undefined {
     return this.#byMac.get(mac);
   }
 
-  values(): Iterable<Stranger> {
+  values(): Iterable<UnknownMachine> {
     return this.#byMac.values();
   }
 
@@ -44,7 +44,7 @@ export class Strangers {
   }
 
   /** Adds one, or notes that it was seen again. @returns those that were forgotten for it. */
-  seen(stranger: Stranger): Mac[] {
+  seen(stranger: UnknownMachine): Mac[] {
     const { mac } = stranger.machine;
     this.#byMac.delete(mac);
     this.#byMac.set(mac, stranger);

@@ -5,7 +5,7 @@ import { Allowance } from "./allowance.ts";
 import { beginsBoot } from "./boot-boundary.ts";
 
 /** A machine's place: its phase and the boot it is in. */
-export type Standing = {
+export type BootState = {
   phase: Phase;
   phaseSinceMs: number;
   boot: Boot | undefined;
@@ -35,12 +35,12 @@ const ownWords: ReadonlySet<BootEvent["kind"]> = new Set([
   "storage",
 ]);
 
-export function newStanding(phaseSinceMs: number): Standing {
+export function newBootState(phaseSinceMs: number): BootState {
   return { phase: "new", phaseSinceMs, boot: undefined, events: 0, seen: undefined, said: undefined };
 }
 
 /** Where an event takes a machine. */
-export function stepOf(standing: Standing, event: BootEvent): Step {
+export function stepOf(standing: BootState, event: BootEvent): Step {
   const begins = beginsBoot(standing.phase, event);
   const ownPhase = event.kind === "offered" && event.client === "system";
   const phase = ownPhase ? standing.phase : nextPhase(begins ? "new" : standing.phase, event.kind);
@@ -49,12 +49,12 @@ export function stepOf(standing: Standing, event: BootEvent): Step {
 }
 
 /** False when the boot has its number of events: a node that comes and goes for months adds none, though each is told. */
-export function isKept({ events }: Standing, { kind }: BootEvent): boolean {
+export function isKept({ events }: BootState, { kind }: BootEvent): boolean {
   return events <= eventsOfBoot || (kind !== "lost" && kind !== "returned");
 }
 
 /** False when the machine has caused more than any does: the event is then as if it had not been. */
-export function isWithinRate(standing: Standing, event: BootEvent, step: Step): boolean {
+export function isWithinRate(standing: BootState, event: BootEvent, step: Step): boolean {
   if (event.kind === "lost" || event.kind === "returned") return true; // the head's own word, after seconds of silence
   if (standing.events >= eventsOfBoot && step.phase === standing.phase && !step.begins) return false;
   if (ownWords.has(event.kind)) return (standing.said ??= new Allowance(eventRate)).take(event.atMs);

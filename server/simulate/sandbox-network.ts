@@ -1,7 +1,7 @@
 import { formatSubnet, type Subnet, ipv4FromNumber, ipv4ToNumber } from "../lib/ipv4.ts";
 
 /** Where the two ends of a twin's only cable are. */
-export type TwinNetwork = {
+export type SandboxNetwork = {
   /** Network namespaces. */
   head: string;
   machines: string;
@@ -23,7 +23,7 @@ const nextHop = "169.254.77.2";
  * neither. The head reaches all machines through one next hop, since the kernel's table of neighbours has room for 1,024,
  * in all namespaces together (neigh/default/gc_thresh3). Command lines, in order.
  */
-export function networkCommands({ head, machines, device, address, subnets }: TwinNetwork): string[][] {
+export function networkCommands({ head, machines, device, address, subnets }: SandboxNetwork): string[][] {
   const [own, ...others] = subnets;
   const [atHead, atMachines] = [
     ["ip", "-n", head],

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { AppError } from "../../../server/lib/errors.ts";
 import { silentLog } from "../../../server/lib/log.ts";
-import { type Part, Parts } from "../../../server/system/parts.ts";
+import { type Part, Components } from "../../../server/system/components.ts";
 
 test("a part that cannot start is stopped with those before it, but for what nodes had already", async () => {
   const log: string[] = [];
@@ -17,7 +17,7 @@ test("a part that cannot start is stopped with those before it, but for what nod
     ...part("tftp"),
     start: () => Promise.reject(new AppError("environment", "port 69 is taken by dnsmasq (process 7)")),
   };
-  const parts = new Parts([part("tracker"), nfs, part("http"), tftp, part("dhcp")], silentLog);
+  const parts = new Components([part("tracker"), nfs, part("http"), tftp, part("dhcp")], silentLog);
   const core = { close: async () => void log.push("close") };
   await assert.rejects(parts.start(core), /tftp: port 69 is taken/);
   assert.deepEqual(log, [

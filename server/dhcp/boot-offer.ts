@@ -8,7 +8,7 @@ import { piVendorOptions } from "./raspberry-pi.ts";
 import type { BootSite } from "./site.ts";
 
 /** What a client is told to boot. */
-export type BootAnswer =
+export type BootOffer =
   /** A running system, or a machine that is given an address only. */
   | { kind: "none" }
   | { kind: "no-loader"; architecture: Architecture }
@@ -30,11 +30,11 @@ const pxeUseThisFile = new Map([[6, Uint8Array.of(8)]]);
 const ipxeNoProxy = new Map([[176, Uint8Array.of(1)]]);
 
 /** Loader for firmware, script for iPXE; an iPXE that cannot do HTTP gets one that can. */
-export function bootAnswer(
+export function bootOffer(
   request: Pick<DhcpRequest, "client" | "mac">,
   node: ClusterNode | undefined,
   site: BootSite,
-): BootAnswer {
+): BootOffer {
   const { client } = request;
   if (client.kind === "system") return { kind: "none" };
   if (node === undefined && site.unknownMachines !== "wait") return { kind: "none" };
@@ -56,7 +56,7 @@ export function bootAnswer(
 }
 
 /** The name or address that is fetched, for events. */
-export function bootFileOf(answer: BootAnswer): string | undefined {
+export function bootFileOf(answer: BootOffer): string | undefined {
   switch (answer.kind) {
     case "none":
     case "no-loader":
@@ -74,7 +74,7 @@ export function bootFileOf(answer: BootAnswer): string | undefined {
 }
 
 /** The answer as header fields and options. */
-export function bootFields(answer: BootAnswer, site: BootSite): BootFields {
+export function bootFields(answer: BootOffer, site: BootSite): BootFields {
   switch (answer.kind) {
     case "none":
     case "no-loader": {
@@ -114,7 +114,7 @@ export function bootFields(answer: BootAnswer, site: BootSite): BootFields {
  * where there is nothing to boot: such a server has then nothing to say.
  */
 export function proxyFields(
-  answer: BootAnswer,
+  answer: BootOffer,
   architecture: Architecture,
   site: BootSite,
 ): BootFields | undefined {

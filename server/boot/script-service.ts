@@ -9,12 +9,12 @@ import type { ClusterNode } from "../model/node.ts";
 import type { Templates } from "../template/engine.ts";
 import type { Admission } from "./admission.ts";
 import { type BootPlan, kernelArguments, lacking, planBoot, type RootPlace } from "./boot-plan.ts";
-import { type Asker, ipxeAsker, type ScriptAnswer, scriptView } from "./boot-script.ts";
+import { type Asker, ipxeAsker, type ScriptResponse, scriptView } from "./boot-script.ts";
 import type { BootFile, BootUrls, Dialect, IpFamily } from "./boot-urls.ts";
 import type { Credentials } from "./credentials.ts";
 import { ScriptCache } from "./script-cache.ts";
 
-export type BootDeskParts = {
+export type BootScriptServiceDeps = {
   directory: Directory;
   /** Whose machine has this port, by what else it said of itself when it asked for an address. */
   nodeSeenAt: (mac: Mac) => ClusterNode | undefined;
@@ -45,8 +45,8 @@ const placeholder = "0123456789abcdef".repeat(2) + "00000000";
 const previewNumber = "0".repeat(placeholder.length);
 
 /** Who boots what, whichever protocol asks. */
-export class BootDesk {
-  readonly #parts: BootDeskParts;
+export class BootScriptService {
+  readonly #deps: BootScriptServiceDeps;
   readonly #scripts = new ScriptCache();
   /** What was looked up on the disk in this turn of the event loop: nobody who asked later is answered from it. */
   readonly #images = new Map<string, ImageVersion | undefined>();
@@ -54,34 +54,34 @@ export class BootDesk {
   /** The last image of each reference, kept as the same object for as long as it is the same. */
   readonly #lastImages = new Map<string, ImageVersion>();
 
-  constructor(parts: BootDeskParts) {
-    this.#parts = parts;
+  constructor(deps: BootScriptServiceDeps) {
+    this.#deps = deps;
   }
 
   /** One that waits in its loader asks by its port alone, whatever it was added by meanwhile. */
   #nodeOf(asked: BootIdentity): ClusterNode | undefined {
-    const { directory, nodeSeenAt } = this.#parts;
+    const { directory, nodeSeenAt } = this.#deps;
     const node = nodeOfIdentity(asked, directory);
     const isKnown = node !== undefined || directory.byMac(asked.mac) !== undefined;
     return isKnown ? node : nodeSeenAt(asked.mac);
   }
 
   planOf(node: ClusterNode): BootPlan {
-    return planBoot(node, this.#parts.directory, this.#parts.catalog, this.#parts.image);
+    return planBoot(node, this.#deps.directory, this.#deps.catalog, this.#deps.image);
   }
 
   /** `machine`: whose root image it is that it fetches, where its root is in memory. */
   argumentsOf(machine: BootIdentity, node: ClusterNode, { image, root }: RootedImage): string[] {
-    const { directory, kernelArguments: siteArguments, urls } = this.#parts;
+    const { directory, kernelArguments: siteArguments, urls } = this.#deps;
     // Its system has an IPv4 address, by whatever its firmware has booted.
     const rootArgument =
-      root === "ram" ? `ram:${urls.ipv4.rootImage(machine, image)}` : this.#parts.rootArgument(image);
+      root === "ram" ? `ram:${urls.ipv4.rootImage(machine, image)}` : this.#deps.rootArgument(image);
     return kernelArguments({ node, image, directory, siteArguments, rootArgument });
   }
 
   /** Begins a boot of this machine, if it is its turn, and is its script. */
   beginBoot(asked: BootIdentity, asker: Asker = ipxeAsker): string {
-    const { credentials, record, clock, admission, elapsedMs } = this.#parts;
+    const { credentials, record, clock, admission, elapsedMs } = this.#deps;
     const node = this.#nodeOf(asked);
     if (node === undefined) return this.#tell({ kind: "wait", machine: asked }, asker);
     const machine = identityOf(asked.mac, node);
@@ -106,7 +106,7 @@ export class BootDesk {
 
   /** What a machine is told to do that cannot be served now for want of connections: wait, and ask again. Begins nothing. */
   putOff(asked: BootIdentity, asker: Asker): string {
-    const { admission, elapsedMs } = this.#parts;
+    const { admission, elapsedMs } = this.#deps;
     const node = this.#nodeOf(asked);
     if (node === undefined) return this.#render({ kind: "wait", machine: asked }, asker);
     return this.#busy(asked, node, admission.counts(elapsedMs()).waiting, asker);
@@ -119,7 +119,7 @@ export class BootDesk {
   grubConfig(machine: BootIdentity | undefined, { via, family }: Pick<Asker, "via" | "family">): string {
     const urls = this.#urls(family);
     const scriptPath = urls.grubScript(via, machine);
-    return this.#parts.templates.grub.render("main.grub", { head: urls.base, scriptPath });
+    return this.#deps.templates.grub.render("main.grub", { head: urls.base, scriptPath });
   }
 
   /** What this machine would be told. Begins nothing and takes no turn. */
@@ -142,30 +142,30 @@ export class BootDesk {
 
   /** The node has taken a piece of kernel, initrd, overlay or root. */
   progress(node: ClusterNode): void {
-    this.#parts.admission.progress(node.id, this.#parts.elapsedMs());
+    this.#deps.admission.progress(node.id, this.#deps.elapsedMs());
   }
 
   /** The node begins to take a file. */
   begins(node: ClusterNode, file: BootFile | "image"): void {
-    if (file === "image") this.#parts.admission.enter(node.id, this.#parts.elapsedMs());
+    if (file === "image") this.#deps.admission.enter(node.id, this.#deps.elapsedMs());
     this.progress(node);
-    if (file === "initrd") this.#parts.admission.initrd(node.id, false);
+    if (file === "initrd") this.#deps.admission.initrd(node.id, false);
   }
 
   /** The node has all of a file. With its root in memory its turn lasts until it has that, which is the most it takes. */
   loaded(node: ClusterNode, file: BootFile | "image"): void {
-    if (file === "initrd") this.#parts.admission.initrd(node.id, true);
+    if (file === "initrd") this.#deps.admission.initrd(node.id, true);
     const last = this.planOf(node).root === "ram" ? "image" : "overlay";
-    if (file === last) this.#parts.admission.done(node.id);
+    if (file === last) this.#deps.admission.done(node.id);
   }
 
   /** Machines that load before this one may; undefined when it is not waiting for its turn. */
   placeOf(node: ClusterNode): number | undefined {
-    return this.#parts.admission.placeOf(node.id, this.#parts.elapsedMs());
+    return this.#deps.admission.placeOf(node.id, this.#deps.elapsedMs());
   }
 
   counters(): { loading: number; waiting: number } {
-    return this.#parts.admission.counts(this.#parts.elapsedMs());
+    return this.#deps.admission.counts(this.#deps.elapsedMs());
   }
 
   /** The further back, the longer between two questions: 1,000 machines ask some 100 times a second. */
@@ -181,10 +181,10 @@ export class BootDesk {
       image,
       root,
       nonce,
-    }: Omit<Extract<ScriptAnswer, { kind: "boot" }>, "kind" | "arguments"> & RootedImage,
+    }: Omit<Extract<ScriptResponse, { kind: "boot" }>, "kind" | "arguments"> & RootedImage,
     asker: Asker,
   ): { text: string; bytes: number } {
-    const { directory } = this.#parts;
+    const { directory } = this.#deps;
     const source = {
       node,
       image,
@@ -207,9 +207,9 @@ export class BootDesk {
     );
   }
 
-  #tell(answer: Extract<ScriptAnswer, { kind: "wait" | "no-image" }>, asker: Asker): string {
+  #tell(answer: Extract<ScriptResponse, { kind: "wait" | "no-image" }>, asker: Asker): string {
     const text = this.#render(answer, asker);
-    const { record, clock } = this.#parts;
+    const { record, clock } = this.#deps;
     record({
       kind: "script",
       ...subjectOf(answer.machine.mac, answer.kind === "wait" ? undefined : answer.node),
@@ -220,12 +220,12 @@ export class BootDesk {
     return text;
   }
 
-  #render(answer: ScriptAnswer, asker: Asker): string {
+  #render(answer: ScriptResponse, asker: Asker): string {
     return this.#template(answer.kind, asker.dialect)(scriptView(answer, asker, this.#urls(asker.family)));
   }
 
   #urls(family: IpFamily): BootUrls {
-    const { urls } = this.#parts;
+    const { urls } = this.#deps;
     return urls[family] ?? urls.ipv4;
   }
 
@@ -237,23 +237,23 @@ export class BootDesk {
       }
       return this.#images.get(reference);
     };
-    return planBoot(node, this.#parts.directory, { find }, this.#parts.image);
+    return planBoot(node, this.#deps.directory, { find }, this.#deps.image);
   }
 
   #sameImage(reference: string): ImageVersion | undefined {
-    const found = this.#parts.catalog.find(reference);
+    const found = this.#deps.catalog.find(reference);
     const last = this.#lastImages.get(reference);
     if (found === undefined) this.#lastImages.delete(reference);
     else if (!isDeepStrictEqual(found, last)) this.#lastImages.set(reference, found);
     return this.#lastImages.get(reference);
   }
 
-  #template(kind: ScriptAnswer["kind"], dialect: Dialect): (view: object) => string {
+  #template(kind: ScriptResponse["kind"], dialect: Dialect): (view: object) => string {
     const name = `${kind}.${dialect}`;
     let run = this.#templates.get(name);
     if (run === undefined) {
       this.#forgetNextTurn();
-      run = this.#parts.templates[dialect].compiled(name);
+      run = this.#deps.templates[dialect].compiled(name);
       this.#templates.set(name, run);
     }
     return run;

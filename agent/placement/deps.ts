@@ -1,6 +1,6 @@
 import type { KnownLoad } from "../../common/contract.ts";
 import type { NodeView } from "./choose.ts";
-import type { Answer, JobAsk, RunningJob } from "./reserve.ts";
+import type { Reply, JobAsk, RunningJob } from "./reserve.ts";
 
 /** What the head says of a member, as far as placement needs it. */
 export type PlacementMember = Pick<
@@ -11,7 +11,7 @@ export type PlacementMember = Pick<
   evicts?: boolean;
 };
 
-export type PlacementParts = {
+export type PlacementDeps = {
   own: number;
   members: () => readonly PlacementMember[];
   member: (id: number) => PlacementMember | undefined;
@@ -20,7 +20,7 @@ export type PlacementParts = {
   /** The loads of so many others, drawn by lot from all that are known. */
   some: (count: number, nowMs: number) => readonly KnownLoad[];
   /** Rejects when the node cannot be reached or does not answer in time. */
-  ask: (member: number, ask: JobAsk) => Promise<Answer>;
+  ask: (member: number, ask: JobAsk) => Promise<Reply>;
   release: (member: number, reservation: number) => void;
   knowsUser: (uid: number) => boolean;
   nowMs: () => number;
@@ -45,7 +45,7 @@ export type PlaceOptions = {
 };
 
 /** What gossip takes of placement. */
-export type OwnJobsTold = {
+export type LocalJobsReport = {
   jobsGuest: number;
   jobsOwn: number;
   freeSlots: number;

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { foldNames } from "../../common/fold-names.ts";
 import { AppError } from "../lib/errors.ts";
 import { mapInSteps, type Steps } from "../lib/steps.ts";
-import type { PlanAnswer, PlannedChange } from "../model/plan-answers.ts";
+import type { PlanResponse, PlannedChange } from "../model/plan-responses.ts";
 import type { Directory } from "../model/directory.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
 import { inherited } from "../model/inherited.ts";
@@ -17,11 +17,11 @@ export function planHash(newest: number, text: string): string {
 }
 
 /** What people and programs are shown of a target. */
-export function* planAnswer(
+export function* planResponse(
   target: Target,
   directory: Directory,
   { hash, isUp }: { hash: string; isUp: (node: ClusterNode) => boolean },
-): Steps<PlanAnswer> {
+): Steps<PlanResponse> {
   const { added, updated, removed, savedGroups, removedGroups, secret } = target;
   const groups = [
     ...savedGroups.map(({ before, after }) => diffGroup(before, after, secret)),
@@ -49,7 +49,7 @@ function* rebootsOf(
   { directory, secret }: Target,
   former: Directory,
   isUp: (node: ClusterNode) => boolean,
-): Steps<PlanAnswer["reboots"]> {
+): Steps<PlanResponse["reboots"]> {
   const reboots = yield* mapInSteps(directory.nodes(), (after) => {
     const before = former.byId(after.id);
     if (before === undefined) return [];
@@ -84,7 +84,10 @@ function bootValues(node: ClusterNode, directory: Directory, secret: ReadonlySet
 }
 
 /** Nodes that a target touches: those whose files have to be rendered to know that they can be. */
-export function touchedNodes({ added, updated, directory }: Target, { reboots }: PlanAnswer): ClusterNode[] {
+export function touchedNodes(
+  { added, updated, directory }: Target,
+  { reboots }: PlanResponse,
+): ClusterNode[] {
   const names = new Set([
     ...added.map(({ name }) => name),
     ...updated.map(({ after }) => after.name),
@@ -94,13 +97,13 @@ export function touchedNodes({ added, updated, directory }: Target, { reboots }:
 }
 
 /** True where carrying it out would change nothing. */
-export function isEmptyPlan({ groups, nodes }: PlanAnswer): boolean {
+export function isEmptyPlan({ groups, nodes }: PlanResponse): boolean {
   return groups.length === 0 && nodes.length === 0;
 }
 
 /** @throws AppError("conflict") when the plan is another than was looked at, or nodes that are up would go. */
 export function checkPlan(
-  answer: PlanAnswer,
+  answer: PlanResponse,
   { plan, force, dryRun }: { plan?: string; force?: boolean; dryRun?: boolean },
 ): void {
   if (plan !== undefined && plan !== answer.hash) {
@@ -115,7 +118,7 @@ export function checkPlan(
 }
 
 /** One line a value, for people: `n001: settings.bonds.bond0.mode "active-backup" -> "802.3ad"`. */
-export function linesOf({ groups, nodes }: Pick<PlanAnswer, "groups" | "nodes">): string[] {
+export function linesOf({ groups, nodes }: Pick<PlanResponse, "groups" | "nodes">): string[] {
   const told =
     (kind: string) =>
     (each: PlannedChange): string[] => {

@@ -7,7 +7,7 @@ import { readState } from "./state.ts";
 
 /**
  * EDK2 tries each boot option once and then waits for somebody at the keyboard, where a rack's machine would be set to
- * try for ever. This process of the lab, started as `node minder.ts NAME`, presses the reset button then.
+ * try for ever. This process of the lab, started as `node watchdog.ts NAME`, presses the reset button then.
  */
 const givenUp = /(?:Shell>|Press any key to enter the Boot Manager Menu\.)\s*$/;
 

@@ -3,7 +3,7 @@ import type { ErrorDetail, ValidationError } from "../lib/errors.ts";
 import type { LoaderKind } from "./arch.ts";
 import type { BootEvent } from "./boot-event.ts";
 import type { ImageUsers, ImageVersion } from "./image.ts";
-import type { NodeJobsAnswer } from "./job-rules.ts";
+import type { NodeJobsResponse } from "./job-rules.ts";
 import type { DiscoveredMachine, Group, Lease } from "./node.ts";
 import type { Phase } from "./phase.ts";
 import type { Settings } from "./settings/settings.ts";
@@ -12,7 +12,7 @@ import type { Settings } from "./settings/settings.ts";
 // timestamps count from 1970.
 
 /** The body of every error response. Its HTTP status follows from `code` (lib/errors.ts). */
-export type ProblemAnswer = {
+export type ProblemResponse = {
   code: string;
   message: string;
   faults: readonly ErrorDetail[];
@@ -22,32 +22,32 @@ export type ProblemAnswer = {
 };
 
 /** A copy of the database, secrets included, in the state directory. Whoever asked for it takes it away. */
-export type SnapshotAnswer = { file: string };
+export type SnapshotResponse = { file: string };
 
-export type NodesAnswer = { nodes: readonly NodeAnswer[] };
-export type OriginsAnswer = { nodes: readonly NodeOriginsAnswer[] };
-export type NodeOriginsAnswer = { name: string; values: readonly OriginAnswer[] };
-export type GroupsAnswer = { groups: readonly GroupAnswer[] };
+export type NodesResponse = { nodes: readonly NodeResponse[] };
+export type OriginsResponse = { nodes: readonly NodeOriginsResponse[] };
+export type NodeOriginsResponse = { name: string; values: readonly OriginResponse[] };
+export type GroupsResponse = { groups: readonly GroupResponse[] };
 /** What is set and does not fit the configuration of today. */
-export type CheckAnswer = { faults: readonly ErrorDetail[] };
-export type LeasesAnswer = { leases: readonly LeaseAnswer[] };
-export type DiscoveredAnswer = { machines: readonly DiscoveredAnswerMachine[] };
-export type ImagesAnswer = { images: readonly ImageAnswer[] };
-export type ImageAnswer = ImageVersion & { users: ImageUsers };
-export type EventsAnswer = { events: readonly EventAnswer[] };
+export type CheckResponse = { faults: readonly ErrorDetail[] };
+export type LeasesResponse = { leases: readonly LeaseResponse[] };
+export type DiscoveredResponse = { machines: readonly DiscoveredMachineResponse[] };
+export type ImagesResponse = { images: readonly ImageResponse[] };
+export type ImageResponse = ImageVersion & { users: ImageUsers };
+export type EventsResponse = { events: readonly EventResponse[] };
 
 /** A DHCP option in text form; `name` is the number where it has none. */
-export type OptionAnswer = { code: number; name: string; value: string };
+export type OptionResponse = { code: number; name: string; value: string };
 
-export type GroupAnswer = Omit<Group, "options"> & { options: readonly OptionAnswer[] };
+export type GroupResponse = Omit<Group, "options"> & { options: readonly OptionResponse[] };
 
 /** A value that holds for a node: `text` is its text form, `from` who says so: `node`, `group compute > rack1`, `network 10.0.2.0/24`, `site`. */
-export type OriginAnswer = { place: string; value: unknown; text: string; from: string };
+export type OriginResponse = { place: string; value: unknown; text: string; from: string };
 
 /** `relayPort` has the form `REMOTE/CIRCUIT`. */
-export type DiscoveredAnswerMachine = Omit<DiscoveredMachine, "relayPort"> & { relayPort?: string };
+export type DiscoveredMachineResponse = Omit<DiscoveredMachine, "relayPort"> & { relayPort?: string };
 
-export type NodeAnswer = {
+export type NodeResponse = {
   name: string;
   macs: readonly string[];
   uuid?: string;
@@ -69,7 +69,7 @@ export type NodeAnswer = {
   loaderFrom: string;
   kernelArguments: readonly string[];
   /** Of its own. */
-  options: readonly OptionAnswer[];
+  options: readonly OptionResponse[];
   /** Of its own, without what is in secret files; absent: none. */
   settings?: Settings;
   phase: Phase;
@@ -78,7 +78,7 @@ export type NodeAnswer = {
   hardware?: Hardware;
   load?: Load;
   /** Of a node that is up and has some. */
-  bonds?: readonly BondAnswer[];
+  bonds?: readonly BondResponse[];
   /** Of a node that is up: described ports that the machine has not. */
   missingPorts?: readonly string[];
   /** Where disks are described, as last heard. */
@@ -86,18 +86,18 @@ export type NodeAnswer = {
   /** What its next boot wipes: serial numbers or paths. */
   toBeWiped?: readonly string[];
   /** Others' jobs on it: what it is told, and what it runs. */
-  jobs: NodeJobsAnswer;
+  jobs: NodeJobsResponse;
   sshHostKey: string;
   machineId: string;
   addedAtMs: number;
 };
 
 /** `trouble`: what is wrong with it, in words. */
-export type BondAnswer = BondReport & { trouble?: string };
+export type BondResponse = BondReport & { trouble?: string };
 
 /** What lists show: of 100,000 nodes all there is to know is 200 MB. */
-export type BriefNodeAnswer = Pick<
-  NodeAnswer,
+export type BriefNodeResponse = Pick<
+  NodeResponse,
   "name" | "macs" | "ip" | "groups" | "effectiveImage" | "phase" | "lastHeartbeatMs"
 > & {
   /** What is wrong with its disks, or `ok`; absent where none are described. */
@@ -122,7 +122,7 @@ export type RemoveImageRequest = { reference: string; dryRun?: boolean };
 export type CollectImagesRequest = { name?: string; keep?: number; dryRun?: boolean };
 
 /** What was done to the image store, or would be. */
-export type ImageChangeAnswer = {
+export type ImageChangeResponse = {
   dryRun: boolean;
   /** One line each, for people. */
   lines: readonly string[];
@@ -132,7 +132,7 @@ export type ImageChangeAnswer = {
   freedBytes: number;
 };
 
-export type LeaseAnswer = Omit<Lease, "knownBy"> & {
+export type LeaseResponse = Omit<Lease, "knownBy"> & {
   /** The inventory's name for it. */
   node?: string;
   /** `reserved`: a node's own address; `pool`: dynamic. */
@@ -141,9 +141,9 @@ export type LeaseAnswer = Omit<Lease, "knownBy"> & {
 };
 
 /** A boot event with the number of its boot, and the node when it is one's. */
-export type EventAnswer = BootEvent & { sequence: number; node?: string; boot: number; text: string };
+export type EventResponse = BootEvent & { sequence: number; node?: string; boot: number; text: string };
 
-export type StatusAnswer = {
+export type StatusResponse = {
   version: string;
   /** False when the command answered from the store because no head runs. */
   running: boolean;
@@ -189,7 +189,7 @@ export type PartStatus = {
   counters: Readonly<Record<string, number>>;
 };
 
-export type WhyAnswer = {
+export type WhyResponse = {
   /** What was asked for: a node's name or a MAC. */
   subject: string;
   phase: Phase;
@@ -216,7 +216,7 @@ export type WhyStep = {
 };
 
 /** Everything a node receives when it boots. */
-export type RenderAnswer = {
+export type RenderResponse = {
   node: string;
   image: string;
   /** `10.0.2.0/24 on rack2`; absent where the node's address is of none. */

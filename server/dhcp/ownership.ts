@@ -18,7 +18,7 @@ export type Context = {
 };
 
 /** What an address is to this client: its own, nobody's, or none of its business. */
-export type Standing = "own" | "free" | "taken";
+export type Ownership = "own" | "free" | "taken";
 
 /** A REQUEST must name an address; the npm package `dhcp` does not, and can only mean the one it was offered. */
 export function offeredAddress(context: Context): Ipv4 | undefined {
@@ -26,12 +26,12 @@ export function offeredAddress(context: Context): Ipv4 | undefined {
 }
 
 /** Whether this client may have the address. */
-export function standing(ip: Ipv4, context: Context): Standing {
+export function ownership(ip: Ipv4, context: Context): Ownership {
   if (context.node !== undefined) return ip === context.node.ip ? "own" : "taken";
-  return poolStanding(ip, context);
+  return poolOwnership(ip, context);
 }
 
-function poolStanding(ip: Ipv4, context: Context): Standing {
+function poolOwnership(ip: Ipv4, context: Context): Ownership {
   const { request, view, nowMs, link } = context;
   const network = networkOf(ip, link);
   if (network === undefined || poolOf(ip, network) === undefined || !mayUse(ip, context)) return "taken";
@@ -54,7 +54,7 @@ function mayUse(ip: Ipv4, { link, view: { directory, site } }: Pick<Context, "li
 export function chooseAddress(context: Context): Ipv4 | undefined {
   const { request, view, nowMs, link } = context;
   for (const ip of [lastAddress(context), request.requestedIp]) {
-    if (ip !== undefined && poolStanding(ip, context) !== "taken") return ip;
+    if (ip !== undefined && poolOwnership(ip, context) !== "taken") return ip;
   }
   for (const network of link) {
     const free = view.leases.freeAddress(network, nowMs, (ip) => mayUse(ip, context));

@@ -3,10 +3,16 @@ import type { LoaderKind } from "../model/arch.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { secretFiles, withoutSecrets } from "../model/settings/hidden.ts";
 import type { Inherited } from "../model/inherited.ts";
-import { jobsWord, type NodeJobsAnswer } from "../model/job-rules.ts";
+import { jobsWord, type NodeJobsResponse } from "../model/job-rules.ts";
 import type { Lineage } from "../model/lineage.ts";
 import { optionNameAndText } from "../dhcp/option-text.ts";
-import type { BondAnswer, BriefNodeAnswer, GroupAnswer, NodeAnswer, OptionAnswer } from "../model/answers.ts";
+import type {
+  BondResponse,
+  BriefNodeResponse,
+  GroupResponse,
+  NodeResponse,
+  OptionResponse,
+} from "../model/responses.ts";
 import type { NodeState } from "../model/boot-record.ts";
 import type { Directory } from "../model/directory.ts";
 import { clientIdText, relayPortText } from "../model/machine-identity.ts";
@@ -24,17 +30,17 @@ export type NodeFacts = {
   missingPorts: readonly string[];
   storage?: StorageReport | undefined;
   toBeWiped?: readonly string[] | undefined;
-  jobs: NodeJobsAnswer;
+  jobs: NodeJobsResponse;
   plan: { reference: string; from: string; image?: ImageVersion };
   loader: Inherited<LoaderKind>;
   lineage: Lineage;
 };
 
 /** A node as the API shows it: no secret of it is in here. */
-export function nodeAnswer(
+export function nodeResponse(
   node: ClusterNode,
   { state, load, hardware, bonds, missingPorts, storage, toBeWiped, jobs, plan, loader, lineage }: NodeFacts,
-): NodeAnswer {
+): NodeResponse {
   return {
     name: node.name,
     macs: node.macs,
@@ -50,7 +56,7 @@ export function nodeAnswer(
     effectiveLoader: loader.value,
     loaderFrom: loader.from,
     kernelArguments: node.kernelArguments,
-    options: optionAnswers(node.options),
+    options: optionResponses(node.options),
     ...shownSettings(node.settings, lineage),
     phase: state.phase,
     ...(state.phase === "new" ? {} : { phaseSinceMs: state.phaseSinceMs }),
@@ -59,7 +65,7 @@ export function nodeAnswer(
     ...(storage === undefined ? {} : { storage }),
     ...(toBeWiped === undefined ? {} : { toBeWiped }),
     ...(load === undefined || state.phase !== "up" ? {} : { load }),
-    ...(bonds.length === 0 ? {} : { bonds: bonds.map(bondAnswer) }),
+    ...(bonds.length === 0 ? {} : { bonds: bonds.map(bondResponse) }),
     ...(missingPorts.length === 0 ? {} : { missingPorts }),
     jobs,
     sshHostKey: node.sshPublicKey.trim(),
@@ -68,14 +74,14 @@ export function nodeAnswer(
   };
 }
 
-function bondAnswer(bond: BondReport): BondAnswer {
+function bondResponse(bond: BondReport): BondResponse {
   const trouble = bondTrouble(bond);
   return { ...bond, ...(trouble === undefined ? {} : { trouble }) };
 }
 
-export function briefNodeAnswer(node: NodeAnswer): BriefNodeAnswer {
+export function briefNodeResponse(node: NodeResponse): BriefNodeResponse {
   const { name, macs, ip, groups, effectiveImage, phase, lastHeartbeatMs, hardware } = node;
-  const brief: BriefNodeAnswer = { name, macs, ip, groups, effectiveImage, phase };
+  const brief: BriefNodeResponse = { name, macs, ip, groups, effectiveImage, phase };
   if (node.storage !== undefined) brief.storage = storageWord(node.storage);
   if (lastHeartbeatMs !== undefined) brief.lastHeartbeatMs = lastHeartbeatMs;
   if (hardware !== undefined) {
@@ -93,11 +99,11 @@ export function briefNodeAnswer(node: NodeAnswer): BriefNodeAnswer {
   return brief;
 }
 
-export function groupAnswer(
+export function groupResponse(
   { options, settings, ...group }: Group,
   lineage: Directory["lineage"],
-): GroupAnswer {
-  return { ...group, options: optionAnswers(options), ...shownSettings(settings, lineage([group.name])) };
+): GroupResponse {
+  return { ...group, options: optionResponses(options), ...shownSettings(settings, lineage([group.name])) };
 }
 
 /** No secret of them is in here. */
@@ -105,6 +111,6 @@ function shownSettings(settings: Settings | undefined, lineage: Lineage): { sett
   return settings === undefined ? {} : { settings: withoutSecrets(settings, secretFiles(settings, lineage)) };
 }
 
-function optionAnswers(options: readonly DhcpOption[] = []): OptionAnswer[] {
+function optionResponses(options: readonly DhcpOption[] = []): OptionResponse[] {
   return options.map((option) => ({ code: option.code, ...optionNameAndText(option) }));
 }

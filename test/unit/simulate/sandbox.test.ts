@@ -7,8 +7,8 @@ import { renderConfigFile } from "../../../server/config/template.ts";
 import { createImageCatalog } from "../../../server/image/versions.ts";
 import { parseSubnet, subnetContains, parseIpv4 } from "../../../server/lib/ipv4.ts";
 import { writeSyntheticImage } from "../../../server/simulate/synthetic-image.ts";
-import { inventedConfig, twinOfConfig } from "../../../server/simulate/twin-config.ts";
-import { networkCommands } from "../../../server/simulate/twin-network.ts";
+import { inventedConfig, sandboxConfig } from "../../../server/simulate/sandbox-config.ts";
+import { networkCommands } from "../../../server/simulate/sandbox-network.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
 const places = {
@@ -28,7 +28,7 @@ const ours = renderConfigFile({
 
 test("a twin's configuration is the head's but for its places, the NFS server and the agent", () => {
   const head = parseConfig(ours, "head.yaml");
-  const twin = parseConfig(twinOfConfig(ours, places), "twin.yaml");
+  const twin = parseConfig(sandboxConfig(ours, places), "twin.yaml");
   const cluster = { ...head.cluster, agent: false };
   assert.deepEqual(twin, { ...head, ...places, nfs: { backend: "none" }, cluster, file: "twin.yaml" });
 });

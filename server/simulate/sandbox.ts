@@ -12,21 +12,21 @@ import type { Config } from "../config/config.ts";
 import { parseConfig } from "../config/load.ts";
 import { AppError } from "../lib/errors.ts";
 import { imageNameOf } from "../model/image-reference.ts";
-import type { StatusAnswer } from "../model/answers.ts";
+import type { StatusResponse } from "../model/responses.ts";
 import { onWireOf } from "../model/network.ts";
 import type { ImageCatalog } from "../model/image.ts";
 import { headFailure, startHead, waitForHead } from "../system/head-process.ts";
 import { namespaceExists, processesIn, removeNamespace } from "../system/namespace.ts";
 import { endProcesses, identify, isRunning, type ProcessIdentity, run } from "../system/processes.ts";
 import { defaultFileBytes, writeSyntheticImage, writeSyntheticLoaders } from "./synthetic-image.ts";
-import { inventedConfig, type TwinPlaces, twinOfConfig } from "./twin-config.ts";
-import { networkCommands } from "./twin-network.ts";
+import { inventedConfig, type SandboxPaths, sandboxConfig } from "./sandbox-config.ts";
+import { networkCommands } from "./sandbox-network.ts";
 
 /**
  * A second head, in network namespaces of its own, that machines can be walked against without a trace on the first: the
  * same program and configuration, its own database.
  */
-export type Twin = {
+export type Sandbox = {
   config: Config;
   /** Of its API. */
   socket: string;
@@ -37,14 +37,14 @@ export type Twin = {
   notes: readonly string[];
 };
 
-export type TwinOptions = {
+export type SandboxOptions = {
   signal: AbortSignal;
   /** The head's own; undefined where this machine has none. */
   config: Config | undefined;
   store:
     | { kind: "snapshot"; take: () => Promise<string> }
     | { kind: "empty"; findImage: (store: string) => ImageCatalog["find"]; fileBytes?: number };
-  status: (socket: string) => Promise<StatusAnswer>;
+  status: (socket: string) => Promise<StatusResponse>;
 };
 
 const prefix = "provision-simulate-";
@@ -64,8 +64,8 @@ function placeOf(config: Config | undefined): string {
   return path.dirname(config?.stateDirectory ?? "/var/lib/provision");
 }
 
-/** Makes the twin and waits until it serves. Whatever comes of it, removeTwin takes all of it away. */
-export async function makeTwin(options: TwinOptions): Promise<Twin> {
+/** Makes the twin and waits until it serves. Whatever comes of it, removeSandbox takes all of it away. */
+export async function createSandbox(options: SandboxOptions): Promise<Sandbox> {
   const { config, signal } = options;
   await removeRemains(config);
   const paths = pathsOf(process.pid, config);
@@ -93,7 +93,7 @@ export async function makeTwin(options: TwinOptions): Promise<Twin> {
 }
 
 /** @throws AppError with the end of its log when the twin's head has ended */
-export function checkAlive(twin: Twin): void {
+export function checkAlive(twin: Sandbox): void {
   if (isRunning(twin.process)) return;
   throw headFailure(
     { log: path.join(path.dirname(twin.config.file), "head.log") },
@@ -103,7 +103,7 @@ export function checkAlive(twin: Twin): void {
 
 /** Configuration and database. */
 async function prepareStore(
-  { config, store }: TwinOptions,
+  { config, store }: SandboxOptions,
   { directory }: Paths,
 ): Promise<{ text: string; notes: string[] }> {
   const stateDirectory = path.join(directory, "state");
@@ -128,16 +128,16 @@ async function prepareStore(
     const snapshot = await store.take();
     copyFileSync(snapshot, path.join(stateDirectory, "provision.db"));
     rmSync(snapshot);
-    return { text: twinOfConfig(readFileSync(config.file, "utf8"), places), notes: [] };
+    return { text: sandboxConfig(readFileSync(config.file, "utf8"), places), notes: [] };
   }
   return inventedStore(config, store, directory, places);
 }
 
 function inventedStore(
   config: Config | undefined,
-  store: TwinOptions["store"] & { kind: "empty" },
+  store: SandboxOptions["store"] & { kind: "empty" },
   directory: string,
-  places: TwinPlaces,
+  places: SandboxPaths,
 ): { text: string; notes: string[] } {
   const notes: string[] = [];
   let image = config?.image ?? "debian-13";
@@ -171,7 +171,7 @@ function inventedStore(
 }
 
 /** Ends and removes all that a twin of this process consists of, from whatever there is of it. */
-export async function removeTwin(config: Config | undefined): Promise<void> {
+export async function removeSandbox(config: Config | undefined): Promise<void> {
   await remove(pathsOf(process.pid, config));
 }
 

@@ -2,7 +2,7 @@ import { parseDocument } from "yaml";
 import { renderConfigFile } from "../config/template.ts";
 
 /** Where a twin has what is its own. */
-export type TwinPlaces = { stateDirectory: string; socket: string };
+export type SandboxPaths = { stateDirectory: string; socket: string };
 
 /** The network of machines that are made up: room for 60,000, and not the rack's. */
 export const inventedNetwork = {
@@ -17,7 +17,7 @@ export const inventedFirst = { ip: "10.77.1.1+", mac: "52:54:00:77:00:00+" } as 
 export const inventedLimit = 60_000;
 
 /** The head's own configuration with nothing changed but what must be: the twin's places, no NFS server, and no agent. */
-export function twinOfConfig(text: string, places: TwinPlaces): string {
+export function sandboxConfig(text: string, places: SandboxPaths): string {
   const document = parseDocument(text);
   for (const [key, value] of Object.entries(places)) document.set(key, value);
   document.set("nfs", { backend: "none" });
@@ -31,7 +31,7 @@ const networkSettings = ["router", "dns", "networks", "dhcp"];
 /** A configuration for machines that are made up: the head's own, if there is one, in all that is not the network's. */
 export function inventedConfig(
   text: string | undefined,
-  places: TwinPlaces & {
+  places: SandboxPaths & {
     sharedDirectory: string;
     imageStore: string;
     loaderDirectory: string;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
-import { HeardOrder, longestListenedMs } from "../../../server/tracker/heard-order.ts";
+import { HeardOrder, longestListenedMs } from "../../../server/tracker/last-seen.ts";
 
 const step = fc.oneof(
   { weight: 6, arbitrary: fc.record({ kind: fc.constant("hear"), node: fc.integer({ min: 1, max: 8 }) }) },

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { type AppError, errorLocation } from "../../../server/lib/errors.ts";
-import { ownFiles } from "../../../server/nodeconfig/own-files.ts";
+import { ownFiles } from "../../../server/nodeconfig/custom-files.ts";
 import type { NodeView } from "../../../server/nodeconfig/view.ts";
 import { createTemplates } from "../../../server/template/engine.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";

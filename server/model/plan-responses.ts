@@ -1,7 +1,7 @@
 /** What the API takes and gives about the whole inventory; its paths are in api/routes.ts. */
 
 /** The whole inventory as a cluster file. */
-export type ClusterAnswer = { text: string };
+export type ClusterResponse = { text: string };
 
 /** `file` is what faults call the text. */
 export type PlanRequest = { text: string; file: string };
@@ -27,7 +27,7 @@ export type PlannedChange = {
   values: readonly ValueChange[];
 };
 
-export type PlanAnswer = {
+export type PlanResponse = {
   hash: string;
   groups: readonly PlannedChange[];
   nodes: readonly PlannedChange[];
@@ -40,9 +40,9 @@ export type PlanAnswer = {
   number?: number;
 };
 
-export type HistoryAnswer = { changes: readonly HistoryEntryAnswer[] };
+export type HistoryResponse = { changes: readonly HistoryEntryResponse[] };
 
-export type HistoryEntryAnswer = {
+export type HistoryEntryResponse = {
   number: number;
   atMs: number;
   user: string;
