@@ -4,6 +4,7 @@ import { test } from "node:test";
 import type { SimulationReport } from "../../server/simulate/report.ts";
 import { headWithNodes } from "../support/head-with-nodes.ts";
 
+// The simulated firmware has real time-outs, so this test fails on a heavily overloaded machine.
 test("a thousand machines that are switched on at once, and none waits for its turn: nobody is lost", async (t) => {
   const head = await headWithNodes(t);
   appendFileSync(head.config, "boot:\n  concurrent: 1000\n");
