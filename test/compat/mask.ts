@@ -6,6 +6,7 @@ import { isObject, type Json, type Step } from "./fixtures.ts";
 const unstableFields = new Set(
   [
     ["message", "lines", "summary", "detail", "text", "findings", "tryNext", "trouble", "bootScript"],
+    ["why", "notes", "notOnRecord"],
     ["pid", "degraded", "loaders", "hash", "provision-members"],
   ].flat(),
 );
@@ -52,7 +53,7 @@ export function createMask(steps: readonly Step[], savedAtMs: number) {
         });
       return Object.fromEntries(entries) as Json;
     }
-    return value !== other || (shapeOnly && path.startsWith(".json")) ? placeholderOf(value) : value;
+    return value !== other || (shapeOnly && /^\.(?:json|yaml)/.test(path)) ? placeholderOf(value) : value;
   };
 
   return (step: Step, first: Json, second: Json): Json => mask(first, second, "", step.shapeOnly === true);

@@ -28,7 +28,7 @@ for (const release of readReleases()) {
     for (const [name, steps] of recorded) {
       await context.test(`${name} (${steps.length} steps)`, () => {
         const failures = steps.flatMap(({ step, expected }, index) => {
-          const actual = results[name]?.[index];
+          const actual = results[name]?.[index] ?? { error: "was not run" };
           const { error, stderr } = (isObject(actual) ? actual : {}) as { error?: string; stderr?: string };
           const found = error === undefined ? differences(expected, actual, known(step)) : [error];
           if (found.length === 0) return [];

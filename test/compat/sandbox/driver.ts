@@ -6,7 +6,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as delay } from "node:timers/promises";
 import { parse } from "yaml";
 import { listCommands, listConfigurationKeys } from "../describe-interface.ts";
-import { type Action, type Interface, type Json, setupSuite, type Step } from "../fixtures.ts";
+import { type Action, type Interface, isObject, type Json, setupSuite, type Step } from "../fixtures.ts";
 import { clockStartingAt, realNow } from "./clock.ts";
 import { exchange } from "./dhcp.ts";
 import { boot, readResponse, sendAsNode, sendToSocket } from "./http.ts";
@@ -160,7 +160,12 @@ for (const [name, steps] of Object.entries(job.suites)) {
   variables = isSetup ? {} : { ...outcome.state.variables };
   process.env["COMPAT_CLOCK"] = clockStartingAt(outcome.state.savedAtMs + 1000);
   const results: Json[] = [];
-  for (const step of steps) results.push(await runStep(step));
+  for (const step of steps) {
+    const result = await runStep(step);
+    results.push(result);
+    // Without a head, each remaining step would only wait for its timeout.
+    if (step.kind === "start" && isObject(result) && "error" in result) break;
+  }
   outcome.results[name] = results;
   await stopHead();
   if (isSetup && job.state === undefined) {

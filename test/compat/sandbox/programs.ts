@@ -1,5 +1,5 @@
 /** Runs the CLI, the other programs and the head of a checkout. */
-import { execa, type ResultPromise } from "execa";
+import { execa } from "execa";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
@@ -24,7 +24,9 @@ export async function runCli(checkout: string, argv: readonly string[]): Promise
   process.argv = [process.execPath, main, ...argv];
   try {
     runs += 1;
-    await import(`${pathToFileURL(main).href}?run=${runs}`);
+    const timeout = delay(60_000, "timeout", { ref: false });
+    const result: unknown = await Promise.race([import(`${pathToFileURL(main).href}?run=${runs}`), timeout]);
+    if (result === "timeout") throw new Error("the command did not finish");
     return { exit: Number(process.exitCode ?? 0), ...captured };
   } finally {
     process.exitCode = 0;
@@ -55,7 +57,7 @@ export async function runProgram(
   return { exit: exitCode ?? -1, stdout, stderr };
 }
 
-let head: ResultPromise | undefined;
+let head: (Promise<{ exitCode?: number }> & { kill: (signal: "SIGTERM") => boolean }) | undefined;
 
 /** Starts the head and waits until all its services have started. */
 export async function startHead(checkout: string, argv: readonly string[]): Promise<void> {
@@ -71,7 +73,7 @@ export async function startHead(checkout: string, argv: readonly string[]): Prom
     stdin: "ignore",
     env: { NODE_OPTIONS: [process.env["NODE_OPTIONS"], ...imports].join(" ") },
   });
-  head = child as ResultPromise;
+  head = child;
   let log: string | undefined;
   void child.then(({ all }) => (log = all));
   for (let attempt = 0; attempt < 1200; attempt += 1) {

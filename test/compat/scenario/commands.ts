@@ -1,7 +1,15 @@
 /** Every command that inventory.ts does not cover and that runs without QEMU or an image build. */
 import type { Step } from "../fixtures.ts";
 import { root } from "../sandbox/layout.ts";
-import { authorizedKey, clusterFile, configuration, credential, shortReport, versions } from "./setup.ts";
+import {
+  authorizedKey,
+  clusterFile,
+  configuration,
+  credential,
+  disableAgent,
+  shortReport,
+  versions,
+} from "./setup.ts";
 import { change, cli, exec, fails, node, read, rejected, shapeOnly, start, stop, write } from "./steps.ts";
 
 export const invalidClusterFile = `version: 1
@@ -246,6 +254,7 @@ const cluster: Step[] = [
 
 export const commands: Step[] = [
   ...withoutHead,
+  disableAgent,
   start(),
   ...reading,
   ...jobRules,

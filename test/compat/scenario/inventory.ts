@@ -1,6 +1,6 @@
 /** The forms and the errors of node and group changes. Each case runs through the CLI and through the socket. */
 import type { Json, Step } from "../fixtures.ts";
-import { pxeOptions, versions } from "./setup.ts";
+import { disableAgent, pxeOptions, versions } from "./setup.ts";
 import { api, change, cli, rejected, start } from "./steps.ts";
 
 const uuid = (number: number): string => `4c4c4544-0000-1000-8000-00000000010${number}`;
@@ -253,6 +253,7 @@ function requestOf([command = "", subject = "", ...words]: readonly string[]): S
 const discovery: Step = { kind: "dhcp", mac: "52:54:00:ff:00:09", options: pxeOptions };
 
 export const inventoryByCli: Step[] = [
+  disableAgent,
   start(),
   discovery,
   ...cases.map((line) => (line.startsWith("!") ? rejected : change)(cli(`${line.replace(/^!/, "")} --json`))),
@@ -266,6 +267,7 @@ export const inventoryByCli: Step[] = [
 ];
 
 export const inventoryBySocket: Step[] = [
+  disableAgent,
   start(),
   discovery,
   ...cases.map((line) => {

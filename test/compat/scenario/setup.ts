@@ -50,6 +50,9 @@ cluster: { users: 2000-3000, rootJobs: true, agent: true }
 ports: { dhcp: 67, bootServer: 4012, tftp: 6969, http: ${httpPort}, nfs: 2050 }
 `;
 
+/** Saves the agent's start in suites that do not use it. */
+export const disableAgent = write({ "provision.yaml": configuration.replace("agent: true", "agent: false") });
+
 /** Uses every template variable. */
 const template = `node {{node.name}} {{node.ip}} {{#each node.macs}}{{this}} {{/each}}{{#each node.groups}}{{this}} {{/each}}
 head {{head.name}} {{head.address}} {{head.url}}

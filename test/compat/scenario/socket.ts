@@ -1,12 +1,13 @@
 /** The socket routes that inventory.ts and stored-state.ts do not cover, and the errors of all routes. */
 import type { Step } from "../fixtures.ts";
 import { conflictingClusterFile, invalidClusterFile, smallClusterFile } from "./commands.ts";
-import { credential, versions } from "./setup.ts";
+import { credential, disableAgent, versions } from "./setup.ts";
 import { api, change, fails, node, rejected, shapeOnly, start } from "./steps.ts";
 
 const small = { text: smallClusterFile, file: "small.yaml" };
 
 export const socket: Step[] = [
+  disableAgent,
   start(),
   api("GET /api/nodes?brief=1"),
   api("GET /api/nodes?range=n003,remote"),

@@ -2,9 +2,34 @@
 import type { Step } from "../fixtures.ts";
 import { root } from "../sandbox/layout.ts";
 import { configuration } from "./setup.ts";
-import { cli, exec, fails, shapeOnly, start, write } from "./steps.ts";
+import { cli, exec, fails, read, shapeOnly, start, write } from "./steps.ts";
 
 const text = { output: "text" } as const;
+
+const member = (id: number) => ({
+  id,
+  name: `n00${id}`,
+  address: `10.77.0.1${id}`,
+  groups: ["rack"],
+  role: "node",
+  guests: true,
+  drained: false,
+  state: "alive",
+  ageMs: 200,
+  runnable: 100 * id,
+  cores: 2,
+  speed: 100,
+  memoryTotalMiB: 512,
+  memoryAvailableMiB: 256,
+  swapping: false,
+  jobsGuest: id,
+  jobsOwn: 0,
+  freeSlots: 1,
+  cpuBusy: 50,
+});
+
+/** A line of `mon --json`, from which mon computes the totals. */
+const sample = { atMs: Date.UTC(2026, 0, 1), own: "n001", members: [member(1), member(2)] };
 
 export const tools: Step[] = [
   start(),
@@ -33,10 +58,12 @@ export const tools: Step[] = [
   fails(exec("mexec")),
   fails(exec("mexec -m lots true")),
   fails(exec("mexec -a -d true")),
-  exec("mps -n head --json"),
-  exec("mexec -n head -d -o first.out sleep 600"),
-  exec("mexec -n head --detach --output second.out sleep 600"),
-  shapeOnly(exec("mps -a -n head --json")),
+  exec("mps -a -n head --json"),
+  exec("mexec -n head -d -o first.out true"),
+  exec("mexec -n head --detach --output second.out true"),
+  // With --all, the agent runs the command as a job even on the submit host, so mps lists itself.
+  exec(`mexec -a -n head sh -c 'run/native/bin/mps -a -n head --json >jobs.json'`),
+  shapeOnly(read("jobs.json")),
   exec("mps --all --nodes head"),
   fails(exec("mkill -s TERM head:999")),
   fails(exec("mkill --signal 9 head:999")),
@@ -47,12 +74,6 @@ export const tools: Step[] = [
   exec("mpmake -s -j2 -C project NAME=test", text),
   fails(exec("mpmake -s -C project bad")),
 
-  shapeOnly(exec(`mon --once --json --interval 0.5 --socket ${root}/run/agent.sock`)),
-  exec("mon --once -l -m -u -s -d -t -w -v -V -a +1"),
-  exec("provision mon --once"),
-  exec("mon --completion"),
-  fails(exec("mon --once --from missing.jsonl")),
-
   shapeOnly(exec("provision doctor --probe --json")),
   // The second head of `simulate` cannot start with an IPv6 address.
   write({ "ipv4.yaml": configuration.replace(/^ipv6:.*\n/m, "") }),
@@ -62,4 +83,13 @@ export const tools: Step[] = [
     ),
   ),
   fails(cli("lab status --name compat --json")),
+
+  // Last, so that the agent has sampled its own load.
+  shapeOnly(exec(`mon --once --json --interval 0.5 --socket ${root}/run/agent.sock`)),
+  exec("mon --once -l -m -u -s -d -t -w -v -V -a +1"),
+  exec("provision mon --once"),
+  exec("mon --completion"),
+  fails(exec("mon --once --from missing.jsonl")),
+  write({ "load.jsonl": `${JSON.stringify(sample)}\n` }),
+  exec("mon --from load.jsonl --once --json"),
 ];
