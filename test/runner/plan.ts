@@ -50,8 +50,8 @@ const images = [image("debian-13", []), image("busybox", ["image/debian-13"])];
 const imageNames = images.map(({ name }) => name);
 
 /**
- * Kinds of test file, in the order in which they start. An emulated machine keeps a core busy; the other
- * tests spend part of their time waiting, so more of them run at once than there are cores.
+ * Kinds of test file, in the order in which they start. An emulated machine
+ * keeps a core busy; the other tests spend part of their time waiting, so more of them run at once than there are cores.
  */
 const suites = [
   { files: "test/interop/**", step: "real clients", cores: 0.5, needs: [] },
@@ -61,6 +61,9 @@ const suites = [
   { files: "test/boot/*", step: "boots", cores: 2, needs: imageNames },
   { files: "test/boot/one-core/*", step: "boots", cores: 1, needs: imageNames },
 ];
+
+/** Runs alone, after the others: its thousand simulated machines have the time-outs of real firmware. */
+const storm = "test/interop/simulate.full.test.ts";
 
 const isLong = ({ name }: Job): boolean => name.endsWith(".full.test.ts");
 
@@ -80,7 +83,12 @@ export function planRun(files: readonly string[], { patterns, full }: Selection)
   const tests = suites.flatMap(({ files: glob, ...suite }) =>
     files.filter((file) => matchesGlob(file, glob)).map((name): Job => Object.assign({ name }, suite)),
   );
-  const all = [...images, ...staticChecks, ...tests];
+  const all = [
+    ...images,
+    ...staticChecks,
+    ...tests.filter(({ name }) => name !== storm),
+    ...tests.filter(({ name }) => name === storm).map((job) => Object.assign(job, { cores: Infinity })),
+  ];
   const wanted = (jobs: readonly Job[]): readonly Job[] =>
     full || jobs.every(isLong) ? jobs : jobs.filter((job) => !isLong(job));
   const matching = (pattern: string): readonly Job[] => wanted(all.filter((job) => matches(job, pattern)));
