@@ -1,0 +1,94 @@
+import { readFileSync } from "node:fs";
+import type { Command } from "commander";
+import { helpText as monHelp } from "../../agent/mon/options.ts";
+import { helpTopics } from "../../server/cli/help-topics.ts";
+import { createProgram } from "../../server/cli/program.ts";
+import { codeBlock, page, table } from "./markdown.ts";
+
+/** Returns the command tree, detached from the terminal and the environment. */
+export function commandTree(): Command {
+  const stream = { write: () => true };
+  return createProgram({
+    streams: { stdin: {}, stdout: stream, stderr: stream },
+    env: {},
+    interrupt: () => new AbortController().signal,
+    finishUnread: () => undefined,
+    setExitStatus: () => undefined,
+  });
+}
+
+/** Renders `docs/cli.md`: the help of every command, help topic and job program. */
+export function renderCliPage(): string {
+  const program = commandTree();
+  const groups = Map.groupBy(program.commands, (command) => command.helpGroup().replace(/:$/, ""));
+  const programs = {
+    mexec: nativeHelp("mexec"),
+    mps: nativeHelp("mps"),
+    mkill: nativeHelp("mkill"),
+    mon: monHelp,
+  };
+  const index = [
+    ...[...groups].map(([group, commands]) => [
+      group,
+      commands.map((command) => link(command.name(), fullName(command))).join(", "),
+    ]),
+    ["Help topics", [...helpTopics.keys()].map((topic) => link(topic, `Topic ${topic}`)).join(", ")],
+    ["Other programs", [...Object.keys(programs), "mpmake"].map((name) => link(name, name)).join(", ")],
+  ];
+  return page("Command reference", [
+    "This page contains the output of `--help` for every command.",
+    table(["Subject", "Commands"], index),
+    "## provision",
+    codeBlock("text", helpOf(program)),
+    ...[...groups].flatMap(([group, commands]) => [`## ${group}`, ...commands.flatMap(commandSections)]),
+    "## Help topics",
+    ...[...helpTopics].flatMap(([topic, text]) => [`### Topic ${topic}`, codeBlock("text", text)]),
+    "## Other programs",
+    ...Object.entries(programs).flatMap(([name, text]) => [`### ${name}`, codeBlock("text", text)]),
+    "### mpmake",
+    "`mpmake` takes the arguments of GNU make and has no options of its own. It reads these environment variables:",
+    table(
+      ["Variable", "Effect"],
+      [
+        ["`MPMAKE_HOME`", "Patterns of targets that are always built locally, separated by spaces."],
+        ["`MPMAKE_SLOTS`", "The number of recipe lines that may run on other nodes at once."],
+        ["`MPMAKE_SUMMARY`", "If set, prints a summary at the end of the build."],
+        ["`MPMAKE_MAKE`", "The make program to run. The default is `make`."],
+      ],
+    ),
+  ]);
+}
+
+function commandSections(command: Command): string[] {
+  return [
+    `### ${fullName(command)}`,
+    codeBlock("text", helpOf(command)),
+    ...command.commands.flatMap(commandSections),
+  ];
+}
+
+function fullName(command: Command): string {
+  return command.parent === null ? command.name() : `${fullName(command.parent)} ${command.name()}`;
+}
+
+function link(text: string, heading: string): string {
+  return `[${text}](#${heading.toLowerCase().replaceAll(" ", "-")})`;
+}
+
+/** Unlike `helpInformation`, `outputHelp` includes the examples and the exit statuses. */
+function helpOf(command: Command): string {
+  let text = "";
+  command.configureOutput({ writeOut: (part) => (text += part) }).outputHelp();
+  return text;
+}
+
+/** Reads a help text from the C source, so that generating the page needs no compiler. */
+function nativeHelp(program: string): string {
+  const source = readFileSync(new URL("../../agent/native/help.c", import.meta.url), "utf8");
+  const literal = String.raw`"(?:[^"\\]|\\.)*"`;
+  const literals = new RegExp(String.raw`\b${program}_help\[\] =((?:\s*${literal})+);`).exec(source)?.[1];
+  if (literals === undefined) throw new Error(`agent/native/help.c does not define ${program}_help`);
+  return [...literals.matchAll(new RegExp(literal, "g"))]
+    .map(([text]) => JSON.parse(text) as string)
+    .join("");
+}

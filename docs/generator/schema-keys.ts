@@ -1,0 +1,76 @@
+import { z } from "zod";
+import { settingHints } from "../../server/model/settings/schema.ts";
+
+/** A key of a schema. In `path`, `NAME` stands for any name and `[]` for any item of a list. */
+export type SchemaKey = {
+  path: string;
+  /** Markdown. Undefined for a key that only contains other keys. */
+  type: string | undefined;
+  required: boolean;
+  /** The parsed value of an absent key. */
+  defaultValue: unknown;
+};
+
+const notations = {
+  pairs: "list of pairs",
+  routes: "list of routes",
+  carrier: "`array:NAME` or `disk:NAME`",
+  "bond-option": "string, number or list",
+};
+
+/** Lists all keys of a schema in the order of their declaration, each before the keys it contains. */
+export function keysOf(schema: z.ZodObject, prefix = ""): SchemaKey[] {
+  return Object.entries<z.core.$ZodType>(schema.shape).flatMap(([name, field]) => {
+    const path = prefix + name;
+    const absent = z.safeParse(field, undefined);
+    const required = !absent.success && !(field instanceof z.ZodExactOptional);
+    const inner = innerKeys(unwrap(field), path);
+    const type = inner.length > 0 ? undefined : typeOf(field);
+    return [{ path, type, required, defaultValue: absent.data }, ...inner];
+  });
+}
+
+function innerKeys(schema: z.core.$ZodType, path: string): SchemaKey[] {
+  if (settingHints.get(schema)?.notation !== undefined) return [];
+  if (schema instanceof z.ZodObject) return keysOf(schema, `${path}.`);
+  if (schema instanceof z.ZodArray) return innerKeys(unwrap(schema.element), `${path}[]`);
+  if (schema instanceof z.ZodRecord) return innerKeys(unwrap(schema.valueType), `${path}.NAME`);
+  return [];
+}
+
+/** Returns the schema of what the user writes, without defaults and transformations. */
+function unwrap(schema: z.core.$ZodType): z.core.$ZodType {
+  if (schema instanceof z.ZodPipe) return unwrap(schema.in);
+  const wraps =
+    schema instanceof z.ZodExactOptional ||
+    schema instanceof z.ZodNullable ||
+    schema instanceof z.ZodDefault ||
+    schema instanceof z.ZodPrefault;
+  return wraps ? unwrap(schema.unwrap()) : schema;
+}
+
+function typeOf(field: z.core.$ZodType): string {
+  const schema = unwrap(field);
+  const notation = settingHints.get(schema)?.notation;
+  if (notation !== undefined) return notations[notation];
+  if (schema instanceof z.ZodString) return "string";
+  if (schema instanceof z.ZodBoolean) return "boolean";
+  if (schema instanceof z.ZodNumber) return numberType(schema);
+  if (schema instanceof z.ZodEnum) return choices(schema.options);
+  if (schema instanceof z.ZodLiteral) return choices([...schema.values]);
+  if (schema instanceof z.ZodArray) return `list of ${typeOf(schema.element)}s`;
+  if (schema instanceof z.ZodUnion) return schema.options.map(typeOf).join(" or ");
+  if (schema instanceof z.ZodRecord)
+    return unwrap(schema.valueType) instanceof z.ZodEnum ? `map to ${typeOf(schema.valueType)}` : "map";
+  throw new Error(`docs/generator/schema-keys.ts cannot describe the type ${schema._zod.def.type}`);
+}
+
+function numberType({ minValue, maxValue }: z.ZodNumber): string {
+  return maxValue === null || maxValue >= Number.MAX_SAFE_INTEGER
+    ? `integer, at least ${minValue}`
+    : `integer, ${minValue} to ${maxValue}`;
+}
+
+function choices(values: readonly unknown[]): string {
+  return values.map((value) => `\`${String(value)}\``).join(", ");
+}

@@ -1,0 +1,86 @@
+function addressing(section: string): Record<string, string> {
+  return {
+    [`${section}.NAME.addresses`]:
+      "`dhcp`, `none`, or addresses with a prefix length, such as `10.2.0.1/24`. Default: `dhcp` on the link that carries the root, otherwise none.",
+    [`${section}.NAME.mtu`]: "The MTU in bytes.",
+    [`${section}.NAME.routes`]:
+      "Static routes, such as `10.9.0.0/16 via 10.2.0.254 metric 5`. In YAML, each has `to` (a network or `default`), `via` and `metric`.",
+  };
+}
+
+/** The Markdown description of each per-node setting, by path. The code that applies a setting chooses its default. */
+export const settingDescriptions: Readonly<Record<string, string>> = {
+  root: "Where the root file system is: on the head (`nfs`) or in the node's memory (`ram`). Default: `nfs`.",
+  "network.renderer": "The program in the image that configures the network. Default: `networkd`.",
+
+  interfaces:
+    "NICs, by the name they get on the node. Identify each in exactly one way: by `mac`, by `card` and `port`, or by `pci`.",
+  "interfaces.NAME.mac": "The NIC's MAC address.",
+  "interfaces.NAME.card":
+    "`onboard`, `znyx` for the first four-port card, `znyx2` for the second, and so on.",
+  "interfaces.NAME.port": "The NIC's position on the card, counted from 1 in the order of PCI addresses.",
+  "interfaces.NAME.pci": "The NIC's PCI address, such as `0000:02:04.0`.",
+  ...addressing("interfaces"),
+
+  bonds: "Bonds, by interface name. Each needs either `ports` or `pairs`.",
+  "bonds.NAME.ports": "The names of the bond's `interfaces`.",
+  "bonds.NAME.pairs":
+    "Pairs of interfaces that are connected to different switches, such as `eth0+eth2,eth1+eth3`.",
+  "bonds.NAME.mode": "The bonding mode. Default: `active-backup`.",
+  "bonds.NAME.options":
+    "Options of the Linux bonding driver, with the driver's names and values, such as `bonds.bond0.options.miimon=100`.",
+  "bonds.NAME.lacpFallback":
+    "For `802.3ad`: declares that the switch forwards traffic before it receives LACP, so that firmware can boot through the bond's NICs. Default: `false`.",
+  ...addressing("bonds"),
+
+  vlans: "VLANs, by interface name.",
+  "vlans.NAME.parent": "The interface, bond or bridge that carries the VLAN. Required.",
+  "vlans.NAME.id": "The VLAN ID. Required.",
+  ...addressing("vlans"),
+
+  bridges: "Bridges, by interface name.",
+  "bridges.NAME.ports": "The interfaces, bonds or VLANs in the bridge.",
+  "bridges.NAME.stp": "Enables the Spanning Tree Protocol. Default: `false`.",
+  ...addressing("bridges"),
+
+  disks:
+    "Disk selectors, by a name of your choice. A selector matches the disks that match all of its fields.",
+  "disks.NAME.path": "The disk's name in `/dev/disk/by-path`. `*` and `?` are wildcards.",
+  "disks.NAME.serial": "The disk's serial number.",
+  "disks.NAME.model": "The disk's model.",
+  "disks.NAME.size": "A size such as `18GB`, which matches within 5 %, or a range such as `17GB-19GB`.",
+  "disks.NAME.bus": "The bus that the disk is attached to.",
+  "disks.NAME.rotational": "`true` for hard disks, `false` for SSDs.",
+  "disks.NAME.count":
+    "The number of disks that must match. Default: 1 if the selector identifies a single disk, otherwise all that match.",
+
+  arrays: "Software RAID arrays, by name. The array `data` is `/dev/md/data`.",
+  "arrays.NAME.level": "The RAID level. Required.",
+  "arrays.NAME.disks": "The names of disk selectors. Every matching disk becomes a member. Required.",
+  "arrays.NAME.size":
+    "The share of each disk, when several arrays use the same disks: a size such as `10GB`, a percentage, or `rest`. Default: the whole disk.",
+  "arrays.NAME.spares": "The names of disk selectors for hot spares. Not for RAID 0.",
+  "arrays.NAME.chunk": "The chunk size: a power of two from `4KiB` up. Not for RAID 1.",
+  "arrays.NAME.scrub": "When to check the array, as a cron expression such as `0 3 * * 0`. Not for RAID 0.",
+
+  filesystems: "File systems, by mount point. Swap takes a name of your choice instead.",
+  "filesystems.NAME.on":
+    "The array or the single disk that holds the file system. In YAML, `{array: NAME}` or `{disk: NAME}`. Required.",
+  "filesystems.NAME.type": "The file system type. The image must contain its tools. Required.",
+  "filesystems.NAME.label": "The file system label, up to 16 characters.",
+  "filesystems.NAME.options": "Mount options.",
+  "filesystems.NAME.mode": "The permissions of the file system's top directory in octal, such as `1777`.",
+  "filesystems.NAME.scratch":
+    "Marks the contents as disposable: Provision may recreate the file system at any boot. Default: `false`.",
+
+  files: "Files to install on the node, by absolute path. Each needs either `template` or `content`.",
+  "files.NAME.template": "The name of a template in the `templates` directory, without `.hbs`.",
+  "files.NAME.content": "The text of the file. On the command line, `@FILE` reads it from a local file.",
+  "files.NAME.mode": "The permissions in octal. Default: `0644`, or `0600` for a secret file.",
+  "files.NAME.owner": "`USER` or `USER:GROUP`. Default: root.",
+  "files.NAME.secret":
+    "Hides the content in command output. See [Security](security.md) for who can still obtain it. Default: `false`.",
+
+  services:
+    "systemd units to start or to keep from starting, by full name, such as `services.ssh.service=off`.",
+};

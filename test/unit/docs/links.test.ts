@@ -1,0 +1,68 @@
+import assert from "node:assert/strict";
+import { existsSync, globSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { test } from "node:test";
+import { type Page, pages, parsePage, root } from "./markdown.ts";
+
+/** Returns the anchors that GitHub generates for the headings of a page. */
+function anchorsOf({ prose }: Page): string[] {
+  const slugs = [...prose.matchAll(/^#+ (.*)/gm)].map(([, heading = ""]) =>
+    heading
+      .toLowerCase()
+      .replaceAll(/[^\p{L}\p{N} _-]/gu, "")
+      .replaceAll(" ", "-"),
+  );
+  return slugs.map((slug, index) => {
+    const earlier = slugs.slice(0, index).filter((other) => other === slug).length;
+    return earlier === 0 ? slug : `${slug}-${earlier}`;
+  });
+}
+
+function brokenLinks(page: Page): string[] {
+  return [...page.prose.matchAll(/\]\(([^)\s]+)\)/g)]
+    .map(([, link = ""]) => link)
+    .filter((link) => {
+      if (/^[a-z]+:/.test(link)) return false;
+      const [path = "", anchor] = link.split("#");
+      const file = join(dirname(page.file), path);
+      const target = path === "" ? page : pages.find((other) => other.file === file);
+      if (anchor === undefined) return !existsSync(join(root, file));
+      return target === undefined || !anchorsOf(target).includes(anchor);
+    });
+}
+
+/** Returns the repository paths in a page's code that do not exist. A path with an upper-case placeholder is not checked. */
+function missingPaths({ codeLines, spans }: Page): string[] {
+  const path =
+    /(?<=^|[\s(=]|(?<![\w.])\.\/)(?:agent|common|docs|images|scripts|server|templates|test|vagrant)\/[\w./*-]*[\w*]/g;
+  return [...codeLines, ...spans]
+    .flatMap((code) => code.match(path) ?? [])
+    .filter((found) => !/\/[A-Z]{2,}(?:\/|$)/.test(found) && globSync(found, { cwd: root }).length === 0);
+}
+
+test("the checks find broken links, anchors and paths", () => {
+  const text = `# A \`title\`: here
+
+[1](#a-title-here) [2](#other) [3](../README.md) [4](absent.md) [5](limits.md#dhcp) [6](limits.md#absent) [7](https://example.org)
+\`server/app.ts\`, \`server/absent.ts\`, \`images/NAME/image.yaml\`, \`/srv/images/other\`
+
+    ./scripts/absent --flag
+`;
+  const page = parsePage("docs/example.md", text);
+  assert.deepEqual(brokenLinks(page), ["#other", "absent.md", "limits.md#absent"]);
+  assert.deepEqual(missingPaths(page), ["scripts/absent", "server/absent.ts"]);
+});
+
+test("every relative link and anchor exists", () => {
+  assert.deepEqual(
+    pages.flatMap((page) => brokenLinks(page).map((link) => `${page.file}: ${link}`)),
+    [],
+  );
+});
+
+test("every repository path in the documentation exists", () => {
+  assert.deepEqual(
+    pages.flatMap((page) => missingPaths(page).map((path) => `${page.file}: ${path}`)),
+    [],
+  );
+});
