@@ -71,7 +71,7 @@ export const settingDescriptions: Readonly<Record<string, string>> = {
   "filesystems.NAME.options": "Mount options.",
   "filesystems.NAME.mode": "The permissions of the file system's top directory in octal, such as `1777`.",
   "filesystems.NAME.scratch":
-    "Marks the contents as disposable: Provision may recreate the file system at any boot. Default: `false`.",
+    "Marks the contents as disposable: Provision recreates the file system if it cannot be mounted, and its array if that has lost too many disks. Default: `false`.",
 
   files: "Files to install on the node, by absolute path. Each needs either `template` or `content`.",
   "files.NAME.template": "The name of a template in the `templates` directory, without `.hbs`.",

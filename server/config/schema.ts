@@ -99,7 +99,8 @@ const furtherNetwork = z.strictObject({
   options: dhcpOptions.exactOptional(),
 });
 
-const fields = z.strictObject({
+/** Validates each key on its own. `checkConfig` adds the checks between keys. */
+export const configSchema = z.strictObject({
   interface: z.string().regex(/^[^\s/:]{1,15}$/, "expected a network interface such as eth0"),
   address: ipv4,
   subnet,
@@ -191,7 +192,7 @@ const fields = z.strictObject({
     .prefault({}),
 });
 
-type Fields = z.output<typeof fields>;
+type Fields = z.output<typeof configSchema>;
 
 /** As much of a configuration as is right by itself. */
 type Sound = Partial<Omit<Fields, "networks"> & Pick<NetworkFields, "networks">>;
@@ -237,7 +238,7 @@ function* modeClashes({ dhcp, ipv6 }: Sound, hasPool: boolean): Generator<Valida
 export function checkConfig(
   input: unknown,
 ): { value: Omit<Config, "file"> } | { issues: readonly ValidationError[] } {
-  const result = fields.safeParse(input);
+  const result = configSchema.safeParse(input);
   const issues = result.success ? [] : result.error.issues.flatMap((issue) => issuesOf(issue, input));
   const sound = result.success ? result.data : soundFields(input);
   issues.push(...clashes(sound), ...modeClashes(sound, Object.hasOwn(Object(input), "pool")));
@@ -265,7 +266,7 @@ function within(input: unknown, path: readonly string[]): unknown {
 function soundFields(input: unknown): Sound {
   const given: unknown = (Object(input) as { networks?: unknown }).networks;
   const networks = Array.isArray(given) ? given.map((each) => soundOf(furtherNetwork.shape, each)) : [];
-  return { ...soundOf(fields.shape, input), networks };
+  return { ...soundOf(configSchema.shape, input), networks };
 }
 
 function soundOf<Shape extends z.ZodRawShape>(
