@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import type { AgentConfig } from "../common/contract.ts";
 
-/** Reads and checks /etc/provision/agent.json. Throws an Error that names every fault. */
+/** Reads and validates /etc/provision/agent.json. Throws an Error that lists every problem. */
 export function loadConfig(file: string): AgentConfig {
   return parseConfig(readFileSync(file, "utf8"), file);
 }
@@ -10,12 +10,12 @@ export function parseConfig(text: string, file: string): AgentConfig {
   const value = parseObject(text, file);
   const { url, node, token, ports } = value;
   const faults = [
-    isHttpUrl(url) ? [] : ["url: not http://HOST:PORT/PATH"],
+    isHttpUrl(url) ? [] : ["url: expected http://HOST:PORT/PATH"],
     isText(node) ? [] : ["node: missing"],
     isText(token) ? [] : ["token: missing"],
     ports === undefined || (Array.isArray(ports) && ports.every(isText))
       ? []
-      : ["ports: not a list of names"],
+      : ["ports: expected a list of interface names"],
   ].flat();
   if (faults.length > 0) throw new Error(`${file}: ${faults.join("; ")}`);
   return { url, node, token, ...(ports === undefined ? {} : { ports }) } as AgentConfig;
@@ -27,7 +27,7 @@ function parseObject(text: string, file: string): Partial<Record<keyof AgentConf
     value = JSON.parse(text);
   } catch {
     // The parser's own message quotes the text, and the text has the token in it.
-    throw new Error(`${file}: not JSON`);
+    throw new Error(`${file}: not valid JSON`);
   }
   return typeof value === "object" && value !== null ? value : {};
 }

@@ -37,7 +37,7 @@ async function run(): Promise<void> {
   process.once("SIGTERM", () => stop.abort());
   process.once("SIGINT", () => stop.abort());
   const config = loadConfig(configFile);
-  say(`agent of ${config.node} reports to ${config.url}`);
+  say(`agent started on ${config.node}, reporting to ${config.url}`);
 
   const head = connectHead(config.url);
   const members = new Members();
@@ -124,7 +124,7 @@ async function watchDisks(signal: AbortSignal): Promise<void> {
     });
     if (wanted === undefined || wanted === asked) continue;
     asked = wanted;
-    say(`looking at the disks: ${wanted}`);
+    say(`starting storage setup: the disks changed or the last run did not finish (${wanted})`);
     await startStorage(say);
   }
 }
@@ -138,7 +138,7 @@ async function watchMounts(signal: AbortSignal): Promise<void> {
       " ",
     );
     if (missing !== before)
-      say(missing === "" ? "all network file systems are mounted" : `not mounted: ${missing}`);
+      say(missing === "" ? "all network file systems are mounted" : `network file systems not mounted: ${missing}`);
     before = missing;
   }
 }

@@ -10,7 +10,7 @@ import { fromSmallFloat, toSmallFloat } from "./small-float.ts";
  *     20  memory available 12* · cores 12 · CPU pressure 6† · draining 1 · leaving 1
  *     24  guest jobs 10 · free slots 9 · memory pressure 6† · I/O pressure 6† · blocked 1
  *
- * `*` small-float.ts, `†` in steps of 2 %. What does not fit is told as the largest that does.
+ * `*` small-float.ts, `†` in steps of 2 %. What does not fit is clamped to the largest value that does.
  */
 export const entryBytes = 28;
 
@@ -25,10 +25,10 @@ export const fieldBits: readonly number[] = [
 
 const ageUnitMs = 10;
 
-/** An entry this old or older is told as this old. */
+/** Older entries are encoded with this age. */
 export const oldestAgeMs = 0xffff * ageUnitMs;
 
-/** Where the fields that a table looks at lie; the rest is read only by whoever wants to know. */
+/** Offsets of the fields that the table reads; the others are decoded on demand. */
 const at = { incarnation: 2, sequence: 6, age: 10, body: 12 };
 
 const limits = {

@@ -29,7 +29,7 @@ export type GossipDeps = {
 export type Outgoing = { to: Peer; bytes: Buffer };
 
 /** Why a datagram was not taken in. */
-export type Refusal = DecodeCode | "misdirected" | "stranger" | "replayed" | "earlier life";
+export type Refusal = DecodeCode | "misdirected" | "unknown sender" | "replayed" | "earlier life";
 
 /** `from`: who it says it is from, where that could be read and was proved by a key. */
 export type Received = { outgoing: readonly Outgoing[]; refused?: { reason: Refusal; from?: number } };
@@ -44,14 +44,17 @@ const verdictLimit = 8;
 /** Asked in one round, and by way of how many others. */
 const suspectLimit = 8;
 const wayCount = 3;
-/** Somebody who asked for another member is told of it for so long. */
+/** How long an indirect probe stays pending: news of its target is forwarded to the requester. */
 const askedForMs = 3000;
 /** Members that nothing is known of are greeted one at a time, this often. */
 const greetEveryMs = 1000;
 /** For whom so many are looked at, from some place in the list on. */
 const greetLimit = 64;
 
-/** One member's part in gossip. Pure: it is given the time, what arrives and what the node is like, and returns what to send. */
+/**
+ * Implements the gossip protocol for one member, without I/O: takes the time, incoming messages and the local
+ * load, and returns the messages to send.
+ */
 export class Gossip {
   readonly table: LoadTable;
   readonly #deps: GossipDeps;
@@ -64,10 +67,10 @@ export class Gossip {
   #counter = 0;
   #sequence = 0;
   #heads: readonly Peer[] = [];
-  /** Members in random order, to be told one after the other; so many are still to come. */
+  /** Members in random order, to be sent to in turn; so many are still to come. */
   #queue = new Uint16Array();
   #queued = 0;
-  #toldHeadsAtMs = -Infinity;
+  #sentToHeadsAtMs = -Infinity;
   #greetedAtMs = -Infinity;
 
   constructor(deps: GossipDeps) {
@@ -120,7 +123,7 @@ export class Gossip {
     const { from } = message;
     const peer = this.#roster.byId.get(from);
     if (message.to !== this.#deps.own.id) return refusal("misdirected", from);
-    if (peer === undefined || from === this.#deps.own.id) return refusal("stranger", from);
+    if (peer === undefined || from === this.#deps.own.id) return refusal("unknown sender", from);
     if (!this.#acquaintances.isNew(message)) return refusal("replayed", from);
     const unheard = this.#acquaintances.heard(message, nowMs);
     if (message.toSession !== this.#deps.session) {
@@ -131,7 +134,7 @@ export class Gossip {
     }
     const news = this.table.merge(message.entries, arrivedMs, this.#isMember);
     const outgoing = [...this.#tellAskers(news, nowMs), ...this.#hear(message, peer, nowMs)];
-    // Who knows of nobody is told of all; others that they hear is all that was asked.
+    // A member that knows no others gets all entries; otherwise an acknowledgement is enough.
     if (unheard || (message.answer && message.entries.length > 0))
       outgoing.push(this.#say(peer, this.#news(nowMs), nowMs));
     else if (message.answer) outgoing.push(this.#sayOwn(peer, nowMs));
@@ -154,7 +157,7 @@ export class Gossip {
     this.table.setOwn({ ...own, ...this.#deps.own, sequence: this.#sequence }, nowMs);
   }
 
-  /** What everybody is told in this round. */
+  /** Returns the content sent to every target in this round. */
   #news(nowMs: number): Saying {
     const verdicts = this.#suspicions
       .verdicts(verdictLimit)
@@ -170,9 +173,9 @@ export class Gossip {
   /** To a member whose session is not known, only a greeting goes: it would not take in more. */
   #say(to: Peer, { entries = nothing, verdicts = [], answer = false }: Saying, nowMs: number): Outgoing {
     const [key] = this.#roster.keys;
-    if (key === undefined) throw new Error("a membership without a key");
+    if (key === undefined) throw new Error("the member list has no gossip key");
     const toSession = this.#acquaintances.sessionOf(to.id);
-    if (toSession === 0 || entries.length > 0) this.#acquaintances.told(to.id, nowMs);
+    if (toSession === 0 || entries.length > 0) this.#acquaintances.sent(to.id, nowMs);
     this.#counter = Math.max(this.#counter + 1, Math.floor(nowMs * 1000));
     const message: GossipMessage = {
       from: this.#deps.own.id,
@@ -190,8 +193,8 @@ export class Gossip {
 
   #tellHeads(nowMs: number): readonly Outgoing[] {
     const { headEveryMs } = this.#plan;
-    if (headEveryMs === 0 || nowMs - this.#toldHeadsAtMs < headEveryMs - 1) return [];
-    this.#toldHeadsAtMs = nowMs;
+    if (headEveryMs === 0 || nowMs - this.#sentToHeadsAtMs < headEveryMs - 1) return [];
+    this.#sentToHeadsAtMs = nowMs;
     return this.#heads.map((head) => this.#sayOwn(head, nowMs));
   }
 
@@ -200,7 +203,7 @@ export class Gossip {
     return this.#say(to, { entries: entries ?? nothing }, nowMs);
   }
 
-  /** Those that were never heard of, or went: they may be there again, or a cable may be in again. */
+  /** Contacts members that were never seen or have left: they may be reachable again. */
   #greetUnknown(nowMs: number): readonly Outgoing[] {
     if (nowMs - this.#greetedAtMs < greetEveryMs - 1) return [];
     this.#greetedAtMs = nowMs;
@@ -252,7 +255,7 @@ export class Gossip {
     for (const { kind, id, incarnation, sequence } of verdicts.slice(0, verdictLimit)) {
       const version = { incarnation, sequence };
       if (id === this.#deps.own.id) {
-        // It is told otherwise at once.
+        // Refute it immediately.
         if (kind !== "ask") outgoing.push(this.#sayOwn(peer, nowMs));
       } else if (kind === "ask") {
         outgoing.push(...this.#askFor(peer, id, version, nowMs));
@@ -261,7 +264,10 @@ export class Gossip {
     return outgoing;
   }
 
-  /** Whoever knows better says so; else it asks for whoever asked. */
+  /**
+   * Handles an indirect probe: replies with a newer entry if there is one, otherwise probes the member for the
+   * requester.
+   */
   #askFor(by: Peer, id: number, version: Version, nowMs: number): Outgoing[] {
     const entry = this.table.newerThan(id, version, nowMs);
     if (entry !== undefined) return [this.#say(by, { entries: entry }, nowMs)];

@@ -30,7 +30,7 @@ export type GossipMessage = {
 };
 
 /**
- * About another member, as of its entry with this incarnation and sequence: `suspect`, the sender has not heard of it since for too
+ * About another member, as of its entry with this incarnation and sequence: `suspect`, the sender has had no news of it for too
  * long; `dead`, it counts as dead; `ask`, the receiver is to try whether it hears.
  */
 export type Verdict = { kind: VerdictKind; id: number; incarnation: number; sequence: number };
@@ -67,13 +67,13 @@ export class DecodeError extends Error {
 }
 
 const decodeTexts: Readonly<Record<DecodeCode, string>> = {
-  size: "it has not the size that it says",
-  version: "it is of another version",
-  key: "its key is not one of this cluster",
-  forged: "its sender does not have the key of this cluster",
-  flags: "it has flags that nobody knows",
-  entry: "a load in it cannot be",
-  verdict: "a verdict in it is of a kind that nobody knows",
+  size: "its length does not match its header",
+  version: "unsupported protocol version",
+  key: "signed with an unknown or retired key",
+  forged: "authentication failed: not signed with the cluster key",
+  flags: "unknown flags",
+  entry: "invalid load entry",
+  verdict: "unknown type of failure report",
 };
 
 /** Entries that fit beside so many verdicts as they are; more are packed. */

@@ -2,7 +2,7 @@ import { entryBytes, fieldBits } from "./entry.ts";
 
 /**
  * Many entries in fewer bytes, and nothing lost: frame of reference (Goldstein, Ramakrishnan, Shaft 1998). Machines of one cluster are
- * much alike, so of each field only what it has above the least of them is told, in as many bits as the largest needs.
+ * much alike, so of each field only what it has above the least of them is sent, in as many bits as the largest needs.
  *
  *      0  an entry of each field's least value
  *     28  each field's width in bits, a byte each

@@ -5,7 +5,7 @@ type Acquaintance = {
   counter: number;
   session: number;
   /** When it was last told something. */
-  toldAtMs: number;
+  sentAtMs: number;
 };
 
 /** For so long what somebody could not take in, not having been named by its session, is worth saying again. */
@@ -28,14 +28,14 @@ export class Acquaintances {
   }
 
   /**
-   * Takes note of it. True: the sender has shown itself to be another than was thought when it was told something just now, or nothing
-   * was known of it; so it has not heard that.
+   * Records a received message. Returns true if the sender's session is new and a message was just sent to its
+   * previous or unknown session, so that it missed that message.
    */
   heard({ from, fromIncarnation, fromSession, counter }: GossipMessage, nowMs: number): boolean {
     const known = this.#known.get(from);
-    const toldAtMs = known?.toldAtMs ?? -Infinity;
-    this.#known.set(from, { incarnation: fromIncarnation, counter, session: fromSession, toldAtMs });
-    return fromSession !== known?.session && nowMs - toldAtMs <= owedForMs;
+    const sentAtMs = known?.sentAtMs ?? -Infinity;
+    this.#known.set(from, { incarnation: fromIncarnation, counter, session: fromSession, sentAtMs });
+    return fromSession !== known?.session && nowMs - sentAtMs <= owedForMs;
   }
 
   /** 0: not known. */
@@ -43,10 +43,10 @@ export class Acquaintances {
     return this.#known.get(id)?.session ?? 0;
   }
 
-  told(id: number, nowMs: number): void {
+  sent(id: number, nowMs: number): void {
     const known = this.#known.get(id);
-    if (known !== undefined) known.toldAtMs = nowMs;
-    else this.#known.set(id, { incarnation: 0, counter: -1, session: 0, toldAtMs: nowMs });
+    if (known !== undefined) known.sentAtMs = nowMs;
+    else this.#known.set(id, { incarnation: 0, counter: -1, session: 0, sentAtMs: nowMs });
   }
 
   forget(isMember: (id: number) => boolean): void {

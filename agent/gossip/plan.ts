@@ -4,26 +4,26 @@ import type { Peer } from "./membership.ts";
 export type Plan = {
   /** Between two rounds of messages. */
   periodMs: number;
-  /** Members that are told in a round. */
+  /** Number of members sent to in each round. */
   fanout: number;
-  /** The freshest so many entries are told, as far as they fit into a message. */
+  /** Number of most recent entries to send, as far as they fit into a message. */
   window: number;
   /** Entries of other members that a table keeps; of more, the oldest go. */
   tableLimit: number;
-  /** Every member is told to every head directly, this often; 0: heads hear as all do. */
+  /** Interval at which each member reports directly to every head; 0: heads receive ordinary gossip only. */
   headEveryMs: number;
   /** Whether it watches for deaths: where what members hear of each other may be old, only the heads do, which hear of everybody directly. */
   watches: boolean;
-  /** A member not heard of for so long is suspected, and asked. */
+  /** A member that is silent for this long is suspected and probed. */
   suspectAfterMs: number;
-  /** Then it has at least so long to be heard, when others have not heard of it either; at most so long when nobody else says so. */
+  /** Time a suspect has to respond: `least` when other members confirm the suspicion, `most` when none does. */
   deadAfterMs: { least: number; most: number };
 };
 
 /** What arrives waits so long at most until a member takes it in, and answers; every period is a multiple of it. */
 export const listenEveryMs = 250;
 
-/** As many as one message holds: all of them are told in every message. */
+/** As many as one message holds: all of them are sent in every message. */
 const smallCluster = 48;
 /** As many as every member keeps in its table. */
 const largeCluster = 2000;

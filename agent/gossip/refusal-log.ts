@@ -1,17 +1,17 @@
 import type { Refusal } from "./gossip.ts";
 
 const texts: Readonly<Record<Refusal, string>> = {
-  size: "it has not the size that it says",
-  version: "it is of another version",
-  key: "it is made with a key that this cluster does not have (any more)",
-  forged: "whoever made it does not have the cluster's key",
-  flags: "it has flags that nobody knows",
-  entry: "a load in it cannot be",
-  verdict: "a verdict in it is of a kind that nobody knows",
-  misdirected: "it was meant for another member",
-  stranger: "its sender is no member",
-  replayed: "it, or one later, was heard before: somebody sent it again, or it was overtaken",
-  "earlier life": "it was meant for an earlier start of this agent",
+  size: "its length does not match its header",
+  version: "unsupported protocol version",
+  key: "signed with an unknown or retired key",
+  forged: "authentication failed: not signed with the cluster key",
+  flags: "unknown flags",
+  entry: "invalid load entry",
+  verdict: "unknown type of failure report",
+  misdirected: "addressed to another cluster member",
+  "unknown sender": "the sender is not a cluster member",
+  replayed: "replayed or out of order",
+  "earlier life": "addressed to this agent before it restarted",
 };
 
 const quietMs = 60_000;
@@ -28,10 +28,10 @@ export class RefusalLog {
       seen.more += 1;
       return undefined;
     }
-    const more = seen === undefined || seen.more === 0 ? "" : ` (and ${seen.more} more since)`;
+    const more = seen === undefined || seen.more === 0 ? "" : ` (and ${seen.more} more since the last log entry)`;
     // Addresses may be made up: what is kept of them is bounded.
     if (this.#seen.size > 256) this.#seen.clear();
     this.#seen.set(key, { saidAtMs: nowMs, more: 0 });
-    return `gossip: refused a message from ${sender}: ${texts[reason]}${more}`;
+    return `gossip: rejected a message from ${sender}: ${texts[reason]}${more}`;
   }
 }

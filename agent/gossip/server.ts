@@ -28,7 +28,9 @@ const busy = { datagrams: 16, everyMs: 10 } as const;
 /** One choice of a node asks for the table many times. */
 const freshForMs = 5;
 
-/** One member's socket and clock. Speaks once the membership is known and has this member in it. */
+/**
+ * Runs gossip on a UDP socket with a timer. Starts sending once the member list is known and includes this member.
+ */
 export class GossipServer {
   readonly #deps: GossipServerDeps;
   readonly #gossip: Gossip;
@@ -60,7 +62,7 @@ export class GossipServer {
     this.#endMembership();
     clearTimeout(this.#timer);
     if (leaving) {
-      // Who has started anew takes in only what names its session.
+      // After a restart, only messages that name the new session are accepted.
       this.#listen();
       const nowMs = bootClockMs();
       this.#send(this.#gossip.leave(this.#deps.sample(nowMs), nowMs));
@@ -129,7 +131,7 @@ export class GossipServer {
     const { outgoing, refused } = this.#gossip.receive(datagram.bytes, nowMs, datagram.arrivedMs);
     if (refused !== undefined) {
       const member = this.#deps.membership.roster()?.byId.get(refused.from ?? -1);
-      const who = member === undefined ? socket.sender() : `${member.name} (by ${socket.sender()})`;
+      const who = member === undefined ? socket.sender() : `${member.name} (source address ${socket.sender()})`;
       const line = this.#refusals.note(refused.reason, who, nowMs);
       if (line !== undefined) this.#deps.say(line);
     }

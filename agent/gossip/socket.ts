@@ -74,7 +74,7 @@ export class GossipSocket {
     this.address = address;
     this.#port = port;
     this.#fd = libc.socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (this.#fd < 0) throw libc.fault("no socket");
+    if (this.#fd < 0) throw libc.fault("cannot create a UDP socket");
     if (!this.#set(SO_TIMESTAMP, 1) || libc.bind(this.#fd, this.#nameOf(address), nameBytes) < 0) {
       const error = libc.fault(`cannot listen on ${address}:${port}`);
       this.close();
@@ -117,7 +117,7 @@ export class GossipSocket {
       this.#nameOf(address),
       nameBytes,
     );
-    if (sent < 0n) throw this.#libc.fault("cannot send");
+    if (sent < 0n) throw this.#libc.fault("cannot send a UDP packet");
   }
 
   close(): void {

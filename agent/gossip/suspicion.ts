@@ -5,7 +5,7 @@ type Suspicion = {
   version: Version;
   /** For how long it has been suspected while this member itself was awake. */
   awakeMs: number;
-  /** Others who have not heard of it either. */
+  /** Other members that suspect it too. */
   confirmedBy: Set<number>;
 };
 
@@ -17,16 +17,20 @@ const enoughConfirmations = 3;
 /** A round that comes later than this many periods has been slept through. */
 const lateAfterPeriods = 1.5;
 
-/** A death is told to others for so long. */
-const toldForMs = 10_000;
+/** How long a death is announced to other members. */
+const announceForMs = 10_000;
 
-/** Where only heads watch, a death may be told to few, or to nobody: who is not heard of for so long is dead. Among 1,000 members loads are seldom 10 s old. */
+/**
+ * When only heads detect failures, a death notice may reach few members or none, so a member silent for this long
+ * counts as dead. Among 1,000 members, loads are seldom 10 s old.
+ */
 const silentForMs = 60_000;
 
 /**
- * Who is dead. The ideas are SWIM's and Lifeguard's (Dadgar, Phillips, Currey 2018): who is not heard of is suspected, asked directly and by
- * way of others, and has longer to answer the fewer others say the same; and a member that was itself kept from running, as on a node at 100 %
- * CPU, blames its own ears first. There are no counters to raise: every entry later than the one suspected is proof of life.
+ * Detects dead members, following SWIM and Lifeguard (Dadgar, Phillips, Currey 2018). A silent member is suspected
+ * and probed directly and through others; the fewer members confirm the suspicion, the longer it has to respond. A
+ * member that was itself stalled, as on a node at 100 % CPU, extends its timeouts. There are no counters to raise:
+ * any entry newer than the suspected one proves that the member is alive.
  */
 export class Suspicions {
   readonly #table: LoadTable;
@@ -56,7 +60,7 @@ export class Suspicions {
       const suspicion = this.#suspected.get(id);
       const version = this.#table.version(id);
       if (version === undefined) continue;
-      // Heard of since, by something that was old already: that begins anew.
+      // A newer entry arrived but was already stale: restart the suspicion.
       if (suspicion === undefined || compareVersions(version, suspicion.version) > 0) {
         asked.push(this.#suspect(id, version));
         continue;
@@ -79,7 +83,7 @@ export class Suspicions {
     const known = this.#table.get(id, nowMs);
     if (known === undefined || compareVersions(known, version) > 0) return;
     this.#suspected.get(id)?.confirmedBy.add(from);
-    // Of somebody just heard of, however, one believes one's own ears.
+    // Recent first-hand news of a member outweighs a report of its death.
     if (kind === "dead" && (!plan.watches || known.ageMs > plan.suspectAfterMs / 2))
       this.#convict(id, version, nowMs);
   }
@@ -101,7 +105,7 @@ export class Suspicions {
     const elapsedMs = nowMs - (this.#lastRoundMs ?? nowMs);
     this.#lastRoundMs = nowMs;
     const awakeMs = Math.min(elapsedMs, periodMs * lateAfterPeriods);
-    // What others said while it slept has grown old unheard; it takes as long again to hear of everybody anew.
+    // Entries aged while this process was stalled; refreshing them takes as long again.
     this.#asleepMs = Math.min(this.#asleepMs + elapsedMs - awakeMs, suspectAfterMs);
     if (elapsedMs === awakeMs) this.#asleepMs = Math.max(0, this.#asleepMs - elapsedMs / 2);
     return awakeMs;
@@ -131,7 +135,7 @@ export class Suspicions {
   #convict(id: number, version: Version, nowMs: number): void {
     this.#suspected.delete(id);
     if (!this.#table.mark(id, version, "dead")) return;
-    this.#dead.set(id, { version, untilMs: nowMs + toldForMs });
+    this.#dead.set(id, { version, untilMs: nowMs + announceForMs });
   }
 }
 

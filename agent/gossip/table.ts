@@ -37,7 +37,7 @@ type Slot = {
 /** An entry that is as old as this is of no use to anybody: it is not passed on. */
 const passedOnForMs = 30_000;
 
-/** As ages are told. */
+/** Resolution of ages in messages. */
 const ageStepMs = 10;
 const ageSteps = passedOnForMs / ageStepMs + 1;
 
@@ -67,7 +67,7 @@ export class LoadTable {
     return this.#slots.size;
   }
 
-  /** Every member heard of, the own one too, in no order. */
+  /** Returns the entries of all known members, including this one, in no particular order. */
   entries(nowMs: number): readonly KnownLoad[] {
     return [...this.#slots.values()].map((slot) => known(slot, nowMs));
   }
@@ -77,7 +77,7 @@ export class LoadTable {
     return slot === undefined ? undefined : known(slot, nowMs);
   }
 
-  /** So many members, drawn by lot, the own one never; all if there are no more. Costs no more in a large table than in a small one. */
+  /** Returns up to `count` random members, never this one. The cost does not depend on the size of the table. */
   some(count: number, chance: () => number, nowMs: number): readonly KnownLoad[] {
     const drawn = Math.min(count, this.#others.length);
     // The beginning of Fisher and Yates: who is drawn changes places with who stands there.

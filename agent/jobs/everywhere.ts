@@ -104,7 +104,7 @@ function keep(said: Said, type: number, payload: Uint8Array, port: JobPort | und
     said.status = ended.by === "status" ? ended.status : 128 + ended.signal;
     if (said.isCut) {
       const mebibytes = Number((said.bytes / 2 ** 20).toFixed(1));
-      said.errors.push(Buffer.from(`mexec: what it said beyond ${mebibytes} MiB is left out\n`));
+      said.errors.push(Buffer.from(`mexec: output truncated after ${mebibytes} MiB\n`));
       said.status = 255;
     }
     return true;

@@ -43,7 +43,7 @@ export type HomeDeps = {
 /** How often a place that was gone when the job came is looked for again. */
 const placesTried = 3;
 
-/** Commands of this machine's users: placed, sent there, and what they say sent back. */
+/** Handles jobs submitted on this machine: selects a node, sends the job there and relays its output. */
 export class JobHome {
   readonly #deps: HomeDeps;
 
@@ -59,7 +59,7 @@ export class JobHome {
   ): void {
     const request = parseRunRequest(words);
     if ("faults" in request) {
-      refuse(connection, `the request is wrong: ${request.faults.join("; ")}`);
+      refuse(connection, `invalid request: ${request.faults.join("; ")}`);
       return;
     }
     const names = this.#names(connection, request);
@@ -159,7 +159,7 @@ export class JobHome {
     const { isShared, node } = this.#deps;
     const { directory, command } = job.spec;
     if (names === null && !request.best && !isShared(directory)) {
-      goHome(connection, `${directory} is a directory of this machine alone`);
+      goHome(connection, `${directory} is not shared with other nodes`);
       return;
     }
     const signal = abortOnClose(connection);
@@ -190,7 +190,7 @@ export class JobHome {
       }
       if (place.kind === "home") {
         this.#deps.watchProcess(connection.caller.pid, place.place);
-        goHome(connection, `${node} is the best place`);
+        goHome(connection, `${node} is the best node for this job`);
         return;
       }
       if ((await this.#follow({ connection, signal }, place, learning, tried < placesTried)) === "done")
@@ -253,12 +253,12 @@ function goHome(connection: LocalConnection, reason: string): void {
   connection.hangUp();
 }
 
-/** Undefined: whoever asked is gone, or has been told why it came to nothing. Nobody waits for an answer that never comes. */
+/** Awaits `work`. On failure, sends the error to the client if it is still connected, and returns undefined. */
 export async function orRefused<T>(work: Promise<T>, { connection, signal }: Asker): Promise<T | undefined> {
   try {
     return await work;
   } catch (error) {
-    if (!signal.aborted) refuse(connection, `the agent could not do it: ${String(error)}`);
+    if (!signal.aborted) refuse(connection, `the agent failed to handle the request: ${String(error)}`);
     return undefined;
   }
 }

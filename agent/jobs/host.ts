@@ -36,7 +36,10 @@ type Running = {
 /** A job that a member has sent; `over`: it has ended. */
 type Arrived = { hello: JobHello; from: Member; spec: ProcessSpec; bytes: Uint8Array; over: () => void };
 
-/** Says how a place is found again by whoever has lost it: the sender asks for another. */
+/**
+ * Error for an unknown or expired reservation; the sender then requests another. Peers of every release match this
+ * exact text: do not change it.
+ */
 export const noPlace = "no place is held for this job here";
 
 /** For setresgid(2), "as it is": mexecd's own, which is root's. */
@@ -46,7 +49,7 @@ const unchanged = 0xffff_ffff;
 const mayHave = (group: number): boolean => group !== 0 && group !== unchanged;
 
 function groupRefusal({ uid, gid }: Owner): string | undefined {
-  return uid === 0 || mayHave(gid) ? undefined : `group ${gid} is not for jobs of user ${uid}`;
+  return uid === 0 || mayHave(gid) ? undefined : `user ${uid} may not run jobs with group ${gid}`;
 }
 
 /** Frames that the other side of a job may send, once it runs. */
@@ -55,7 +58,7 @@ const isForJob = (type: number): boolean => type >= frame.stdin && type <= frame
 /** None of those is longer, in bytes. Messages can be, and mexecd ends at a frame that it takes for nonsense. */
 const jobFrameMost = 1 << 20;
 
-/** The jobs that run on this machine, whoever sent them. */
+/** Runs and tracks the jobs on this machine, both local and remote. */
 export class JobHost {
   readonly #deps: HostDeps;
   readonly #running = new Map<number, Running>();
@@ -84,7 +87,7 @@ export class JobHost {
     this.#guests.add(end);
     channel.onMessage = (type, payload) => {
       if (job !== undefined) {
-        if (payload.length > jobFrameMost) throw new FrameError(`a frame of ${payload.length} bytes`);
+        if (payload.length > jobFrameMost) throw new FrameError(`job frame too large: ${payload.length} bytes`);
         if (isForJob(type)) job.send(type, payload);
         return;
       }
@@ -106,7 +109,7 @@ export class JobHost {
     };
   }
 
-  /** Ends all that others have sent; whoever waits for it is told the reason. */
+  /** Kills all remote jobs and reports the reason to their submitters. */
   endGuests(reason: string): void {
     for (const end of this.#guests) end(reason);
   }
@@ -115,7 +118,7 @@ export class JobHost {
     const { owner, reservation } = hello;
     const refusal = this.#deps.refusal(owner.uid) ?? groupRefusal(owner);
     if (refusal !== undefined) {
-      this.#deps.say(`refused a job of user ${owner.uid} from ${from.name}: ${refusal}`);
+      this.#deps.say(`rejected a job of user ${owner.uid} from ${from.name}: ${refusal}`);
       channel.send(frame.error, Buffer.from(refusal));
       channel.end();
       return undefined;
@@ -129,7 +132,7 @@ export class JobHost {
     return this.start(kept, spec, bytes, from.name, place, (type, payload) => {
       if (type === frame.lost) {
         over();
-        // So the sender knows that the job may be begun anew elsewhere.
+        // So the sender knows that the job may be restarted elsewhere.
         channel.destroy(Buffer.from(payload).toString());
         return;
       }
@@ -155,14 +158,14 @@ export class JobHost {
     const maker = native();
     if (maker === undefined) {
       place?.end();
-      listener(frame.error, Buffer.from(`${node} cannot start processes now`));
+      listener(frame.error, Buffer.from(`${node} cannot start jobs: mexecd is not running`));
       return undefined;
     }
     this.#last += 1;
     const number = this.#last;
     const id = `${node}:${number}`;
     listener(frame.started, twoTexts(id, node));
-    const job = maker.spawn(owner, bytes, (type, payload) => this.#told(number, type, payload, listener));
+    const job = maker.spawn(owner, bytes, (type, payload) => this.#onJobFrame(number, type, payload, listener));
     const { uid } = owner;
     this.#running.set(number, {
       record: {
@@ -200,14 +203,14 @@ export class JobHost {
   signal(number: number, signal: number, uid: number): string | undefined {
     const running = this.#running.get(number);
     const id = `${this.#deps.node}:${number}`;
-    if (running === undefined) return `there is no job ${id}`;
+    if (running === undefined) return `job ${id} not found`;
     const { record, job } = running;
-    if (uid !== 0 && record.uid !== uid) return `job ${id} is ${record.user}'s, not yours`;
+    if (uid !== 0 && record.uid !== uid) return `job ${id} belongs to another user (${record.user})`;
     job.send(frame.signal, Uint8Array.of(signal));
     return undefined;
   }
 
-  #told(
+  #onJobFrame(
     number: number,
     type: number,
     payload: Buffer,

@@ -7,7 +7,7 @@ export type JobRecord = {
   home: string;
   uid: number;
   user: string;
-  /** Of others' jobs only the program's name is told, but to root. */
+  /** For other users' jobs, only root sees more than the program name. */
   command: readonly string[];
   /** Unix time by the node's clock. */
   startedAtMs: number;

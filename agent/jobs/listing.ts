@@ -67,7 +67,7 @@ export class JobListing {
       frame.text,
       request["json"] === true ? `${JSON.stringify(jobs)}\n` : jobTable(jobs, nowMs()),
     );
-    if (silent.length > 0) connection.send(frame.note, `mps: no answer from ${foldNames(silent)}\n`);
+    if (silent.length > 0) connection.send(frame.note, `mps: no response from ${foldNames(silent)}\n`);
     connection.send(frame.done, Uint8Array.of(0));
     connection.hangUp();
   }
@@ -81,12 +81,12 @@ export class JobListing {
     const member = members().find(({ name }) => name === deps?.["name"]);
     const number = Number(deps?.["number"]);
     let refusal: string | undefined;
-    if (member === undefined) refusal = `there is no job ${job} on a node that is heard from`;
-    else if (!Number.isInteger(signal) || signal < 1 || signal > 64) refusal = `there is no signal ${signal}`;
+    if (member === undefined) refusal = `job ${job} not found on any reachable node`;
+    else if (!Number.isInteger(signal) || signal < 1 || signal > 64) refusal = `invalid signal ${signal}: expected 1 to 64`;
     else if (member.name === node) refusal = host.signal(number, signal, uid);
     else
       refusal =
-        (await this.#ask(member, "kill", { number, signal, uid })) ?? `${member.name} does not answer`;
+        (await this.#ask(member, "kill", { number, signal, uid })) ?? `${member.name} did not respond`;
     const failed = refusal !== undefined && refusal !== "";
     if (failed) connection.send(frame.note, `mkill: ${refusal}\n`);
     connection.send(frame.done, Uint8Array.of(failed ? 1 : 0));
@@ -166,10 +166,10 @@ export function jobTable(jobs: readonly JobRecord[], nowMs: number): string {
     formatClockDuration(Math.max(0, nowMs - startedAtMs) / 1000),
     formatClockDuration(cpuSeconds),
     memoryBytes === 0 ? "-" : `${Math.ceil(memoryBytes / 2 ** 20)}M`,
-    // A terminal is not to be told anything by somebody's arguments.
+    // Keep control characters in arguments from reaching the terminal.
     command.join(" ").replaceAll(/\p{Cc}/gu, "?"),
   ]);
-  const all = [["JOB", "USER", "FROM", "SINCE", "CPU", "MEMORY", "COMMAND"], ...rows];
+  const all = [["JOB", "USER", "FROM", "ELAPSED", "CPU", "MEMORY", "COMMAND"], ...rows];
   const widths = all[0]?.map((_, column) => Math.max(...all.map((row) => row[column]?.length ?? 0))) ?? [];
   return all
     .map(

@@ -22,18 +22,18 @@ const commandLimit = 2000;
 /** Throws FrameError where the bytes are not what a client of ours sends. Bytes that are no UTF-8 are replaced, for people to read. */
 export function decodeProcessSpec(payload: Uint8Array): ProcessSpec {
   const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength);
-  if (bytes.length > bytesMost) throw new FrameError(`a process of ${bytes.length} bytes`);
+  if (bytes.length > bytesMost) throw new FrameError(`process specification too large: ${bytes.length} bytes`);
   const first = need(bytes, 0, 32);
   if (bytes[0] !== version)
-    throw new FrameError(`a process of version ${bytes[0]}; is mexec of another release?`);
+    throw new FrameError(`process specification has unsupported version ${bytes[0]}; mexec and the agent may be from different releases`);
   const tty = ((bytes[1] ?? 0) & flags.tty) !== 0;
   const limits = bytes.readUInt32LE(28);
-  if (limits > limitsMost) throw new FrameError(`a process with ${limits} limits`);
+  if (limits > limitsMost) throw new FrameError(`process specification has too many resource limits: ${limits}`);
   let offset = first + 20 * limits;
   if (tty) {
     need(bytes, offset, 28);
     const controls = bytes.readUInt32LE(offset + 24);
-    if (controls > controlsMost) throw new FrameError(`a terminal with ${controls} characters`);
+    if (controls > controlsMost) throw new FrameError(`process specification has too many terminal control characters: ${controls}`);
     offset += 28 + controls;
   }
   need(bytes, offset, 8);
@@ -42,10 +42,10 @@ export function decodeProcessSpec(payload: Uint8Array): ProcessSpec {
   const strings = new Strings(bytes, offset + 8);
   const directory = strings.next();
   strings.skip(1);
-  if (argumentCount === 0) throw new FrameError("a process without a command");
+  if (argumentCount === 0) throw new FrameError("process specification has no command");
   const command = commandOf(strings, argumentCount);
   strings.skip(variableCount);
-  if (!strings.done) throw new FrameError("a process with bytes behind its end");
+  if (!strings.done) throw new FrameError("process specification has trailing bytes");
   return { directory, command, tty, detached: ((bytes[1] ?? 0) & flags.detached) !== 0 };
 }
 
@@ -67,7 +67,7 @@ function commandOf(strings: Strings, count: number): string[] {
 
 /** Returns what comes behind it. */
 function need(bytes: Buffer, offset: number, length: number): number {
-  if (offset + length > bytes.length) throw new FrameError("a process cut short");
+  if (offset + length > bytes.length) throw new FrameError("process specification is truncated");
   return offset + length;
 }
 
@@ -96,7 +96,7 @@ class Strings {
 
   #pass(): number {
     const end = this.#bytes.indexOf(0, this.#offset);
-    if (end === -1) throw new FrameError("a process cut short");
+    if (end === -1) throw new FrameError("process specification is truncated");
     this.#offset = end + 1;
     return end;
   }

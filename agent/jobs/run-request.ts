@@ -30,19 +30,19 @@ export function parseRunRequest(request: LocalRequest): RunRequest | { faults: s
   const faults: string[] = [];
   const flag = (name: string): boolean => {
     const value = request[name] ?? false;
-    if (typeof value !== "boolean") faults.push(`${name}: true or false`);
+    if (typeof value !== "boolean") faults.push(`${name}: expected true or false`);
     return value === true;
   };
   const text = (name: string): string | undefined => {
     const value = request[name];
-    if (value !== undefined && (typeof value !== "string" || value === "")) faults.push(`${name}: a text`);
+    if (value !== undefined && (typeof value !== "string" || value === "")) faults.push(`${name}: expected a non-empty string`);
     return typeof value === "string" ? value : undefined;
   };
   const number = (name: string, most: number): number | undefined => {
     const value = request[name];
     if (value === undefined) return undefined;
     if (typeof value !== "number" || !Number.isInteger(value) || value < 1 || value > most)
-      faults.push(`${name}: 1 to ${most}`);
+      faults.push(`${name}: expected an integer from 1 to ${most}`);
     return Number(value);
   };
   const nodes = text("nodes");

@@ -10,7 +10,7 @@ export type Place =
   | { kind: "node"; member: number; name: string; reservation: number; end: () => void; why: () => string[] }
   | { kind: "nowhere"; message: string; why: () => string[] };
 
-/** A job that runs, here or elsewhere, as whoever started it has it. */
+/** The submitter's handle to a running job, local or remote. */
 export type JobPort = { send: (type: number, payload: Uint8Array) => void; kill: () => void };
 
 /** `frame`: as they come from the job. `lost`: no more comes, and the job is no more. */
@@ -50,12 +50,12 @@ export async function sendJob(
   };
   channel.onClose = (error) => {
     place.end();
-    if (!ended) listener.lost(error?.message ?? `${place.name} ended the job without a word`);
+    if (!ended) listener.lost(error?.message ?? `${place.name} closed the job without reporting an exit status`);
   };
   channel.send(frame.process, bytes);
   return {
     send: (type, payload) => void channel.send(type, payload),
-    kill: () => channel.destroy("the command's user is gone"),
+    kill: () => channel.destroy("the client that submitted the job disconnected"),
   };
 }
 

@@ -33,7 +33,7 @@ export type JobServiceDeps = {
   say: (line: string) => void;
 };
 
-/** Jobs of this machine's users, wherever they run, and of the others' that run here: answers to mexec, mps and mkill. */
+/** Serves mexec, mps and mkill: handles jobs submitted on this machine and jobs sent here by other nodes. */
 export function serveJobs(deps: JobServiceDeps): JobHost {
   const { node, local, peers, members, allMembers, place, learn, shared, say, nowMs, sleep } = deps;
   const host = new JobHost({

@@ -67,7 +67,7 @@ export class MuxReader {
     let bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
     while (bytes.length >= muxHeaderBytes) {
       const length = bytes.readUInt32LE(0);
-      if (length > lengthLimit) throw new FrameError(`a frame of ${length} bytes`);
+      if (length > lengthLimit) throw new FrameError(`frame too large: ${length} bytes`);
       const end = muxHeaderBytes + length;
       if (bytes.length < end) break;
       take(bytes[4] ?? 0, bytes.readUInt32LE(5), bytes.subarray(muxHeaderBytes, end));
@@ -81,9 +81,9 @@ export class MuxReader {
 export type Caller = { pid: number; uid: number; gid: number; groups: readonly number[] };
 
 export function decodeCaller(payload: Buffer): Caller {
-  if (payload.length < 16) throw new FrameError("a caller without identity");
+  if (payload.length < 16) throw new FrameError("caller frame is too short to contain an identity");
   const count = payload.readUInt32LE(12);
-  if (payload.length !== 16 + 4 * count) throw new FrameError(`a caller with ${count} groups`);
+  if (payload.length !== 16 + 4 * count) throw new FrameError(`caller frame has the wrong length for ${count} groups`);
   return {
     pid: payload.readUInt32LE(0),
     uid: payload.readUInt32LE(4),
@@ -116,7 +116,7 @@ export type Exit = {
 const exitBytes = 26;
 
 export function decodeExit(payload: Buffer): Exit {
-  if (payload.length !== exitBytes) throw new FrameError(`an end of ${payload.length} bytes`);
+  if (payload.length !== exitBytes) throw new FrameError(`exit frame has an invalid length: ${payload.length} bytes`);
   const value = payload[1] ?? 0;
   return {
     ended: payload[0] === 1 ? { by: "signal", signal: value } : { by: "status", status: value },
@@ -128,7 +128,7 @@ export function decodeExit(payload: Buffer): Exit {
 
 /** Payload of `usage`: what a running job has used until now. */
 export function decodeUsage(payload: Buffer): { cpuSeconds: number; memoryBytes: number } {
-  if (payload.length !== 16) throw new FrameError(`a usage of ${payload.length} bytes`);
+  if (payload.length !== 16) throw new FrameError(`usage frame has an invalid length: ${payload.length} bytes`);
   return {
     cpuSeconds: Number(payload.readBigUInt64LE(0)) / 1e6,
     memoryBytes: Number(payload.readBigUInt64LE(8)),

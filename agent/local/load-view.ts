@@ -2,7 +2,7 @@ import type { KnownLoad } from "../../common/contract.ts";
 import { frame } from "./frames.ts";
 import type { LocalConnection } from "./native.ts";
 
-/** Everybody's load, as `mon` and `mpmake` ask for it: a member with what has been heard of it; of some nothing has. */
+/** The load of all members, as requested by `mon` and `mpmake`. Members that have not reported have no load. */
 export type LoadView<M extends { id: number }> = {
   /** Of this machine's clock, since 1970. */
   atMs: number;
@@ -11,7 +11,7 @@ export type LoadView<M extends { id: number }> = {
   members: readonly (M | (M & KnownLoad))[];
 };
 
-/** How often a program that follows the load is told. */
+/** Interval between updates to a client that follows the load. */
 const loadViewMs = 500;
 
 /** Not yet taken by a program that is slower than this: it misses a view, and memory does not fill with them. */

@@ -40,8 +40,8 @@ export type NativeOptions = {
 type Listener = (type: number, payload: Buffer) => void;
 
 /**
- * mexecd, started and spoken with. When it ends unasked, everything it did is over: connections close, jobs end with an
- * `error` frame, what is left of their processes is killed, and `onEnd` says so.
+ * Starts mexecd and communicates with it. If it exits unexpectedly, its connections close, its jobs fail, their
+ * remaining processes are killed, and `onEnd` is called.
  */
 export class Native {
   /** Resolves when mexecd is ready, rejects when it cannot be. */
@@ -69,7 +69,7 @@ export class Native {
     const ended = Promise.withResolvers<void>();
     this.ready = ready.promise;
     this.ended = ended.promise;
-    // Whoever does not wait for it hears of the end.
+    // Callers that do not await this are notified of the exit instead.
     ready.promise.catch(() => undefined);
     const end = (reason: string): void => {
       ready.reject(new Error(reason));
@@ -77,7 +77,7 @@ export class Native {
       ended.resolve();
     };
     this.#child.once("error", (error) => end(`cannot start ${options.program}: ${error.message}`));
-    this.#child.once("exit", (status, signal) => end(`mexecd ended (${signal ?? status})`));
+    this.#child.once("exit", (status, signal) => end(`mexecd exited (${signal ?? status})`));
     const reader = new MuxReader();
     this.#socket.on("data", (chunk: Buffer) => {
       try {
@@ -88,11 +88,11 @@ export class Native {
           } else this.#take(type, stream, payload);
         });
       } catch (error) {
-        options.say(`mexecd is not understood: ${String(error)}`);
+        options.say(`invalid message from mexecd: ${String(error)}`);
         this.#child.kill("SIGKILL");
       }
     });
-    this.#socket.on("error", () => undefined); // its end is told by `exit`
+    this.#socket.on("error", () => undefined); // its end is reported by `exit`
   }
 
   /** Makes a process; what it says goes to `listener`. */
@@ -168,7 +168,7 @@ export class Native {
     this.#connections.clear();
     const jobs = [...this.#jobs.values()];
     this.#jobs.clear();
-    for (const listener of jobs) listener(frame.lost, Buffer.from("mexecd ended there, and the job with it"));
+    for (const listener of jobs) listener(frame.lost, Buffer.from("the job was lost because mexecd exited on its node"));
   }
 }
 

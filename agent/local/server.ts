@@ -20,7 +20,7 @@ export type LocalServerOptions = {
 const restartMs = 1000;
 const restartMostMs = 60_000;
 
-/** Whoever runs a program on this machine, and the agent: connections of the local socket, each with one question. */
+/** Serves the agent's local socket. Each connection carries one request from a program on this machine. */
 export class LocalServer {
   readonly #options: LocalServerOptions;
   readonly #handlers = new Map<string, LocalHandler>();
@@ -58,10 +58,10 @@ export class LocalServer {
         this.#native = native;
         failures = 0;
         await native.ended;
-        if (!signal.aborted) say("mexecd has ended, and every job with it");
+        if (!signal.aborted) say("mexecd exited; all jobs on this machine were lost");
       } catch (error) {
         failures += 1;
-        const line = `no jobs on this machine: ${error instanceof Error ? error.message : String(error)}`;
+        const line = `cannot run jobs on this machine: ${error instanceof Error ? error.message : String(error)}`;
         if (line !== said) say(line);
         said = line;
       }
@@ -80,7 +80,7 @@ export class LocalServer {
       const kind = request?.["kind"];
       const handler = typeof kind === "string" ? this.#handlers.get(kind) : undefined;
       if (request === undefined || handler === undefined) {
-        refuse(connection, "the agent does not know this question; is the program of another release?");
+        refuse(connection, "unknown request; this program and the agent may be from different releases");
         return;
       }
       void answer(handler, connection, request);
@@ -88,13 +88,16 @@ export class LocalServer {
   }
 }
 
-/** Ends the connection with a reason that its program prints. */
+/** Closes the connection with an error message for the client to print. */
 export function refuse(connection: LocalConnection, reason: string): void {
   connection.send(frame.error, reason);
   connection.hangUp();
 }
 
-/** Anybody may ask anything: a handler that fails at it costs the one who asked, not the agent. */
+/**
+ * Runs the handler for a request. Requests are untrusted, so a handler that throws fails only that request, not
+ * the agent.
+ */
 export async function answer(
   handler: LocalHandler,
   connection: LocalConnection,
@@ -103,7 +106,7 @@ export async function answer(
   try {
     await handler(connection, request);
   } catch (error) {
-    refuse(connection, `the agent could not do it: ${String(error)}`);
+    refuse(connection, `the agent failed to handle the request: ${String(error)}`);
   }
 }
 

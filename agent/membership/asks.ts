@@ -61,14 +61,14 @@ export class Asks {
     const { promise, resolve, reject } = Promise.withResolvers<Reply>();
     asked.set(number, { resolve, reject });
     const within = (ms: number, what: string): (() => void) =>
-      this.#deps.later(ms, () => reject(new Error(`no ${what} in time`)));
+      this.#deps.later(ms, () => reject(new Error(`timed out waiting for a ${what}`)));
     let cancel = within(connectionLimitMs, "connection");
     const send = (opened: Channel): void => {
       if (!asked.has(number)) return;
       cancel();
       opened.awaited = true;
       opened.send(kinds.ask, question);
-      cancel = within(answerLimitMs, "answer");
+      cancel = within(answerLimitMs, "response");
     };
     channel.then(send, reject);
     try {
@@ -97,7 +97,7 @@ export class Asks {
       // At once, as the next question needs another channel.
       this.#conversations.delete(member);
       channel.then(
-        (opened) => opened.destroy("there are no more questions"),
+        (opened) => opened.destroy("no more placement requests"),
         () => undefined,
       );
     }
@@ -126,7 +126,7 @@ export class Asks {
         // Who has left a question without an answer is waited for until the next.
         channel.awaited = asked.size > 0;
       };
-      channel.onClose = (error) => over(error ?? new Error("it has closed the channel"));
+      channel.onClose = (error) => over(error ?? new Error("the node closed the channel"));
       return channel;
     });
     opened.catch(over);
@@ -136,13 +136,13 @@ export class Asks {
   }
 
   #answered(member: number, asked: Conversation["asked"], kind: number, bytes: Uint8Array): void {
-    const told = kind === kinds.answer ? decodeReply(bytes) : undefined;
-    if (told === undefined) return;
-    const waiting = asked.get(told.number);
-    asked.delete(told.number);
-    if (waiting !== undefined) waiting.resolve(told.answer);
-    // Too late for whoever asked, so that nobody will come.
-    else if (told.answer.kind === "accepted") this.release(member, told.answer.reservation);
+    const reply = kind === kinds.answer ? decodeReply(bytes) : undefined;
+    if (reply === undefined) return;
+    const waiting = asked.get(reply.number);
+    asked.delete(reply.number);
+    if (waiting !== undefined) waiting.resolve(reply.answer);
+    // The request has timed out, so the reservation will not be used.
+    else if (reply.answer.kind === "accepted") this.release(member, reply.answer.reservation);
   }
 
   #heard(channel: Channel, from: number, kind: number, bytes: Uint8Array): void {
@@ -154,8 +154,8 @@ export class Asks {
     const asked = kind === kinds.ask ? decodeAsk(bytes) : undefined;
     if (asked === undefined) return;
     const answer = this.#deps.answer(asked.ask, from);
-    // Silence would cost whoever asks its time limit.
-    if (answer === undefined) channel.destroy("it does not know its own load yet");
+    // Without a reply the requester would wait for its timeout.
+    if (answer === undefined) channel.destroy("the node has not measured its load yet");
     else channel.send(kinds.answer, encodeReply(asked.number, answer));
   }
 }

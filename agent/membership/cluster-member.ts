@@ -42,7 +42,7 @@ const meetMost = 48;
 /** Others get the processor between the turns of the speed's measurement. */
 const speedPauseMs = 20;
 
-/** Load, placement and jobs of one member, by its number: what is heard feeds what is decided. */
+/** Connects gossip, placement and job execution for one member ID. */
 export class ClusterMember {
   readonly #deps: MemberDeps;
   readonly #asks: Asks;
@@ -84,7 +84,7 @@ export class ClusterMember {
       chance: Math.random,
       sleep: (ms, signal) => sleep(ms, undefined, { signal }),
     });
-    this.#placement.onTold = () => this.#askUsage();
+    this.#placement.beforeLoadReport = () => this.#askUsage();
     const files = new OpenFiles(bootClockMs);
     this.#sampler = new LoadSampler({
       read: (path) => files.read(`/${path}`),
@@ -193,7 +193,7 @@ export class ClusterMember {
     if (own?.evicts === true) this.#host.endGuests(`${own.name} is drained`);
   }
 
-  /** Those that have been heard of and may be there. */
+  /** Returns the members that have been seen and may be alive. */
   #alive(): Member[] {
     return (this.#deps.members.current?.members ?? []).filter(({ id }) => {
       const state = this.#gossip?.server.table().state(id);
@@ -211,8 +211,8 @@ export class ClusterMember {
       return;
     }
     const others = this.#alive().filter(({ id, role }) => id !== own.id && role === "node");
-    const strangers = others.filter(({ id }) => !asks.knows(id));
-    const next = strangers.find(({ id }) => id > this.#lastMet) ?? strangers[0];
+    const unconnected = others.filter(({ id }) => !asks.knows(id));
+    const next = unconnected.find(({ id }) => id > this.#lastMet) ?? unconnected[0];
     if (next === undefined) return;
     this.#lastMet = next.id;
     asks.meet(next.id);
@@ -222,8 +222,8 @@ export class ClusterMember {
     const { members, own } = this.#deps;
     const rule = members.current?.users;
     if (!isClusterUser(uid, members.current))
-      return `user ${uid} is none of the cluster's (${rule?.uidMin}-${rule?.uidMax})`;
-    return uid === 0 && members.byId(own.id)?.rootJobs !== true ? "jobs of root are not run here" : undefined;
+      return `user ${uid} is outside the cluster's UID range (${rule?.uidMin}-${rule?.uidMax})`;
+    return uid === 0 && members.byId(own.id)?.rootJobs !== true ? "root jobs are not allowed on this node" : undefined;
   }
 
   /** The answers go to the places that the jobs hold. */

@@ -19,13 +19,14 @@ export type Cluster = {
   jobs: () => JobsReport | undefined;
   /** How many jobs of this machine's users run, here or elsewhere. */
   ownJobs: () => number;
-  /** `leaving`: the machine goes down, and the others are told. Every job ends. */
+  /** `leaving`: the machine goes down, and the others are notified. Every job ends. */
   stop: (options: { leaving: boolean }) => Promise<void>;
 };
 
 /**
- * This machine's part in the cluster: it tells its load and hears the others', takes their jobs and gives away its own. Begins when the members are known
- * and this one has its certificate; what is in the way of one part is said, and keeps no other from its work.
+ * Starts this machine's cluster services: load gossip, job submission and job execution. They begin once the
+ * member list and this member's certificate are available. A failure in one service is logged and does not stop
+ * the others.
  */
 export function startCluster({ members, program, socket, shared, say }: ClusterDeps): Cluster {
   const mesh = new Mesh({ members, say, nowMs: bootClockMs });

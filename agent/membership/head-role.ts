@@ -12,7 +12,10 @@ export type HeadLine =
 
 type Listener = { identify: (own: OwnIdentity) => void; update: (membership: Membership) => void };
 
-/** Takes what the head says until it says no more: stopped in order, or dead. What is not understood is said, and passed over. */
+/**
+ * Applies identity and membership updates from the head until its stream closes. Invalid lines are logged and
+ * skipped.
+ */
 export async function followHead(
   input: Readable,
   members: Listener,
@@ -20,11 +23,11 @@ export async function followHead(
 ): Promise<void> {
   for await (const line of createInterface({ input })) {
     try {
-      const told = parse(line);
-      if ("identity" in told) members.identify(identityOf(told.identity));
-      else members.update(told.membership);
+      const message = parse(line);
+      if ("identity" in message) members.identify(identityOf(message.identity));
+      else members.update(message.membership);
     } catch (error) {
-      say(`a line of the head is not understood: ${error instanceof Error ? error.message : String(error)}`);
+      say(`ignored an invalid message from the head: ${error instanceof Error ? error.message : String(error)}`);
     }
   }
 }
@@ -34,12 +37,12 @@ function parse(line: string): HeadLine {
     return JSON.parse(line) as HeadLine;
   } catch {
     // The parser's own message quotes the text, and the text may have the key in it.
-    throw new Error("not JSON");
+    throw new Error("not valid JSON");
   }
 }
 
 function identityOf(pems: Pick<OwnIdentity, "certificate" | "key" | "authority">): OwnIdentity {
   const claim = readIdentity(new X509Certificate(pems.certificate).subjectAltName);
-  if (claim === undefined) throw new Error("the certificate names no member");
+  if (claim === undefined) throw new Error("the certificate does not identify a cluster member");
   return { ...claim, ...pems };
 }

@@ -17,7 +17,7 @@ export type JoiningDeps = {
 /** PEM. */
 type KeyPair = { privateKey: string; publicKey: string };
 
-/** Gets this node's certificate and the list of members from the head, and both again when they have changed. */
+/** Fetches this node's certificate and the member list from the head, and refreshes them when they change. */
 export class Joining {
   readonly #deps: JoiningDeps;
   #secret: string | undefined;
@@ -40,7 +40,7 @@ export class Joining {
       this.#failure = "";
     } catch (error) {
       const failure = error instanceof Error ? error.message : String(error);
-      if (failure !== this.#failure) say(`not in the cluster yet, or not up to date with it: ${failure}`);
+      if (failure !== this.#failure) say(`cannot join the cluster or update the member list: ${failure}`);
       this.#failure = failure;
     } finally {
       this.#busy = false;
@@ -53,11 +53,11 @@ export class Joining {
     const answer = await head.post("/certificate", secret, { publicKey });
     const { certificate, authority } = parsed(answer, "/certificate") as CertificateResponse;
     const identity = readIdentity(new X509Certificate(certificate).subjectAltName);
-    if (identity === undefined) throw new Error("the head's certificate names no member");
+    if (identity === undefined) throw new Error("the certificate issued by the head does not identify a cluster member");
     const own: OwnIdentity = { ...identity, certificate, key: privateKey, authority };
     members.identify(own);
     this.#secret = secret;
-    say(`the head has certified this node as member ${own.id}`);
+    say(`received a certificate from the head as cluster member ${own.id}`);
   }
 
   async #learnMembers(secret: string): Promise<void> {
@@ -81,14 +81,14 @@ export class Joining {
     try {
       savePrivate(keyFile, { credential, ...made });
     } catch (error) {
-      say(`cannot keep this boot's key in ${keyFile}: ${String(error)}`);
+      say(`cannot save this boot's private key to ${keyFile}: ${String(error)}`);
     }
     return made;
   }
 }
 
 function parsed({ status, body }: HeadResponse, path: string): unknown {
-  if (status !== 200) throw new Error(`the head answers ${path} with HTTP status ${status}`);
+  if (status !== 200) throw new Error(`the head returned HTTP status ${status} for ${path}`);
   return JSON.parse(body);
 }
 

@@ -10,7 +10,7 @@ export type OwnIdentity = {
   authority: string;
 };
 
-/** Who is in the cluster, this member among them, as far as its agent knows by now. */
+/** Holds the agent's current member list and its own identity. */
 export class Members {
   #own: OwnIdentity | undefined;
   #current: Membership | undefined;

@@ -7,7 +7,7 @@ const mostBytes = 4096;
 const againMs = 10_000;
 
 /**
- * Files of the kernel that are read again and again. Each stays open and is read from its beginning, which the kernel writes anew: one call in the place of
+ * Files of the kernel that are read again and again. Each stays open and is read from its beginning, which the kernel regenerates: one call in the place of
  * five.
  */
 export class OpenFiles {

@@ -56,7 +56,7 @@ type Column = { title: string; right?: boolean; of: (job: Job, nowMs: number) =>
 const columns: readonly Column[] = [
   { title: "JOB", of: ({ id }) => id },
   { title: "USER", of: ({ user }) => user },
-  { title: "HOME", of: ({ home }) => home },
+  { title: "FROM", of: ({ home }) => home },
   {
     title: "AGE",
     right: true,
@@ -78,11 +78,11 @@ export function drawJobs(
   const name = sample.nodes.find(({ id }) => id === page.node)?.name ?? `node ${page.node}`;
   const known = list?.node === page.node ? list : undefined;
   canvas.put(0, 0, `jobs on ${name}`, "b");
-  if (known === undefined) return canvas.put(0, 2, "asking...", "d");
+  if (known === undefined) return canvas.put(0, 2, "loading...", "d");
   if (known.problem !== undefined) return canvas.put(0, 2, known.problem, "x");
   const count = known.jobs.length === 1 ? "1 job" : `${known.jobs.length} jobs`;
   canvas.putRight(canvas.width, 0, count);
-  if (known.jobs.length === 0) return canvas.put(0, 2, "none of the cluster's", "d");
+  if (known.jobs.length === 0) return canvas.put(0, 2, "no cluster jobs", "d");
   drawTable(canvas, known.jobs.slice(page.top, page.top + Math.max(0, canvas.height - 3)), nowMs);
 }
 

@@ -57,7 +57,7 @@ function noAgent(reason: string): never {
 }
 
 function printOne(options: Options, source: Source): void {
-  const limit = setTimeout(() => noAgent("the agent of this machine gave no answer"), firstSampleMs);
+  const limit = setTimeout(() => noAgent("the local agent did not respond"), firstSampleMs);
   let done = false;
   const got = ({ sample, raw }: Fresh): void => {
     if (done) return;
@@ -145,13 +145,13 @@ function watch(options: Options, source: Source): void {
     void terminal.leaveInOrder().then(() => process.kill(process.pid, signal));
 
   const resume = (): void => {
-    // Node looks at the size again: while we were stopped the shell was told of a new one.
+    // Node looks at the size again: while we were stopped the shell received any resize signal.
     process.emit("SIGWINCH", "SIGWINCH");
     terminal.enter();
     terminal.forget();
     session.draw();
   };
-  /** The whole job stops, as the shell expects; whoever continues it finds the picture again. */
+  /** Suspends the whole job, as the shell expects; the screen is redrawn on resume. */
   const stopNow = (): void => {
     process.off("SIGTSTP", suspend);
     process.kill(0, "SIGTSTP");

@@ -43,14 +43,14 @@ export function parseOptions(words: readonly string[]): Options {
   for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
     const value = (): string => {
       const next = rest.shift();
-      if (next === undefined) throw new UsageError(`${word}: it takes a value`);
+      if (next === undefined) throw new UsageError(`${word} requires a value`);
       return next;
     };
     if (word.startsWith("--")) long(options, word, value);
     else if (/^\+\d{1,5}$/.test(word)) options.startAt = Number(word.slice(1));
     // MOSIX's options are its keys, with a dash or without.
     else if (/^-?[A-Za-z?]+$/.test(word)) letters(options, word);
-    else throw new UsageError(`there is no option ${word}`);
+    else throw new UsageError(`unknown option ${word}`);
   }
   return options;
 }
@@ -84,7 +84,7 @@ function long(options: Options, word: string, value: () => string): void {
       options.mode = "help";
       break;
     default:
-      throw new UsageError(`there is no option ${word}`);
+      throw new UsageError(`unknown option ${word}`);
   }
 }
 
@@ -92,7 +92,7 @@ function intervalOf(text: string): number {
   const seconds = /^\d+(?:\.\d+)?$/.test(text) ? Number(text) : Number.NaN;
   if (seconds >= leastIntervalS && seconds <= mostIntervalS) return Math.round(seconds * 1000);
   throw new UsageError(
-    `--interval: ${text} is no number of seconds from ${leastIntervalS} to ${mostIntervalS}`,
+    `--interval: expected ${leastIntervalS} to ${mostIntervalS} seconds, got "${text}"`,
   );
 }
 
@@ -105,72 +105,71 @@ function letters(options: Options, word: string): void {
     else if (letter === "d") options.view = { ...options.view, dead: true };
     else if (letter === "t") options.view = { ...options.view, totals: true };
     else if (letter === "h") options.mode = "help";
-    else throw new UsageError(`there is no option ${word.length > 2 ? `${letter} (in ${word})` : word}`);
+    else throw new UsageError(`unknown option ${word.length > 2 ? `${letter} (in ${word})` : word}`);
   }
 }
 
 /** Long options, for completion. */
 export const longOptions = ["--once", "--json", "--interval", "--from", "--socket", "--completion", "--help"];
 
-export const helpText = `mon - the load of every node of the cluster, as vertical bars
+export const helpText = `mon - show the load of every cluster node as a bar chart
 
 Usage: mon [-lmus] [-dt] [-wvVa] [+NUMBER] [OPTIONS]
 
-Draws one bar for each node: how much work it has, its memory, the use of its processors, or their
-speed. It shows what the agent of this machine has heard of the others, and how long ago. The letters
-are MOSIX's, as options and as keys while it runs.
+Draws one bar per node for load, memory, CPU utilisation or CPU speed. The data is the latest that
+the local agent has received from each node, and is shown with its age. The single-letter options
+are those of MOSIX mon, and also work as keys while mon is running.
 
 Options:
-  -l -m -u -s         begin with load (the default), memory, utilisation or speed
-  -d                  show dead nodes too
-  -t                  show the totals of the cluster
-  -w -v -V -a         number the nodes side by side, upright, upright without gaps, or
-                      automatically (the default)
-  +NUMBER             begin with the node of this number
-  --once              print one picture as text, and end
-  --json              print samples as JSON, one on a line; with --once one only
-  --interval SECONDS  between pictures and between samples: 0.1 to 3600 (default: 1)
-  --from FILE         show samples that --json wrote to FILE, one at each interval, in place of
-                      this moment's
-  --socket PATH       the agent's socket (default: $PROVISION_AGENT_SOCKET, else
+  -l -m -u -s         start with the load (default), memory, utilisation or speed chart
+  -d                  also show dead nodes
+  -t                  show cluster totals
+  -w -v -V -a         layout of node numbers: horizontal, vertical, vertical without gaps, or
+                      automatic (default)
+  +NUMBER             start at the node with this number
+  --once              print one chart as text and exit
+  --json              print samples as JSON, one per line; with --once, print a single sample
+  --interval SECONDS  time between updates: 0.1 to 3600 (default: 1)
+  --from FILE         replay samples recorded with --json, one per interval
+  --socket PATH       the agent's socket (default: $PROVISION_AGENT_SOCKET, or
                       /run/provision/agent.sock)
   --completion        print a completion script for bash
   -h, --help          print this help
 
 ${helpLines.join("\n")}
 
-The totals have how evenly the load lies on the nodes that take guests: efficiency is the mean as a
-share of the highest load, CoV the standard deviation as a share of the mean. Nothing is told by
-colour alone. Keys are read from a terminal only; where the output is none, one picture is printed
-as by --once, in 80 columns and 24 lines or as COLUMNS and LINES say.
+The totals show how evenly the load is spread over the nodes that accept remote jobs: efficiency is
+the mean load divided by the highest load, and CoV is the standard deviation divided by the mean.
+No information is conveyed by colour alone. Keys are read only from a terminal. If the output is not
+a terminal, mon prints one chart as with --once, sized by COLUMNS and LINES (default: 80 by 24).
 
 JSON: {"atMs", "members", "totals"}. A member has "id", "name", "role", "guests", "drained",
 "state", "ageMs", "runnable" and "speed" in hundredths, "cores", "memoryTotalMiB",
-"memoryAvailableMiB", "swapping", "jobsGuest", "jobsOwn", "freeSlots", "cpuBusy" in per cent.
-What is not known of it is absent. Times are milliseconds since 1970.
+"memoryAvailableMiB", "swapping", "jobsGuest", "jobsOwn", "freeSlots", "cpuBusy" in percent.
+Unknown values are omitted. Timestamps are milliseconds since 1970.
 
 Environment:
-  LC_ALL, LC_CTYPE, LANG   block characters where the locale is UTF-8, else # and o
-  TERM, NO_COLOR           no colour on a VT100 and its like, or where NO_COLOR is set; on a
-                           terminal that is dumb, pictures come one below the other
+  LC_ALL, LC_CTYPE, LANG   bars use block characters in a UTF-8 locale, otherwise # and o
+  TERM, NO_COLOR           no colour on VT100-like terminals or if NO_COLOR is set; on a dumb
+                           terminal, each chart is printed below the previous one
 
 Examples:
-  mon -t                              loads, with the totals below
-  mon --once                          one picture, for a mail or watch(1)
-  mon --json > build.jsonl            record a build, one sample a second
-  mon --from build.jsonl              look at it again
-  mon --once --json | jq .totals      figures for a script
+  mon -t                              show load, with cluster totals
+  mon --once                          print one chart, for an email or watch(1)
+  mon --json > build.jsonl            record a build, one sample per second
+  mon --from build.jsonl              replay the recording
+  mon --once --json | jq .totals      get the totals in a script
 
 Exit status:
-  0      ended by q, or all was printed
-  1      no agent answers, or what was to be read could not be
-  2      wrong usage
-  128+n  ended by signal n; the terminal is as it was before
+  0      quit with q, or all output was printed
+  1      the agent did not respond, or the input could not be read
+  2      usage error
+  128+n  terminated by signal n; the terminal is restored
 `;
 
 /** A script for bash. */
 export function completionScript(): string {
-  return `# bash completion for mon; made by: mon --completion
+  return `# bash completion for mon; generated by: mon --completion
 _mon() {
   local current="\${COMP_WORDS[COMP_CWORD]}" previous="\${COMP_WORDS[COMP_CWORD - 1]}"
   case "$previous" in

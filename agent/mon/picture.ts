@@ -100,7 +100,7 @@ function drawChartPage(
   const nodes = shown.slice(first, first + perPage);
   drawHeading(canvas, view, plan, nodes);
   if (sample.nodes.length === 0) {
-    canvas.put(2, 2, "waiting for the first figures...", "d");
+    canvas.put(2, 2, "waiting for the first sample...", "d");
     return;
   }
   const highest = shown.reduce((most, node) => {
@@ -169,7 +169,7 @@ function drawTotals(canvas: Canvas, y: number, totals: Totals): void {
   const lines = [
     `nodes   ${totals.up} of ${totals.known} up${dead}; ${totals.cores} cores, ${percent(totals.busy)} in use; ${totals.freeSlots} slots free`,
     `load    ${totals.runnable.toFixed(1)} tasks; mean ${totals.meanLoad.toFixed(2)}, max ${totals.maxLoad.toFixed(2)}; ${even}`,
-    `memory  ${gib(totals.memoryUsedMiB)} of ${gib(totals.memoryTotalMiB)} GiB used; jobs: ${totals.jobsGuest} guests, ${totals.jobsOwn} at home`,
+    `memory  ${gib(totals.memoryUsedMiB)} of ${gib(totals.memoryTotalMiB)} GiB used; jobs: ${totals.jobsGuest} remote, ${totals.jobsOwn} local`,
   ];
   for (const [row, line] of lines.entries()) {
     canvas.put(0, y + row, line.slice(0, 6), "b");
@@ -194,16 +194,16 @@ function keysOf({ page }: View): string {
   return "h help  q quit  l load  m memory  u utilisation  s speed  t totals  Enter jobs";
 }
 
-/** `n003 (3): load 1.25, 4 cores x1.00; 3 guests, 1 own; 1.2 of 3.9 GiB; 0.3s old` */
+/** `n003 (3): load 1.25, 4 cores x1.00; 3 remote, 1 local; 1.2 of 3.9 GiB; 0.3s old` */
 function describe(node: NodeSample): string {
   const who = `${node.name} (${node.id})`;
-  if (node.state === "quiet") return `${who}: not heard of yet`;
-  if (node.state === "dead") return `${who}: dead; last heard of ${ageText(node.ageMs)} ago`;
+  if (node.state === "quiet") return `${who}: no load report yet`;
+  if (node.state === "dead") return `${who}: dead; last seen ${ageText(node.ageMs)} ago`;
   return [
     `${who}: load ${loadOf(node).toFixed(2)}, ${node.cores} cores x${node.speed.toFixed(2)}`,
-    `${node.jobsGuest} guests, ${node.jobsOwn} own`,
+    `${node.jobsGuest} remote, ${node.jobsOwn} local`,
     `${gib(node.memoryTotalMiB - node.memoryAvailableMiB)} of ${gib(node.memoryTotalMiB)} GiB`,
-    ...(node.drained ? ["drained"] : node.takesGuests ? [] : ["takes no guests"]),
+    ...(node.drained ? ["drained"] : node.takesGuests ? [] : ["blocked"]),
     ...(node.swapping ? ["swapping"] : []),
     `${ageText(node.ageMs)} old`,
   ].join("; ");

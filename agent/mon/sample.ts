@@ -1,4 +1,4 @@
-/** What mon draws: the load of every member at one moment, as this machine's agent has heard of it. */
+/** What mon draws: the load of every member at one moment, as this machine's agent knows it. */
 export type Sample = {
   /** Of the sample, by the clock of the machine that took it. */
   atMs: number;
@@ -11,7 +11,7 @@ export type NodeSample = {
   id: number;
   name: string;
   role: "node" | "head";
-  /** `quiet`: a member that has not been heard of since this agent began. */
+  /** `quiet`: a member that has not been seen since this agent began. */
   state: "up" | "dead" | "quiet";
   /** Has not answered lately, and is asked after by way of others. */
   suspect: boolean;
@@ -46,7 +46,7 @@ export class SampleError extends Error {}
  * @throws SampleError
  */
 export function decodeSample(value: unknown): Sample {
-  if (!isRecord(value)) throw new SampleError("a sample is an object");
+  if (!isRecord(value)) throw new SampleError("the sample is not a JSON object");
   const { atMs, members } = value;
   if (typeof atMs !== "number" || !Number.isFinite(atMs)) throw new SampleError("atMs is not a number");
   if (!Array.isArray(members)) throw new SampleError("members is not a list");
@@ -60,8 +60,8 @@ function decodeNode(value: unknown, index: number): NodeSample {
   if (!isRecord(value)) throw new SampleError(`${place} is not an object`);
   const { id, name } = value;
   if (typeof id !== "number" || !Number.isInteger(id) || id < 0 || id > 0xffff)
-    throw new SampleError(`${place}.id is no node's number`);
-  if (typeof name !== "string") throw new SampleError(`${place}.name is not text`);
+    throw new SampleError(`${place}.id is not a valid node number`);
+  if (typeof name !== "string") throw new SampleError(`${place}.name is not a string`);
   const drained = value["drained"] === true || value["draining"] === true;
   const gone = value["dead"] === true || value["state"] === "dead" || value["state"] === "left";
   const heard = typeof value["ageMs"] === "number";

@@ -55,6 +55,6 @@ export function scaleOf(picture: PictureName, highest: number, rows: number): Sc
 export const unitOf: Readonly<Record<PictureName, string>> = {
   load: "tasks per standard core",
   memory: "GiB, + is free",
-  utilisation: "% of processor time",
-  speed: "of a core; 1 is the reference",
+  utilisation: "% of CPU time",
+  speed: "per core; 1 is the reference",
 };

@@ -58,7 +58,7 @@ export class AgentSource implements Source {
         end: (problem) =>
           again(
             problem ??
-              (heard ? "the agent of this machine has ended" : `the agent at ${this.#path} gave no answer`),
+              (heard ? "the local agent has stopped" : `the agent at ${this.#path} did not respond`),
           ),
       },
     );
@@ -67,7 +67,7 @@ export class AgentSource implements Source {
   async jobsOf({ id, name }: { id: number; name: string }): Promise<JobList> {
     const { promise, resolve } = Promise.withResolvers<JobList>();
     const parts: string[] = [];
-    const limit = setTimeout(() => socket.destroy(new Error("the agent gave no answer")), answerLimitMs);
+    const limit = setTimeout(() => socket.destroy(new Error("the agent did not respond")), answerLimitMs);
     const socket = ask(
       this.#path,
       { kind: "jobs", nodes: name, all: true, json: true },
@@ -94,7 +94,7 @@ function listOf(node: number, text: string, problem: string | undefined): JobLis
   try {
     return { node, jobs: decodeJobs(JSON.parse(text)) };
   } catch (error) {
-    return { node, jobs: [], problem: `the agent's answer is no list of jobs: ${messageOf(error)}` };
+    return { node, jobs: [], problem: `invalid job list from the agent: ${messageOf(error)}` };
   }
 }
 
@@ -115,7 +115,7 @@ function ask(path: string, request: object, heard: Heard): Socket {
       unread = Buffer.concat([unread, chunk]);
       while (unread.length >= headerBytes) {
         const length = unread.readUInt32LE();
-        if (length > frameLimit) throw new Error(`the agent announces ${length} bytes at once`);
+        if (length > frameLimit) throw new Error(`frame from the agent is too large: ${length} bytes`);
         if (unread.length < headerBytes + length) break;
         const type = unread.readUInt8(4);
         const text = unread.toString("utf8", headerBytes, headerBytes + length);
@@ -140,9 +140,9 @@ function connectProblem(path: string, error: NodeJS.ErrnoException): string {
   switch (error.code) {
     case "ENOENT":
     case "ECONNREFUSED":
-      return `no agent runs on this machine (${path})`;
+      return `no agent is running on this machine (${path})`;
     case "EACCES":
-      return `this user may not talk to the agent (${path})`;
+      return `permission denied on the agent's socket (${path})`;
     default:
       return error.message;
   }
@@ -166,7 +166,7 @@ export class Recording implements Source {
         throw new Error(`${file}:${index + 1}: ${messageOf(error)}`, { cause: error });
       }
     });
-    if (this.#samples.length === 0) throw new Error(`${file}: there are no samples in it`);
+    if (this.#samples.length === 0) throw new Error(`${file}: the file contains no samples`);
     this.#intervalMs = intervalMs;
   }
 
@@ -177,7 +177,7 @@ export class Recording implements Source {
       if (fresh !== undefined) got(fresh);
       if (next >= this.#samples.length) {
         clearInterval(this.#timer);
-        lost("the recording ends here");
+        lost("end of recording");
       }
     };
     this.#timer = setInterval(step, this.#intervalMs);
@@ -185,7 +185,7 @@ export class Recording implements Source {
   }
 
   async jobsOf({ id }: { id: number }): Promise<JobList> {
-    return { node: id, jobs: [], problem: "recordings have no jobs" };
+    return { node: id, jobs: [], problem: "recordings do not include jobs" };
   }
 
   close(): void {

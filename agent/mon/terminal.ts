@@ -87,7 +87,7 @@ export class Terminal {
     this.#ending = false;
   }
 
-  /** Everything anew, as after something else has written to the terminal. */
+  /** Forces a full redraw, for example after another program has written to the terminal. */
   forget(): void {
     this.#shown = undefined;
   }

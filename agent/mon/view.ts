@@ -12,7 +12,7 @@ export type View = {
   page: Page;
   picture: PictureName;
   numbering: Numbering;
-  /** Nodes that are dead, or were never heard of, have a place too. */
+  /** Whether dead and never-seen nodes are shown. */
   dead: boolean;
   totals: boolean;
   /** The first node on the screen, by its place among those shown. */

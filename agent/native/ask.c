@@ -13,7 +13,7 @@
 #include "client.h"
 
 int connect_agent(void) {
-  /* Another agent's socket, in tests and labs: whoever sets it has the same rights there as here. */
+  /* Another agent's socket, in tests and labs: a user who sets it has the same rights there as here. */
   const char *path = getenv("PROVISION_AGENT_SOCKET");
   struct sockaddr_un address = {.sun_family = AF_UNIX};
   if (path == NULL || path[0] == '\0') path = "/run/provision/agent.sock";
@@ -90,7 +90,7 @@ _Noreturn void usage_fault(const char *program, const char *format, ...) {
   exit(STATUS_USAGE);
 }
 
-/* Also where the file is one that does not wait, as whoever had the terminal before may have left it. */
+/* Also handles a non-blocking descriptor, which an earlier user of the terminal may have left behind. */
 static bool write_all(int file, const void *bytes, size_t length) {
   const uint8_t *at = bytes;
   while (length > 0) {
@@ -137,7 +137,7 @@ static int print_answer(int file) {
     }
     free(payload);
   }
-  fputs("the agent of this machine ended before it had answered\n", stderr);
+  fputs("the local agent closed the connection before responding\n", stderr);
   return STATUS_FAILED;
 }
 
@@ -145,7 +145,7 @@ int ask_agent(const struct buffer *request) {
   struct buffer out = {0};
   const int file = connect_agent();
   if (file < 0) {
-    fprintf(stderr, "no agent runs on this machine: %s\ntry: systemctl status provision-agent (on a node), provision status (on the head)\n", strerror(errno));
+    fprintf(stderr, "no agent is running on this machine: %s\ntry: systemctl status provision-agent (on a node), provision status (on the head)\n", strerror(errno));
     return STATUS_FAILED;
   }
   add_frame(&out, FRAME_REQUEST, buffer_bytes(request), request->length);

@@ -20,7 +20,7 @@ struct run_options {
   const char *output;     /* of a detached command; NULL: by its name */
   const char *target;     /* of make, or NULL */
   const char *command;    /* whose memory is learned; NULL: by the first argument */
-  struct run_loss *loss;  /* where it is told, kept over several runs; or NULL */
+  struct run_loss *loss;  /* where it is recorded, kept over several runs; or NULL */
   uint64_t memory_mib;    /* 0: not said */
   unsigned cores;         /* 0: not said */
   unsigned retries;

@@ -9,7 +9,7 @@
  *
  * Asked are the directories that a line names, and, since a compiler finds headers in many that no line names, those where lines of the build have
  * written for as long as this node may believe what it knew of them before: mpmake keeps a list and gives it to each line (news.c). An older change no
- * node can have missed. A name that a server no longer knows (ESTALE) the kernel looks up anew by itself.
+ * node can have missed. A name that a server no longer knows (ESTALE) the kernel looks up again by itself.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -63,9 +63,9 @@ static long believed_ms(void) {
     if (options == NULL || strncmp(type, "nfs", 3) != 0) continue;
     const size_t length = strlen(place);
     if (length < best || strncmp(place, here, length) != 0 || (here[length] != '/' && here[length] != '\0')) continue;
-    const char *told = strstr(options, "acdirmax=");
+    const char *option = strstr(options, "acdirmax=");
     best = length;
-    seconds = told != NULL ? strtol(told + 9, NULL, 10) : strstr(options, ",noac") != NULL ? 0 : ACDIRMAX_SECONDS;
+    seconds = option != NULL ? strtol(option + 9, NULL, 10) : strstr(options, ",noac") != NULL ? 0 : ACDIRMAX_SECONDS;
   }
   fclose(mounts);
   return seconds * 1000;
@@ -76,7 +76,7 @@ static void ask_file(const char *path) {
   statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC, STATX_BASIC_STATS, &status);
 }
 
-/* Each directory on the way is asked once a call, from the outside in: one that was made anew is found by the one around it. */
+/* Each directory on the way is asked once a call, from the outside in: one that was recreated is found by the one around it. */
 struct asked {
   unsigned count;
   char names[DIRECTORIES_MOST][256];

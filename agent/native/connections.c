@@ -169,7 +169,7 @@ static void refuse(int file, const char *why) {
 static void refuse_next(void) {
   close(spare);
   const int file = accept4(listener.file, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
-  if (file >= 0) refuse(file, "the agent of this machine has no room for another connection");
+  if (file >= 0) refuse(file, "the local agent cannot accept more connections");
   spare = open("/dev/null", O_RDONLY | O_CLOEXEC);
 }
 
@@ -187,7 +187,7 @@ void connection_accept(void) {
   }
   struct user *user = count_in(peer.uid);
   if (user == NULL) {
-    refuse(file, "you have too many connections to the agent of this machine");
+    refuse(file, "you have too many open connections to the local agent");
     return;
   }
   struct connection *connection = must(calloc(1, sizeof *connection));

@@ -85,7 +85,7 @@ static void raise_files(void) {
 
 int daemon_main(int argc, char **argv) {
   if (argc < 2) {
-    fputs("mexecd is started by the agent\n", stderr);
+    fputs("mexecd is started by the agent; do not run it directly\n", stderr);
     return 2;
   }
   control_begin(atoi(argv[1]));
@@ -97,7 +97,7 @@ int daemon_main(int argc, char **argv) {
   sigprocmask(SIG_BLOCK, &children, NULL);
   prctl(PR_SET_CHILD_SUBREAPER, 1);
   signals.file = signalfd(-1, &children, SFD_CLOEXEC | SFD_NONBLOCK);
-  if (signals.file < 0 || !endpoints_begin() || !jobs_begin()) return fail("cannot begin");
+  if (signals.file < 0 || !endpoints_begin() || !jobs_begin()) return fail("cannot initialize");
   watch(&signals, EPOLLIN);
   char fault[512];
   const char *base = groups_begin(fault, sizeof fault);

@@ -102,7 +102,7 @@ static void remove_leftovers(void) {
 
 const char *groups_begin(char *fault, size_t length) {
   if (!find_parent()) {
-    snprintf(fault, length, "no cgroup v2 is mounted");
+    snprintf(fault, length, "cgroup v2 is not mounted");
     return NULL;
   }
   /* A mexecd that follows another in the same unit is in the part of it that the first has made. */
@@ -114,7 +114,7 @@ const char *groups_begin(char *fault, size_t length) {
   divide_unit();
   snprintf(base, sizeof base, "%s/mexec.%d", parent, (int)getpid());
   if (mkdir(base, 0755) != 0) {
-    snprintf(fault, length, "cannot make %s: %s", base, strerror(errno));
+    snprintf(fault, length, "cannot create %s: %s", base, strerror(errno));
     return NULL;
   }
   write_to(base, "cgroup.subtree_control", "+cpu");
@@ -214,7 +214,7 @@ void group_return(struct group *group, uint64_t processor) {
   const bool empty = is_empty(group);
   if (!empty) group_kill(group);
   sweep();
-  /* Whoever is cloned into a group that was killed once is killed too (seen with Linux 6.18). */
+  /* A process that is cloned into a group that was killed once is killed too (seen with Linux 6.18). */
   if (empty && !group->killed && idle_count < IDLE_MOST) {
     group->shared_before = number_in(group, "memory.stat", "shmem ");
     group->next = idle;

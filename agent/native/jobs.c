@@ -73,13 +73,13 @@ void job_spawn(uint32_t id, uint8_t *payload, size_t length) {
   /* For setresuid(2), "as it is": root. */
   if (owner.uid == UINT32_MAX || owner.gid == UINT32_MAX) {
     errno = EINVAL;
-    refuse(id, "cannot start it");
+    refuse(id, "cannot start the job");
     return;
   }
   errno = EBADMSG;
   if (owner.group_count > GROUPS_MOST || head > length || job_of(id) != NULL ||
       !process_decode(&process, payload + head, length - head)) {
-    refuse(id, "cannot start it");
+    refuse(id, "cannot start the job");
     return;
   }
   struct job *job = must(calloc(1, sizeof *job));
@@ -91,7 +91,7 @@ void job_spawn(uint32_t id, uint8_t *payload, size_t length) {
     job->credit[i] = WINDOW_BYTES;
   }
   const bool started = job_start(job, &process, &owner);
-  if (!started) refuse(id, "cannot start it");
+  if (!started) refuse(id, "cannot start the job");
   process_free(&process);
   if (!started) {
     free_job(job);

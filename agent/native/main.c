@@ -16,7 +16,7 @@ static unsigned long whole_number(const char *program, const char *option, const
   errno = 0;
   const unsigned long number = strtoul(text, &end, 10);
   if (errno != 0 || end == text || *end != '\0' || text[0] == '-' || number > most)
-    usage_fault(program, "%s wants a whole number up to %lu, not \"%s\"", option, most, text);
+    usage_fault(program, "%s: expected an integer from 0 to %lu, got \"%s\"", option, most, text);
   return number;
 }
 
@@ -30,10 +30,10 @@ static uint64_t memory_size(const char *text) {
   if (*end == '\0') bytes *= 1048576;
   else if (unit != NULL && *unit != '\0')
     for (const char *each = units; each <= unit; each++) bytes *= 1024;
-  else usage_fault("mexec", "--memory wants a size as 500M or 2G, not \"%s\"", text);
+  else usage_fault("mexec", "--memory: expected a size such as 500M or 2G, got \"%s\"", text);
   const char *rest = *end == '\0' ? end : end + 1;
-  if (strcmp(rest, "") != 0 && strcmp(rest, "B") != 0 && strcmp(rest, "iB") != 0) usage_fault("mexec", "--memory wants a size as 500M or 2G, not \"%s\"", text);
-  if (errno != 0 || end == text || !(bytes > 0) || bytes > 1e15) usage_fault("mexec", "--memory wants a size as 500M or 2G, not \"%s\"", text);
+  if (strcmp(rest, "") != 0 && strcmp(rest, "B") != 0 && strcmp(rest, "iB") != 0) usage_fault("mexec", "--memory: expected a size such as 500M or 2G, got \"%s\"", text);
+  if (errno != 0 || end == text || !(bytes > 0) || bytes > 1e15) usage_fault("mexec", "--memory: expected a size such as 500M or 2G, got \"%s\"", text);
   return (uint64_t)((bytes + 1048575) / 1048576);
 }
 
@@ -84,10 +84,10 @@ static const struct option mexec_options[] = {
     {"help", no_argument, NULL, 'h'},          {NULL, 0, NULL, 0}};
 
 static void check_together(const struct run_options *options) {
-  if (options->arguments[0] == NULL && !options->why) usage_fault("mexec", "which command?");
-  if (options->all && (options->tty || options->detach || options->retries > 0)) usage_fault("mexec", "--all goes with neither --tty, --detach nor --retry");
-  if (options->tty && options->detach) usage_fault("mexec", "a detached command has no terminal: --tty and --detach");
-  if (options->output != NULL && !options->detach) usage_fault("mexec", "--output is of --detach; otherwise the shell's > does it");
+  if (options->arguments[0] == NULL && !options->why) usage_fault("mexec", "missing command");
+  if (options->all && (options->tty || options->detach || options->retries > 0)) usage_fault("mexec", "--all cannot be combined with --tty, --detach or --retry");
+  if (options->tty && options->detach) usage_fault("mexec", "--tty cannot be combined with --detach: a detached command has no terminal");
+  if (options->output != NULL && !options->detach) usage_fault("mexec", "--output requires --detach; otherwise redirect the output with >");
 }
 
 int mexec_main(int argc, char **argv) {
@@ -137,7 +137,7 @@ int mps_main(int argc, char **argv) {
       default: fputs("try: mps --help\n", stderr); return STATUS_USAGE;
     }
   }
-  if (optind < argc) usage_fault("mps", "there is no argument \"%s\"", argv[optind]);
+  if (optind < argc) usage_fault("mps", "unexpected argument \"%s\"", argv[optind]);
   buffer_add8(&request, '}');
   return ask_agent(&request);
 }
@@ -152,7 +152,7 @@ static unsigned signal_number(const char *text) {
   }
   char *end;
   const unsigned long number = strtoul(text, &end, 10);
-  if (end == text || *end != '\0' || number < 1 || number > 64) usage_fault("mkill", "there is no signal \"%s\"", text);
+  if (end == text || *end != '\0' || number < 1 || number > 64) usage_fault("mkill", "unknown signal \"%s\"", text);
   return (unsigned)number;
 }
 
@@ -168,11 +168,11 @@ int mkill_main(int argc, char **argv) {
     }
     if (strncmp(word, "--signal=", 9) == 0) number = signal_number(word + 9);
     else if (strcmp(word, "-s") == 0 || strcmp(word, "--signal") == 0) {
-      if (++at == argc) usage_fault("mkill", "%s wants a signal", word);
+      if (++at == argc) usage_fault("mkill", "%s requires a signal name or number", word);
       number = signal_number(argv[at]);
     } else number = signal_number(word + 1);
   }
-  if (at == argc) usage_fault("mkill", "which job? mps lists them");
+  if (at == argc) usage_fault("mkill", "missing job ID; run mps to list jobs");
   int status = 0;
   for (; at < argc; at++) {
     struct buffer request = {0};

@@ -62,7 +62,7 @@ static void adjust_tokens(struct driver *driver) {
   for (; driver->tokens < wanted; driver->tokens++)
     if (write(driver->token_pipe[1], "+", 1) != 1) return;
   while (driver->tokens > wanted) {
-    /* Opened anew, since O_NONBLOCK on what make has would be make's too; and a make may take the token before us. */
+    /* Reopened, since O_NONBLOCK on what make has would be make's too; and a make may take the token before us. */
     struct pollfd ready = {.fd = driver->token_pipe[0], .events = POLLIN};
     char token;
     if (poll(&ready, 1, 0) != 1) return;
@@ -165,7 +165,7 @@ static void show(struct driver *driver) {
   const double now = now_seconds();
   if (!driver->progress || now - driver->shown < PROGRESS_SECONDS) return;
   driver->shown = now;
-  fprintf(stderr, "\r\033[K%u done, running: %u here, %u away, %.1f at once so far\r", driver->done_here + driver->done_away, driver->slots.here_busy, driver->slots.away_busy,
+  fprintf(stderr, "\r\033[K%u done, running: %u local, %u remote, average parallelism %.1f\r", driver->done_here + driver->done_away, driver->slots.here_busy, driver->slots.away_busy,
           driver->busy_seconds / (now - driver->began + 1e-9));
 }
 
@@ -173,7 +173,7 @@ static void sum_up(const struct driver *driver) {
   const double seconds = now_seconds() - driver->began;
   if (driver->progress) fputs("\r\033[K", stderr);
   if (getenv("MPMAKE_SUMMARY") != NULL)
-    fprintf(stderr, "mpmake: %u recipes here, %u on other nodes, in %.2f s; %.2f at once on average\n", driver->done_here, driver->done_away, seconds, driver->busy_seconds / (seconds + 1e-9));
+    fprintf(stderr, "mpmake: %u recipes here, %u on other nodes, in %.2f s; average parallelism %.2f\n", driver->done_here, driver->done_away, seconds, driver->busy_seconds / (seconds + 1e-9));
 }
 
 /* --- Make ----------------------------------------------------------------------------------------------------------- */

@@ -9,7 +9,7 @@
  * - `%: export MPMAKE_TARGET = $@` gives the target's name, whatever characters it has; within .SHELLFLAGS make would take quotes apart.
  * - $(shell …) within a recipe comes here too. 4.3 gives it make's own environment, so it has no MPMAKE_TARGET. 4.4.1 gives it that of the
  *   recipe, MAKELEVEL and all; but its standard output is a pipe whose other end make has.
- * - Lines with + or $(MAKE) are told by the jobserver: both ends of its pipe are open in them and in no other line. So the jobserver is a pipe
+ * - Lines with + or $(MAKE) are recognized by the jobserver: both ends of its pipe are open in them and in no other line. So the jobserver is a pipe
  *   with 4.4.1 too, as mpmake makes it.
  * - make wants a shell by a name it knows to take @, - and + out of .ONESHELL recipes: we are called `sh`.
  */
@@ -194,7 +194,7 @@ static int run_and_wait(char **words, const struct run_options *options) {
 static int run_on_node(int argc, char **argv) {
   struct line line;
   if (argc < 4 || !take_apart(argc - 3, argv + 3, &line)) {
-    fputs("sh: this is the shell of mpmake's recipes\n", stderr);
+    fputs("sh: this shell is internal to mpmake; do not run it directly\n", stderr);
     return 2;
   }
   coherence_before(argv[2], line.script, argv[3]);
@@ -235,7 +235,7 @@ static bool undo(const char *target, bool was_there, const struct stat *before) 
   if (stat(target, &now) != 0 || !S_ISREG(now.st_mode)) return true;
   if (!was_there) return unlink(target) == 0;
   const bool same = now.st_ino == before->st_ino && now.st_size == before->st_size && now.st_mtim.tv_sec == before->st_mtim.tv_sec && now.st_mtim.tv_nsec == before->st_mtim.tv_nsec;
-  /* Lines that add to what was there never leave home, so this one writes it anew. */
+  /* Lines that add to what was there never leave home, so this one rewrites it. */
   return same || unlink(target) == 0;
 }
 
@@ -270,7 +270,7 @@ static _Noreturn void run_away(const struct line *line, const struct recipe *rec
     coherence_after_here(line->target, line->script);
     if (!loss->lost) end_as(status);
     if (!undo(line->target, was_there, &seen)) end_as(status);
-    fprintf(stderr, "mpmake: %s is begun anew\n", line->target);
+    fprintf(stderr, "mpmake: retrying %s because its remote job was lost\n", line->target);
   }
   run_here(line);
 }

@@ -143,9 +143,9 @@ static void write_file(const char *path, const char *text) {
 static void take_identity(const struct owner *owner) {
   gid_t *groups = must(calloc((size_t)owner->group_count + 1, sizeof *groups));
   for (uint32_t i = 0; i < owner->group_count; i++) groups[i] = read32(owner->groups + 4 * (size_t)i);
-  if (syscall(SYS_setgroups, (size_t)owner->group_count, groups) != 0) give_up(255, "cannot take the groups of user %u", owner->uid);
-  if (syscall(SYS_setresgid, owner->gid, owner->gid, owner->gid) != 0) give_up(255, "cannot take group %u", owner->gid);
-  if (syscall(SYS_setresuid, owner->uid, owner->uid, owner->uid) != 0) give_up(255, "cannot take user %u", owner->uid);
+  if (syscall(SYS_setgroups, (size_t)owner->group_count, groups) != 0) give_up(255, "cannot set the supplementary groups of user %u", owner->uid);
+  if (syscall(SYS_setresgid, owner->gid, owner->gid, owner->gid) != 0) give_up(255, "cannot switch to group %u", owner->gid);
+  if (syscall(SYS_setresuid, owner->uid, owner->uid, owner->uid) != 0) give_up(255, "cannot switch to user %u", owner->uid);
   free(groups);
 }
 
@@ -160,7 +160,7 @@ static void take_streams(const struct process *process, const int streams[3]) {
 static void leave_privileges(void) {
   setpriority(PRIO_PROCESS, 0, 0);
   write_file("/proc/self/oom_score_adj", "0");
-  /* systemd gives the agent a keyring, in which whoever has it may read everything. The job's own is made as root, since a user may have 200 keys, and more jobs. */
+  /* systemd gives the agent a keyring, in which any process that holds it may read everything. The job's own is made as root, since a user may have 200 keys, and more jobs. */
   syscall(SYS_keyctl, KEYCTL_JOIN_SESSION_KEYRING, NULL);
 }
 
@@ -248,7 +248,7 @@ _Noreturn void process_become(const struct process *process, const struct owner 
   /* As at a login: the keys of a user are there for all that the user runs. */
   syscall(SYS_keyctl, KEYCTL_LINK, KEY_SPEC_USER_KEYRING, KEY_SPEC_SESSION_KEYRING);
   take_limits(process);
-  if (chdir(process->directory) != 0) give_up(255, "cannot work in %s", process->directory);
+  if (chdir(process->directory) != 0) give_up(255, "cannot change directory to %s", process->directory);
   if (process->output[0] != '\0') open_output(process);
   take_signals(process);
   execute(process);

@@ -24,7 +24,7 @@ static const char *const cheap[] = {
 /* Change a file that is there: begun twice, they may change it twice. */
 static const char *const in_place[] = {"ar", "patch", "ranlib", "strip", "truncate", "dd", "git", "ed", "objcopy"};
 
-/* Of this machine, or of whoever sits at it. */
+/* Programs that act on this machine or interact with its user. */
 static const char *const of_here[] = {"sudo", "su", "mount", "umount", "systemctl", "service", "docker", "podman", "ldconfig", "depmod", "mknod", "chown", "ssh", "gdb", "vi", "less"};
 
 static const char *last_part(const char *path) {

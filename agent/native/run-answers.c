@@ -14,7 +14,7 @@ static void take_started(struct run *run, const char *payload, size_t length) {
   snprintf(run->node, sizeof run->node, "%s", job + 1 < length ? payload + job + 1 : "?");
   run->started = true;
   run_begin_outputs(run);
-  if (run->options->verbose) say("runs on %s as job %s", run->node, run->job);
+  if (run->options->verbose) say("running on %s as job %s", run->node, run->job);
   if (run->options->detach) {
     printf("%s\n", run->job);
     fflush(stdout);
@@ -44,7 +44,7 @@ static void take_lost(struct run *run, const char *payload, size_t length) {
 static void take_frame(struct run *run, uint8_t type, const uint8_t *payload, size_t length) {
   switch (type) {
     case FRAME_HOME:
-      if (run->options->verbose) say("runs here: %s", (const char *)payload);
+      if (run->options->verbose) say("running locally: %s", (const char *)payload);
       run->outcome = OUTCOME_HOME;
       return;
     case FRAME_STARTED: take_started(run, (const char *)payload, length); return;
@@ -77,7 +77,7 @@ void run_read_agent(struct run *run) {
   const ssize_t got = recv(run->socket, buffer_bytes(&run->from_agent) + run->from_agent.length, 2 * CHUNK, MSG_DONTWAIT);
   if (got < 0 && (errno == EINTR || errno == EAGAIN)) return;
   if (got <= 0) {
-    say("the agent of this machine ended, and the command with it");
+    say("the command was terminated because the local agent stopped");
     run->loss->lost = true;
     run->outcome = OUTCOME_DONE;
     run->value = STATUS_FAILED;

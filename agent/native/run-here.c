@@ -33,7 +33,7 @@ static int detach_command(const struct run_options *options) {
   }
   const pid_t child = fork();
   if (child < 0) {
-    say("cannot start it: %s", strerror(errno));
+    say("cannot start the command: %s", strerror(errno));
     return STATUS_FAILED;
   }
   if (child > 0) {
@@ -52,7 +52,7 @@ static int detach_command(const struct run_options *options) {
 int run_at_home(const struct run *run) {
   const struct run_options *options = run->options;
   if (options->directory != NULL && chdir(options->directory) != 0) {
-    say("cannot work in %s: %s", options->directory, strerror(errno));
+    say("cannot change directory to %s: %s", options->directory, strerror(errno));
     return STATUS_FAILED;
   }
   return options->detach ? detach_command(options) : become_command(options);

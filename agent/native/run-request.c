@@ -1,4 +1,4 @@
-/* What the agent is told of a command: how it is to be placed, and the process as it would be here. */
+/* The request sent to the agent for a command: how it is to be placed, and the process as it would be here. */
 #define _GNU_SOURCE
 #include <limits.h>
 #include <string.h>

@@ -115,18 +115,18 @@ static bool begin(struct run *run, uint64_t ignored, uint64_t blocked) {
   return true;
 }
 
-/* True when the command is to be begun anew. */
+/* True when the command is to be retried. */
 static bool may_retry(struct run *run, unsigned *retries) {
   if (run->outcome != OUTCOME_LOST || *retries == 0) return false;
   if (run->input_sent > 0 && !run->input_seekable) {
-    say("not tried again: part of its input has gone with the node");
+    say("not retrying: the lost node already consumed part of standard input");
     return false;
   }
   (*retries)--;
   if (run->input_seekable) lseek(STDIN_FILENO, run->input_start, SEEK_SET);
   run->input_open = !run->input_null;
   run->input_sent = 0;
-  say("trying again on another node");
+  say("retrying on another node");
   return true;
 }
 
@@ -142,10 +142,10 @@ int run_command(const struct run_options *options) {
   do {
     if (!begin(&run, ignored, blocked)) {
       if (options->nodes != NULL || options->all || options->why) {
-        say("no agent runs on this machine, which could reach others: %s", strerror(errno));
+        say("cannot reach other nodes: no agent is running on this machine: %s", strerror(errno));
         return STATUS_FAILED;
       }
-      if (options->verbose) say("runs here: no agent runs on this machine (%s)", strerror(errno));
+      if (options->verbose) say("running locally: no agent is running on this machine (%s)", strerror(errno));
       signals_put_back(ignored);
       return run_at_home(&run);
     }
@@ -156,7 +156,7 @@ int run_command(const struct run_options *options) {
     drain_outputs(&run);
     close(run.socket);
     terminal_restore();
-    /* What was asked to end is not begun anew, neither here nor by mpmake. */
+    /* What was asked to end is not retried, neither here nor by mpmake. */
     if (run.outcome == OUTCOME_LOST && run.interrupted_by != 0) signals_die_by(run.interrupted_by);
   } while (may_retry(&run, &retries));
   if (run.outcome == OUTCOME_HOME) {

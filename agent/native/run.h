@@ -35,7 +35,7 @@ struct run {
   int value;
 };
 
-/* What the agent is told of the command. `ignored`, `blocked`: the signals that were so when we were started, bit n-1 for n. */
+/* Builds the request for the agent. `ignored`, `blocked`: the signals that were so when we were started, bit n-1 for n. */
 void run_add_request(const struct run *run, struct buffer *request);
 void run_add_process(const struct run *run, struct buffer *process, uint64_t ignored, uint64_t blocked);
 
@@ -50,10 +50,10 @@ void run_look_at_input(struct run *run);
 /* Whether there is input to be had and the job takes more of it. */
 bool run_wants_input(const struct run *run);
 void run_read_input(struct run *run);
-/* Bytes that the command left unread are there for whoever reads next, as the lines of a script's loop. */
+/* Bytes that the command left unread are there for the next reader, as the lines of a script's loop. */
 void run_give_back_input(const struct run *run, uint64_t consumed);
 
-/* A job has started, the first or one in its place: it may send all that one may unasked, and is told what nobody reads any more. */
+/* A job has started, the first or one in its place: it may send all that one may unasked, and is notified of closed outputs. */
 void run_begin_outputs(struct run *run);
 /* `stream`: 0 stdout, 1 stderr. Writes what can be written now. */
 void run_write_output(struct run *run, int stream);

@@ -92,7 +92,7 @@ export class FrameReader {
 /** Of the payload; a frame that is none is known by its header. */
 function lengthOf(bytes: Buffer): number {
   const length = bytes.readUInt32LE(0);
-  if (length > payloadLimit) throw new PeerFrameError(`a frame of ${length} bytes`);
-  if (!knownTypes.has(bytes[4] ?? 0)) throw new PeerFrameError(`a frame of unknown type ${bytes[4]}`);
+  if (length > payloadLimit) throw new PeerFrameError(`frame too large: ${length} bytes`);
+  if (!knownTypes.has(bytes[4] ?? 0)) throw new PeerFrameError(`unknown frame type ${bytes[4]}`);
   return length;
 }

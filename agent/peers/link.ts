@@ -17,7 +17,7 @@ export type LinkDeps = {
   boot: number;
   nowMs: () => number;
   opened: (kind: string, channel: Channel, hello: Uint8Array, from: Member) => void;
-  /** Once. What its channels are told. */
+  /** Called once, with the error that its channels receive. */
   over: (error: Error) => void;
 };
 
@@ -57,7 +57,7 @@ export class Link {
     socket.setNoDelay(true);
     socket.on("data", (chunk: Buffer) => this.#received(chunk));
     socket.on("drain", () => this.#mux.drained());
-    socket.on("error", (error) => this.end(`the connection to ${member.name} broke: ${error.message}`));
+    socket.on("error", (error) => this.end(`the connection to ${member.name} failed: ${error.message}`));
     socket.on("close", () => this.end(`${member.name} closed the connection`));
     this.#mux.control(frameType.welcome);
   }
@@ -86,7 +86,7 @@ export class Link {
     }
     const state = this.#keepAlive.check(nowMs, this.#mux.awaited);
     if (state === "ask") this.#mux.control(frameType.ping);
-    else if (state === "gone") this.end(`${this.member.name} does not answer any more`);
+    else if (state === "gone") this.end(`${this.member.name} stopped responding`);
   }
 
   end(reason: string): void {
@@ -120,7 +120,7 @@ export class Link {
       this.#mux.received(chunk);
     } catch (error) {
       if (!(error instanceof PeerFrameError)) throw error;
-      this.end(`${this.member.name} said what cannot be understood: ${error.message}`);
+      this.end(`${this.member.name} sent an invalid message: ${error.message}`);
     }
   }
 
@@ -133,7 +133,7 @@ export class Link {
       case frameType.welcome:
         return this.#welcome.resolve();
       case frameType.refused:
-        return this.end(`${this.member.name} refuses this node: ${payload.toString("utf8", 0, 300)}`);
+        return this.end(`${this.member.name} rejected the connection: ${payload.toString("utf8", 0, 300)}`);
       case frameType.retire:
         this.#retiring = true;
         return this.#mux.control(frameType.retired);
@@ -146,7 +146,7 @@ export class Link {
       case frameType.credit:
       case frameType.end:
       case frameType.reset:
-        throw new PeerFrameError(`frame ${type} outside a channel`);
+        throw new PeerFrameError(`frame type ${type} is not allowed outside a channel`);
     }
   }
 }

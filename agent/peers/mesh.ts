@@ -36,7 +36,10 @@ export type MeshDeps = {
   nowMs: () => number;
 };
 
-/** Everybody else in the cluster, by TLS 1.3: both sides prove themselves, one connection serves all channels of a pair. */
+/**
+ * Connects to the other cluster members over mutually authenticated TLS 1.3. One connection carries all channels
+ * between two members.
+ */
 export class Mesh implements Peers {
   readonly #deps: MeshDeps;
   readonly #port: number;
@@ -44,7 +47,7 @@ export class Mesh implements Peers {
   readonly #handlers = new Map<string, ChannelHandler>();
   readonly #links = new Map<number, Set<Link>>();
   readonly #dials = new Map<number, Promise<Link>>();
-  readonly #strangers = new Set<Socket>();
+  readonly #unauthenticated = new Set<Socket>();
   #server: Server | undefined;
   #identity = "";
   #unsubscribe: (() => void) | undefined;
@@ -70,8 +73,8 @@ export class Mesh implements Peers {
     clearTimeout(this.#listenTimer);
     this.#server?.close();
     this.#server = undefined;
-    for (const socket of this.#strangers) socket.destroy();
-    for (const link of this.#all()) link.end(`the agent of this node stops`);
+    for (const socket of this.#unauthenticated) socket.destroy();
+    for (const link of this.#all()) link.end(`the local agent is stopping`);
   }
 
   handle(kind: string, handler: ChannelHandler): void {
@@ -103,7 +106,7 @@ export class Mesh implements Peers {
     const { members, nowMs } = this.#deps;
     const { own } = members;
     const member = members.byId(memberId);
-    if (member === undefined) throw new Error(`there is no member ${memberId}`);
+    if (member === undefined) throw new Error(`unknown cluster member ${memberId}`);
     if (own === undefined) throw new Error("this node has no certificate yet");
     const localAddress = members.byId(own.id)?.address;
     const socket = connect({
@@ -114,7 +117,7 @@ export class Mesh implements Peers {
       checkServerIdentity: () => undefined, // by the list of members, below
       ALPNProtocols: [protocol],
     });
-    const limit = setTimeout(() => socket.destroy(new Error("no answer")), dialLimitMs);
+    const limit = setTimeout(() => socket.destroy(new Error("connection timed out")), dialLimitMs);
     try {
       await secured(socket);
       const link = this.#admit(socket, true, member);
@@ -141,8 +144,8 @@ export class Mesh implements Peers {
     const claim = readIdentity(socket.getPeerX509Certificate()?.subjectAltName);
     const member = admission(claim, members);
     if ("refused" in member) return member.refused;
-    if (wanted !== undefined && member.id !== wanted.id) return `it is ${member.name}`;
-    if (claim === undefined || member.id === members.own?.id) return "it has this node's own number";
+    if (wanted !== undefined && member.id !== wanted.id) return `its certificate belongs to a different node (${member.name})`;
+    if (claim === undefined || member.id === members.own?.id) return "its certificate has the same member ID as this node";
     members.sawBoot(claim.id, claim.boot);
     const link = new Link({
       socket,
@@ -152,7 +155,7 @@ export class Mesh implements Peers {
       nowMs,
       opened: (kind, channel, hello, from) => {
         const handler = this.#handlers.get(kind);
-        if (handler === undefined) throw new Error(`no channels of kind ${kind} here`);
+        if (handler === undefined) throw new Error(`unsupported channel type ${kind}`);
         handler(channel, hello, from);
       },
       over: () => this.#links.get(member.id)?.delete(link),
@@ -165,7 +168,7 @@ export class Mesh implements Peers {
 
   #accept(socket: TLSSocket): void {
     const { nowMs } = this.#deps;
-    const address = socket.remoteAddress ?? "somebody";
+    const address = socket.remoteAddress ?? "an unknown address";
     const reason = socket.authorized ? this.#admit(socket, false) : unauthorizedText(socket);
     if (typeof reason !== "string") return;
     this.#refusals.refuse(address, reason, nowMs());
@@ -193,7 +196,7 @@ export class Mesh implements Peers {
   #listen(address: string, own: ReturnType<typeof secrets>): void {
     const { say, nowMs } = this.#deps;
     clearTimeout(this.#listenTimer);
-    // Whoever shows no good certificate is let through to where it is refused with a word in the log.
+    // Peers without a valid certificate complete the handshake, so that their rejection can be logged.
     const server = createServer({
       ...own,
       requestCert: true,
@@ -202,24 +205,24 @@ export class Mesh implements Peers {
       handshakeTimeout: handshakeLimitMs,
     });
     server.on("connection", (socket) => {
-      if (this.#strangers.size >= unknownMachineLimit) socket.destroy();
-      this.#strangers.add(socket);
-      socket.once("close", () => this.#strangers.delete(socket));
+      if (this.#unauthenticated.size >= unknownMachineLimit) socket.destroy();
+      this.#unauthenticated.add(socket);
+      socket.once("close", () => this.#unauthenticated.delete(socket));
     });
     server.on("secureConnection", (socket) => {
       this.#accept(socket);
-      for (const raw of this.#strangers)
-        if (raw.remotePort === socket.remotePort) this.#strangers.delete(raw);
+      for (const raw of this.#unauthenticated)
+        if (raw.remotePort === socket.remotePort) this.#unauthenticated.delete(raw);
     });
     server.on("tlsClientError", (error, socket) =>
       this.#refusals.refuse(
-        socket.remoteAddress ?? "somebody",
-        `no TLS handshake: ${codeOf(error)}`,
+        socket.remoteAddress ?? "an unknown address",
+        `TLS handshake failed: ${codeOf(error)}`,
         nowMs(),
       ),
     );
     server.on("error", (error) => {
-      say(`cannot listen at ${address} port ${this.#port}: ${error.message}; trying again`);
+      say(`cannot listen on ${address} port ${this.#port}: ${error.message}; retrying`);
       this.#listenTimer = setTimeout(() => this.#listen(address, own), listenAgainMs);
     });
     server.listen({ host: address, port: this.#port });
@@ -231,8 +234,8 @@ export class Mesh implements Peers {
     const { members } = this.#deps;
     for (const link of this.#all()) {
       const { member, boot } = link;
-      if (members.byId(member.id)?.name !== member.name) link.end(`${member.name} is not a member any more`);
-      else if (boot < members.newestBoot(member.id)) link.end(`${member.name} has been started anew`);
+      if (members.byId(member.id)?.name !== member.name) link.end(`${member.name} is no longer a cluster member`);
+      else if (boot < members.newestBoot(member.id)) link.end(`${member.name} has rebooted`);
     }
   }
 
@@ -260,8 +263,8 @@ async function secured(socket: TLSSocket): Promise<void> {
 
 function unauthorizedText(socket: TLSSocket): string {
   return socket.getPeerX509Certificate() === undefined
-    ? "it has no certificate"
-    : `its certificate is not of this cluster (${String(socket.authorizationError)})`;
+    ? "it presented no certificate"
+    : `its certificate is not valid for this cluster (${String(socket.authorizationError)})`;
 }
 
 /** Certificates that are not of this cluster's authority. */

@@ -80,7 +80,7 @@ export class MuxChannel implements Channel {
 
   send(kind: number, bytes: Uint8Array): boolean {
     if (this.#ended || this.#isClosed) return true;
-    if (bytes.length > messageLimit) throw new Error(`a message of ${bytes.length} bytes`);
+    if (bytes.length > messageLimit) throw new Error(`message too large: ${bytes.length} bytes`);
     this.#queue.push({ kind, bytes, at: 0 });
     this.#flush();
     this.#stuffed = this.#queue.length > 0;
@@ -124,10 +124,10 @@ export class MuxChannel implements Channel {
     this.#granted -= cost;
     // The sender may overdraw by its last piece.
     if (this.#peerEnded || this.#granted < -(partBytes + messageCost))
-      throw new PeerFrameError("more than was asked for");
+      throw new PeerFrameError("data received beyond the flow-control window or after the end of the channel");
     this.#pieces.push(payload);
     this.#pieceBytes += payload.length;
-    if (this.#pieceBytes > messageLimit) throw new PeerFrameError(`a message over ${messageLimit} bytes`);
+    if (this.#pieceBytes > messageLimit) throw new PeerFrameError(`message larger than ${messageLimit} bytes`);
     if (kind === undefined) {
       this.#grant(cost);
       return;
@@ -154,7 +154,7 @@ export class MuxChannel implements Channel {
     this.closed(new Error(`${this.peer.name}: ${reason}`));
   }
 
-  /** What has come is still delivered before the end is told. */
+  /** Closes the channel after delivering the data already received. */
   closed(error?: Error): void {
     if (this.#isClosed) return;
     this.#isClosed = true;

@@ -131,7 +131,7 @@ export class Mux {
       case frameType.message:
         return channel.takePiece(frame.kind, frame.payload);
       case frameType.credit:
-        if (frame.payload.length !== 4) throw new PeerFrameError("a credit that is no number");
+        if (frame.payload.length !== 4) throw new PeerFrameError("flow-control credit frame has an invalid length");
         return channel.takeCredit(frame.payload.readUInt32LE(0));
       case frameType.end:
         return channel.takeEnd();
@@ -143,16 +143,16 @@ export class Mux {
       case frameType.refused:
       case frameType.retire:
       case frameType.retired:
-        throw new PeerFrameError(`frame ${frame.type} on a channel`);
+        throw new PeerFrameError(`frame type ${frame.type} is not allowed on a channel`);
     }
   }
 
   #takeOpen({ channel: number, kind: nameLength, payload }: Frame): void {
     const theirs = number % 2 === (this.#deps.dialled ? 0 : 1);
     if (!theirs || number <= this.#newestOfPeer || nameLength > payload.length)
-      throw new PeerFrameError(`channel ${number} cannot be opened`);
+      throw new PeerFrameError(`invalid request to open channel ${number}`);
     this.#newestOfPeer = number;
-    if (this.#channels.size >= channelLimit) throw new PeerFrameError(`over ${channelLimit} channels`);
+    if (this.#channels.size >= channelLimit) throw new PeerFrameError(`more than ${channelLimit} open channels`);
     const kind = payload.toString("utf8", 0, nameLength);
     const channel = this.#add(number, kind);
     try {

@@ -1,7 +1,7 @@
 /** The same refusal is said again after this long. */
 const repeatAfterMs = 3_600_000;
 
-/** Remembered at once: strangers are not to fill the memory by the reasons they give. */
+/** Bounds the memory that unauthenticated peers can consume with distinct rejection reasons. */
 const rememberedLimit = 1000;
 
 /** Says each refusal once per peer and reason. */
@@ -19,6 +19,6 @@ export class Refusals {
     if (saidMs !== undefined && nowMs - saidMs < repeatAfterMs) return;
     if (this.#saidMs.size >= rememberedLimit) this.#saidMs.clear();
     this.#saidMs.set(key, nowMs);
-    this.#say(`refused ${address}: ${reason}`);
+    this.#say(`rejected a connection with ${address}: ${reason}`);
   }
 }

@@ -26,10 +26,10 @@ export function admission(
   claim: ClaimedIdentity | undefined,
   known: KnownMembers,
 ): Member | { refused: string } {
-  if (claim === undefined) return { refused: "its certificate names no member" };
+  if (claim === undefined) return { refused: "its certificate does not identify a cluster member" };
   const member = known.byId(claim.id);
-  if (member?.name !== claim.name) return { refused: `${claim.name} (${claim.id}) is not a member` };
+  if (member?.name !== claim.name) return { refused: `${claim.name} (${claim.id}) is not a cluster member` };
   if (claim.boot < known.newestBoot(claim.id))
-    return { refused: `its certificate is of an earlier boot of ${claim.name}` };
+    return { refused: `its certificate is from an earlier boot of ${claim.name}` };
   return member;
 }

@@ -140,7 +140,7 @@ function candidateOf(
   chooser: Chooser,
 ): Candidate | Refusal {
   const home = node.id === chooser.home;
-  const refusal = standingRefusal(node, home, request.uid);
+  const refusal = stateRefusal(node, home, request.uid);
   if (refusal !== undefined) return refusal;
   const { load } = node;
   if (load === undefined) return "unheard";
@@ -164,7 +164,7 @@ function candidateOf(
 }
 
 /** What does not depend on the job. A node's own jobs may always run at home. */
-function standingRefusal(node: NodeView, home: boolean, uid: number): Refusal | undefined {
+function stateRefusal(node: NodeView, home: boolean, uid: number): Refusal | undefined {
   if (home) return undefined;
   if (node.state === "suspect") return "silent";
   if (node.state !== "alive") return node.state;

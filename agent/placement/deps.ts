@@ -7,7 +7,7 @@ export type PlacementMember = Pick<
   NodeView,
   "id" | "name" | "guests" | "drained" | "jobLimit" | "rootJobs"
 > & {
-  /** Others' jobs that run there are ended. */
+  /** Whether remote jobs running there are killed. */
   evicts?: boolean;
 };
 
@@ -17,7 +17,7 @@ export type PlacementDeps = {
   member: (id: number) => PlacementMember | undefined;
   /** By the clock of `nowMs`. */
   load: (id: number, nowMs: number) => KnownLoad | undefined;
-  /** The loads of so many others, drawn by lot from all that are known. */
+  /** Returns the loads of `count` other members, chosen at random. */
   some: (count: number, nowMs: number) => readonly KnownLoad[];
   /** Rejects when the node cannot be reached or does not answer in time. */
   ask: (member: number, ask: JobAsk) => Promise<Reply>;

@@ -19,7 +19,7 @@ export type NodeLoad = Pick<
   | "leaving"
 >;
 
-/** A job that somebody placed, by the clock of whoever counts it. */
+/** A placed job, timed by the clock of the member that tracks it. */
 export type PlacedJob = {
   cores: number;
   memoryMiB: number;
@@ -43,9 +43,9 @@ export type Estimate = {
 };
 
 /**
- * The load that was told, put right by jobs that whoever asks has placed there himself: what has been started since it was measured is
- * not in it yet, what has ended since still is. It makes a choice independent of the gossip's age, and keeps a submitter from
- * sending all of its jobs to the node that was idle a moment ago.
+ * Corrects a reported load for the jobs that this member placed on the node: those started since the measurement
+ * are not in it yet, and those that have ended still are. This makes placement independent of the age of gossip,
+ * and keeps a submitter from sending all its jobs to the node that was idle a moment ago.
  */
 export function estimateOf(load: NodeLoad, jobs: Iterable<PlacedJob>, nowMs: number): Estimate {
   const measuredAtMs = nowMs - load.ageMs;
@@ -53,7 +53,7 @@ export function estimateOf(load: NodeLoad, jobs: Iterable<PlacedJob>, nowMs: num
   let memoryFreeMiB = load.memoryAvailableMiB;
   let jobsGuest = load.jobsGuest;
   for (const job of jobs) {
-    const counted = job.cores * shareTold(job, measuredAtMs);
+    const counted = job.cores * shareReported(job, measuredAtMs);
     if (job.endedAtMs === undefined) {
       runnable += job.cores - counted;
       if (job.startedAtMs > measuredAtMs) {
@@ -79,7 +79,7 @@ export function estimateOf(load: NodeLoad, jobs: Iterable<PlacedJob>, nowMs: num
 /** One job that is in every run queue measured from now on as much as all of these together, which have ended: a build has thousands. */
 export function traceOf(ended: readonly PlacedJob[]): PlacedJob {
   const lastMs = Math.max(...ended.map(({ endedAtMs = -Infinity }) => endedAtMs));
-  const cores = ended.reduce((sum, job) => sum + job.cores * shareTold(job, lastMs), 0);
+  const cores = ended.reduce((sum, job) => sum + job.cores * shareReported(job, lastMs), 0);
   return { cores, memoryMiB: 0, startedAtMs: -Infinity, endedAtMs: lastMs };
 }
 
@@ -97,8 +97,8 @@ export function strained(load: Pick<NodeLoad, "swapping" | "psiMemory">): boolea
   return load.swapping || load.psiMemory >= 20;
 }
 
-/** How much of the job is in the run queue that was told, 0 to 1: as much as the moments count in which it ran. */
-function shareTold({ startedAtMs, endedAtMs = Infinity }: PlacedJob, measuredAtMs: number): number {
+/** How much of the job is in the run queue that was reported, 0 to 1: as much as the moments count in which it ran. */
+function shareReported({ startedAtMs, endedAtMs = Infinity }: PlacedJob, measuredAtMs: number): number {
   const before = (atMs: number): number =>
     atMs >= measuredAtMs ? 1 : Math.exp((atMs - measuredAtMs) / runnableSmoothingMs);
   return before(endedAtMs) - before(startedAtMs);

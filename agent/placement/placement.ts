@@ -45,7 +45,7 @@ class ClusterView {
     this.#parts = parts;
   }
 
-  /** The own node and some others, drawn by lot. None: there are so few, or so few of these names, that all are looked at. */
+  /** The own node and some others, chosen at random. None: there are so few, or so few of these names, that all are looked at. */
   some(nowMs: number, names?: readonly string[]): NodeView[] {
     const { own, members, member, load, some } = this.#parts;
     const size = members().length;
@@ -95,7 +95,7 @@ const patienceMs = 2000;
 /** A guess never says that a job needs more of the largest node. */
 const mostOfNode = 0.75;
 
-/** The placement of an agent: sends its own jobs away, and answers for the others'. */
+/** Selects nodes for jobs submitted here, and handles reservation requests from other members. */
 export class Placement {
   readonly #parts: PlacementDeps;
   readonly inFlight = new InFlight();
@@ -105,8 +105,8 @@ export class Placement {
   /** Questions that are out. */
   #asking = 0;
   #leaving = false;
-  /** Called right before loads are told, to look at what running jobs have taken. */
-  onTold: () => void = () => undefined;
+  /** Called just before the load is reported, to refresh the resource usage of running jobs. */
+  beforeLoadReport: () => void = () => undefined;
 
   constructor(parts: PlacementDeps) {
     this.#parts = parts;
@@ -130,11 +130,11 @@ export class Placement {
         patient = false;
         continue;
       }
-      // Whoever refused for good was one of some: there may be others.
+      // A permanent rejection came from a sample of the nodes: others may accept.
       amongAll = placed.passes === undefined && choice.unseen !== undefined;
       if (amongAll) continue;
       if (!couldFit || placed.passes === undefined) return placed;
-      if (round === 0) options.waits?.(`waits: ${placed.message}`);
+      if (round === 0) options.waits?.(`waiting: ${placed.message}`);
       await this.#parts.sleep(Math.min(waitMs.most, waitMs.first * 2 ** round), options.signal);
     }
   }
@@ -183,10 +183,10 @@ export class Placement {
 
   /** For gossip, called right before the free memory is read. */
   ownJobs(): LocalJobsReport {
-    this.onTold();
+    this.beforeLoadReport();
     const { own, member, load, nowMs } = this.#parts;
-    const counted = this.#reservations.told();
-    return toldOf(counted, { member: member(own), load: load(own, nowMs()), leaving: this.#leaving });
+    const counted = this.#reservations.report();
+    return reportOf(counted, { member: member(own), load: load(own, nowMs()), leaving: this.#leaving });
   }
 
   /** In a large cluster among some; among all when nobody else of those takes the job, as one that only few nodes have the memory for. */
@@ -240,7 +240,7 @@ export class Placement {
       const winner = await this.#askAll({ asked, home }, { ...needs, uid: request.uid }, request, answers);
       if (winner === undefined) continue;
       const { job, end } = winner;
-      if (job) return this.#atHome(choice, answers, "home: nobody else is better", { job, end });
+      if (job) return this.#atHome(choice, answers, "selected the home node: no other node is better", { job, end });
       return this.#elsewhere(choice, answers, winner);
     }
     const message = nowhereText(choice, answers);
@@ -265,7 +265,7 @@ export class Placement {
 
   #elsewhere(choice: Choice, answers: Replies, winner: Winner): Placed {
     const { candidate, reservation, end } = winner;
-    const reason = `${candidate.name}: the least cost of those that agreed`;
+    const reason = `selected ${candidate.name}: lowest cost of the nodes that accepted`;
     const outcome: Outcome = { answers, winner: { id: candidate.id, reason } };
     return {
       kind: "node",
@@ -369,7 +369,7 @@ type Winner = {
 type Known = { member: PlacementMember | undefined; load: KnownLoad | undefined; leaving: boolean };
 
 /** What gossip tells of this node's jobs, and of the room for others'. */
-function toldOf(
+function reportOf(
   { guests, own, owedMiB }: { guests: number; own: number; owedMiB: number },
   { member, load, leaving }: Known,
 ): LocalJobsReport {

@@ -40,17 +40,17 @@ export type Refusal =
 
 /** For people: after the name of the node. */
 export const refusalText: Readonly<Record<Refusal, string>> = {
-  unheard: "has not told its load",
-  silent: "has been silent for too long",
+  unheard: "has not reported its load",
+  silent: "has not reported its load recently",
   dead: "is dead",
-  left: "has left",
-  blocked: "takes no jobs of others",
+  left: "has left the cluster",
+  blocked: "does not accept remote jobs",
   draining: "is drained",
-  leaving: "is going down",
-  full: "has as many jobs of others as it takes",
-  memory: "has not the memory",
-  swapping: "is short of memory and swaps",
-  user: "does not take jobs of this user",
+  leaving: "is shutting down",
+  full: "has reached its limit of remote jobs",
+  memory: "does not have enough free memory",
+  swapping: "is low on memory and swapping",
+  user: "does not accept jobs from this user",
 };
 
 /** Reasons that may pass by themselves while somebody waits. */

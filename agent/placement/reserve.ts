@@ -12,7 +12,7 @@ import type { JobNeeds, Refusal } from "./request.ts";
 
 export type JobAsk = JobNeeds & { uid: number };
 
-/** `estimate`: what the node is like before this job, so that whoever asked several can compare. */
+/** `estimate`: what the node is like before this job, so that the requester can compare several replies. */
 export type Reply =
   | { kind: "accepted"; reservation: number; estimate: Estimate }
   | { kind: "refused"; refusal: Refusal; estimate: Estimate };
@@ -41,7 +41,7 @@ export type RunningJob = {
 };
 
 type Reserved = { needs: JobNeeds; from: number; untilMs: number };
-type Running = PlacedJob & { guest: boolean; job: RunningJob; told: boolean };
+type Running = PlacedJob & { guest: boolean; job: RunningJob; reported: boolean };
 
 /** Much longer than the way back and forth, short enough that who died in between costs nobody a slot. */
 export const reservationMs = 5000;
@@ -60,7 +60,7 @@ export class Reservations {
   #ended: PlacedJob[] = [];
   #last = 0;
 
-  /** A job that whoever asks may send within five seconds, or the reason why not. */
+  /** Reserves capacity for a job for five seconds, or returns the reason for rejecting it. */
   ask(ask: JobAsk, from: number, host: Host, nowMs: number): Reply {
     this.#expire(nowMs);
     const estimate = this.estimate(host.load, nowMs);
@@ -111,8 +111,8 @@ export class Reservations {
     this.#expire(nowMs);
     const promised = [...this.#reserved.values()].map(({ needs }) => ({ ...needs, startedAtMs: nowMs }));
     const jobs = [...this.#running, ...this.#ended, ...promised];
-    const untold = [...this.#running].filter(({ told }) => !told).map(({ job }) => job.needs);
-    const memoryMiB = [...untold, ...promised].reduce((sum, needs) => sum + needs.memoryMiB, 0);
+    const unreported = [...this.#running].filter(({ reported }) => !reported).map(({ job }) => job.needs);
+    const memoryMiB = [...unreported, ...promised].reduce((sum, needs) => sum + needs.memoryMiB, 0);
     return {
       ...estimateOf(load, jobs, nowMs),
       memoryFreeMiB: Math.max(0, load.memoryAvailableMiB - memoryMiB),
@@ -122,12 +122,12 @@ export class Reservations {
 
   /**
    * For gossip, called right before the free memory is read (and after `usedMiB` of the jobs was): `owedMiB` is still to be taken by jobs that
-   * run, so what is told as available is less by it.
+   * run, so it is subtracted from the memory reported as available.
    */
-  told(): { guests: number; own: number; owedMiB: number } {
+  report(): { guests: number; own: number; owedMiB: number } {
     let owedMiB = 0;
     for (const running of this.#running) {
-      running.told = true;
+      running.reported = true;
       owedMiB += Math.max(0, running.memoryMiB - running.job.usedMiB);
     }
     if (this.#ended.length > 1) this.#ended = [traceOf(this.#ended)];
@@ -151,7 +151,7 @@ export class Reservations {
       this.#ended.push({ ...running, endedAtMs });
     };
     const job: RunningJob = { needs, from, usedMiB: 0, end };
-    const running: Running = { ...needs, startedAtMs: nowMs, guest, job, told: false };
+    const running: Running = { ...needs, startedAtMs: nowMs, guest, job, reported: false };
     this.#running.add(running);
     return job;
   }

@@ -25,9 +25,9 @@ export function whyTable(choice: Choice, outcome: Outcome): string[] {
     "SERVING",
     "RUNNABLE",
     "FREE MB",
-    "MINE",
+    "SENT",
     "AGE",
-    "ANSWER",
+    "RESPONSE",
   ];
   const rows = choice.ranked.slice(0, shown).map((candidate) => {
     const { cost, estimate } = candidate;
@@ -48,13 +48,13 @@ export function whyTable(choice: Choice, outcome: Outcome): string[] {
   return [
     ...columns([head, ...rows]),
     ...(choice.ranked.length > shown ? [`and ${choice.ranked.length - shown} more`] : []),
-    ...choice.excluded.slice(0, shown).map(({ name, refusal }) => `not ${name}: it ${refusalText[refusal]}`),
-    ...(choice.excluded.length > shown ? [`nor ${choice.excluded.length - shown} more`] : []),
+    ...choice.excluded.slice(0, shown).map(({ name, refusal }) => `excluded ${name}: it ${refusalText[refusal]}`),
+    ...(choice.excluded.length > shown ? [`and ${choice.excluded.length - shown} more excluded`] : []),
     ...(choice.unseen === undefined
       ? []
-      : [`${choice.unseen} more were not looked at: of many nodes some are, drawn by lot`]),
-    `counted for the job: ${choice.needs.cores} ${choice.needs.cores === 1 ? "processor" : "processors"}, ${choice.needs.memoryMiB} MiB`,
-    outcome.winner === undefined ? "nowhere: no node takes this job" : outcome.winner.reason,
+      : [`${choice.unseen} more not considered: large clusters are sampled at random`]),
+    `assumed job requirements: ${choice.needs.cores} ${choice.needs.cores === 1 ? "core" : "cores"}, ${choice.needs.memoryMiB} MiB`,
+    outcome.winner === undefined ? "no node selected: none can accept this job" : outcome.winner.reason,
   ];
 }
 
@@ -62,9 +62,9 @@ function answerText(answer: NodeReply | undefined): string {
   if (answer === undefined) return "";
   switch (answer.kind) {
     case "accepted":
-      return `yes, ${answer.estimate.runnable.toFixed(1)} runnable`;
+      return `accepted, ${answer.estimate.runnable.toFixed(1)} runnable`;
     case "refused":
-      return `no: it ${refusalText[answer.refusal]}`;
+      return `rejected: it ${refusalText[answer.refusal]}`;
     case "failed":
       return answer.message;
   }
@@ -84,9 +84,9 @@ function columns(rows: readonly (readonly string[])[]): string[] {
 }
 
 export const homeReason = {
-  first: "home: it is idle, and this is the only job",
-  best: "home: nobody else is better",
-  alone: "home: nobody else takes this job",
+  first: "selected the home node: it is idle and this is the only job",
+  best: "selected the home node: no other node is better",
+  alone: "selected the home node: no other node can accept this job",
 } as const;
 
 /** Whether what kept nodes from taking the job may pass: refusals do sooner than a connection that failed. Undefined: it stays. */
@@ -109,7 +109,7 @@ export function nowhereText(choice: Choice, answers: Replies): string {
     ...refused,
     ...choice.excluded.map(({ name, refusal }) => `${name} ${refusalText[refusal]}`),
   ];
-  if (reasons.length === 0) return "there is no such node";
+  if (reasons.length === 0) return "no node matches the request";
   const more = reasons.length > 3 ? `, and ${reasons.length - 3} more` : "";
-  return `no node takes the job: ${reasons.slice(0, 3).join(", ")}${more}`;
+  return `no node can accept the job: ${reasons.slice(0, 3).join(", ")}${more}`;
 }

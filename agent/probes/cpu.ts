@@ -61,7 +61,7 @@ function placeOf(block: Map<string, string>): ThreadPlace[] {
   return socket === undefined || core === undefined ? [] : [{ socket: Number(socket), core: Number(core) }];
 }
 
-/** Core numbers start anew in each socket. */
+/** Core numbers restart in each socket. */
 function countShape(places: readonly ThreadPlace[]): { sockets: number; cores: number } {
   return {
     sockets: new Set(places.map(({ socket }) => socket)).size,

@@ -24,7 +24,10 @@ export type Machine = {
 /** How often all of the hardware is read for what its outline does not show; a busy emulated node takes seconds for it. */
 const hardwareCheckMs = 300_000;
 
-/** Makes the reports of one conversation with the head. Hardware goes along until the head has it as it is. */
+/**
+ * Builds the reports of one session with the head. Includes the hardware inventory until the head has the current
+ * one.
+ */
 export class Sampler {
   readonly #machine: Machine;
   #hardware: { json: string; value: Hardware } | undefined;
@@ -66,7 +69,7 @@ export class Sampler {
     return this.#bonds !== "[]";
   }
 
-  /** Whether a bond is another than in the report made last: that is not to wait for the next. */
+  /** Returns true if a bond has changed since the last report; such a change is reported immediately. */
   bondsChanged(): boolean {
     return JSON.stringify(this.#machine.bonds()) !== this.#bonds;
   }

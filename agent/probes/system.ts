@@ -11,7 +11,7 @@ import { shortText } from "./short-text.ts";
 /** The parts of the hardware that cannot change while the kernel runs, and so are read once. */
 type FixedHardware = Omit<Hardware, "nics" | "disks">;
 
-/** The machine as /proc and /sys under `root` show it. Reads files, decides nothing: the parsers do. */
+/** Reads machine information from /proc and /sys under `root` and passes it to the parsers. */
 export class System {
   readonly #root: string;
   readonly #failovers = new FailoverCount();
@@ -200,7 +200,10 @@ export class System {
   }
 }
 
-/** Undefined when the file is not there and when reading it fails, as `carrier` and `speed` of a port do that is down. */
+/**
+ * Reads a text file. Returns undefined if it is missing or unreadable, as `carrier` and `speed` are for an
+ * interface that is down.
+ */
 export function readText(path: string): string | undefined {
   try {
     return readFileSync(path, "utf8").trim();

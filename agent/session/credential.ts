@@ -5,7 +5,7 @@ import type { CredentialRequest } from "../../common/contract.ts";
 
 /**
  * What the node proves itself with, made by the node itself. `stage` is how far the head is known to have gone along:
- * `made`: nothing is known; `exchanged`: it took the digest for the boot token; `announced`: it was told the node is up.
+ * `made`: nothing is known; `exchanged`: it took the digest for the boot token; `announced`: it knows that the node is up.
  */
 export type Credential = { secret: string; stage: "made" | "exchanged" | "announced" };
 

@@ -9,7 +9,7 @@ const { Agent, request } = process.getBuiltinModule("node:http");
 /** The head as an agent reaches it: one kept connection, no redirects. */
 export type HeadClient = {
   /**
-   * Posts JSON below the node's URL. Rejects when there is no answer within `limitMs`, the connection fails or `signal`
+   * Posts JSON below the node's URL. Rejects when there is no response within `limitMs`, the connection fails or `signal`
    * aborts. Sent a second time when a kept connection turns out to be closed:
    * every request of the contract may be repeated.
    */
@@ -88,13 +88,13 @@ function askOnce(
     },
     ...(signal === undefined ? {} : { signal }),
   });
-  const limit = setTimeout(() => outgoing.destroy(new Error(`no answer within ${limitMs} ms`)), limitMs);
+  const limit = setTimeout(() => outgoing.destroy(new Error(`no response within ${limitMs} ms`)), limitMs);
   outgoing.on("error", (error) =>
     reject(wasStale(outgoing, error) ? new StaleConnection(error.message) : error),
   );
   outgoing.on("close", () => {
     clearTimeout(limit);
-    reject(new Error("the head closed the connection without an answer"));
+    reject(new Error("the head closed the connection without a response"));
   });
   outgoing.on("response", (answer: IncomingMessage) => {
     const chunks: Buffer[] = [];
@@ -102,7 +102,7 @@ function askOnce(
     answer.on("error", reject);
     answer.on("data", (chunk: Buffer) => {
       bytes += chunk.length;
-      if (bytes > bodyLimit) outgoing.destroy(new Error(`an answer of more than ${bodyLimit} bytes`));
+      if (bytes > bodyLimit) outgoing.destroy(new Error(`response larger than ${bodyLimit} bytes`));
       chunks.push(chunk);
     });
     answer.on("end", () => {

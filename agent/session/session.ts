@@ -28,7 +28,7 @@ export type SessionClock = {
 };
 
 /**
- * An agent's conversation with the head, from the boot token to the last report:
+ * Runs an agent's session with the head, from the boot token to the last report:
  *
  *     made ──POST /credential──▶ exchanged ──POST /phase up──▶ announced ──POST /report…
  *       ▲                                                          │ 403: not this boot's credential (any more)
@@ -70,9 +70,9 @@ export class Session {
     const body: PhaseReport = { phase: "stopping", uptimeSeconds: clock.uptimeSeconds() };
     try {
       const { status } = await head.post("/phase", this.#secret, body, { limitMs });
-      say(`told the head that this node stops (${status})`);
+      say(`notified the head that this node is shutting down (HTTP status ${status})`);
     } catch (error) {
-      say(`could not tell the head that this node stops: ${textOf(error)}`);
+      say(`could not notify the head that this node is shutting down: ${textOf(error)}`);
     }
     if (this.#credential.stage === "announced") this.#advance("exchanged");
   }
@@ -89,12 +89,12 @@ export class Session {
     switch (stage) {
       case "made": {
         const accepted = await this.#insist("/credential", () => credentialRequest(this.#credential));
-        if (accepted) this.#advance("exchanged", "the head has taken this node's credential");
+        if (accepted) this.#advance("exchanged", "the head accepted this node's credential");
         return accepted;
       }
       case "exchanged": {
         const accepted = await this.#insist("/phase", () => this.#phaseUp());
-        if (accepted) this.#advance("announced", "the head knows that this node is up");
+        if (accepted) this.#advance("announced", "notified the head that this node is up");
         return accepted;
       }
       case "announced": {
@@ -183,7 +183,7 @@ export class Session {
     try {
       saveCredential(credentialFile, config.token, this.#credential);
     } catch (error) {
-      say(`cannot keep the credential in ${credentialFile}: ${textOf(error)}`);
+      say(`cannot save the credential to ${credentialFile}: ${textOf(error)}`);
     }
   }
 
@@ -192,7 +192,7 @@ export class Session {
     if (this.#silentSinceMs !== undefined) return; // said so already
     this.#silentSinceMs = this.#deps.clock.nowMs();
     this.#deps.say(
-      `no good answer from the head to POST ${this.#deps.config.url}${path} (${failure}); trying on`,
+      `request to the head failed: POST ${this.#deps.config.url}${path} (${failure}); retrying`,
     );
   }
 
@@ -200,7 +200,7 @@ export class Session {
     if (this.#silentSinceMs === undefined) return;
     const seconds = Math.round((this.#deps.clock.nowMs() - this.#silentSinceMs) / 1000);
     this.#silentSinceMs = undefined;
-    this.#deps.say(`the head answers again, after ${seconds} s`);
+    this.#deps.say(`the head is responding again after ${seconds} s`);
   }
 
   async #backOff(backoff: Backoff, attempt: number): Promise<void> {
@@ -218,9 +218,9 @@ function textOf(error: unknown): string {
 
 const refusalText: Readonly<Record<Credential["stage"], string>> = {
   made:
-    "the head refuses this boot's token: it is spent, unknown or the node is not in its inventory. " +
-    "Reboot the node to get a new one; until then it is asked again from time to time",
-  exchanged: "the head refuses this node's credential; it will be exchanged anew",
+    "the head rejected the boot token: it is already used or unknown, or the node is not in the inventory. " +
+    "Reboot the node to get a new token; until then the agent retries periodically",
+  exchanged: "the head rejected this node's credential; repeating the token exchange",
   announced:
-    "the head refuses this node's reports: the credential is not this boot's to it; it will be exchanged anew",
+    "the head rejected the report: the credential does not match the current boot; repeating the token exchange",
 };

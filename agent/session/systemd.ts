@@ -7,7 +7,7 @@ const limitMs = 15_000;
 /**
  * True when the machine is on its way down, false when only the agent is (`systemctl restart`): both look like SIGTERM.
  * shutdown.target has a job, or is active, from the moment a power-off, reboot or halt is asked for, and every such act
- * passes through it. Not `systemctl is-system-running`, which says "starting" of a machine that is told to stop before
+ * passes through it. Not `systemctl is-system-running`, which says "starting" of a machine that is asked to stop before
  * its boot is done, as it is while /shared is still being mounted. An init that is not systemd says it by a file.
  */
 export async function machineStops(
@@ -21,7 +21,7 @@ export async function machineStops(
   } catch (error) {
     // To be found lost later is better than a wrong "down".
     say(
-      `cannot ask systemd whether the machine stops: ${error instanceof Error ? error.message : String(error)}`,
+      `cannot query systemd for a shutdown in progress: ${error instanceof Error ? error.message : String(error)}`,
     );
     return false;
   }

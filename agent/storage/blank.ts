@@ -2,34 +2,35 @@ import type { ObservedDisk } from "./observed.ts";
 import type { DiskRef } from "./steps.ts";
 
 /**
- * Why nothing may be made on this disk; undefined when it may. A disk on which somebody might miss something is one that cannot be read, is in use, has
- * any signature, or anything at all where we look. Our own `making` and `wiped` say that nobody can.
+ * Returns why this disk must not be formatted, or undefined if it may be. A disk may hold valuable data if it is
+ * unreadable, is in use, has any signature, or has non-zero bytes in a sampled area. This node's `making` and
+ * `wiped` markers show that it does not.
  */
 export function notBlank(disk: ObservedDisk): string | undefined {
   if (disk.readOnly) return "it is read-only";
   if (disk.uses.length > 0) return `it is in use: ${disk.uses.join(", ")}`;
-  if (disk.content === "unreadable") return "it cannot be read everywhere";
+  if (disk.content === "unreadable") return "it cannot be read completely, so its contents are unknown";
   const { state } = disk.claim;
   if (state === "making" || state === "wiped") return undefined;
-  if (state === "made") return "it was made for this node before, and holds what its table names";
-  if (state === "foreign") return "it belongs to another node, or another cluster";
-  if (state === "used") return "it was emptied or begun for this node, and somebody has used it since";
-  if (state === "damaged") return "what should say whose it is cannot be made out";
-  if (disk.signatures.length > 0) return `it holds ${[...new Set(disk.signatures)].join(", ")}`;
+  if (state === "made") return "it contains arrays or file systems that Provision created earlier for this node";
+  if (state === "foreign") return "it belongs to another Provision node or cluster and may contain its data";
+  if (state === "used") return "it contains foreign data, written after Provision wiped or claimed it for this node";
+  if (state === "damaged") return "its Provision ownership marker is corrupt or overwritten, so it may contain data";
+  if (disk.signatures.length > 0) return `it contains ${[...new Set(disk.signatures)].join(", ")}`;
   if (disk.partitions.length > 0) return "it has partitions";
-  return disk.content === "zero" ? undefined : "it is not empty: there is data of no known kind on it";
+  return disk.content === "zero" ? undefined : "it contains unrecognized data";
 }
 
-/** For people: what would be lost with it. */
+/** Describes the contents of a disk for an administrator who is deciding whether to wipe it. */
 export function contentText(disk: ObservedDisk): string {
   const { state } = disk.claim;
   const labels = disk.partitions.map(
     (each) => each.signature?.type ?? (each.raid === undefined ? "data" : "RAID"),
   );
-  if (state === "made") return `arrays or files of this node (${labels.join(", ")})`;
-  if (state === "making") return "begun for this node, not finished";
-  if (state === "wiped") return "wiped by order";
-  return notBlank(disk)?.replace(/^it (?:holds|has) /, "") ?? "blank";
+  if (state === "made") return `this node's arrays or file systems (${labels.join(", ")})`;
+  if (state === "making") return "claimed for this node, setup not finished";
+  if (state === "wiped") return "wiped on request";
+  return notBlank(disk)?.replace(/^it (?:contains|has) /, "") ?? "blank";
 }
 
 export function refOf({ name, sequence, bytes }: ObservedDisk): DiskRef {

@@ -31,7 +31,7 @@ export function chosenDisks(config: StorageConfig, disks: readonly ObservedDisk[
           : [
               {
                 disk,
-                reason: `it fits ${[name, ...others].join(" and ")}: nobody knows which it is meant to be`,
+                reason: `it matches more than one disk selector (${[name, ...others].join(", ")}); make the selectors more specific`,
               },
             ];
       });

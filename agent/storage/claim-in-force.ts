@@ -7,8 +7,8 @@ import type { ObservedDisk } from "./observed.ts";
 const tables = new Set(["gpt", "PMBR", "dos"]);
 
 /**
- * The claim, if it still tells the truth. Installers leave the gap alone in which it lies: a disk that we emptied, or had only begun, and on
- * which somebody has installed a system since, still bears our word that it may be made anew.
+ * Returns the claim if it is still valid. Installers do not overwrite the gap that holds it, so a wiped or partly
+ * set up disk on which a system was installed later still has a marker that permits formatting.
  */
 export function claimInForce(disk: Omit<ObservedDisk, "uses" | "readOnly">, mark: string): FoundClaim {
   const { claim, signatures, partitions, content } = disk;

@@ -5,9 +5,9 @@ import { derived } from "./marks.ts";
  * The word on a disk that it is ours: one sector, written before anything else and so never half there, in the gap between the partition
  * table and the first partition.
  *
- * `making`: the disk was blank, and nothing that anybody needs is on it yet: whatever is half made may be made anew. `wiped`: emptied by
+ * `making`: the disk was blank, and nothing that anybody needs is on it yet: whatever is half made may be recreated. `wiped`: emptied by
  * order; as good as blank. A second sector, `made`, is written once everything on all disks of the set is there, and before any of it is
- * used: from then on nothing is ever made anew.
+ * used: from then on nothing is ever recreated.
  */
 export type Claim = {
   state: "making" | "made" | "wiped";
@@ -54,7 +54,7 @@ export function decodeClaim(mark: string, first: Uint8Array, second: Uint8Array)
   if (claim.state === "none") return made.state === "none" ? claim : { state: "damaged" };
   if (claim.state !== "making" && claim.state !== "wiped") return claim;
   if (made.state === "none") return claim;
-  // A sector that says anything but "made, of this very making" is no ground to make anything anew.
+  // Only a `made` sector of the same generation is valid here; anything else must not permit formatting.
   const fits = made.state === "made" && claim.state === "making" && made.generation === claim.generation;
   return fits ? made : { state: "damaged" };
 }

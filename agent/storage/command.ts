@@ -22,12 +22,12 @@ export function runProgram(
   child.stderr.on("data", (chunk: Buffer) => (stderr += chunk.toString()));
   child.on("error", (error: NodeJS.ErrnoException) => {
     clearTimeout(limit);
-    const text = error.code === "ENOENT" ? `this image has no ${program}` : error.message;
+    const text = error.code === "ENOENT" ? `${program} is not installed in this image` : error.message;
     resolve({ status: undefined, stdout, stderr: text });
   });
   child.on("close", (status) => {
     clearTimeout(limit);
-    if (child.killed) stderr += `\nended, since it took longer than ${limitMs / 1000} s`;
+    if (child.killed) stderr += `\ntimed out after ${limitMs / 1000} s and was killed`;
     resolve({ status: status ?? undefined, stdout, stderr });
   });
   child.stdin.on("error", () => {}); // it did not want its input
@@ -42,6 +42,6 @@ export async function must(
 ): Promise<string> {
   const { status, stdout, stderr } = await runProgram(argv, { input, limitMs });
   if (status !== undefined && status <= accepted) return stdout;
-  const words = (stderr.trim() || stdout.trim() || "no reason").split("\n").slice(-3).join("; ");
+  const words = (stderr.trim() || stdout.trim() || "failed without an error message").split("\n").slice(-3).join("; ");
   throw new Error(`${argv[0]}: ${words}${status === undefined ? "" : ` (exit status ${status})`}`);
 }

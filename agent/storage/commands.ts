@@ -86,7 +86,7 @@ export function mkfsArgv({ type, device, uuid, label }: Extract<Step, { kind: "m
       return ["mkswap", "-U", uuid, ...labelled, at];
     }
     default: {
-      throw new Error(`nobody knows how to make ${type}`);
+      throw new Error(`unsupported file system type ${type}`);
     }
   }
 }

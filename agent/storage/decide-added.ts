@@ -13,7 +13,7 @@ import { type Step, stepKey } from "./steps.ts";
 
 /**
  * What was described after its disks were made is put into what they have left, if that is blank. Its partitions bear another name until all of it is
- * there, and until then whatever is in them may be made anew, as a power cut may have left it.
+ * there, and until then whatever is in them may be recreated, as a power cut may have left it.
  */
 export function decideAdded(made: MadeSet, { chosen, scene }: { chosen: Chosen; scene: Scene }): Plan {
   const { mark } = scene.config;
@@ -67,22 +67,22 @@ function decideUnit(unit: Unit, made: MadeSet, { chosen, scene }: { chosen: Chos
   const disks = names.flatMap((name) => chosen.get(name)?.disks ?? []);
   const wanted = names.reduce((sum, name) => sum + (chosen.get(name)?.count ?? 1), 0);
   if (disks.length < wanted) {
-    const text = `${disks.length} of its ${wanted} disks are here`;
+    const text = `found ${disks.length} of its ${wanted} disks`;
     return scene.patient
       ? { ...emptyPlan(), missing: [`${subject}: ${text}`] }
-      : refuse(subject, `not made: ${text}`);
+      : refuse(subject, `not created: ${text}`);
   }
   const others = disks.filter((disk) => !made.disks.includes(disk) || disk.claim.state !== "made");
   if (others.length > 0) {
-    const text = `${others.map(({ name }) => name).join(", ")} was not made together with its other disks, which are in use: describe it on disks that were, or on new ones alone`;
-    return refuse(subject, `not made: ${text}`);
+    const text = `it would combine disks that are in use with disks that were not set up with them (${others.map(({ name }) => name).join(", ")}); configure it on disks that were set up together, or only on new disks`;
+    return refuse(subject, `not created: ${text}`);
   }
   const members = unit.disks.flatMap((name) => chosen.get(name)?.disks ?? []).length;
   const least = unit.array === undefined ? 1 : leastDisks[unit.array.level];
-  if (members < least) return refuse(subject, `not made: ${members} disks, and it needs ${least}`);
+  if (members < least) return refuse(subject, `not created: needs at least ${least} disks, found ${members}`);
   const steps = buildSteps(unit, disks, made, { chosen, scene });
   return "fault" in steps
-    ? refuse(subject, `not made: ${steps.fault}`)
+    ? refuse(subject, `not created: ${steps.fault}`)
     : { ...emptyPlan(), steps: [...steps] };
 }
 
@@ -104,7 +104,7 @@ function buildSteps(
       const [disk = disks[0]] = [short];
       const takes = bytes === undefined || bytes < leastPartition ? leastPartition : bytes;
       return {
-        fault: `its disks were made without it, and ${disk?.name} has ${formatDiskSize(disk === undefined ? 0 : freeBytes(disk))} left where it takes ${formatDiskSize(takes)}`,
+        fault: `its disks are already partitioned; it needs ${formatDiskSize(takes)} on each, but ${disk?.name} has ${formatDiskSize(disk === undefined ? 0 : freeBytes(disk))} free`,
       };
     }
     return rest.map((disk) => ({

@@ -63,7 +63,7 @@ export function decideFiles(target: string, made: Made, scene: Scene): Plan {
     scene.observed.mounts.some((mount) => mount.device === device.name && mount.target === target);
   if (used) return resized(target, content);
   const elsewhere = scene.observed.mounts.find((mount) => mount.device === device.name);
-  if (elsewhere !== undefined) return refuse(target, `its device is mounted on ${elsewhere.target}`);
+  if (elsewhere !== undefined) return refuse(target, `its device is already mounted on ${elsewhere.target}`);
   const use: Step =
     type === "swap"
       ? { kind: "swapon", target, device: device.name, options }
@@ -78,8 +78,8 @@ export function decideFiles(target: string, made: Made, scene: Scene): Plan {
   const spoilt = wanted.scratch && scene.failed.has(stepKey(use)) && !scene.failed.has(stepKey(make));
   if (signature?.type === type && !spoilt) return { ...emptyPlan(), steps: [use] };
   if (wanted.scratch || (signature === undefined && device.blank)) return { ...emptyPlan(), steps: [make] };
-  const holds = signature === undefined ? "data of no known kind" : signature.type;
-  return refuse(target, `${device.name} holds ${holds} where ${type} is described; it is left as it is`);
+  const holds = signature === undefined ? "unrecognized data" : signature.type;
+  return refuse(target, `${device.name} contains ${holds}, but ${type} is configured; the device was left unchanged`);
 }
 
 /** After its array has grown. */

@@ -26,7 +26,7 @@ type UnitState = {
 };
 
 /**
- * A set that was made: its arrays are assembled and mounted, with the disks that are here. Nothing is made anew but what is scratch; a blank disk takes
+ * A set that was made: its arrays are assembled and mounted, with the disks that are here. Nothing is recreated but what is scratch; a blank disk takes
  * the place of one that is missing.
  */
 export function decideMade(made: MadeSet, chosen: Chosen, scene: Scene): Plan {
@@ -78,17 +78,17 @@ function decideStart(
   const found = startable(members);
   switch (found.kind) {
     case "apart": {
-      const reason = `${found.names.join(" and ")} were used apart from each other: take away, or wipe, what is not meant`;
+      const reason = `${found.names.join(" and ")} were used separately and may contain different data (split brain); decide which copy to keep, then remove or wipe the disks of the other`;
       return { plan: refuse(subject, reason), hungry: false };
     }
     case "short": {
       const all =
         Math.max(describedDisks(unit, scene), ...members.map(({ raid }) => raid.devices)) || made.count;
-      const text = `${found.here} of its ${found.devices || all} disks are here, and it needs ${found.needs || all}`;
+      const text = `found ${found.here} of its ${found.devices || all} disks, but needs ${found.needs || all} to start`;
       if (scene.patient) return { plan: { ...emptyPlan(), missing: [`${subject}: ${text}`] }, hungry: false };
       if (!isScratch(unit, scene)) return { plan: refuse(subject, text), hungry: false };
       if (places.length < all)
-        return { plan: refuse(subject, `${text}; it is made anew when all are`), hungry: true };
+        return { plan: refuse(subject, `${text}; this scratch array will be recreated empty when all its disks are present`), hungry: true };
       const step = createStep(
         unit,
         places.map(({ disk }) => disk),
@@ -134,11 +134,11 @@ function writeHole(
   const isDirty = members.some(({ raid }) => raid.dirty && (raid.level === 5 || raid.level === 6));
   if (!isDirty || !steps.some((step) => failed.has(stepKey(step)))) return [];
   const names = members.map(({ partition }) => `/dev/${partition.name}`).join(" ");
-  const reason = `it lacks a disk and was being written when the power went, so that some of its files may be spoilt. This starts it all the same: mdadm --assemble --run --force /dev/md/${unit.name} ${names}`;
+  const reason = `not started: it is degraded and was not shut down cleanly, so some files may be corrupt. To start it anyway, run: mdadm --assemble --run --force /dev/md/${unit.name} ${names}`;
   return [{ subject: unitSubject(unit), reason }];
 }
 
-/** What is on it may be made anew, all of it. */
+/** Returns true if every file system on the array is scratch and may be recreated. */
 function isScratch(unit: Unit, { config }: Scene): boolean {
   const on = Object.values(config.filesystems).filter(
     (each) => "array" in each.on && each.on.array === unit.name,
@@ -157,17 +157,17 @@ function decideRunning(
     .filter(({ partition, disk }) => disk.claim.state === "made" && !isEmpty(partition))
     .map(({ disk }) => ({
       subject,
-      reason: `${diskText(disk)} was a member and is out of date or has failed; wiped, it would be taken back`,
+      reason: `${diskText(disk)} is a former member that is out of date or has failed; to add it back, wipe the whole disk (provision wipe-disks NODE --disk ${disk.name})`,
     }));
   if (unit.array !== undefined && unit.array.level !== running.level)
     refusals.push({
       subject,
-      reason: `it has level ${running.level} where ${unit.array.level} is described; it is left as it is`,
+      reason: `it is RAID ${running.level}, but RAID ${unit.array.level} is configured; the array was left unchanged`,
     });
   if (!isUsable(running)) {
     refusals.push({
       subject,
-      reason: `it has lost more disks than it can: ${running.members.length} of ${running.devices} are left`,
+      reason: `it has lost too many disks to operate: ${running.members.length} of ${running.devices} remain`,
     });
     return { plan: { ...emptyPlan(), refusals }, hungry: false };
   }
@@ -264,7 +264,7 @@ function decideReplacement(
   if (short <= 0) return emptyPlan();
   if (!units.some(({ hungry }) => hungry) && !grows) return emptyPlan();
   if (scene.patient)
-    return { ...emptyPlan(), missing: [`${short} of ${count} disks of ${names.join(", ")}`] };
+    return { ...emptyPlan(), missing: [`${names.join(", ")}: ${short} of ${count} disks missing`] };
   const lacking = names.flatMap((name) => {
     const { disks = [], near = [], count: wanted = Number.POSITIVE_INFINITY } = chosen.get(name) ?? {};
     const others = disks.filter((disk) => !made.disks.includes(disk));
@@ -282,7 +282,7 @@ function decideReplacement(
     .filter((disk) => !fitting.has(disk))
     .map((disk) => ({
       subject: `disk ${diskText(disk)}`,
-      reason: "it is too small to take the place of the missing one",
+      reason: "it is too small to replace the missing disk",
     }));
   const taken = lacking
     .flatMap((each) => each.others.filter((disk) => fitting.has(disk)).slice(0, each.room))

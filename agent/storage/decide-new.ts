@@ -26,7 +26,7 @@ export function decideNew(set: DiskSet, chosen: Chosen, scene: Scene): Plan {
   if ("fault" in sizes || refusals.length > 0 || missing.length > 0) {
     const left = set.units.map((unit) => ({
       subject: unitSubject(unit),
-      reason: `not made: ${[...missing, ...refusals.map(({ subject, reason }) => `${subject}: ${reason}`)].join("; ")}`,
+      reason: `not created: ${[...missing, ...refusals.map(({ subject, reason }) => `${subject}: ${reason}`)].join("; ")}`,
     }));
     return { steps: [], refusals: [...refusals, ...left], missing };
   }
@@ -34,7 +34,7 @@ export function decideNew(set: DiskSet, chosen: Chosen, scene: Scene): Plan {
   // A disk more would be part of it.
   const open = set.disks.some((name) => chosen.get(name)?.count === undefined);
   if (patient && open)
-    return { ...emptyPlan(), missing: [`whether more disks come for ${set.disks.join(", ")}`] };
+    return { ...emptyPlan(), missing: [`${set.disks.join(", ")}: no count is configured, so more disks could appear`] };
   const stops = strayArrays(disks, set, scene);
   if (stops.length > 0) return { ...emptyPlan(), steps: stops };
   const claimed = disks.every(
@@ -66,7 +66,7 @@ function faultsOf(set: DiskSet, chosen: Chosen): { refusals: StorageRefusal[]; m
     refusals.push(...torn);
     refusals.push(...disks.flatMap((disk) => unfit(disk) ?? []));
     if (disks.length < (count ?? 1)) {
-      missing.push(`${name} is ${disks.length} of ${count ?? 1} disks`);
+      missing.push(`found ${disks.length} of ${count ?? 1} disks for selector ${name}`);
       // Where enough fit, others that do not are others' business.
       refusals.push(...near.map(({ disk, reason }) => ({ subject: `disk ${diskText(disk)}`, reason })));
     }
@@ -74,7 +74,7 @@ function faultsOf(set: DiskSet, chosen: Chosen): { refusals: StorageRefusal[]; m
       const names = disks.map(diskText).join(", ");
       refusals.push({
         subject: name,
-        reason: `${disks.length} disks fit where ${count} are described: ${names}`,
+        reason: `${disks.length} disks match this selector, expected ${count}: ${names}`,
       });
     }
   }
@@ -84,15 +84,15 @@ function faultsOf(set: DiskSet, chosen: Chosen): { refusals: StorageRefusal[]; m
     if (members < least && missing.length === 0)
       refusals.push({
         subject: unitSubject({ name, array }),
-        reason: `${members} disks, and it needs ${least}`,
+        reason: `needs at least ${least} disks, found ${members}`,
       });
     if (array === undefined && members > 1)
-      refusals.push({ subject: name, reason: `a file system lies on one disk, and ${members} fit` });
+      refusals.push({ subject: name, reason: `a file system without an array needs exactly one disk, but ${members} match its selector` });
   }
   return { refusals, missing };
 }
 
-/** Arrays that run on disks of a making that is begun anew: nobody has used them. */
+/** Stops unused arrays left by an interrupted setup that is being restarted. */
 function strayArrays(
   disks: readonly ObservedDisk[],
   set: DiskSet,

@@ -12,8 +12,8 @@ import { stepKey } from "./steps.ts";
 import { unfinishedSteps } from "./unfinished.ts";
 
 /**
- * What is to be done with a node's disks, as they are seen now. Nothing is written but to disks that are blank, that carry our own mark, or that
- * an administrator has ordered to be wiped; everything else is refused, with the reason.
+ * Plans the next steps for a node's disks from their observed state. Writes only to disks that are blank, have
+ * this node's ownership marker, or are named in a wipe request; anything else is refused with a reason.
  */
 export function decide(given: Scene): Plan {
   const { config, refusals } = withoutDoubles(given.config);
@@ -47,7 +47,7 @@ function withoutDoubles(config: StorageConfig): { config: StorageConfig; refusal
     config: { ...config, filesystems: Object.fromEntries(entries.filter(([target]) => !away.has(target))) },
     refusals: doubles.map(([target]) => ({
       subject: target,
-      reason: "another file system is described on the same place",
+      reason: "another file system is configured on the same disk or array",
     })),
   };
 }
@@ -68,13 +68,13 @@ function decideWipe({ config, observed, patient, failed }: Scene): Plan {
       );
       const [disk] = fitting;
       if (disk === undefined || words.length === 0) {
-        const reason = "to be wiped, and not here as it was when that was ordered";
-        return patient ? { ...emptyPlan(), missing: [`${subject}, ${reason}`] } : refuse(subject, reason);
+        const reason = "not wiped: no disk has the serial number, path and size recorded in the wipe request";
+        return patient ? { ...emptyPlan(), missing: [`${subject}: ${reason}`] } : refuse(subject, reason);
       }
-      if (fitting.length > 1) return refuse(subject, "to be wiped, and there are several such disks");
+      if (fitting.length > 1) return refuse(subject, "not wiped: more than one disk matches the wipe request");
       const used = usesOf(disk, observed.arrays);
       if (disk.readOnly || used.length > 0)
-        return refuse(subject, `not wiped: ${disk.readOnly ? "read-only" : `in use: ${used.join(", ")}`}`);
+        return refuse(subject, `not wiped: ${disk.readOnly ? "it is read-only" : `it is in use: ${used.join(", ")}`}`);
       const step = { kind: "wipe" as const, disk: refOf(disk), identity, order: order.id };
       return failed.has(stepKey(step)) ? emptyPlan() : { ...emptyPlan(), steps: [step] };
     }),

@@ -125,7 +125,7 @@ function readAt(descriptor: number, at: number, bytes: number): Uint8Array {
   const buffer = new Uint8Array(bytes);
   for (let done = 0; done < bytes;) {
     const got = readSync(descriptor, buffer, done, bytes - done, at + done);
-    if (got === 0) throw new Error(`ends at ${at + done}`);
+    if (got === 0) throw new Error(`unexpected end of device at byte ${at + done}`);
     done += got;
   }
   return buffer;

@@ -29,7 +29,7 @@ export type Tools = {
   spend: (order: string) => Promise<boolean>;
 };
 
-/** Does one step. @throws Error with the reason; what is half done is seen by the next look */
+/** Executes one step. @throws Error on failure; the next scan detects partial results */
 export async function execute(step: Step, tools: Tools): Promise<void> {
   switch (step.kind) {
     case "wipe": {
@@ -101,7 +101,7 @@ export async function execute(step: Step, tools: Tools): Promise<void> {
 /** The kernel's name of an array of ours that runs. @throws Error when mdadm has made no link */
 function arrayName(array: string): string {
   const name = /[^/]+$/.exec(realpathSync(`/dev/md/${array}`))?.[0];
-  if (name === undefined) throw new Error(`/dev/md/${array} has not appeared`);
+  if (name === undefined) throw new Error(`/dev/md/${array} was not created by mdadm`);
   return name;
 }
 
@@ -111,7 +111,7 @@ function sameDisk({ name, sequence, bytes }: DiskRef): void {
     sequence: Number(readText(`/sys/block/${name}/diskseq`)),
     bytes: Number(readText(`/sys/block/${name}/size`)) * 512,
   };
-  if (now.sequence !== sequence || now.bytes !== bytes) throw new Error(`${name} is another disk now`);
+  if (now.sequence !== sequence || now.bytes !== bytes) throw new Error(`${name} was replaced or resized after it was scanned`);
 }
 
 /** All are held, and looked at once more, before the first is written. */
@@ -125,7 +125,7 @@ async function claim(step: Extract<Step, { kind: "claim" }>, { mark, disks }: To
         const found = readClaim(descriptor, mark);
         const content = contentBeside(descriptor, disk.bytes, found);
         const now = seen === undefined ? undefined : { ...seen, claim: found, content };
-        const fault = now === undefined ? "it is gone" : notBlank({ ...now, claim: claimInForce(now, mark) });
+        const fault = now === undefined ? "it is no longer present" : notBlank({ ...now, claim: claimInForce(now, mark) });
         if (fault !== undefined) throw new Error(`${disk.name}: ${fault}`);
         held(others, [...opened, { descriptor, bytes: disk.bytes }]);
       });
@@ -147,7 +147,7 @@ async function partition(step: Extract<Step, { kind: "partition" }>, { mark }: T
   const { name } = step.disk;
   withDevice(name, "exclusive", (descriptor) => {
     sameDisk(step.disk);
-    if (readClaim(descriptor, mark).state !== "making") throw new Error(`${name} is not claimed`);
+    if (readClaim(descriptor, mark).state !== "making") throw new Error(`${name} does not have the expected Provision ownership marker`);
     // A disk that was wiped holds old data in between; and old members of arrays would be there again with their partitions.
     for (const place of step.partitions) clearBetween(descriptor, place);
   });
@@ -164,7 +164,7 @@ async function partition(step: Extract<Step, { kind: "partition" }>, { mark }: T
   await settle();
 }
 
-/** Of a disk whose other partitions are in use, the kernel does not read the table again: it is told of what is new. */
+/** Of a disk whose other partitions are in use, the kernel does not read the table again: partx reports the new partitions. */
 const inUse = ["--quiet", "--lock=yes", "--no-reread", "--no-tell-kernel"];
 
 async function extend(step: Extract<Step, { kind: "extend" }>, { mark }: Tools): Promise<void> {
@@ -173,9 +173,9 @@ async function extend(step: Extract<Step, { kind: "extend" }>, { mark }: Tools):
   withDevice(name, "read", (descriptor) => {
     sameDisk(disk);
     const found = readClaim(descriptor, mark);
-    if (found.state !== "made" || found.generation !== generation) throw new Error(`${name} is not made`);
+    if (found.state !== "made" || found.generation !== generation) throw new Error(`${name} is not marked as fully set up for this node`);
     if (!wasEmptied(descriptor, mark) && contentBetween(descriptor, added) !== "zero")
-      throw new Error(`there is data of no known kind in what is left of ${name}`);
+      throw new Error(`the unpartitioned space on ${name} contains unrecognized data`);
   });
   const sectorBytes = Number(readText(`/sys/block/${name}/queue/logical_block_size`) ?? 512);
   const argv = ["sfdisk", ...inUse, "--append", "--wipe=never", "--wipe-partitions=never", `/dev/${name}`];
@@ -198,7 +198,7 @@ function commit(step: Extract<Step, { kind: "commit" }>, { mark }: Tools): void 
       sameDisk(disk);
       const found = readClaim(descriptor, mark);
       const isOurs = "generation" in found && found.generation === generation && found.state !== "wiped";
-      if (!isOurs) throw new Error(`${disk.name} is not claimed`);
+      if (!isOurs) throw new Error(`${disk.name} does not have the expected Provision ownership marker`);
       writeAt(descriptor, madeOffset, sector);
     });
   }
@@ -241,8 +241,8 @@ async function mount(step: Extract<Step, { kind: "mount" }>): Promise<void> {
     forbiddenTargets.has(target.replace(/(.)\/+$/, "$1")) ||
     target.split("/").includes("..")
   )
-    throw new Error("nothing may be mounted there");
-  // 1: mended; 2: mended, the root would need a reboot. More: a person has to look.
+    throw new Error("the mount point is invalid or a protected system directory");
+  // Exit status 1: repaired; 2: repaired, a root file system would need a reboot. Higher: needs manual repair.
   if (type === "ext4") await must(["e2fsck", "-p", `/dev/${device}`], { accepted: 2 });
   if (!existsSync(target)) mkdirSync(target, { recursive: true });
   await must(mountArgv(step));
@@ -251,7 +251,7 @@ async function mount(step: Extract<Step, { kind: "mount" }>): Promise<void> {
 
 /** At most once: the order is spent before anything is written. */
 async function wipe(disk: DiskRef, order: string, { mark, spend }: Tools): Promise<void> {
-  if (!(await spend(order))) throw new Error("the order is spent, or was taken back: nothing was wiped");
+  if (!(await spend(order))) throw new Error("the wipe request was already used, was cancelled, or could not be confirmed with the head; the disk was not wiped");
   withDevice(disk.name, "exclusive", (descriptor) => {
     sameDisk(disk);
     // What says whose the disk is goes first: half wiped, it is nobody's, and left alone.

@@ -65,7 +65,7 @@ export function makingsOf(
   if (meant.some((made) => rivalsOf(made, meant).length > 0)) {
     const names = meant.map(({ disks }) => disks.map(({ name }) => name).join(", ")).join("; ");
     return {
-      fault: `its disks were made at different times (${names}): take those away, or wipe those, that are not meant`,
+      fault: `it exists on several sets of disks that were set up at different times (${names}); decide which set to keep, then remove or wipe the others`,
     };
   }
   const makingOf = (unit: Unit): MadeSet | undefined =>

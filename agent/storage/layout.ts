@@ -67,7 +67,7 @@ export function unitSizes(units: readonly UnitOnDisks[]): Map<string, number> | 
   for (const { unit, disks } of units) {
     const least = Math.min(...disks.map(usableBytes));
     const bytes = shareOf(unit.size, least);
-    if (bytes === undefined) return { fault: `the size ${unit.size} of ${unit.name} is not understood` };
+    if (bytes === undefined) return { fault: `invalid size "${unit.size}" for ${unit.name}` };
     if (bytes !== "rest") sizes.set(unit.name, wholeMebibytes(bytes));
   }
   for (const { unit, disks } of units.filter((each) => !sizes.has(each.unit.name))) {
@@ -77,7 +77,7 @@ export function unitSizes(units: readonly UnitOnDisks[]): Map<string, number> | 
       return others.reduce((rest, other) => rest - (sizes.get(other.unit.name) ?? 0), usableBytes(disk));
     });
     const bytes = Math.min(...left);
-    if (Number.isNaN(bytes)) return { fault: `${unit.name} and another both take what is left of a disk` };
+    if (Number.isNaN(bytes)) return { fault: `${unit.name} and another array or file system both use the rest of the same disk; only one of them may omit its size` };
     sizes.set(unit.name, bytes);
   }
   for (const disk of new Set(units.flatMap(({ disks }) => disks))) {
@@ -85,9 +85,9 @@ export function unitSizes(units: readonly UnitOnDisks[]): Map<string, number> | 
     const small = wanted.some((bytes) => bytes < leastPartition);
     if (small || wanted.reduce((sum, bytes) => sum + bytes, 0) > usableBytes(disk))
       return {
-        fault: `${takers(disk)
+        fault: `not enough space on ${disk.name} for ${takers(disk)
           .map(({ unit }) => unit.name)
-          .join(" and ")} do not fit on ${disk.name}`,
+          .join(" and ")}`,
       };
   }
   return sizes;

@@ -82,7 +82,7 @@ async function askHead(request: WipeRequest): Promise<boolean> {
         const { status } = await head.post("/wipe", token, request);
         if (status < 500) return status === 204;
       } catch (error) {
-        say(`no answer to the question whether disks may be wiped: ${String(error)}`);
+        say(`cannot confirm the wipe request with the head: ${String(error)}`);
       }
       await sleep(1000);
     }
@@ -100,7 +100,7 @@ async function scheduleScrubs({ scene }: Outcome): Promise<{ subject: string; re
     const unit = `provision-scrub-${name}`;
     const when = calendarOf(scrub);
     try {
-      if (when === undefined) throw new Error(`"${scrub}" is no schedule`);
+      if (when === undefined) throw new Error(`invalid schedule "${scrub}"`);
       await runProgram(["systemctl", "stop", `${unit}.timer`], { limitMs }); // of an earlier run in this boot
       const times = when.map((each) => `--on-calendar=${each}`);
       const check = ["mdadm", "--misc", "--action=check", `/dev/md/${name}`];
@@ -108,7 +108,7 @@ async function scheduleScrubs({ scene }: Outcome): Promise<{ subject: string; re
       const now = "--timer-property=DefaultDependencies=no";
       await must(["systemd-run", "--quiet", `--unit=${unit}`, now, ...times, "--", ...check], { limitMs });
     } catch (error) {
-      refusals.push({ subject: `array ${name}`, reason: `not scrubbed on schedule: ${String(error)}` });
+      refusals.push({ subject: `array ${name}`, reason: `cannot schedule scrubbing: ${String(error)}` });
     }
   }
   return refusals;

@@ -25,7 +25,7 @@ type Facts = {
   swaps: readonly string[];
 };
 
-/** Looks at every disk of the machine, and changes nothing. */
+/** Scans every disk of the machine without changing anything. */
 export function observe(mark: string): Promise<Observed> {
   return undisturbed({
     look: () => look(mark),
@@ -104,7 +104,7 @@ async function observeDisk(
         ? []
         : wipefs.status === 0
           ? parseWipefs(wipefs.stdout)
-          : ["what wipefs cannot read"],
+          : ["unknown content (wipefs failed)"],
     ...found,
     partitions: partitions.map((partition) => observePartition(name, partition, facts)),
   };
@@ -191,8 +191,8 @@ function usesOf(disk: string, partitions: readonly string[], { mounts, swaps }: 
     ...mounts
       .filter(({ device }) => names.includes(device))
       .map(({ device, target }) => `${device} is mounted on ${target}`),
-    ...swaps.filter((name) => names.includes(name)).map((name) => `${name} is swap`),
-    ...[...new Set(holders)].filter((name) => !/^md\d/.test(name)).map((name) => `part of ${name}`),
+    ...swaps.filter((name) => names.includes(name)).map((name) => `${name} is active swap`),
+    ...[...new Set(holders)].filter((name) => !/^md\d/.test(name)).map((name) => `held by ${name}`),
   ];
 }
 

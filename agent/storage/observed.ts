@@ -15,7 +15,7 @@ export type ObservedDisk = {
   bus: string;
   rotational: boolean;
   readOnly: boolean;
-  /** Why it is not free, partitions included: `mounted on /data`, `part of dm-0`. Arrays of ours do not count. */
+  /** Why it is not free, partitions included: `mounted on /data`, `held by dm-0`. Arrays of ours do not count. */
   uses: readonly string[];
   /** Everything that wipefs(8) knows, tables included: `gpt`, `ext4`, `linux_raid_member`. */
   signatures: readonly string[];
@@ -49,7 +49,7 @@ export type RaidMember = {
   events: number;
   /** What it knows of all places, one letter each: A active, R being replaced, `.` missing. */
   view: string;
-  /** Was being written, or synchronised, when it was last heard of. */
+  /** Whether it was being written or synchronised when its superblock was last updated. */
   dirty: boolean;
 };
 

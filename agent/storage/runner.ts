@@ -20,7 +20,7 @@ export type RunnerDeps = {
 /** More rounds than any description takes: a bound on a mistake of ours. */
 const mostRounds = 60;
 
-/** Looks, decides and does, until there is nothing more that can be done. Never throws for what a disk does. */
+/** Scans, plans and executes until no steps remain. Disk failures are returned as refusals, not thrown. */
 export async function runStorage(deps: RunnerDeps): Promise<Outcome> {
   const failed = new Map<string, StorageRefusal>();
   const done: string[] = [];
@@ -33,7 +33,7 @@ export async function runStorage(deps: RunnerDeps): Promise<Outcome> {
     const plan = decide(scene);
     if (plan.steps.length === 0 && patient && plan.missing.length > 0) {
       patient = !(await deps.waited());
-      if (!patient) deps.say(`goes on without: ${plan.missing.join("; ")}`);
+      if (!patient) deps.say(`stopped waiting for disks: ${plan.missing.join("; ")}`);
       round -= 1;
       continue;
     }

@@ -42,8 +42,8 @@ function isNamed(wanted: DiskSelector, disk: ObservedDisk): boolean {
 function sizeFault(size: string | undefined, disk: ObservedDisk): string | undefined {
   if (size === undefined) return undefined;
   const range = parseSizeRange(size);
-  if (range === undefined) return `the size ${size} is not understood`;
-  const has = `it has ${formatDiskSize(disk.bytes)}, described is ${size}`;
+  if (range === undefined) return `invalid size "${size}" in the disk selector`;
+  const has = `its size is ${formatDiskSize(disk.bytes)}, but the selector requires ${size}`;
   if (disk.bytes < range.least) return `too small: ${has}`;
   return disk.bytes > range.most ? `too large: ${has}` : undefined;
 }
@@ -69,5 +69,5 @@ export function diskText({ name, model, serial }: ObservedDisk): string {
 /** Why a disk of the description will not do. */
 export function unfit(disk: ObservedDisk): StorageRefusal | undefined {
   const reason = notBlank(disk);
-  return reason === undefined ? undefined : { subject: `disk ${diskText(disk)}`, reason };
+  return reason === undefined ? undefined : { subject: `disk ${diskText(disk)}`, reason: `not used because ${reason}` };
 }

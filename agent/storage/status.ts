@@ -21,7 +21,7 @@ export function writeStatus(status: StorageStatus, file = statusFile): void {
   renameSync(`${file}.new`, file);
 }
 
-/** Undefined on a node without described disks, and until the runner has run. */
+/** Reads the status of the last storage run. Returns undefined if no storage is configured or no run has finished. */
 export function readStatus(file = statusFile): StorageStatus | undefined {
   const text = readText(file);
   try {
@@ -31,7 +31,7 @@ export function readStatus(file = statusFile): StorageStatus | undefined {
   }
 }
 
-/** The report with every array as it is now. */
+/** Returns the report with the current state of each array. */
 export function currentReport({ report, devices }: StorageStatus, root = "/sys/block"): StorageReport {
   return {
     ...report,
@@ -75,7 +75,7 @@ function membersPresent(at: string): number {
   }
 }
 
-/** How an array is (md.rst). */
+/** Derives the state of an array from its sysfs files (md.rst). */
 export function arrayNow(
   files: ArrayFiles,
   { devices: before, level }: Pick<ArrayReport, "devices" | "level">,
@@ -111,7 +111,7 @@ export function arrayNow(
   }
 }
 
-/** Changes when a disk comes, goes, or is another. */
+/** Returns a fingerprint that changes when a disk is added, removed or replaced. */
 export function diskOutline(disks: readonly { name: string; sequence: number }[]): string {
   return disks
     .map(({ name, sequence }) => `${name}:${sequence}`)

@@ -38,7 +38,7 @@ export type Step =
   /** Level 5: after a power cut it starts without one of its disks. */
   | { kind: "log"; array: string; device: string }
   | { kind: "mkfs"; target: string; device: string; type: string; uuid: string; label?: string }
-  /** Writes `made`: after it nothing is made anew. */
+  /** Writes `made`: after it nothing is recreated. */
   | { kind: "commit"; disks: readonly DiskRef[]; generation: string; count: number }
   | { kind: "mount"; target: string; device: string; type: string; options: readonly string[]; mode?: string }
   | { kind: "swapon"; target: string; device: string; options: readonly string[] }
@@ -86,7 +86,7 @@ export function stepKey(step: Step): string {
 export function stepText(step: Step): string {
   switch (step.kind) {
     case "wipe": {
-      return `empty ${step.disk.name} by order ${step.order}`;
+      return `wipe ${step.disk.name} (request ${step.order})`;
     }
     case "claim": {
       return `claim ${namesOf(step.disks)}`;
@@ -98,16 +98,16 @@ export function stepText(step: Step): string {
       return `add a partition for ${step.unit} to ${step.disk.name}`;
     }
     case "settle": {
-      return `finish ${step.partition} for ${step.unit}`;
+      return `mark partition ${step.partition} of ${step.unit} as complete`;
     }
     case "stop": {
-      return `stop the unfinished ${step.device}`;
+      return `stop incomplete array ${step.device}`;
     }
     case "create": {
-      return `create array ${step.array}, level ${step.level} on ${step.members.join(", ")}`;
+      return `create array ${step.array}, RAID ${step.level} on ${step.members.join(", ")}`;
     }
     case "assemble": {
-      return `assemble array ${step.array} of ${step.members.join(", ")}`;
+      return `assemble array ${step.array} from ${step.members.join(", ")}`;
     }
     case "add": {
       return `add ${step.partition} to array ${step.array}`;
@@ -116,22 +116,22 @@ export function stepText(step: Step): string {
       return `grow array ${step.array} to ${step.devices} disks`;
     }
     case "log": {
-      return `keep a log of the parity of array ${step.array}`;
+      return `enable the partial parity log of array ${step.array}`;
     }
     case "mkfs": {
-      return `make ${step.type} for ${step.target}`;
+      return `create ${step.type} for ${step.target}`;
     }
     case "commit": {
-      return `finish ${namesOf(step.disks)}`;
+      return `mark ${namesOf(step.disks)} as set up`;
     }
     case "mount": {
       return `mount ${step.target}`;
     }
     case "swapon": {
-      return `swap on ${step.target}`;
+      return `enable swap area ${step.target}`;
     }
     case "resize": {
-      return `enlarge the file system of ${step.target}`;
+      return `grow file system ${step.target}`;
     }
   }
 }

@@ -15,8 +15,9 @@ export type DisksSeen = {
 };
 
 /**
- * Why the described disks should be looked at by what minds them, as a key: for one key it is done once, as what a run has left undone it would leave again. A run
- * that did not come to its end, as on a machine that is far too busy, is begun again: it goes on where it was.
+ * Returns a key if storage setup should run, otherwise undefined. Setup runs once per key, since repeating it
+ * would give the same result. A run that did not finish, as on an overloaded machine, gets a new key and resumes
+ * where it stopped.
  */
 export function runWanted({ left, now, elapsedMs }: DisksSeen): string | undefined {
   if (left === now) return undefined;
@@ -30,7 +31,7 @@ export const unfinishedReport: StorageReport = {
   refusals: [
     {
       subject: "all disks",
-      reason: "what minds them has not come to its end, and is begun again (journalctl -u provision-storage)",
+      reason: "storage setup has not finished and will be retried; on the node, see journalctl -u provision-storage",
     },
   ],
   disks: [],

@@ -237,7 +237,7 @@ test("two nodes are one machine: each hears of the other, and runs a user's comm
   assert.ok(memoryBytes > 0 && memoryBytes < 32 * 2 ** 20, `${memoryBytes} bytes`);
   assert.match(
     await on("n001", "cd /shared; mexec -n n002 true 2>&1; echo $?"),
-    /n002 does not take jobs of this user\n255$/,
+    /n002 does not accept jobs from this user\n255$/,
   );
   const agent = "/proc/$(systemctl show -p MainPID --value provision-agent)";
   t.diagnostic(await on("n001", `grep ^Rss ${agent}/status; cut -d " " -f 14,15 ${agent}/stat`));

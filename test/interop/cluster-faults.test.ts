@@ -61,7 +61,7 @@ describe("a job", { timeout: 180_000 }, () => {
     const { exitCode, stdout, stderr } = await job;
     assert.equal(exitCode, 0, String(stderr));
     assert.equal(stdout, "up\nup");
-    assert.match(String(stderr), /mexecd ended there[^]*trying again/);
+    assert.match(String(stderr), /mexecd exited on its node[^]*retrying/);
     await until("the orphan is gone", () => isGone(there));
     await takesJobs(there);
   });

@@ -71,9 +71,9 @@ describe("whole agents", { timeout: 160_000 }, () => {
   it("expect of a command what its last job took", async () => {
     const heavy = ["-n", "n002", "dd", "if=/dev/zero", "of=/dev/null", "bs=300M", "count=1"];
     const first = await cluster.run(1, "mexec", ["--why", ...heavy], user);
-    assert.match(first.stderr, /counted for the job: 1 processor, 128 MiB/);
+    assert.match(first.stderr, /assumed job requirements: 1 core, 128 MiB/);
     const { stderr } = await cluster.run(1, "mexec", ["--why", ...heavy], user);
-    const [, counted] = /counted for the job: 1 processor, (\d+) MiB/.exec(stderr) ?? [];
+    const [, counted] = /assumed job requirements: 1 core, (\d+) MiB/.exec(stderr) ?? [];
     assert.ok(Number(counted) > 300 && Number(counted) < 400, stderr);
   });
 
@@ -86,7 +86,7 @@ describe("whole agents", { timeout: 160_000 }, () => {
   it("take the jobs of the cluster's users only", async () => {
     const stranger = await cluster.run(1, "mexec", ["-n", "n002", "id", "-u"], { uid: 1234, gid: 1234 });
     assert.notEqual(stranger.exitCode, 0);
-    assert.match(stranger.stderr, /does not take jobs of this user/);
+    assert.match(stranger.stderr, /does not accept jobs from this user/);
     assert.equal((await cluster.run(1, "mexec", ["-n", "n002", "id", "-u"], user)).stdout, "64001");
   });
 
@@ -117,7 +117,7 @@ describe("whole agents", { timeout: 160_000 }, () => {
   it("say what they leave out of much output from every node", async () => {
     const much = await cluster.run(1, "mexec", ["-n", "n002", "--all", "head", "-c", "5M", "/dev/zero"]);
     assert.equal(much.exitCode, 255);
-    assert.match(much.stderr, /beyond 4 MiB is left out/);
+    assert.match(much.stderr, /output truncated after 4 MiB/);
   });
 
   it("end the jobs of others on a node that is drained at once, and send it no more", async () => {
@@ -166,13 +166,13 @@ describe("a stranger on the network", { timeout: 120_000 }, () => {
 
   it("cannot speak with agents without a certificate, nor with one of another authority", async () => {
     await dial([]);
-    await said(1, /^refused 10\.77\.0\.14: it has no certificate/);
+    await said(1, /^rejected a connection with 10\.77\.0\.14: it presented no certificate/);
     const other = identity({ id: 4, name: "n004", boot: 1_000_000 }, makeAuthority());
     const [cert, key] = ["cert", "key"].map((name) => join(cluster.place, `stranger.${name}`));
     writeFileSync(cert ?? "", other.certificate);
     writeFileSync(key ?? "", other.key);
     await dial(["-cert", cert ?? "", "-key", key ?? ""]);
-    await said(1, /^refused 10\.77\.0\.14: its certificate is not of this cluster/);
+    await said(1, /^rejected a connection with 10\.77\.0\.14: its certificate is not valid for this cluster/);
   });
 
   it("cannot put anything into a table of loads", async () => {

@@ -96,11 +96,11 @@ test(
   options,
   async () => {
     const said = (text: RegExp): Promise<string> => member(1).next((line) => text.test(line));
-    const junk = said(/refused a message from 10\.77\.0\.66: it has not the size/);
+    const junk = said(/rejected a message from 10\.77\.0\.66: its length does not match/);
     await strangerSends(Buffer.from("hello"));
     await junk;
 
-    const forged = said(/refused a message from 10\.77\.0\.66: whoever made it/);
+    const forged = said(/rejected a message from 10\.77\.0\.66: authentication failed/);
     const lie = {
       from: 2,
       fromIncarnation: 9,
@@ -117,7 +117,7 @@ test(
 
     const heard = await overhear(3);
     const replayed = said(
-      /refused a message from m\d \(by 10\.77\.0\.66\): it, or one later, was heard before/,
+      /rejected a message from m\d \(source address 10\.77\.0\.66\): replayed/,
     );
     await strangerSends(...heard);
     await replayed;
@@ -129,7 +129,7 @@ test(
 test("who is taken out of the membership is forgotten, and refused", options, async () => {
   writeMembership(file, [1, 2, 3, 4]);
   const refused = member(1).next((line) =>
-    /refused a message from 10\.77\.0\.15: its sender is no member/.test(line),
+    /rejected a message from 10\.77\.0\.15: the sender is not a cluster member/.test(line),
   );
   const forgotten = member(1).next((line) => line === "states 1:alive 2:alive 3:alive 4:alive");
   member(1).child.kill("SIGHUP");

@@ -32,7 +32,7 @@ it("nobody is no user, and no group: what the kernel takes for `as it is` would 
   ])
     assert.deepEqual(await startJob(native, ["/usr/bin/id"], owner).ended, {
       output: "",
-      error: "cannot start it: Invalid argument",
+      error: "cannot start the job: Invalid argument",
     });
 });
 

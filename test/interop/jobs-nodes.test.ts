@@ -158,7 +158,7 @@ describe("a command on another node", () => {
   it("runs here where the directory is here alone, and where nobody is", async () => {
     const here = await mexec(["-v", "sh", "-c", "echo $PPID"], { cwd: "/" });
     assert.equal(here.stdout, String(process.pid));
-    assert.match(here.stderr, /runs here: \/ is a directory of this machine alone/);
+    assert.match(here.stderr, /running locally: \/ is not shared with other nodes/);
     assert.equal((await mexec(["-C", "..", "sh", "-c", "echo $PPID"])).stdout, String(process.pid));
   });
 
@@ -210,7 +210,7 @@ describe("users", () => {
     const refused = await command("mkill", [job?.id ?? ""], as(other));
     assert.deepEqual(
       [refused.exitCode, refused.stderr],
-      [1, `mkill: job ${job?.id} is ${user}'s, not yours`],
+      [1, `mkill: job ${job?.id} belongs to another user (${user})`],
     );
     assert.equal((await command("mkill", ["-s", "INT", job?.id ?? ""], as(user))).exitCode, 0);
     assert.equal((await mine)?.signal, "SIGINT");
@@ -250,7 +250,7 @@ describe("nothing is left behind", () => {
     await until("the second try", () => readFileSync(file, "utf8") === "try\ntry\n");
     again.stdin.end("line\n");
     const result = await again;
-    assert.match(result.stderr, /n00\d died, or the way to it is lost\nmexec: trying again on another node/);
+    assert.match(result.stderr, /n00\d died, or the way to it is lost\nmexec: retrying on another node/);
     assert.deepEqual([result.exitCode, result.stdout], [0, "up\nup\nline"]);
     if (where?.node !== "n002") await killAgent(2);
     assert.equal((await client)?.exitCode, 255);

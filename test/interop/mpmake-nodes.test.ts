@@ -118,7 +118,7 @@ describe("mpmake on several nodes", { timeout: 180_000 }, () => {
     await nodes.end(3);
     const result = await running;
     assert.equal(result.exitCode, 0, result.stderr);
-    assert.match(result.stderr, /n003 .*\nmpmake: .* is begun anew/);
+    assert.match(result.stderr, /n003 .*\nmpmake: retrying .* because/);
     assert.deepEqual(digestsBelow(tree), expected);
     nodes.start(3);
     await allAlive();
@@ -153,7 +153,7 @@ describe("mpmake on several nodes", { timeout: 180_000 }, () => {
   it("shows how far it is on a terminal", async () => {
     const result = await onTerminal("-s");
     assert.equal(result.exitCode, 0, result.stdout);
-    assert.match(result.stdout, /\d+ done, running: \d here, \d away, \d+\.\d at once so far/);
+    assert.match(result.stdout, /\d+ done, running: \d local, \d remote, average parallelism \d+\.\d/);
     assert.match(result.stdout, /mpmake: \d+ recipes here, \d+ on other nodes/);
   });
 });

@@ -221,7 +221,7 @@ describe("mpmake", { timeout: 120_000 }, () => {
     const result = await running;
     await startNative();
     assert.equal(result.exitCode, 0, result.stderr);
-    assert.equal(result.stderr.match(/begun anew/g)?.length, jobs.length, result.stderr);
+    assert.equal(result.stderr.match(/mpmake: retrying/g)?.length, jobs.length, result.stderr);
     for (const target of ["a", "b", "c"]) assert.equal(where(target), "made");
   });
 

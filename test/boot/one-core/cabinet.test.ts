@@ -233,8 +233,8 @@ test("the arrays are made, and a disk that is somebody else's is as it was", asy
   for (const state of states(node)) assert.match(state, /^(?:fast 0 clean|safe 5 (?:building|clean))$/);
   assert.match(await on("n001", "cat /proc/mdstat"), /raid5[^]*raid0|raid0[^]*raid5/);
   const refused = node.storage?.refusals.map(({ subject, reason }) => `${subject}: ${reason}`).join("\n");
-  assert.match(refused ?? "", /disk sd.*it holds ext4/);
-  assert.match((await provision("why", "n001")).stdout, /it holds ext4/);
+  assert.match(refused ?? "", /disk sd.*it contains ext4/);
+  assert.match((await provision("why", "n001")).stdout, /it contains ext4/);
   assert.equal(sha256(file(4)), foreign);
   const made = await changes();
   assert.ok(

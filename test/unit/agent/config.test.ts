@@ -13,7 +13,7 @@ describe("agent configuration", () => {
     const bad = JSON.stringify({ url: "https://x", node: 7, ports: [7] });
     assert.throws(() => parseConfig(bad, "agent.json"), {
       message:
-        "agent.json: url: not http://HOST:PORT/PATH; node: missing; token: missing; ports: not a list of names",
+        "agent.json: url: expected http://HOST:PORT/PATH; node: missing; token: missing; ports: expected a list of interface names",
     });
     for (const text of ["null", "[]", "3", "{}"]) {
       assert.throws(() => parseConfig(text, "agent.json"), /url: .* node: .* token: /);

@@ -99,7 +99,7 @@ describe("agent bundle", { timeout: 60_000 }, () => {
     head.reply = () => "hang";
     agent.child.kill("SIGTERM");
     assert.deepEqual(await agent.exit, [0, null]);
-    assert.match(agent.output(), /could not tell the head that this node stops: .*no answer within 1000 ms/);
+    assert.match(agent.output(), /could not notify the head that this node is shutting down: .*no response within 1000 ms/);
     head.reply = () => 204;
   });
 
@@ -109,7 +109,7 @@ describe("agent bundle", { timeout: 60_000 }, () => {
     assert.deepEqual(await agent.exit, [1, null]);
     assert.match(
       agent.output(),
-      /^\S+agent\.json: url: not http:\/\/HOST:PORT\/PATH; node: missing; token: missing\n$/,
+      /^\S+agent\.json: url: expected http:\/\/HOST:PORT\/PATH; node: missing; token: missing\n$/,
     );
   });
 });

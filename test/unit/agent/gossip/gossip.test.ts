@@ -99,7 +99,7 @@ test("a message for another member is refused, and one of a member that was remo
   assert.equal(second.table.state(1), undefined);
   const later = first.tick(idleLoad, 1250).filter(({ to }) => to.id === 2);
   for (const { bytes } of later)
-    assert.deepEqual(second.receive(bytes, 1250).refused, { reason: "stranger", from: 1 });
+    assert.deepEqual(second.receive(bytes, 1250).refused, { reason: "unknown sender", from: 1 });
 });
 
 test("strangers are refused, without a word", () => {

@@ -49,7 +49,7 @@ test("of all nodes together no more is kept than one text can have, and each say
   assert.equal((told.get(frame.text)?.length ?? 0) >> 20, 64);
   assert.match(
     told.get(frame.note)?.toString() ?? "",
-    /\nq\n-+\nmexec: what it said beyond 0 MiB is left out\n$/,
+    /\nq\n-+\nmexec: output truncated after 0 MiB\n$/,
   );
   assert.deepEqual([...(told.get(frame.done) ?? [])], [255]);
 });

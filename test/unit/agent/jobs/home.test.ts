@@ -30,7 +30,7 @@ test("what fails within the agent is told to whoever waits for it; nobody is tol
   assert.equal(await orRefused(Promise.resolve(7), given), 7);
   assert.deepEqual(sent, []);
   assert.equal(await orRefused(Promise.reject(new Error("oh")), given), undefined);
-  assert.deepEqual(sent, [`${frame.error} the agent could not do it: Error: oh`, "hangs up"]);
+  assert.deepEqual(sent, [`${frame.error} the agent failed to handle the request: Error: oh`, "hangs up"]);
   stop.abort();
   assert.equal(await orRefused(Promise.reject(stop.signal.reason as Error), given), undefined);
   assert.equal(sent.length, 2);

@@ -77,6 +77,6 @@ test("a job ends whose member sends more at once than mexecd takes", { timeout: 
   const { channel, closed } = await send(false);
   channel.send(frame.stdin, Buffer.alloc(1 << 20));
   channel.send(frame.stdin, Buffer.alloc(16 << 20));
-  assert.match((await closed) ?? "", /a frame of 16777216 bytes/);
+  assert.match((await closed) ?? "", /frame too large: 16777216 bytes/);
   assert.deepEqual([killed, given], [[1], [1 << 20]]);
 });

@@ -56,7 +56,7 @@ test("a member whose list of jobs is none is named, and mps goes on", async () =
       told.map(({ type }) => type),
       [frame.text, frame.note, frame.done],
     );
-    assert.equal(told[1]?.text, "mps: no answer from n002\n");
+    assert.equal(told[1]?.text, "mps: no response from n002\n");
   }
 });
 
@@ -64,14 +64,14 @@ test("a member that is dead is not waited for any longer than one that is silent
   const peers: Peers = { open: () => new Promise(() => undefined), handle: () => undefined };
   const { told, connection } = caller();
   await listingOf(peers, () => Promise.resolve()).list(connection, { kind: "jobs" });
-  assert.equal(told[1]?.text, "mps: no answer from n002\n");
+  assert.equal(told[1]?.text, "mps: no response from n002\n");
 });
 
 test("a job that is named by no text is none", async () => {
   for (const job of [{ toString: 1 }, null, 7, ["n001:1"]]) {
     const { told, connection } = caller();
     await listing("[]").kill(connection, { kind: "kill", job, signal: { valueOf: 1 } });
-    assert.match(told[0]?.text ?? "", /there is no job/);
+    assert.match(told[0]?.text ?? "", /job .*not found/);
   }
 });
 
@@ -84,7 +84,7 @@ test("a question that the agent fails at is refused, and ends nothing else", asy
   ]) {
     const { told, connection } = caller();
     await answer(handler, connection, {});
-    assert.deepEqual(told, [{ type: frame.error, text: "the agent could not do it: Error: not so" }]);
+    assert.deepEqual(told, [{ type: frame.error, text: "the agent failed to handle the request: Error: not so" }]);
   }
 });
 
@@ -140,7 +140,7 @@ test("no job of a user has root's group, whatever its member says", async () => 
   for (const gid of [0, 0xffff_ffff])
     assert.equal(
       await firstWord({ uid: 1000, gid, groups: [] }),
-      `${frame.error} group ${gid} is not for jobs of user 1000`,
+      `${frame.error} user 1000 may not run jobs with group ${gid}`,
     );
   assert.deepEqual(owners, []);
   await firstWord({ uid: 1000, gid: 1000, groups: [1000, 0, 1005, 0xffff_ffff] });

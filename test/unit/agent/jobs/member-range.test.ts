@@ -34,14 +34,14 @@ describe("a range of members", () => {
     assert.deepEqual(expand("n[002-004]!n003", ["n003"]), ["n002", "n004"]);
     assert.deepEqual(expand("all,!@even", even), ["n001", "n003"]);
     assert.deepEqual(expand("@even", ["n004"]), ["n002", "n012"]);
-    assert.throws(() => expand("n[002-004]", ["n003"]), { message: "there is no n003" });
-    assert.throws(() => expand("n001,@even", even), { message: "there is no @even" });
+    assert.throws(() => expand("n[002-004]", ["n003"]), { message: "no available node matches n003" });
+    assert.throws(() => expand("n001,@even", even), { message: "no available node matches @even" });
   });
 
   it("rejects a misspelt exclusion, a range that only excludes, and an empty result", () => {
-    assert.throws(() => expand("all,!n03"), { message: "there is no n03" });
+    assert.throws(() => expand("all,!n03"), { message: "no available node matches n03" });
     assert.throws(() => expand("!n003"), { name: "MemberRangeError", message: /all,!n003/ });
-    assert.throws(() => expand("n001&n002"), { message: "no node is named" });
+    assert.throws(() => expand("n001&n002"), { message: "the node range selects no nodes" });
   });
 
   it("accepts empty items, blanks and bounds of unequal width", () => {
@@ -60,7 +60,7 @@ describe("a range of members", () => {
   it("says who is not there, all at once", () => {
     assert.throws(() => expand("n001,x,n[005-006],@none"), {
       name: "MemberRangeError",
-      message: "there is no x, n005, n006, @none",
+      message: "no available node matches x, n005, n006, @none",
     });
   });
 

@@ -40,7 +40,7 @@ describe("a process as a client tells it", () => {
   });
 
   it("is refused without a command, and of another release", () => {
-    assert.throws(() => decodeProcessSpec(processBytes({ command: [] })), /without a command/);
+    assert.throws(() => decodeProcessSpec(processBytes({ command: [] })), /has no command/);
     const other = processBytes({});
     other[0] = 9;
     assert.throws(() => decodeProcessSpec(other), /version 9/);

@@ -41,7 +41,7 @@ describe("a request of mexec", () => {
   it("is refused with every fault", () => {
     const faults = { nodes: 1, memoryMiB: -1, cores: "two", best: "yes" };
     assert.deepEqual(parseRunRequest(faults), {
-      faults: ["nodes: a text", "memoryMiB: 1 to 4294967295", "cores: 1 to 4095", "best: true or false"],
+      faults: ["nodes: expected a non-empty string", "memoryMiB: expected an integer from 1 to 4294967295", "cores: expected an integer from 1 to 4095", "best: expected true or false"],
     });
   });
 });
@@ -85,7 +85,7 @@ it("a list of jobs is a table, and none of a job's words reaches the terminal as
   assert.equal(
     jobTable([job, ...others], 3_601_000),
     [
-      "JOB       USER  FROM  SINCE     CPU      MEMORY  COMMAND",
+      "JOB       USER  FROM  ELAPSED   CPU      MEMORY  COMMAND",
       "n003:117  anna  n001  1:00:00   1:15     2M      sh -c ?[2J",
       "n003:9    anna  n001  1:00:01   0.3s     -       sh -c ?[2J",
       "n004:1    anna  n001  1d 01:00  1:06:40  2M      sh -c ?[2J",

@@ -57,7 +57,7 @@ test("whoever does not answer in time is given up, and its late promise given ba
   const accepted: Reply = { kind: "accepted", reservation: 1, estimate };
   const { asks, released, clock } = pair(() => accepted);
   clock.overMs = 1000;
-  await assert.rejects(asks.ask(2, ask), /no answer in time/);
+  await assert.rejects(asks.ask(2, ask), /timed out waiting for a response/);
   while (released.length === 0) await turn();
   assert.deepEqual(released, [1]);
 });
@@ -70,7 +70,7 @@ test("a question does not wait for its connection for longer than three seconds,
     return refused;
   });
   clock.overMs = 3000;
-  await assert.rejects(asks.ask(2, ask), /no connection in time/);
+  await assert.rejects(asks.ask(2, ask), /timed out waiting for a connection/);
   assert.equal(asks.knows(2), true);
   clock.overMs = Infinity;
   clock.nowMs = 5000;

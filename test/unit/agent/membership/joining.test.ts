@@ -74,7 +74,7 @@ test("what the head refuses is said once, and tried again with the next report",
   await joining.reported("mine", "1");
   await joining.reported("mine", "1");
   assert.deepEqual(lines, [
-    "not in the cluster yet, or not up to date with it: the head answers /certificate with HTTP status 403",
+    "cannot join the cluster or update the member list: the head returned HTTP status 403 for /certificate",
   ]);
   assert.equal(members.own, undefined);
   await boot(rack, "mine");

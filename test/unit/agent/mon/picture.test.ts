@@ -140,7 +140,7 @@ describe("a picture", () => {
       nowMs: 0,
       trouble: "no agent runs on this machine",
     };
-    assert.match(textOf(scene), /waiting for the first figures/);
+    assert.match(textOf(scene), /waiting for the first sample/);
     assert.match(textOf(scene), /no agent runs on this machine\n$/);
   });
 });

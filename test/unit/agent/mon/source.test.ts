@@ -96,21 +96,21 @@ describe("samples from the agent", { timeout: 60_000 }, () => {
     await promise;
     assert.deepEqual(
       [said[0], said[1], said.at(-1)],
-      ["3 nodes", "the agent of this machine has ended", "4 nodes"],
+      ["3 nodes", "the local agent has stopped", "4 nodes"],
     );
   });
 
   it("do not come where there is no agent, it refuses, or it says nonsense: each with its reason", async () => {
-    assert.equal(await firstLoss(source()), `no agent runs on this machine (${path})`);
+    assert.equal(await firstLoss(source()), `no agent is running on this machine (${path})`);
     const answers: [Answer, RegExp][] = [
       [(_, socket) => socket.end(frame(23, "not for you")), /^not for you$/],
       [(_, socket) => socket.end(frame(25, "{")), /JSON/],
       [
         (_, socket) => socket.end(frame(25, `{"atMs":1,"members":[{"id":-1,"name":"x"}]}`)),
-        /members\[0\]\.id is no node's number/,
+        /members\[0\]\.id is not a valid node number/,
       ],
-      [(_, socket) => socket.end(Buffer.from([255, 255, 255, 255, 25])), /announces 4294967295 bytes/],
-      [(_, socket) => socket.destroy(), /gave no answer/],
+      [(_, socket) => socket.end(Buffer.from([255, 255, 255, 255, 25])), /too large: 4294967295 bytes/],
+      [(_, socket) => socket.destroy(), /did not respond/],
     ];
     for (const [answer, expected] of answers) {
       const server = await listen(answer);
@@ -151,15 +151,15 @@ describe("samples from the agent", { timeout: 60_000 }, () => {
   });
 
   it("says why there is no list of jobs", async () => {
-    assert.match((await source().jobsOf({ id: 3, name: "n003" })).problem ?? "", /no agent runs/);
+    assert.match((await source().jobsOf({ id: 3, name: "n003" })).problem ?? "", /no agent is running/);
     open.push(
       await listen((_, socket) => {
-        const note = frame(26, "mps: no answer from n003\n");
+        const note = frame(26, "mps: no response from n003\n");
         socket.end(Buffer.concat([frame(25, "[]\n"), note, frame(27, "\0")]));
       }),
     );
     const silent = await source().jobsOf({ id: 3, name: "n003" });
-    assert.deepEqual(silent, { node: 3, jobs: [], problem: "no answer from n003" });
+    assert.deepEqual(silent, { node: 3, jobs: [], problem: "no response from n003" });
   });
 });
 
@@ -169,7 +169,7 @@ describe("a recording", () => {
     writeFileSync(file, `${view(2)}\nnonsense\n`);
     assert.throws(() => new Recording(file, 1000), /\.jsonl:2: .*JSON/);
     writeFileSync(file, "\n");
-    assert.throws(() => new Recording(file, 1000), /there are no samples in it/);
+    assert.throws(() => new Recording(file, 1000), /contains no samples/);
     rmSync(file);
     assert.throws(() => new Recording(file, 1000), /ENOENT/);
   });

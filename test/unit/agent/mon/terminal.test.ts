@@ -33,7 +33,7 @@ describe("mon in a terminal", { timeout: 120_000 }, () => {
 
   it("is driven by keys, and leaves the terminal as it was", async () => {
     const terminal = open(`${mon} --from ${recording}; ${after_}`);
-    const lines = await terminal.untilShown(/^load .* 12 of 14 up[^]*recording ends here/);
+    const lines = await terminal.untilShown(/^load .* 12 of 14 up[^]*end of recording/);
     assert.match(lines.join("\n"), /▒▒▒▒/);
     assert.ok(terminal.output.includes("\u001B[?1049h"));
     terminal.type("m");
@@ -49,7 +49,7 @@ describe("mon in a terminal", { timeout: 120_000 }, () => {
     terminal.type("\u001B[C\u001B[C");
     await terminal.untilShown(/-?─\^─/);
     terminal.type("\r");
-    await terminal.untilShown(/^jobs on n002 [^]*recordings have no jobs/);
+    await terminal.untilShown(/^jobs on n002 [^]*recordings do not include jobs/);
     terminal.type("\u001B");
     await terminal.untilShown(/^load /);
     terminal.type("h");
@@ -81,7 +81,7 @@ describe("mon in a terminal", { timeout: 120_000 }, () => {
 
   it("writes only what has changed", async () => {
     const terminal = open(`${mon} --from ${recording}; ${after_}`);
-    const before = (await terminal.untilShown(/recording ends here/)) && terminal.output.length;
+    const before = (await terminal.untilShown(/end of recording/)) && terminal.output.length;
     terminal.type("\u001B[C");
     await terminal.untilShown(/\^/);
     assert.ok(terminal.output.length - before < 200, `${terminal.output.length - before}`);
@@ -140,7 +140,7 @@ describe("mon in a terminal", { timeout: 120_000 }, () => {
 
   it("leaves the shell the last row where there is no second screen", async () => {
     const terminal = open(`${mon} --from ${recording}; echo "$ "`, { TERM: "linux" });
-    const before = await terminal.untilShown(/^load [^]*recording ends here/);
+    const before = await terminal.untilShown(/^load [^]*end of recording/);
     terminal.type("q");
     await terminal.end();
     assert.deepEqual(terminal.screen().text(), [...before.slice(0, -1), "$".padEnd(80)]);
@@ -148,7 +148,7 @@ describe("mon in a terminal", { timeout: 120_000 }, () => {
 
   it("a VT100 gets neither colours, nor private modes, nor signs it does not have", async () => {
     const terminal = open(`${mon} --from ${recording}; ${after_}`, { TERM: "vt100", LC_ALL: "C" });
-    await terminal.untilShown(/^load [^]*ooo[^]*recording ends/);
+    await terminal.untilShown(/^load [^]*ooo[^]*end of recording/);
     terminal.type("q");
     const output = await terminal.end();
     const drawn = output.slice(output.indexOf("\u001B"));
@@ -159,7 +159,7 @@ describe("mon in a terminal", { timeout: 120_000 }, () => {
 
   it("a dumb terminal gets pictures one below the other", async () => {
     const terminal = open(`${mon} --from ${recording}; ${after_}`, { TERM: "dumb", LC_ALL: "C" });
-    await terminal.until((output) => output.includes("the recording ends here"));
+    await terminal.until((output) => output.includes("end of recording"));
     terminal.type("m");
     await terminal.until((output) => /\nmemory /.test(output));
     terminal.type("q");
@@ -173,7 +173,7 @@ describe("mon in a terminal", { timeout: 120_000 }, () => {
     assert.match(await terminal.end(), /^qqq\r$/m);
     // Nor does the picture end by what somebody else is to read.
     const running = open(`echo q | bash -c 'echo "pid $$"; exec ${mon} --from ${recording}'; ${after_}`);
-    await running.untilShown(/recording ends here/);
+    await running.untilShown(/end of recording/);
     process.kill(Number(/pid (?<pid>\d+)/.exec(running.output)?.groups?.["pid"]), "SIGTERM");
     assert.match(await running.end(), /status 143\r\nstate icanon echo /);
   });

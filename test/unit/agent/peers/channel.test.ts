@@ -121,5 +121,5 @@ test("destroy ends both sides, with the reason at the other", async () => {
 
 test("a message over the limit is the sender's mistake", async () => {
   const { near } = await connected();
-  assert.throws(() => near.send(1, Buffer.alloc(messageLimit + 1)), /a message of/);
+  assert.throws(() => near.send(1, Buffer.alloc(messageLimit + 1)), /message too large/);
 });

@@ -51,8 +51,8 @@ test("frames come whole out of any cutting of their bytes", () => {
 
 test("a frame that cannot be is known by its header", () => {
   const read = (hex: string): void => new FrameReader().push(Buffer.from(hex, "hex"), () => {});
-  assert.throws(() => read("0000100203070000000a"), /a frame of 34603008 bytes/);
-  assert.throws(() => read("0000000000070000000a"), /unknown type 0/);
+  assert.throws(() => read("0000100203070000000a"), /frame too large: 34603008 bytes/);
+  assert.throws(() => read("0000000000070000000a"), /unknown frame type 0/);
 });
 
 function muxOf(): Mux {
@@ -82,7 +82,7 @@ test("what breaks the rules ends the connection", () => {
   const piece = Buffer.concat([frameHeader(frameType.message, 2, 1, 60_000), Buffer.alloc(60_000)]);
   assert.throws(() => {
     for (let sent = 0; sent < 100; sent++) greedy.received(piece);
-  }, /more than was asked for/);
+  }, /beyond the flow-control window/);
 });
 
 test("no bytes of a stranger do more than end the connection", () => {

@@ -87,9 +87,9 @@ test("somebody who is not in the list, and a name that is another's, are refused
   const nine = start(stranger, [...members, stranger]);
   assert.match(
     await refusal(nine.mesh.open(2, "echo", {})),
-    /n002 refuses this node: n009 \(9\) is not a member/,
+    /n002 rejected the connection: n009 \(9\) is not a cluster member/,
   );
-  assert.ok(two.log.includes("refused 127.77.0.10: n009 (9) is not a member"), two.log.join("\n"));
+  assert.ok(two.log.includes("rejected a connection with 127.77.0.10: n009 (9) is not a cluster member"), two.log.join("\n"));
   const before = two.log.length;
   await refusal(nine.mesh.open(2, "echo", {}));
   assert.equal(two.log.length, before, "said once");
@@ -100,8 +100,8 @@ test("a certificate of an earlier boot is refused as soon as the newer one was s
   const now = loopbackMember(3, 200);
   two.known.sawBoot(now.id, now.boot);
   const late = start(old);
-  assert.match(await refusal(late.mesh.open(2, "echo", {})), /certificate is of an earlier boot of n003/);
-  assert.ok(two.log.some((line) => line.endsWith("its certificate is of an earlier boot of n003")));
+  assert.match(await refusal(late.mesh.open(2, "echo", {})), /certificate is from an earlier boot of n003/);
+  assert.ok(two.log.some((line) => line.endsWith("its certificate is from an earlier boot of n003")));
   late.mesh.stop();
 });
 
@@ -110,8 +110,8 @@ test("a connection of a member that is removed ends", async () => {
   await nextMessage(channel);
   const closed = new Promise<Error | undefined>((resolve) => (channel.onClose = resolve));
   one.known.update({ version: "2", keys: [], members: [first], users: { uidMin: 1000, uidMax: 60_000 } });
-  assert.equal((await closed)?.message, "n002 is not a member any more");
-  assert.equal(await refusal(one.mesh.open(2, "echo", {})), "there is no member 2");
+  assert.equal((await closed)?.message, "n002 is no longer a cluster member");
+  assert.equal(await refusal(one.mesh.open(2, "echo", {})), "unknown cluster member 2");
   one.known.update({ version: "3", keys: [], members, users: { uidMin: 1000, uidMax: 60_000 } });
 });
 
@@ -138,7 +138,7 @@ test("without a certificate, with one's own, or with no TLS at all nobody gets a
   await once(plain, "close");
   const refused = (address: string): string =>
     two.log.find((line) => line.startsWith(`refused ${address}`)) ?? "";
-  assert.match(refused("127.77.1.1"), /it has no certificate/);
-  assert.match(refused("127.77.1.2"), /its certificate is not of this cluster/);
-  assert.match(refused("127.77.1.3"), /no TLS handshake/);
+  assert.match(refused("127.77.1.1"), /it presented no certificate/);
+  assert.match(refused("127.77.1.2"), /its certificate is not valid for this cluster/);
+  assert.match(refused("127.77.1.3"), /TLS handshake failed/);
 });

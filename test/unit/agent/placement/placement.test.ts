@@ -108,25 +108,25 @@ test("a job that nobody can take now waits, says so once, and goes where room co
   await placing;
   assert.equal(where, "n3");
   assert.deepEqual(said, [
-    "waits: no node takes the job: n1 has not the memory, n2 has not the memory, n3 has not the memory",
+    "waiting: no node can accept the job: n1 does not have enough free memory, n2 does not have enough free memory, n3 does not have enough free memory",
   ]);
 });
 
 test("a job that no node could ever take, or whose nodes are drained, does not wait", async () => {
   const rack = new Rack(2);
-  assert.match(whereOf(await rack.place(1, { memoryMiB: 4096 })), /^nowhere: .*n1 has not the memory/);
+  assert.match(whereOf(await rack.place(1, { memoryMiB: 4096 })), /^nowhere: .*n1 does not have enough free memory/);
   rack.set(2, { drained: true });
   assert.equal(
     whereOf(await rack.place(1, { nodes: ["n2"] })),
-    "nowhere: no node takes the job: n2 is drained",
+    "nowhere: no node can accept the job: n2 is drained",
   );
-  assert.equal(whereOf(await rack.place(1, { nodes: ["n9"] })), "nowhere: there is no such node");
+  assert.equal(whereOf(await rack.place(1, { nodes: ["n9"] })), "nowhere: no node matches the request");
 });
 
 test("a user whom the cluster's rule does not know is refused by the node, and not waited for", async () => {
   const rack = new Rack(2);
   const placed = await rack.place(1, { nodes: ["n2"], uid: 3000 });
-  assert.equal(whereOf(placed), "nowhere: no node takes the job: n2 does not take jobs of this user");
+  assert.equal(whereOf(placed), "nowhere: no node can accept the job: n2 does not accept jobs from this user");
 });
 
 test("waiting ends with its signal", async () => {
@@ -201,7 +201,7 @@ test("of a thousand nodes a choice looks at some, and at all only for a job that
   const placed = await rack.place(1);
   assert.equal(placed.kind, "node");
   assert.ok(rack.looks < 50, `${rack.looks} looks`);
-  assert.match(placed.why().join("\n"), /^967 more were not looked at/m);
+  assert.match(placed.why().join("\n"), /^967 more not considered/m);
 
   rack.loads.set(900, { memoryTotalMiB: 65_536, memoryAvailableMiB: 60_000 });
   assert.equal(whereOf(await rack.place(1, { memoryMiB: 30_000 })), "n900");
@@ -229,7 +229,7 @@ test("of a thousand nodes that are full a job's table of reasons has the first, 
   const rack = new Rack(1000);
   for (const { id } of rack.members) rack.set(id, { drained: true });
   const lines = (await rack.place(1, { nodes: rack.members.slice(1).map(({ name }) => name) })).why();
-  assert.ok(lines.includes("nor 983 more"), lines.join("\n"));
+  assert.ok(lines.includes("and 983 more excluded"), lines.join("\n"));
   assert.ok(lines.length < 25);
 });
 

@@ -79,7 +79,7 @@ test("a job that was told to gossip counts by what it has not taken yet", () => 
   assert.ok(running);
   assert.equal(node.estimate(host().load, 0).memoryFreeMiB, 800);
   running.usedMiB = 30;
-  assert.deepEqual(node.told(), { guests: 1, own: 0, owedMiB: 70 });
+  assert.deepEqual(node.report(), { guests: 1, own: 0, owedMiB: 70 });
   // What was measured is 870 by now, and 800 is what was told.
   assert.equal(node.estimate(host({ memoryAvailableMiB: 800 }).load, 300).memoryFreeMiB, 800);
 });
@@ -125,7 +125,7 @@ class Machine {
     } else if (kind === 7) this.node.release(this.promises.shift() ?? 0, 7);
     else if (kind === 8) {
       for (const { running, takenMiB } of this.jobs) running.usedMiB = takenMiB;
-      const { owedMiB } = this.node.told();
+      const { owedMiB } = this.node.report();
       this.availableMiB = Math.max(0, this.totalMiB - this.usedMiB - owedMiB);
     }
   }

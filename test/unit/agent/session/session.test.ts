@@ -128,8 +128,8 @@ describe("session with the head", { timeout: 60_000 }, () => {
     assert.deepEqual(second, { path: "POST /report", secret, body: { uptimeSeconds: 62, load } });
     assert.equal(head.connections, 1);
     assert.deepEqual(agent.lines, [
-      "the head has taken this node's credential",
-      "the head knows that this node is up",
+      "the head accepted this node's credential",
+      "notified the head that this node is up",
     ]);
   });
 
@@ -163,9 +163,9 @@ describe("session with the head", { timeout: 60_000 }, () => {
     const [down, again, ...rest] = agent.lines;
     assert.match(
       down ?? "",
-      /^no good answer from the head to POST http:\S+\/credential \(.*ECONNREFUSED.*\); trying on$/,
+      /^request to the head failed: POST http:\S+\/credential \(.*ECONNREFUSED.*\); retrying$/,
     );
-    assert.match(again ?? "", /^the head answers again, after 15\d s$/);
+    assert.match(again ?? "", /^the head is responding again after 15\d s$/);
     assert.equal(rest.length, 2);
   });
 
@@ -257,7 +257,7 @@ describe("session with the head", { timeout: 60_000 }, () => {
     assert.deepEqual(new Set(head.paths()), new Set(["POST /credential"]));
     assert.deepEqual(agent.sleeps.slice(0, 5), [10_000, 20_000, 40_000, 60_000, 60_000]);
     assert.equal(agent.lines.length, 1);
-    assert.match(agent.lines[0] ?? "", /refuses this boot's token: it is spent, unknown .* Reboot the node/);
+    assert.match(agent.lines[0] ?? "", /rejected the boot token: it is already used or unknown.* Reboot the node/);
     head.reply = () => 204;
     await head.until(reported(1));
   });
@@ -325,7 +325,7 @@ describe("session with the head", { timeout: 60_000 }, () => {
     assert.ok(fresh.length >= 1);
     assert.ok(!("hardware" in (head.received.at(-1)?.body ?? {})));
     assert.equal(agent.lines.filter((line) => line.includes("HTTP status 503")).length, 1);
-    assert.equal(agent.lines.filter((line) => line.includes("answers again")).length, 1);
+    assert.equal(agent.lines.filter((line) => line.includes("responding again")).length, 1);
   });
 
   it("sends hardware that has changed: at once when its outline has, within 5 minutes else", async () => {
@@ -391,7 +391,7 @@ describe("session with the head", { timeout: 60_000 }, () => {
     file = join(scratch, "blocked", "credential");
     const agent = start();
     await head.until(reported(2));
-    assert.match(agent.lines[0] ?? "", /^cannot keep the credential in /);
+    assert.match(agent.lines[0] ?? "", /^cannot save the credential to /);
   });
 });
 
@@ -401,7 +401,7 @@ describe("head client", { timeout: 60_000 }, () => {
     await head.start();
     head.reply = () => "hang";
     const client = connectHead(head.url);
-    await assert.rejects(client.post("/report", "s", {}, { limitMs: 50 }), /no answer within 50 ms/);
+    await assert.rejects(client.post("/report", "s", {}, { limitMs: 50 }), /no response within 50 ms/);
     client.close();
     await head.stop();
   });

@@ -23,7 +23,7 @@ describe("machine going down", () => {
     assert.equal(await machineStops(say, file, () => Promise.resolve("Job=3\n")), true);
     assert.deepEqual(lines, []);
     assert.equal(await machineStops(say, file, () => Promise.reject(new Error("no systemd"))), false);
-    assert.deepEqual(lines, ["cannot ask systemd whether the machine stops: no systemd"]);
+    assert.deepEqual(lines, ["cannot query systemd for a shutdown in progress: no systemd"]);
     // Another init's word.
     writeFileSync(file, "");
     assert.equal(await machineStops(say, file, () => assert.fail("systemd is asked")), true);

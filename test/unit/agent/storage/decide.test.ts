@@ -53,8 +53,8 @@ describe("on blank disks", () => {
   });
 
   for (const [what, change, reason] of [
-    ["a file system", { foreign: { signatures: ["ext4"], content: "data" } }, /it holds ext4/],
-    ["data of no known kind", { foreign: { signatures: [], content: "data" } }, /not empty/],
+    ["a file system", { foreign: { signatures: ["ext4"], content: "data" } }, /it contains ext4/],
+    ["data of no known kind", { foreign: { signatures: [], content: "data" } }, /unrecognized data/],
     [
       "a sector that cannot be read",
       { foreign: { signatures: [], content: "unreadable" } },
@@ -63,7 +63,7 @@ describe("on blank disks", () => {
     [
       "the claim of another cluster",
       { foreign: { signatures: ["gpt"], content: "data", claim: { state: "foreign" } } },
-      /another node/,
+      /another Provision node/,
     ],
     ["its switch at read-only", { readOnly: true }, /read-only/],
   ] as const) {
@@ -77,7 +77,7 @@ describe("on blank disks", () => {
       assert.match(refusals.map((refusal) => `${refusal.subject}: ${refusal.reason}`).join("\n"), reason);
       for (const name of ["fast", "safe"]) {
         const own = refusals.find(({ subject }) => subject === `array ${name}`);
-        assert.match(own?.reason ?? "", /not made: disk sdb/);
+        assert.match(own?.reason ?? "", /not created: disk sdb/);
       }
     });
   }
@@ -85,7 +85,7 @@ describe("on blank disks", () => {
   test("too few, too many, too small, or meant twice: nothing is made", () => {
     for (const [disks, config, reason] of [
       [three().slice(1), cabinet, /2 of 3 disks/],
-      [[...three(), simDisk(3)], cabinet, /4 disks fit where 3/],
+      [[...three(), simDisk(3)], cabinet, /4 disks match this selector, expected 3/],
       [
         three(),
         { ...cabinet, disks: { scsi: { bus: "scsi", size: "18GB", count: 3 } } },
@@ -219,7 +219,7 @@ describe("a disk is missing", () => {
     assert.deepEqual(done, []);
     assert.match(
       refusals.map(({ subject, reason }) => `${subject}: ${reason}`).join("\n"),
-      /disk sdd.*: it holds ntfs/,
+      /disk sdd.*: not used because it contains ntfs/,
     );
   });
 
@@ -283,7 +283,7 @@ test("halves of a mirror that were used apart are not put together", () => {
   one.attached = other.attached = true;
   const { refusals, done } = run(world, mirror);
   assert.deepEqual(done, []);
-  assert.match(refusals.map(({ reason }) => reason).join(), /used apart/);
+  assert.match(refusals.map(({ reason }) => reason).join(), /split brain/);
 });
 
 const anyDisk = fc.record({
@@ -455,7 +455,7 @@ describe("an array that is described after its disks were made", () => {
     assert.deepEqual(full.done, []);
     assert.match(
       full.refusals.map(({ reason }) => reason).join("\n"),
-      /sda has 0 bytes left where it takes 4\d/,
+      /needs 4\d.* on each, but sda has 0 bytes free/,
     );
 
     const other = simDisk(3, { bytes: 300e6 });
@@ -466,7 +466,7 @@ describe("an array that is described after its disks were made", () => {
       arrays: { ...cabinet.arrays, late: { ...late, disks: ["scsi", "new"] } },
     });
     assert.deepEqual(mixed.done, []);
-    assert.match(mixed.refusals.map(({ reason }) => reason).join("\n"), /sdd was not made together with/);
+    assert.match(mixed.refusals.map(({ reason }) => reason).join("\n"), /not set up with them \(sdd\)/);
     assert.equal(other.claim, undefined);
     assert.deepEqual(world.violations, []);
   });
@@ -516,7 +516,7 @@ for (const how of ["partitions", "file system"] as const) {
       const before = world.log.length;
       const { refusals } = run(world, cabinet);
       assert.deepEqual(world.log.slice(before), []);
-      assert.match(refusals.map(({ reason }) => reason).join("\n"), /somebody has used it since/);
+      assert.match(refusals.map(({ reason }) => reason).join("\n"), /foreign data, written after/);
       assert.deepEqual(world.violations, []);
     }
   });

@@ -7,6 +7,6 @@ test("nothing is mounted over what a node needs to come up, whatever its descrip
   const tools = { mark, disks: [], spend: async () => false };
   for (const target of ["/", "/usr", "/usr/local", "/usr/local/bin/", "/srv/../etc"]) {
     const step = { kind: "mount", target, device: "no-such-disk", type: "ext4", options: [] } as const;
-    await assert.rejects(execute(step, tools), /nothing may be mounted there/, target);
+    await assert.rejects(execute(step, tools), /mount point is invalid or a protected/, target);
   }
 });

@@ -140,7 +140,7 @@ test("an array described later on disks that were made apart is refused, and the
   const { refusals, done } = run(world, { ...small, arrays: { ...small.arrays, late } });
   assert.deepEqual(done.filter((key) => key.startsWith("mount")).sort(), ["mount /alone", "mount /data"]);
   assert.deepEqual(
-    refusals.map(({ subject, reason }) => [subject, /not made together/.test(reason)]),
+    refusals.map(({ subject, reason }) => [subject, /not set up with them/.test(reason)]),
     [["array late", true]],
   );
   assert.deepEqual(world.violations, []);

@@ -179,6 +179,6 @@ test("an array that reshapes has the members that it is to have", () => {
 test("a program that takes too long is ended, and that is the reason given", async () => {
   await assert.rejects(
     must(["sleep", "600"], { limitMs: 20 }),
-    /^Error: sleep: ended, since it took longer than 0.02 s$/,
+    /^Error: sleep: timed out after 0.02 s and was killed$/,
   );
 });

@@ -55,7 +55,7 @@ test("what was done, and how it is in the end, is reported", async () => {
   assert.deepEqual(report.filesystems, [{ target: "/safe", on: "array safe", type: "ext4", mounted: true }]);
   assert.deepEqual(report.refusals, []);
   assert.deepEqual(report.done, said);
-  assert.match(report.disks[0]?.content ?? "", /arrays or files of this node/);
+  assert.match(report.disks[0]?.content ?? "", /this node's arrays or file systems/);
 });
 
 test("a program that fails is called once, and its reason reported; nothing is built upon it", async () => {
@@ -103,7 +103,7 @@ test("an order to wipe is carried out once, on the very disk, and the rest goes 
   }
   const { runner } = parts(world, { ...config, wipe: { id: "7", disks: [identity] } });
   const { done, refusals } = await runStorage(runner);
-  assert.equal(done[0], "empty sda by order 7");
+  assert.equal(done[0], "wipe sda (request 7)");
   assert.equal(done.filter((line) => line.startsWith("empty")).length, 1);
   assert.deepEqual(refusals, []);
   assert.ok(world.mounts.some(({ target }) => target === "/safe"));
@@ -137,7 +137,7 @@ test("an order to wipe is good for one run: a disk that is slow is waited for, o
     });
     return world;
   };
-  assert.equal((await runOnce(start(), "7", true))[0], "empty sda by order 7");
+  assert.equal((await runOnce(start(), "7", true))[0], "wipe sda (request 7)");
   const world = start();
   assert.deepEqual(await runOnce(world, "8", false), []);
   world.disks[0]!.attached = true;
@@ -159,6 +159,6 @@ test("an array that md does not start, since it lacks a disk and was being writt
   const { refusals } = await runStorage(parts(world, level6, ({ kind }) => kind === "assemble").runner);
   assert.match(
     refusals.map(({ reason }) => reason).join("\n"),
-    /being written when the power went.* mdadm --assemble --run --force \/dev\/md\/safe \/dev\/sdb1 \/dev\/sdc1 \/dev\/sdd1$/m,
+    /not shut down cleanly.* mdadm --assemble --run --force \/dev\/md\/safe \/dev\/sdb1 \/dev\/sdc1 \/dev\/sdd1$/m,
   );
 });
