@@ -138,7 +138,11 @@ async function watchMounts(signal: AbortSignal): Promise<void> {
       " ",
     );
     if (missing !== before)
-      say(missing === "" ? "all network file systems are mounted" : `network file systems not mounted: ${missing}`);
+      say(
+        missing === ""
+          ? "all network file systems are mounted"
+          : `network file systems not mounted: ${missing}`,
+      );
     before = missing;
   }
 }

@@ -28,7 +28,8 @@ export class RefusalLog {
       seen.more += 1;
       return undefined;
     }
-    const more = seen === undefined || seen.more === 0 ? "" : ` (and ${seen.more} more since the last log entry)`;
+    const more =
+      seen === undefined || seen.more === 0 ? "" : ` (and ${seen.more} more since the last log entry)`;
     // Addresses may be made up: what is kept of them is bounded.
     if (this.#seen.size > 256) this.#seen.clear();
     this.#seen.set(key, { saidAtMs: nowMs, more: 0 });

@@ -131,7 +131,8 @@ export class GossipServer {
     const { outgoing, refused } = this.#gossip.receive(datagram.bytes, nowMs, datagram.arrivedMs);
     if (refused !== undefined) {
       const member = this.#deps.membership.roster()?.byId.get(refused.from ?? -1);
-      const who = member === undefined ? socket.sender() : `${member.name} (source address ${socket.sender()})`;
+      const who =
+        member === undefined ? socket.sender() : `${member.name} (source address ${socket.sender()})`;
       const line = this.#refusals.note(refused.reason, who, nowMs);
       if (line !== undefined) this.#deps.say(line);
     }

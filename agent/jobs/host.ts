@@ -87,7 +87,8 @@ export class JobHost {
     this.#guests.add(end);
     channel.onMessage = (type, payload) => {
       if (job !== undefined) {
-        if (payload.length > jobFrameMost) throw new FrameError(`job frame too large: ${payload.length} bytes`);
+        if (payload.length > jobFrameMost)
+          throw new FrameError(`job frame too large: ${payload.length} bytes`);
         if (isForJob(type)) job.send(type, payload);
         return;
       }
@@ -165,7 +166,9 @@ export class JobHost {
     const number = this.#last;
     const id = `${node}:${number}`;
     listener(frame.started, twoTexts(id, node));
-    const job = maker.spawn(owner, bytes, (type, payload) => this.#onJobFrame(number, type, payload, listener));
+    const job = maker.spawn(owner, bytes, (type, payload) =>
+      this.#onJobFrame(number, type, payload, listener),
+    );
     const { uid } = owner;
     this.#running.set(number, {
       record: {

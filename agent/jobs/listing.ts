@@ -82,7 +82,8 @@ export class JobListing {
     const number = Number(deps?.["number"]);
     let refusal: string | undefined;
     if (member === undefined) refusal = `job ${job} not found on any reachable node`;
-    else if (!Number.isInteger(signal) || signal < 1 || signal > 64) refusal = `invalid signal ${signal}: expected 1 to 64`;
+    else if (!Number.isInteger(signal) || signal < 1 || signal > 64)
+      refusal = `invalid signal ${signal}: expected 1 to 64`;
     else if (member.name === node) refusal = host.signal(number, signal, uid);
     else
       refusal =

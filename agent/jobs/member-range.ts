@@ -37,7 +37,9 @@ export function namesInRange(text: string, live: readonly Member[], all: readonl
   for (const name of names) if (!liveNames.has(name)) missing.add(name);
   if (missing.size > 0) {
     const listed = [...missing].slice(0, maxListed).join(", ");
-    throw new MemberRangeError(`no available node matches ${listed}${missing.size > maxListed ? " and more" : ""}`);
+    throw new MemberRangeError(
+      `no available node matches ${listed}${missing.size > maxListed ? " and more" : ""}`,
+    );
   }
   if (names.length === 0) throw new MemberRangeError("the node range selects no nodes");
   return names;

@@ -22,18 +22,23 @@ const commandLimit = 2000;
 /** Throws FrameError where the bytes are not what a client of ours sends. Bytes that are no UTF-8 are replaced, for people to read. */
 export function decodeProcessSpec(payload: Uint8Array): ProcessSpec {
   const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength);
-  if (bytes.length > bytesMost) throw new FrameError(`process specification too large: ${bytes.length} bytes`);
+  if (bytes.length > bytesMost)
+    throw new FrameError(`process specification too large: ${bytes.length} bytes`);
   const first = need(bytes, 0, 32);
   if (bytes[0] !== version)
-    throw new FrameError(`process specification has unsupported version ${bytes[0]}; mexec and the agent may be from different releases`);
+    throw new FrameError(
+      `process specification has unsupported version ${bytes[0]}; mexec and the agent may be from different releases`,
+    );
   const tty = ((bytes[1] ?? 0) & flags.tty) !== 0;
   const limits = bytes.readUInt32LE(28);
-  if (limits > limitsMost) throw new FrameError(`process specification has too many resource limits: ${limits}`);
+  if (limits > limitsMost)
+    throw new FrameError(`process specification has too many resource limits: ${limits}`);
   let offset = first + 20 * limits;
   if (tty) {
     need(bytes, offset, 28);
     const controls = bytes.readUInt32LE(offset + 24);
-    if (controls > controlsMost) throw new FrameError(`process specification has too many terminal control characters: ${controls}`);
+    if (controls > controlsMost)
+      throw new FrameError(`process specification has too many terminal control characters: ${controls}`);
     offset += 28 + controls;
   }
   need(bytes, offset, 8);

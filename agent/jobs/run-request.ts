@@ -35,7 +35,8 @@ export function parseRunRequest(request: LocalRequest): RunRequest | { faults: s
   };
   const text = (name: string): string | undefined => {
     const value = request[name];
-    if (value !== undefined && (typeof value !== "string" || value === "")) faults.push(`${name}: expected a non-empty string`);
+    if (value !== undefined && (typeof value !== "string" || value === ""))
+      faults.push(`${name}: expected a non-empty string`);
     return typeof value === "string" ? value : undefined;
   };
   const number = (name: string, most: number): number | undefined => {

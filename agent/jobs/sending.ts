@@ -50,7 +50,8 @@ export async function sendJob(
   };
   channel.onClose = (error) => {
     place.end();
-    if (!ended) listener.lost(error?.message ?? `${place.name} closed the job without reporting an exit status`);
+    if (!ended)
+      listener.lost(error?.message ?? `${place.name} closed the job without reporting an exit status`);
   };
   channel.send(frame.process, bytes);
   return {

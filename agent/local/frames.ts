@@ -83,7 +83,8 @@ export type Caller = { pid: number; uid: number; gid: number; groups: readonly n
 export function decodeCaller(payload: Buffer): Caller {
   if (payload.length < 16) throw new FrameError("caller frame is too short to contain an identity");
   const count = payload.readUInt32LE(12);
-  if (payload.length !== 16 + 4 * count) throw new FrameError(`caller frame has the wrong length for ${count} groups`);
+  if (payload.length !== 16 + 4 * count)
+    throw new FrameError(`caller frame has the wrong length for ${count} groups`);
   return {
     pid: payload.readUInt32LE(0),
     uid: payload.readUInt32LE(4),
@@ -116,7 +117,8 @@ export type Exit = {
 const exitBytes = 26;
 
 export function decodeExit(payload: Buffer): Exit {
-  if (payload.length !== exitBytes) throw new FrameError(`exit frame has an invalid length: ${payload.length} bytes`);
+  if (payload.length !== exitBytes)
+    throw new FrameError(`exit frame has an invalid length: ${payload.length} bytes`);
   const value = payload[1] ?? 0;
   return {
     ended: payload[0] === 1 ? { by: "signal", signal: value } : { by: "status", status: value },
@@ -128,7 +130,8 @@ export function decodeExit(payload: Buffer): Exit {
 
 /** Payload of `usage`: what a running job has used until now. */
 export function decodeUsage(payload: Buffer): { cpuSeconds: number; memoryBytes: number } {
-  if (payload.length !== 16) throw new FrameError(`usage frame has an invalid length: ${payload.length} bytes`);
+  if (payload.length !== 16)
+    throw new FrameError(`usage frame has an invalid length: ${payload.length} bytes`);
   return {
     cpuSeconds: Number(payload.readBigUInt64LE(0)) / 1e6,
     memoryBytes: Number(payload.readBigUInt64LE(8)),

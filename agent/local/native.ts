@@ -168,7 +168,8 @@ export class Native {
     this.#connections.clear();
     const jobs = [...this.#jobs.values()];
     this.#jobs.clear();
-    for (const listener of jobs) listener(frame.lost, Buffer.from("the job was lost because mexecd exited on its node"));
+    for (const listener of jobs)
+      listener(frame.lost, Buffer.from("the job was lost because mexecd exited on its node"));
   }
 }
 

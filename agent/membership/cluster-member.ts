@@ -223,7 +223,9 @@ export class ClusterMember {
     const rule = members.current?.users;
     if (!isClusterUser(uid, members.current))
       return `user ${uid} is outside the cluster's UID range (${rule?.uidMin}-${rule?.uidMax})`;
-    return uid === 0 && members.byId(own.id)?.rootJobs !== true ? "root jobs are not allowed on this node" : undefined;
+    return uid === 0 && members.byId(own.id)?.rootJobs !== true
+      ? "root jobs are not allowed on this node"
+      : undefined;
   }
 
   /** The answers go to the places that the jobs hold. */

@@ -27,7 +27,9 @@ export async function followHead(
       if ("identity" in message) members.identify(identityOf(message.identity));
       else members.update(message.membership);
     } catch (error) {
-      say(`ignored an invalid message from the head: ${error instanceof Error ? error.message : String(error)}`);
+      say(
+        `ignored an invalid message from the head: ${error instanceof Error ? error.message : String(error)}`,
+      );
     }
   }
 }

@@ -53,7 +53,8 @@ export class Joining {
     const answer = await head.post("/certificate", secret, { publicKey });
     const { certificate, authority } = parsed(answer, "/certificate") as CertificateResponse;
     const identity = readIdentity(new X509Certificate(certificate).subjectAltName);
-    if (identity === undefined) throw new Error("the certificate issued by the head does not identify a cluster member");
+    if (identity === undefined)
+      throw new Error("the certificate issued by the head does not identify a cluster member");
     const own: OwnIdentity = { ...identity, certificate, key: privateKey, authority };
     members.identify(own);
     this.#secret = secret;

@@ -91,9 +91,7 @@ function long(options: Options, word: string, value: () => string): void {
 function intervalOf(text: string): number {
   const seconds = /^\d+(?:\.\d+)?$/.test(text) ? Number(text) : Number.NaN;
   if (seconds >= leastIntervalS && seconds <= mostIntervalS) return Math.round(seconds * 1000);
-  throw new UsageError(
-    `--interval: expected ${leastIntervalS} to ${mostIntervalS} seconds, got "${text}"`,
-  );
+  throw new UsageError(`--interval: expected ${leastIntervalS} to ${mostIntervalS} seconds, got "${text}"`);
 }
 
 function letters(options: Options, word: string): void {

@@ -57,8 +57,7 @@ export class AgentSource implements Source {
         },
         end: (problem) =>
           again(
-            problem ??
-              (heard ? "the local agent has stopped" : `the agent at ${this.#path} did not respond`),
+            problem ?? (heard ? "the local agent has stopped" : `the agent at ${this.#path} did not respond`),
           ),
       },
     );

@@ -33,7 +33,7 @@ struct driver {
   unsigned tokens;               /* in the pipe or with makes */
   int token_pipe[2], listener, signals, agent;
   pid_t make;
-  struct buffer view; /* what the agent has told, and is not yet whole */
+  struct buffer view; /* incomplete message from the agent */
   unsigned done_here, done_away;
   struct news news;
   double began, busy_seconds, shown;

@@ -144,8 +144,10 @@ export class Mesh implements Peers {
     const claim = readIdentity(socket.getPeerX509Certificate()?.subjectAltName);
     const member = admission(claim, members);
     if ("refused" in member) return member.refused;
-    if (wanted !== undefined && member.id !== wanted.id) return `its certificate belongs to a different node (${member.name})`;
-    if (claim === undefined || member.id === members.own?.id) return "its certificate has the same member ID as this node";
+    if (wanted !== undefined && member.id !== wanted.id)
+      return `its certificate belongs to a different node (${member.name})`;
+    if (claim === undefined || member.id === members.own?.id)
+      return "its certificate has the same member ID as this node";
     members.sawBoot(claim.id, claim.boot);
     const link = new Link({
       socket,
@@ -234,7 +236,8 @@ export class Mesh implements Peers {
     const { members } = this.#deps;
     for (const link of this.#all()) {
       const { member, boot } = link;
-      if (members.byId(member.id)?.name !== member.name) link.end(`${member.name} is no longer a cluster member`);
+      if (members.byId(member.id)?.name !== member.name)
+        link.end(`${member.name} is no longer a cluster member`);
       else if (boot < members.newestBoot(member.id)) link.end(`${member.name} has rebooted`);
     }
   }

@@ -124,10 +124,13 @@ export class MuxChannel implements Channel {
     this.#granted -= cost;
     // The sender may overdraw by its last piece.
     if (this.#peerEnded || this.#granted < -(partBytes + messageCost))
-      throw new PeerFrameError("data received beyond the flow-control window or after the end of the channel");
+      throw new PeerFrameError(
+        "data received beyond the flow-control window or after the end of the channel",
+      );
     this.#pieces.push(payload);
     this.#pieceBytes += payload.length;
-    if (this.#pieceBytes > messageLimit) throw new PeerFrameError(`message larger than ${messageLimit} bytes`);
+    if (this.#pieceBytes > messageLimit)
+      throw new PeerFrameError(`message larger than ${messageLimit} bytes`);
     if (kind === undefined) {
       this.#grant(cost);
       return;

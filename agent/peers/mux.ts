@@ -131,7 +131,8 @@ export class Mux {
       case frameType.message:
         return channel.takePiece(frame.kind, frame.payload);
       case frameType.credit:
-        if (frame.payload.length !== 4) throw new PeerFrameError("flow-control credit frame has an invalid length");
+        if (frame.payload.length !== 4)
+          throw new PeerFrameError("flow-control credit frame has an invalid length");
         return channel.takeCredit(frame.payload.readUInt32LE(0));
       case frameType.end:
         return channel.takeEnd();
@@ -152,7 +153,8 @@ export class Mux {
     if (!theirs || number <= this.#newestOfPeer || nameLength > payload.length)
       throw new PeerFrameError(`invalid request to open channel ${number}`);
     this.#newestOfPeer = number;
-    if (this.#channels.size >= channelLimit) throw new PeerFrameError(`more than ${channelLimit} open channels`);
+    if (this.#channels.size >= channelLimit)
+      throw new PeerFrameError(`more than ${channelLimit} open channels`);
     const kind = payload.toString("utf8", 0, nameLength);
     const channel = this.#add(number, kind);
     try {

@@ -240,7 +240,8 @@ export class Placement {
       const winner = await this.#askAll({ asked, home }, { ...needs, uid: request.uid }, request, answers);
       if (winner === undefined) continue;
       const { job, end } = winner;
-      if (job) return this.#atHome(choice, answers, "selected the home node: no other node is better", { job, end });
+      if (job)
+        return this.#atHome(choice, answers, "selected the home node: no other node is better", { job, end });
       return this.#elsewhere(choice, answers, winner);
     }
     const message = nowhereText(choice, answers);

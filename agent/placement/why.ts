@@ -48,7 +48,9 @@ export function whyTable(choice: Choice, outcome: Outcome): string[] {
   return [
     ...columns([head, ...rows]),
     ...(choice.ranked.length > shown ? [`and ${choice.ranked.length - shown} more`] : []),
-    ...choice.excluded.slice(0, shown).map(({ name, refusal }) => `excluded ${name}: it ${refusalText[refusal]}`),
+    ...choice.excluded
+      .slice(0, shown)
+      .map(({ name, refusal }) => `excluded ${name}: it ${refusalText[refusal]}`),
     ...(choice.excluded.length > shown ? [`and ${choice.excluded.length - shown} more excluded`] : []),
     ...(choice.unseen === undefined
       ? []

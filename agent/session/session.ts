@@ -191,9 +191,7 @@ export class Session {
     this.#sampler.notTaken();
     if (this.#silentSinceMs !== undefined) return; // said so already
     this.#silentSinceMs = this.#deps.clock.nowMs();
-    this.#deps.say(
-      `request to the head failed: POST ${this.#deps.config.url}${path} (${failure}); retrying`,
-    );
+    this.#deps.say(`request to the head failed: POST ${this.#deps.config.url}${path} (${failure}); retrying`);
   }
 
   #answered(): void {

@@ -12,10 +12,13 @@ export function notBlank(disk: ObservedDisk): string | undefined {
   if (disk.content === "unreadable") return "it cannot be read completely, so its contents are unknown";
   const { state } = disk.claim;
   if (state === "making" || state === "wiped") return undefined;
-  if (state === "made") return "it contains arrays or file systems that Provision created earlier for this node";
+  if (state === "made")
+    return "it contains arrays or file systems that Provision created earlier for this node";
   if (state === "foreign") return "it belongs to another Provision node or cluster and may contain its data";
-  if (state === "used") return "it contains foreign data, written after Provision wiped or claimed it for this node";
-  if (state === "damaged") return "its Provision ownership marker is corrupt or overwritten, so it may contain data";
+  if (state === "used")
+    return "it contains foreign data, written after Provision wiped or claimed it for this node";
+  if (state === "damaged")
+    return "its Provision ownership marker is corrupt or overwritten, so it may contain data";
   if (disk.signatures.length > 0) return `it contains ${[...new Set(disk.signatures)].join(", ")}`;
   if (disk.partitions.length > 0) return "it has partitions";
   return disk.content === "zero" ? undefined : "it contains unrecognized data";

@@ -42,6 +42,9 @@ export async function must(
 ): Promise<string> {
   const { status, stdout, stderr } = await runProgram(argv, { input, limitMs });
   if (status !== undefined && status <= accepted) return stdout;
-  const words = (stderr.trim() || stdout.trim() || "failed without an error message").split("\n").slice(-3).join("; ");
+  const words = (stderr.trim() || stdout.trim() || "failed without an error message")
+    .split("\n")
+    .slice(-3)
+    .join("; ");
   throw new Error(`${argv[0]}: ${words}${status === undefined ? "" : ` (exit status ${status})`}`);
 }

@@ -79,7 +79,10 @@ export function decideFiles(target: string, made: Made, scene: Scene): Plan {
   if (signature?.type === type && !spoilt) return { ...emptyPlan(), steps: [use] };
   if (wanted.scratch || (signature === undefined && device.blank)) return { ...emptyPlan(), steps: [make] };
   const holds = signature === undefined ? "unrecognized data" : signature.type;
-  return refuse(target, `${device.name} contains ${holds}, but ${type} is configured; the device was left unchanged`);
+  return refuse(
+    target,
+    `${device.name} contains ${holds}, but ${type} is configured; the device was left unchanged`,
+  );
 }
 
 /** After its array has grown. */

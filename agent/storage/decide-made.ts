@@ -88,7 +88,13 @@ function decideStart(
       if (scene.patient) return { plan: { ...emptyPlan(), missing: [`${subject}: ${text}`] }, hungry: false };
       if (!isScratch(unit, scene)) return { plan: refuse(subject, text), hungry: false };
       if (places.length < all)
-        return { plan: refuse(subject, `${text}; this scratch array will be recreated empty when all its disks are present`), hungry: true };
+        return {
+          plan: refuse(
+            subject,
+            `${text}; this scratch array will be recreated empty when all its disks are present`,
+          ),
+          hungry: true,
+        };
       const step = createStep(
         unit,
         places.map(({ disk }) => disk),

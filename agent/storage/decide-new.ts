@@ -34,7 +34,10 @@ export function decideNew(set: DiskSet, chosen: Chosen, scene: Scene): Plan {
   // A disk more would be part of it.
   const open = set.disks.some((name) => chosen.get(name)?.count === undefined);
   if (patient && open)
-    return { ...emptyPlan(), missing: [`${set.disks.join(", ")}: no count is configured, so more disks could appear`] };
+    return {
+      ...emptyPlan(),
+      missing: [`${set.disks.join(", ")}: no count is configured, so more disks could appear`],
+    };
   const stops = strayArrays(disks, set, scene);
   if (stops.length > 0) return { ...emptyPlan(), steps: stops };
   const claimed = disks.every(
@@ -87,7 +90,10 @@ function faultsOf(set: DiskSet, chosen: Chosen): { refusals: StorageRefusal[]; m
         reason: `needs at least ${least} disks, found ${members}`,
       });
     if (array === undefined && members > 1)
-      refusals.push({ subject: name, reason: `a file system without an array needs exactly one disk, but ${members} match its selector` });
+      refusals.push({
+        subject: name,
+        reason: `a file system without an array needs exactly one disk, but ${members} match its selector`,
+      });
   }
   return { refusals, missing };
 }

@@ -71,10 +71,14 @@ function decideWipe({ config, observed, patient, failed }: Scene): Plan {
         const reason = "not wiped: no disk has the serial number, path and size recorded in the wipe request";
         return patient ? { ...emptyPlan(), missing: [`${subject}: ${reason}`] } : refuse(subject, reason);
       }
-      if (fitting.length > 1) return refuse(subject, "not wiped: more than one disk matches the wipe request");
+      if (fitting.length > 1)
+        return refuse(subject, "not wiped: more than one disk matches the wipe request");
       const used = usesOf(disk, observed.arrays);
       if (disk.readOnly || used.length > 0)
-        return refuse(subject, `not wiped: ${disk.readOnly ? "it is read-only" : `it is in use: ${used.join(", ")}`}`);
+        return refuse(
+          subject,
+          `not wiped: ${disk.readOnly ? "it is read-only" : `it is in use: ${used.join(", ")}`}`,
+        );
       const step = { kind: "wipe" as const, disk: refOf(disk), identity, order: order.id };
       return failed.has(stepKey(step)) ? emptyPlan() : { ...emptyPlan(), steps: [step] };
     }),

@@ -111,7 +111,8 @@ function sameDisk({ name, sequence, bytes }: DiskRef): void {
     sequence: Number(readText(`/sys/block/${name}/diskseq`)),
     bytes: Number(readText(`/sys/block/${name}/size`)) * 512,
   };
-  if (now.sequence !== sequence || now.bytes !== bytes) throw new Error(`${name} was replaced or resized after it was scanned`);
+  if (now.sequence !== sequence || now.bytes !== bytes)
+    throw new Error(`${name} was replaced or resized after it was scanned`);
 }
 
 /** All are held, and looked at once more, before the first is written. */
@@ -125,7 +126,10 @@ async function claim(step: Extract<Step, { kind: "claim" }>, { mark, disks }: To
         const found = readClaim(descriptor, mark);
         const content = contentBeside(descriptor, disk.bytes, found);
         const now = seen === undefined ? undefined : { ...seen, claim: found, content };
-        const fault = now === undefined ? "it is no longer present" : notBlank({ ...now, claim: claimInForce(now, mark) });
+        const fault =
+          now === undefined
+            ? "it is no longer present"
+            : notBlank({ ...now, claim: claimInForce(now, mark) });
         if (fault !== undefined) throw new Error(`${disk.name}: ${fault}`);
         held(others, [...opened, { descriptor, bytes: disk.bytes }]);
       });
@@ -147,7 +151,8 @@ async function partition(step: Extract<Step, { kind: "partition" }>, { mark }: T
   const { name } = step.disk;
   withDevice(name, "exclusive", (descriptor) => {
     sameDisk(step.disk);
-    if (readClaim(descriptor, mark).state !== "making") throw new Error(`${name} does not have the expected Provision ownership marker`);
+    if (readClaim(descriptor, mark).state !== "making")
+      throw new Error(`${name} does not have the expected Provision ownership marker`);
     // A disk that was wiped holds old data in between; and old members of arrays would be there again with their partitions.
     for (const place of step.partitions) clearBetween(descriptor, place);
   });
@@ -173,7 +178,8 @@ async function extend(step: Extract<Step, { kind: "extend" }>, { mark }: Tools):
   withDevice(name, "read", (descriptor) => {
     sameDisk(disk);
     const found = readClaim(descriptor, mark);
-    if (found.state !== "made" || found.generation !== generation) throw new Error(`${name} is not marked as fully set up for this node`);
+    if (found.state !== "made" || found.generation !== generation)
+      throw new Error(`${name} is not marked as fully set up for this node`);
     if (!wasEmptied(descriptor, mark) && contentBetween(descriptor, added) !== "zero")
       throw new Error(`the unpartitioned space on ${name} contains unrecognized data`);
   });
@@ -251,7 +257,10 @@ async function mount(step: Extract<Step, { kind: "mount" }>): Promise<void> {
 
 /** At most once: the order is spent before anything is written. */
 async function wipe(disk: DiskRef, order: string, { mark, spend }: Tools): Promise<void> {
-  if (!(await spend(order))) throw new Error("the wipe request was already used, was cancelled, or could not be confirmed with the head; the disk was not wiped");
+  if (!(await spend(order)))
+    throw new Error(
+      "the wipe request was already used, was cancelled, or could not be confirmed with the head; the disk was not wiped",
+    );
   withDevice(disk.name, "exclusive", (descriptor) => {
     sameDisk(disk);
     // What says whose the disk is goes first: half wiped, it is nobody's, and left alone.

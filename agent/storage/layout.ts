@@ -77,7 +77,10 @@ export function unitSizes(units: readonly UnitOnDisks[]): Map<string, number> | 
       return others.reduce((rest, other) => rest - (sizes.get(other.unit.name) ?? 0), usableBytes(disk));
     });
     const bytes = Math.min(...left);
-    if (Number.isNaN(bytes)) return { fault: `${unit.name} and another array or file system both use the rest of the same disk; only one of them may omit its size` };
+    if (Number.isNaN(bytes))
+      return {
+        fault: `${unit.name} and another array or file system both use the rest of the same disk; only one of them may omit its size`,
+      };
     sizes.set(unit.name, bytes);
   }
   for (const disk of new Set(units.flatMap(({ disks }) => disks))) {

@@ -69,5 +69,7 @@ export function diskText({ name, model, serial }: ObservedDisk): string {
 /** Why a disk of the description will not do. */
 export function unfit(disk: ObservedDisk): StorageRefusal | undefined {
   const reason = notBlank(disk);
-  return reason === undefined ? undefined : { subject: `disk ${diskText(disk)}`, reason: `not used because ${reason}` };
+  return reason === undefined
+    ? undefined
+    : { subject: `disk ${diskText(disk)}`, reason: `not used because ${reason}` };
 }

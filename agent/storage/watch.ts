@@ -31,7 +31,8 @@ export const unfinishedReport: StorageReport = {
   refusals: [
     {
       subject: "all disks",
-      reason: "storage setup has not finished and will be retried; on the node, see journalctl -u provision-storage",
+      reason:
+        "storage setup has not finished and will be retried; on the node, see journalctl -u provision-storage",
     },
   ],
   disks: [],

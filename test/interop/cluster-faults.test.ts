@@ -179,7 +179,7 @@ describe("two users", { timeout: 120_000 }, () => {
     assert.deepEqual(listed?.command, ["sh"]);
     const refused = await cluster.run(1, "mkill", [listed?.id ?? ""], grace);
     assert.notEqual(refused.exitCode, 0);
-    assert.match(refused.stderr, /not yours/);
+    assert.match(refused.stderr, /belongs to another user/);
 
     assert.equal((await cluster.run(1, "mkill", [listed?.id ?? ""], ada)).exitCode, 0);
     assert.equal((await job).stdout, String(ada.gid));

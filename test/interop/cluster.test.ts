@@ -184,7 +184,7 @@ describe("a stranger on the network", { timeout: 120_000 }, () => {
       socket.send(bytes, 7946, "10.77.0.11", () => socket.close());`;
     const before = await cluster.view(1);
     await execa("nsenter", [client, process.execPath, "--input-type=module", "-e", send]);
-    await said(1, /refused.*10\.77\.0\.14|10\.77\.0\.14.*refused/);
+    await said(1, /rejected.*10\.77\.0\.14|10\.77\.0\.14.*rejected/);
     assert.deepEqual(
       (await cluster.view(1)).map(({ id, state }) => `${id}:${state}`),
       before.map(({ id, state }) => `${id}:${state}`),

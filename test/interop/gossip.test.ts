@@ -116,9 +116,7 @@ test(
     await forged;
 
     const heard = await overhear(3);
-    const replayed = said(
-      /rejected a message from m\d \(source address 10\.77\.0\.66\): replayed/,
-    );
+    const replayed = said(/rejected a message from m\d \(source address 10\.77\.0\.66\): replayed/);
     await strangerSends(...heard);
     await replayed;
     const last = member(1).lines.findLast((line) => line.startsWith("states"));

@@ -99,7 +99,10 @@ describe("agent bundle", { timeout: 60_000 }, () => {
     head.reply = () => "hang";
     agent.child.kill("SIGTERM");
     assert.deepEqual(await agent.exit, [0, null]);
-    assert.match(agent.output(), /could not notify the head that this node is shutting down: .*no response within 1000 ms/);
+    assert.match(
+      agent.output(),
+      /could not notify the head that this node is shutting down: .*no response within 1000 ms/,
+    );
     head.reply = () => 204;
   });
 

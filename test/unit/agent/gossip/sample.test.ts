@@ -111,7 +111,10 @@ test("the fastest turn of the loop is the speed, whatever came in between", asyn
 
 test("a refusal is said once a minute for each sender and reason, with how many more there were", () => {
   const log = new RefusalLog();
-  assert.match(log.note("forged", "10.0.0.66", 0) ?? "", /rejected a message from 10\.0\.0\.66: authentication failed/);
+  assert.match(
+    log.note("forged", "10.0.0.66", 0) ?? "",
+    /rejected a message from 10\.0\.0\.66: authentication failed/,
+  );
   assert.equal(log.note("forged", "10.0.0.66", 1000), undefined);
   assert.equal(log.note("forged", "10.0.0.66", 59_000), undefined);
   assert.match(log.note("replayed", "n003", 1000) ?? "", /n003/);

@@ -77,5 +77,8 @@ test("what the kernel refuses is told in words", async (t) => {
     () => new GossipSocket("127.0.0.3", port),
     /cannot listen on 127.0.0.3:\d+: address already in use/,
   );
-  assert.throws(() => socket.send(Buffer.alloc(70_000), "127.0.0.3"), /cannot send a UDP packet: message too long/);
+  assert.throws(
+    () => socket.send(Buffer.alloc(70_000), "127.0.0.3"),
+    /cannot send a UDP packet: message too long/,
+  );
 });

@@ -47,9 +47,6 @@ test("of all nodes together no more is kept than one text can have, and each say
   );
   // With the names above them.
   assert.equal((told.get(frame.text)?.length ?? 0) >> 20, 64);
-  assert.match(
-    told.get(frame.note)?.toString() ?? "",
-    /\nq\n-+\nmexec: output truncated after 0 MiB\n$/,
-  );
+  assert.match(told.get(frame.note)?.toString() ?? "", /\nq\n-+\nmexec: output truncated after 0 MiB\n$/);
   assert.deepEqual([...(told.get(frame.done) ?? [])], [255]);
 });

@@ -84,7 +84,9 @@ test("a question that the agent fails at is refused, and ends nothing else", asy
   ]) {
     const { told, connection } = caller();
     await answer(handler, connection, {});
-    assert.deepEqual(told, [{ type: frame.error, text: "the agent failed to handle the request: Error: not so" }]);
+    assert.deepEqual(told, [
+      { type: frame.error, text: "the agent failed to handle the request: Error: not so" },
+    ]);
   }
 });
 

@@ -41,7 +41,12 @@ describe("a request of mexec", () => {
   it("is refused with every fault", () => {
     const faults = { nodes: 1, memoryMiB: -1, cores: "two", best: "yes" };
     assert.deepEqual(parseRunRequest(faults), {
-      faults: ["nodes: expected a non-empty string", "memoryMiB: expected an integer from 1 to 4294967295", "cores: expected an integer from 1 to 4095", "best: expected true or false"],
+      faults: [
+        "nodes: expected a non-empty string",
+        "memoryMiB: expected an integer from 1 to 4294967295",
+        "cores: expected an integer from 1 to 4095",
+        "best: expected true or false",
+      ],
     });
   });
 });

@@ -94,10 +94,7 @@ describe("samples from the agent", { timeout: 60_000 }, () => {
       (reason) => said.push(reason),
     );
     await promise;
-    assert.deepEqual(
-      [said[0], said[1], said.at(-1)],
-      ["3 nodes", "the local agent has stopped", "4 nodes"],
-    );
+    assert.deepEqual([said[0], said[1], said.at(-1)], ["3 nodes", "the local agent has stopped", "4 nodes"]);
   });
 
   it("do not come where there is no agent, it refuses, or it says nonsense: each with its reason", async () => {

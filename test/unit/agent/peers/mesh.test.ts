@@ -89,7 +89,10 @@ test("somebody who is not in the list, and a name that is another's, are refused
     await refusal(nine.mesh.open(2, "echo", {})),
     /n002 rejected the connection: n009 \(9\) is not a cluster member/,
   );
-  assert.ok(two.log.includes("rejected a connection with 127.77.0.10: n009 (9) is not a cluster member"), two.log.join("\n"));
+  assert.ok(
+    two.log.includes("rejected a connection with 127.77.0.10: n009 (9) is not a cluster member"),
+    two.log.join("\n"),
+  );
   const before = two.log.length;
   await refusal(nine.mesh.open(2, "echo", {}));
   assert.equal(two.log.length, before, "said once");

@@ -114,7 +114,10 @@ test("a job that nobody can take now waits, says so once, and goes where room co
 
 test("a job that no node could ever take, or whose nodes are drained, does not wait", async () => {
   const rack = new Rack(2);
-  assert.match(whereOf(await rack.place(1, { memoryMiB: 4096 })), /^nowhere: .*n1 does not have enough free memory/);
+  assert.match(
+    whereOf(await rack.place(1, { memoryMiB: 4096 })),
+    /^nowhere: .*n1 does not have enough free memory/,
+  );
   rack.set(2, { drained: true });
   assert.equal(
     whereOf(await rack.place(1, { nodes: ["n2"] })),
@@ -126,7 +129,10 @@ test("a job that no node could ever take, or whose nodes are drained, does not w
 test("a user whom the cluster's rule does not know is refused by the node, and not waited for", async () => {
   const rack = new Rack(2);
   const placed = await rack.place(1, { nodes: ["n2"], uid: 3000 });
-  assert.equal(whereOf(placed), "nowhere: no node can accept the job: n2 does not accept jobs from this user");
+  assert.equal(
+    whereOf(placed),
+    "nowhere: no node can accept the job: n2 does not accept jobs from this user",
+  );
 });
 
 test("waiting ends with its signal", async () => {

@@ -257,7 +257,10 @@ describe("session with the head", { timeout: 60_000 }, () => {
     assert.deepEqual(new Set(head.paths()), new Set(["POST /credential"]));
     assert.deepEqual(agent.sleeps.slice(0, 5), [10_000, 20_000, 40_000, 60_000, 60_000]);
     assert.equal(agent.lines.length, 1);
-    assert.match(agent.lines[0] ?? "", /rejected the boot token: it is already used or unknown.* Reboot the node/);
+    assert.match(
+      agent.lines[0] ?? "",
+      /rejected the boot token: it is already used or unknown.* Reboot the node/,
+    );
     head.reply = () => 204;
     await head.until(reported(1));
   });
@@ -288,7 +291,7 @@ describe("session with the head", { timeout: 60_000 }, () => {
     const last = head.received.findLast(({ body }) => "hardware" in body);
     assert.ok(last && head.received.indexOf(last) > before);
     assert.ok(agent.sleeps.includes(10_000));
-    assert.equal(agent.lines.filter((line) => line.includes("refuses")).length, 1);
+    assert.equal(agent.lines.filter((line) => line.includes("rejected")).length, 1);
   });
 
   it("resumes at once over a head's restart, and tells a new head its hardware", async () => {

@@ -89,7 +89,7 @@ describe("on blank disks", () => {
       [
         three(),
         { ...cabinet, disks: { scsi: { bus: "scsi", size: "18GB", count: 3 } } },
-        /too small: it has 200.0 MB/,
+        /too small: its size is 200.0 MB/,
       ],
       [three(), { ...cabinet, disks: { scsi: { bus: "scsi", size: "100MB", count: 3 } } }, /too large/],
       [
@@ -120,7 +120,7 @@ describe("on blank disks", () => {
       run(world, torn)
         .refusals.map(({ reason }) => reason)
         .join("\n"),
-      /fits scsi and one/,
+      /more than one disk selector \(scsi, one\)/,
     );
     assert.equal(world.writes, 0);
   });

@@ -87,7 +87,7 @@ test("missing disks are waited for, for a while", async () => {
   const { report } = statusOf(await runStorage(runner));
   assert.equal(waits(), 1);
   assert.deepEqual(report.refusals, []);
-  assert.equal(report.done[0], "assemble array safe of sda1, sdb1, sdc1");
+  assert.equal(report.done[0], "assemble array safe from sda1, sdb1, sdc1");
 });
 
 test("an order to wipe is carried out once, on the very disk, and the rest goes on without it", async () => {
@@ -104,7 +104,7 @@ test("an order to wipe is carried out once, on the very disk, and the rest goes 
   const { runner } = parts(world, { ...config, wipe: { id: "7", disks: [identity] } });
   const { done, refusals } = await runStorage(runner);
   assert.equal(done[0], "wipe sda (request 7)");
-  assert.equal(done.filter((line) => line.startsWith("empty")).length, 1);
+  assert.equal(done.filter((line) => line.startsWith("wipe")).length, 1);
   assert.deepEqual(refusals, []);
   assert.ok(world.mounts.some(({ target }) => target === "/safe"));
   assert.deepEqual(world.violations, []);
