@@ -163,7 +163,7 @@ function decideRunning(
     .filter(({ partition, disk }) => disk.claim.state === "made" && !isEmpty(partition))
     .map(({ disk }) => ({
       subject,
-      reason: `${diskText(disk)} is a former member that is out of date or has failed; to add it back, wipe the whole disk (provision wipe-disks NODE --disk ${disk.name})`,
+      reason: `${diskText(disk)} is a former member that is out of date or has failed; to add it back, wipe the disk, which erases all its partitions (provision wipe-disks NODE --disk ${disk.name})`,
     }));
   if (unit.array !== undefined && unit.array.level !== running.level)
     refusals.push({

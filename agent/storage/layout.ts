@@ -79,7 +79,7 @@ export function unitSizes(units: readonly UnitOnDisks[]): Map<string, number> | 
     const bytes = Math.min(...left);
     if (Number.isNaN(bytes))
       return {
-        fault: `${unit.name} and another array or file system both use the rest of the same disk; only one of them may omit its size`,
+        fault: `${unit.name} and another array or file system both claim the remaining space of the same disk; at most one can, the others need a fixed size`,
       };
     sizes.set(unit.name, bytes);
   }
