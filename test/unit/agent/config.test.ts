@@ -21,7 +21,9 @@ describe("agent configuration", () => {
   });
 
   it("never quotes a broken file, which may have the token in it", () => {
-    assert.throws(() => parseConfig('{"token":"SECRET', "agent.json"), { message: "agent.json: not JSON" });
+    assert.throws(() => parseConfig('{"token":"SECRET', "agent.json"), {
+      message: "agent.json: not valid JSON",
+    });
   });
 
   it("says which file is not there", () => {

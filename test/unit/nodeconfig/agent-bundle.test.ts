@@ -76,10 +76,10 @@ describe("agent bundle", { timeout: 60_000 }, () => {
     assert.equal(last?.body["phase"], "stopping");
     assert.equal(last?.secret, report.secret);
     assert.deepEqual(agent.output().trimEnd().split("\n"), [
-      `agent of n001 reports to ${head.url}`,
-      "the head has taken this node's credential",
-      "the head knows that this node is up",
-      "told the head that this node stops (204)",
+      `agent started on n001, reporting to ${head.url}`,
+      "the head accepted this node's credential",
+      "notified the head that this node is up",
+      "notified the head that this node is shutting down (HTTP status 204)",
     ]);
   });
 

@@ -53,7 +53,7 @@ describe("mon in a terminal", { timeout: 120_000 }, () => {
     terminal.type("\u001B");
     await terminal.untilShown(/^load /);
     terminal.type("h");
-    await terminal.untilShown(/^Pictures/);
+    await terminal.untilShown(/^Charts/);
     terminal.type("x");
     await terminal.untilShown(/^load /);
     terminal.type("q");

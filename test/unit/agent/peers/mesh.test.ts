@@ -140,7 +140,7 @@ test("without a certificate, with one's own, or with no TLS at all nobody gets a
   plain.resume();
   await once(plain, "close");
   const refused = (address: string): string =>
-    two.log.find((line) => line.startsWith(`refused ${address}`)) ?? "";
+    two.log.find((line) => line.startsWith(`rejected a connection with ${address}`)) ?? "";
   assert.match(refused("127.77.1.1"), /it presented no certificate/);
   assert.match(refused("127.77.1.2"), /its certificate is not valid for this cluster/);
   assert.match(refused("127.77.1.3"), /TLS handshake failed/);
