@@ -2,7 +2,7 @@
 # because Provision depends on the experimental node:ffi.
 provision_home=$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.." && pwd)
 if [ ! -x "$provision_home/.node/bin/node" ]; then
-  echo "provision: the pinned Node is not installed in $provision_home/.node; run $provision_home/scripts/setup" >&2
+  echo "provision: the pinned Node.js is not installed in $provision_home/.node; run $provision_home/scripts/setup" >&2
   exit 1
 fi
 export PATH="$provision_home/.node/bin:$PATH"

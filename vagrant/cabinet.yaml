@@ -1,16 +1,17 @@
-# The cabinet that this program began with: sixteen diskless nodes, each with two Ethernet ports on board and a four-port ZNYX card, in redundant pairs of which each
-# has a port at either switch; eight of them with three SCSI disks of 18 GB, with RAID 0 and RAID 5 side by side on them.
+# An example cabinet of sixteen nodes that boot from the network. Each has two on-board NICs and a four-port ZNYX card. The NICs form
+# redundant pairs, with one NIC of each pair on each of two switches. Eight nodes also have three 18 GB SCSI disks, which hold both a
+# RAID 0 and a RAID 5 array.
 #
-#     provision plan vagrant/cabinet.yaml            # what it would change
+#     provision plan vagrant/cabinet.yaml            # show what would change
 #     provision apply vagrant/cabinet.yaml
-#     sudo provision lab up vagrant/cabinet.yaml     # as many of them as this machine carries, 512 MiB each
+#     sudo provision lab up vagrant/cabinet.yaml     # boot as many nodes as fit in memory, 512 MiB each
 version: 1
 groups:
   cabinet:
     image: debian-13
     settings:
       interfaces:
-        # Not eth0: the kernel gives such names itself, while a port is being renamed.
+        # Avoid names like eth0: the kernel may assign them to another NIC during renaming.
         lan0: { card: onboard, port: 1 }
         lan1: { card: onboard, port: 2 }
         zn0: { card: znyx, port: 1 }
@@ -18,7 +19,7 @@ groups:
         zn2: { card: znyx, port: 3 }
         zn3: { card: znyx, port: 4 }
       bonds:
-        # The root comes by it. The card's chip does not tell its driver of a cable that is cut, in QEMU at least: the head is asked instead (ARP).
+        # Carries the root file system. The ZNYX NICs do not report a lost link, at least in QEMU, so the bond monitors the head with ARP.
         bond0:
           pairs: [[lan0, lan1], [zn0, zn1], [zn2, zn3]]
           mode: active-backup

@@ -1,14 +1,14 @@
-# A small node image without systemd: busybox is its user land and its init, dropbear its SSH server. Packages of Debian's are only unpacked;
-# customize.sh does the rest. It is for nodes that run one thing, and for trials: see README.md for what it does not do.
+# A small node image without systemd: busybox provides the user space and init, and dropbear is the SSH server. Debian packages are only
+# unpacked; customize.sh does the rest. Intended for single-purpose nodes and experiments. See docs/images.md for its limits.
 name: busybox
 suite: trixie
 components: [main]
 architectures: [amd64, arm64]
 
-# As in debian-13. 2026-01-01.
+# Upper limit for file timestamps (2026-01-01), as in debian-13.
 sourceDateEpoch: 1767225600
 
-# Nothing but these and what they depend on, unpacked: no package manager, no maintainer scripts.
+# Only these packages and their dependencies are unpacked. There is no package manager, and no maintainer scripts run.
 variant: extract
 packages:
   - busybox-static
@@ -16,10 +16,10 @@ packages:
   - libatomic1 # Node 26
   - libstdc++6 # Node 26
 
-# Kernel, initrd and modules are those of this image's current version: build it first.
+# The kernel, initrd and modules come from the current version of this image, so build it first.
 kernelOf: debian-13
 init: /sbin/init
 
-# The root is read-only on the network; what a node writes goes into a layer in its memory (dracut.cmdline(7)).
+# The network root file system is read-only; writes go to an overlayfs layer in RAM (dracut.cmdline(7)).
 kernelArguments:
   - rd.live.overlay.overlayfs=1

@@ -4,15 +4,15 @@ suite: trixie
 components: [main]
 architectures: [amd64, arm64] # amd64 is what the lab boots; arm64 needs an arm64 host or binfmt
 
-# Every time stamp in the image is at most this: same packages, same bytes. 2026-01-01.
+# Upper limit for file timestamps (2026-01-01), so that the same packages produce an identical image.
 sourceDateEpoch: 1767225600
 
-# Nothing but `Essential: yes` and what is named here, with dependencies but without recommendations.
+# Only `Essential: yes` packages and those listed here are installed, with dependencies but without recommended packages.
 variant: essential
 packages:
   - systemd
   - systemd-sysv
-  - systemd-timesyncd # asks the NTP servers that DHCP names; the initrd has set the clock by the head's
+  - systemd-timesyncd # uses the NTP servers from DHCP; the initrd has already set the clock from the head
   - udev
   - dbus
   - kmod
@@ -21,7 +21,7 @@ packages:
   - nfs-common
   - nfs-kernel-server # installed, not enabled
   - openssh-server
-  - login # consoles ask for a name; root has no password, so nobody gets in unless the head says so
+  - login # console login; root has no password, so console access must be enabled on the head
   - iproute2
   - iputils-ping
   - libbpf1 # systemd's BPF sandboxing; see provision.hide_libbpf
@@ -29,9 +29,9 @@ packages:
   - libstdc++6 # Node 26
   - pciutils
   - ethtool
-  - mdadm # disks of nodes that have some: provision-storage.service
+  - mdadm # RAID arrays on local disks; see provision-storage.service
   - fdisk # sfdisk
-  - e2fsprogs # xfsprogs would bring Python and ICU, 40 MB: an image that wants XFS names it here
+  - e2fsprogs # for XFS, add xfsprogs; it is omitted because it pulls in Python and ICU (40 MB)
 packagesByArchitecture:
   amd64: [linux-image-amd64]
   arm64: [linux-image-arm64]
@@ -47,12 +47,12 @@ dpkgExclude:
 dpkgInclude:
   - /usr/share/doc/*/copyright
 
-# The root is read-only on the network; what a node writes goes into a layer in its memory (dracut.cmdline(7)).
+# The network root file system is read-only; writes go to an overlayfs layer in RAM (dracut.cmdline(7)).
 kernelArguments:
   - rd.live.overlay.overlayfs=1
 
-# The initrd. `provision` is dracut/96provision of this directory. Drivers are a closed list: it is what keeps the initrd small,
-# so a rack whose boot network card is missing here needs its driver added (the real root has them all).
+# Contents of the initrd. The `provision` module is dracut/96provision in this directory. To keep the initrd small, it contains only
+# the drivers listed here. Add the driver of your boot NIC if it is missing (the root file system has all drivers).
 dracut:
   modules:
     - bash

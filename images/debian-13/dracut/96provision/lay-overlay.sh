@@ -1,6 +1,6 @@
 #!/bin/sh
-# The root is there and writable: say so, and lay the node's own files onto it. They came as a further initrd, unpacked by the kernel
-# to /provision/root.
+# The root file system is mounted and writable: report that, and copy the node overlay onto it. The overlay arrived as an additional
+# initrd, which the kernel unpacked to /provision/root.
 command -v getarg >/dev/null || . /lib/dracut-lib.sh
 PROVISION=${PROVISION:-/provision}
 

@@ -18,7 +18,7 @@ if [ -e "$RUN/provision/root-link" ] && [ ! -e "$RUN/provision/network-fallback"
         read -r _root_link <"$RUN/provision/root-link"
         read -r _stack <"$RUN/provision/root-stack"
         : >"$RUN/provision/network-fallback"
-        echo "provision: $_root_link does not lead to the root; going on with the port that booted"
+        echo "provision: cannot reach the root file system through $_root_link; falling back to the boot NIC"
         systemctl stop systemd-networkd.socket systemd-networkd.service
         rm -rf "$RUN"/systemd/network/20-provision-*.network "$RUN"/systemd/network/20-provision-*.netdev "$RUN"/systemd/network/*.d
         for _link in $_stack; do
@@ -27,7 +27,8 @@ if [ -e "$RUN/provision/root-link" ] && [ ! -e "$RUN/provision/network-fallback"
         provision_boot_port_alone "$(provision_boot_mac)"
         rm -f "$RUN/provision-online" "$TMP"/networkd.*.done
         systemctl start systemd-networkd.service
-        echo "the described network ($_root_link) did not lead to the root within $((_uptime - _network_since)) s: this boot goes on by the port that booted alone" >"$RUN/provision/network-fallback"
+        # The head recognizes this message by its first three words (server/tracker/diagnosis.ts).
+        echo "the described network ($_root_link) could not reach the root file system within $((_uptime - _network_since)) s: this boot uses only the boot NIC" >"$RUN/provision/network-fallback"
         _tries=0
     fi
     unset _uptime _limit _enough _root_link _stack _link

@@ -5,24 +5,24 @@ url=$1 file=$2
 patience=30
 
 complain() {
-    printf 'provision: cannot fetch the root: %s\n' "$*" >&2
+    printf 'provision: cannot download the root file system: %s\n' "$*" >&2
     exit 1
 }
 size() { stat -c %s "$file" 2>/dev/null || echo 0; }
 
-[[ $url =~ ^http://([^/:]+)(:([0-9]+))?(/.*)$ ]] || complain "$url is no URL"
+[[ $url =~ ^http://([^/:]+)(:([0-9]+))?(/.*)$ ]] || complain "$url is not a valid HTTP URL"
 host=${BASH_REMATCH[1]} port=${BASH_REMATCH[3]:-80} path=${BASH_REMATCH[4]}
 have=$(size) etag=
 [[ -r $file.etag ]] && read -r etag <"$file.etag"
 [[ -n $etag ]] || have=0
 
-exec 3<>"/dev/tcp/$host/$port" || complain "$host:$port does not answer"
+exec 3<>"/dev/tcp/$host/$port" || complain "cannot connect to $host:$port"
 {
     printf '%s\r\n' "GET $path HTTP/1.1" "Host: $host:$port" "Connection: close"
     ((have == 0)) || printf '%s\r\n' "Range: bytes=$have-" "If-Range: $etag"
     printf '\r\n'
 } >&3
-IFS=' ' read -r -t $patience _ status _ <&3 || complain "$host:$port says nothing"
+IFS=' ' read -r -t $patience _ status _ <&3 || complain "no response from $host:$port"
 length= etag=
 while IFS= read -r -t $patience line <&3 && line=${line%$'\r'} && [[ -n $line ]]; do
     case ${line,,} in
@@ -34,15 +34,15 @@ case $status in
     206) ;;
     200)
         have=0
-        : >"$file" || complain "$file cannot be written"
+        : >"$file" || complain "cannot write $file"
         ;;
     416)
         rm -f "$file" "$file.etag"
-        complain "$file was longer than what the head has; fetching it anew"
+        complain "$file is longer than the file on the head; it will be downloaded again"
         ;;
-    *) complain "$host:$port answers ${status:-nothing}: $(head -c 300 <&3)" ;;
+    *) complain "$host:$port returned HTTP status ${status:-unknown}: $(head -c 300 <&3)" ;;
 esac
-[[ $length =~ ^[0-9]+$ ]] || complain "$host:$port does not say how long it is"
+[[ $length =~ ^[0-9]+$ ]] || complain "the response from $host:$port has no valid Content-Length"
 printf '%s\n' "$etag" >"$file.etag"
 
 cat <&3 >>"$file" &
@@ -60,5 +60,5 @@ wait $copying
 copied=$?
 kill $watching 2>/dev/null
 (($(size) == have + length)) && exit 0
-((copied == 1)) && complain "$(size) of $((have + length)) bytes fit into the memory of this machine"
-complain "it was cut off at $(size) of $((have + length)) bytes"
+((copied == 1)) && complain "out of memory after $(size) of $((have + length)) bytes"
+complain "the transfer was interrupted after $(size) of $((have + length)) bytes"

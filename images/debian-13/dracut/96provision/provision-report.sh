@@ -24,11 +24,11 @@ post() {
     printf '%s' "$body" >&3
     read -r _ <&3 # the status line: the head has it
     while IFS= read -r line <&3 && line=${line%$'\r'} && [[ -n $line ]]; do
-        [[ ${line,,} == date:* ]] && told=$(date -d "${line#*:}" +%s) && keep_time "$told"
+        [[ ${line,,} == date:* ]] && head_time=$(date -d "${line#*:}" +%s) && keep_time "$head_time"
     done
 }
 
-# A node's clock may have stopped with its battery, and not every cluster has NTP. The head's is told to the second, and dates what is in /shared.
+# A node's clock may have stopped with its battery, and not every cluster has NTP. The head's time is accurate to the second, and dates what is in /shared.
 keep_time() { # SECONDS since 1970
     local behind=$(($1 - EPOCHSECONDS))
     ((behind > 5 || behind < -5)) && date -s "@$1" >/dev/null

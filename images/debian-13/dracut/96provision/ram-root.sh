@@ -14,7 +14,7 @@ fi
 provision-fetch "${2#ram:}" "$_file" || exit 1
 modprobe -q loop
 if ! mount -t squashfs -o ro,loop "$_file" "$3"; then
-    echo "provision: cannot mount $_file, $(stat -c %s "$_file") bytes: fetching it anew" >&2
+    echo "provision: cannot mount $_file ($(stat -c %s "$_file") bytes); it will be downloaded again" >&2
     rm -f "$_file" "$_file.etag"
     exit 1
 fi
