@@ -10,19 +10,19 @@ export type BenchArguments = {
 
 export const usage = `Usage: npm run bench -- [--only SUITES] [--trees TREES] [--quick] [--json]
 
-Measures the head beside the servers people run today, one after the other in every round, and prints a table. Server on
-the first core, load on the second, in two network namespaces. Rivals are fetched from Debian's archive into a cache and not
-installed. Needs root and two cores. Ctrl-C at any time leaves nothing behind.
+Benchmarks the head against widely used servers ("rivals") and prints a table. Each round measures all servers one after
+another. The server runs on the first core and the load generator on the second, in two network namespaces. Rivals are
+downloaded from the Debian archive into a cache and are not installed. Requires root and two cores. Ctrl-C cleans up.
 
-  --only SUITES   some of ${suites.join(",")}; all without it
-  --trees TREES   of mpmake only builds of these: ${treeNames.join(",")}; a run of one takes some minutes
-  --quick         a short run of some minutes: good for a first look, its spread is larger
+  --only SUITES   suites to run, from ${suites.join(",")} (default: all)
+  --trees TREES   in the mpmake suite, build only these source trees: ${treeNames.join(",")}; each takes a few minutes
+  --quick         run for only a few minutes; results vary more
   --json          {"machine":…,"rows":[{"suite","case","ours","rival","rivalName","unit","ratio","spread"}]}
 
-Ratios above 1: ours is better, whichever way the unit runs. A spread is the smallest and the largest ratio of the rounds. The
-rival "goal" is what a figure is to be. A row that could not be measured has a "note" that says why.
+A ratio above 1 means that Provision is better, whether the unit is a rate or a cost. The spread is the smallest and largest
+ratio over the rounds. The rival "goal" is a target value. A row that could not be measured has a "note" with the reason.
 
-Exit status: 0 done, 1 failed, 2 wrong usage.
+Exit status: 0 done, 1 failed, 2 usage error.
 `;
 
 /** Every fault of a command line at once. */
@@ -41,7 +41,7 @@ export function parseArguments(
     else if (/^--only(=|$)/.test(word)) only = listOf("suite", suites, "--only", word, queue, faults);
     else if (/^--trees(=|$)/.test(word))
       trees = { trees: listOf("tree", treeNames, "--trees", word, queue, faults) };
-    else faults.push(`there is no option ${word}`);
+    else faults.push(`unknown option ${word}`);
   }
   return faults.length > 0
     ? { kind: "faults", faults }
@@ -59,8 +59,7 @@ function listOf<Name extends string>(
 ): Name[] {
   const value = word === option ? (queue.shift() ?? "") : word.slice(option.length + 1);
   const names = value.split(",").filter((name) => name !== "");
-  if (names.length === 0) faults.push(`${option} needs some of ${known.join(",")}`);
-  for (const name of names)
-    if (!known.some((each) => each === name)) faults.push(`there is no ${kind} ${name}`);
+  if (names.length === 0) faults.push(`${option} expects one or more of ${known.join(",")}`);
+  for (const name of names) if (!known.some((each) => each === name)) faults.push(`unknown ${kind} ${name}`);
   return known.filter((each) => names.includes(each));
 }

@@ -27,7 +27,7 @@ for (let first = 0; first < Number(count); first += 20) {
 for (const [name, paths] of Object.entries(lists))
   writeFileSync(join(directory, name), `${paths.join("\n")}\n`);
 const overlay = await fetch(`${base}${lists.overlays[0]}`);
-if (overlay.status !== 200) throw new Error(`the overlay: ${overlay.status}`);
+if (overlay.status !== 200) throw new Error(`the overlay request returned HTTP status ${overlay.status}`);
 writeFileSync(join(directory, "www/overlay"), Buffer.from(await overlay.arrayBuffer()));
 
 type Boot = { script: string; kernel: string; initrd: string; overlay: string };

@@ -10,7 +10,7 @@ const perBatch = 50;
 const running = 28;
 
 /**
- * Processor time of one choice, in microseconds, by a member that has heard of all of so many nodes, as the head has: the agent's table and placement,
+ * Processor time of one choice, in microseconds, by a member that knows all of the given number of nodes, as the head has: the agent's table and placement,
  * with loads that are new every fifty jobs. Those who are asked agree at once.
  */
 export async function measureChoice(nodes: number): Promise<number> {

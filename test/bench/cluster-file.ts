@@ -67,7 +67,7 @@ export async function measureClusterFile(
   }
 }
 
-/** A plan, and the same carried out, of a file in which every node is another than before; seconds of each. */
+/** A plan, and the same carried out, of a file in which every node has changed; seconds of each. */
 async function apply(head: Head, file: string, round: number): Promise<{ plan: number; apply: number }> {
   writeFileSync(file, clusterText(round));
   const startedMs = performance.now();
@@ -81,7 +81,7 @@ async function apply(head: Head, file: string, round: number): Promise<{ plan: n
 
 function clusterText(round: number): string {
   const firstIp = parseIpv4(network.firstNode);
-  if (firstIp === undefined) throw new Error("the first node's address is none");
+  if (firstIp === undefined) throw new Error("the address of the first node is invalid");
   const entry = (at: number): string => {
     const mac = (firstNodeMac + at).toString(16).padStart(12, "0").match(/../g) ?? [];
     return `  n${(at + 1).toString().padStart(6, "0")}:

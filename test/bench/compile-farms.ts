@@ -83,7 +83,7 @@ async function startIcecream(bench: Bench, machines: readonly FarmMachine[], pla
   while (!logs.every(isConnected) && performance.now() < deadline) await pause(200);
   if (!logs.every(isConnected)) {
     await end(servers);
-    throw new Error("its daemons do not find its scheduler");
+    throw new Error("the icecream daemons did not connect to the scheduler");
   }
   // The scheduler sends nothing to a machine before it has tried to reach it.
   await pause(5000);

@@ -29,7 +29,7 @@ export function poolLeases(count: number): Holder[] {
 
 function holders(firstMac: number, firstIp: string, count: number): Holder[] {
   const first = parseIpv4(firstIp);
-  if (first === undefined) throw new Error(`${firstIp} is no address`);
+  if (first === undefined) throw new Error(`${firstIp} is not an IPv4 address`);
   return Array.from({ length: count }, (_, index) => ({
     mac: ((firstMac + index).toString(16).padStart(12, "0").match(/../g) ?? []).join(":"),
     ip: ipv4FromNumber(ipv4ToNumber(first) + index),
@@ -189,7 +189,7 @@ export function dnsmasqLeases(leases: readonly Holder[], end: number): string {
   return leases.map(({ mac, ip }) => `${end} ${mac} ${ip} * *\n`).join("");
 }
 
-/** dhcpd tells syslog of every packet and cannot be told not to; without anybody listening there it is faster. */
+/** dhcpd always logs every packet to syslog; it is faster when no process listens there. */
 const withoutSyslog = [
   "sh",
   "-c",

@@ -58,7 +58,7 @@ export async function gossipSuite(bench: Bench): Promise<Row[]> {
     bench.workplace.say(`gossip, ${goals.nodes} nodes, simulated`);
     simulate(goals, measurements);
   }
-  bench.workplace.say(`gossip, ${realMembers} nodes at full processors, simulated`);
+  bench.workplace.say(`gossip, ${realMembers} simulated nodes at full CPU load`);
   const minutes = bench.quick ? 10 : 60;
   measurements.addWithGoal(
     `${realMembers} nodes, ${minutes} simulated minutes at full processors`,

@@ -28,7 +28,7 @@ export type Head = {
 export type StartedHead = RunningServer & { startSeconds: number };
 
 /**
- * `nodes` machines in the inventory: n000001 and up, with consecutive MAC and IPv4 addresses. `fill` is told the state
+ * `nodes` machines in the inventory: n000001 and up, with consecutive MAC and IPv4 addresses. `fill` receives the state
  * directory, before the first start.
  */
 export async function prepareHead(
@@ -99,7 +99,7 @@ export function nodeRange(first: number, count: number): string[] {
   const number = (value: number): string => value.toString().padStart(6, "0");
   const mac = (firstNodeMac + first - 1).toString(16).padStart(12, "0").match(/../g) ?? [];
   const firstIp = parseIpv4(network.firstNode);
-  if (firstIp === undefined) throw new Error("the first node's address is none");
+  if (firstIp === undefined) throw new Error("the address of the first node is invalid");
   const ip = ipv4FromNumber(ipv4ToNumber(firstIp) + first - 1);
   return [`n[${number(first)}-${number(first + count - 1)}]`, "--mac", `${mac.join(":")}+`, "--ip", `${ip}+`];
 }
@@ -114,8 +114,8 @@ async function startHead(workplace: Workplace, config: string, logFile: string):
     if (said.includes("the head serves")) {
       return { ...server, startSeconds: (performance.now() - startedMs) / 1000 };
     }
-    if (server.ended()) throw new Error(`the head has ended: ${said}`);
-    if (Date.now() > deadline) throw new Error(`the head does not come up: ${said}`);
+    if (server.ended()) throw new Error(`the head exited: ${said}`);
+    if (Date.now() > deadline) throw new Error(`the head did not start: ${said}`);
     await pause(20);
   }
 }

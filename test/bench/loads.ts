@@ -55,7 +55,7 @@ export async function loadDhcp(
   const numbers = [pace, seconds, firstMac.toString(16), clients, start, most].map(String);
   const output = await workplace.load([loads.dhcp, network.head, network.load, mode, ...numbers], server);
   const result = JSON.parse(output) as DhcpResult;
-  if (result.wrong > 0) throw new Error(`${result.wrong} DHCP answers were wrong`);
+  if (result.wrong > 0) throw new Error(`${result.wrong} DHCP replies were incorrect`);
   return result;
 }
 

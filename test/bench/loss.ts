@@ -8,7 +8,7 @@ export async function setLoss({ rack }: Workplace, percent: number): Promise<voi
   }
 }
 
-/** On input, in both namespaces: on output the sender would be told by EPERM. */
+/** On input, in both namespaces: on output the sender would get EPERM. */
 export function lossRules(percent: number): string {
   const chain = "type filter hook input priority 0;";
   const rule = `ip saddr ${network.subnet} meta l4proto udp numgen random mod 1000 < ${percent * 10} drop`;

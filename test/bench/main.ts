@@ -70,8 +70,9 @@ async function main(): Promise<number> {
 }
 
 function missingOf(): string | undefined {
-  if (process.getuid?.() !== 0) return "network namespaces need root\ntry: sudo npm run bench";
-  if (cpus().length < 2) return "this machine has one core; the server and the load need one each";
+  if (process.getuid?.() !== 0)
+    return "root is required to create network namespaces\ntry: sudo npm run bench";
+  if (cpus().length < 2) return "this machine has one core; the server and the load generator need one each";
   return undefined;
 }
 

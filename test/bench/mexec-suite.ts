@@ -124,7 +124,7 @@ async function measureCompile(bench: Bench, nodes: ClusterRack, measurements: Me
     // The first brings the compiler there. It compiles at home, without a word, when something is amiss.
     const { stderr } = await script(nodes, `echo 'int one;' >one.c; ICECC_DEBUG=debug ${icecc} ${compile}`);
     if (!stderr.includes("Have to use host 10.77.0.12") || stderr.includes("building_local"))
-      throw new Error("it does not compile on the other machine");
+      throw new Error("icecream did not compile on the remote machine");
     for (let round = 0; round < (bench.quick ? 2 : 5); round += 1) {
       for (const [name, prefix] of Object.entries({ [ours]: `"$mexec" -N -n n002`, icecream: icecc })) {
         const p50 = quantile(await times(nodes, 40, `${prefix} ${compile}`), 0.5);
@@ -179,7 +179,7 @@ async function measureStream(
   const bytes = (bench.quick ? 200 : 1000) * 1_000_000;
   const text = `a=\${EPOCHREALTIME/./}; ${prefix} head -c ${bytes} /dev/zero | wc -c; b=\${EPOCHREALTIME/./}; echo $((b - a))`;
   const [came, microseconds = Number.NaN] = (await script(nodes, text)).stdout.split("\n").map(Number);
-  if (came !== bytes) throw new Error(`${came} bytes of ${bytes} came`);
+  if (came !== bytes) throw new Error(`expected ${bytes} bytes, received ${came}`);
   measurements.add("standard output", name, "MB/s", bytes / microseconds);
   if (name === ours) measurements.add("standard output", goal, "MB/s", 100);
 }
@@ -187,7 +187,7 @@ async function measureStream(
 /** Every job has a status, an output and errors of its own; each is looked at. */
 async function measureExactness(bench: Bench, nodes: ClusterRack, measurements: Measurements): Promise<void> {
   const jobs = bench.quick ? 1000 : 10_000;
-  bench.workplace.say(`mexec, ${jobs} jobs whose answers are compared`);
+  bench.workplace.say(`mexec, ${jobs} jobs with their output and exit status verified`);
   const job = "echo out $1; echo err $1 >&2; exit $(($1 % 200))";
   const one = `o=$("$mexec" -N -n n002,n003 sh -c '${job}' job $1 2>err.$1); s=$?; e=$(cat err.$1); rm err.$1
 [ "$o" = "out $1" ] && [ "$e" = "err $1" ] && [ $s = $(($1 % 200)) ] && echo exact; :`;
@@ -216,7 +216,7 @@ async function measureExactness(bench: Bench, nodes: ClusterRack, measurements: 
 
 /** Of the home's agent when there is nothing to do. Its mexecd is apart. */
 async function measureIdle(bench: Bench, nodes: ClusterRack, measurements: Measurements): Promise<void> {
-  bench.workplace.say("mexec, agents at rest");
+  bench.workplace.say("mexec, idle agents");
   const agents = (await processesOf(nodes, home)).filter((pid) => commandOf(pid).includes("cluster-driver"));
   const spent = (): number => agents.reduce((sum, pid) => sum + cpuSecondsOf(pid), 0);
   const seconds = bench.quick ? 10 : 60;

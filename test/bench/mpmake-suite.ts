@@ -104,7 +104,7 @@ async function measureOverhead(
   const mpmake = nodes.command(1, "mpmake").file;
   const found: Overhead[] = [];
   for (let round = 0; round < (bench.quick ? 1 : 3); round += 1) {
-    bench.workplace.say(`mpmake, lines that wait, round ${round + 1}`);
+    bench.workplace.say(`mpmake, recipe lines that only sleep, round ${round + 1}`);
     const theirs = await build(cluster, { cwd, file: "make", words: [`-j${machines}`] });
     const before = agentSeconds(await networkIdOf(nodes, 1));
     const own = await build(cluster, { cwd, file: mpmake, words: [] });
@@ -154,7 +154,7 @@ function modelledSpeedUp({ lineMs, homeMs }: Overhead): number {
 /** A build of one file, as often as says something of a few milliseconds. */
 async function measureTiny(bench: Bench, cluster: Cluster, measurements: Measurements): Promise<void> {
   const { nodes } = cluster;
-  bench.workplace.say("mpmake, a program of one file");
+  bench.workplace.say("mpmake, a single-file program");
   const cwd = join(nodes.shared, "tiny");
   mkdirSync(cwd);
   writeFileSync(join(cwd, "hello.c"), '#include <stdio.h>\nint main(void) { return puts("hello") < 0; }\n');
@@ -198,9 +198,13 @@ async function measureTree(
   const spread = digestsBelow(ready.output);
   await once("make on one of them", "make", ["-j2"]);
   const differing = differences(digestsBelow(ready.output), spread);
-  say(`mpmake, ${name}: ${spread.size} files, ${differing.length} of them not as make has them`);
+  say(`mpmake, ${name}: ${spread.size} files, ${differing.length} of them differ from the output of make`);
   if (differing.length > 0)
-    measurements.fail(ours, `not as make has them: ${differing.slice(0, 20).join(" ")}`, name);
+    measurements.fail(
+      ours,
+      `files differ from the output of make: ${differing.slice(0, 20).join(" ")}`,
+      name,
+    );
   const farmMachines = nodes.membership.members.map(({ id, address }) => ({
     address,
     enter: ["bash", "-c", `echo $$ > ${groups[id - 1]}; exec nsenter ${networkOf(nodes, id)} "$@"`, "enter"],

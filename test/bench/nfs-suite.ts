@@ -15,7 +15,7 @@ const limitMs = 3_600_000;
 export async function nfsSuite({ workplace, quick }: Bench): Promise<Row[]> {
   const measurements = new Measurements();
   const wanted = quick ? 500 : 10_000;
-  workplace.say(`nfs, ${wanted} pairs of lines in an emulated machine`);
+  workplace.say(`nfs, ${wanted} pairs of dependent recipe lines in an emulated machine`);
   const lay = async (directory: string): Promise<void> => {
     await bundleDriver("nfs-pairs-driver", join(directory, "pairs.mjs"));
     await compileNfsPairs(join(directory, "nfs-pairs"));
@@ -35,4 +35,4 @@ export async function nfsSuite({ workplace, quick }: Bench): Promise<Row[]> {
 }
 
 const failed = ({ notMade, failures }: Pairs): number => notMade + failures;
-const whole = (told: Pairs): number => 100 * (1 - failed(told) / told.pairs);
+const whole = (result: Pairs): number => 100 * (1 - failed(result) / result.pairs);

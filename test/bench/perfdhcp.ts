@@ -22,7 +22,7 @@ export function readPerfdhcp(output: string): { rate: number; answeredPercent: n
   const begun = count("DISCOVER-OFFER", "sent packets");
   const done = count("REQUEST-ACK", "received packets");
   if (rate === undefined || !(begun > 0) || !(done >= 0)) {
-    throw new Error(`perfdhcp says nothing of its exchanges: ${output.trim().split("\n").at(-1) ?? ""}`);
+    throw new Error(`perfdhcp printed no exchange statistics: ${output.trim().split("\n").at(-1) ?? ""}`);
   }
   return { rate: Number(rate), answeredPercent: (100 * done) / begun };
 }

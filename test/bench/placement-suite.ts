@@ -56,7 +56,7 @@ export async function placementSuite({ workplace, quick }: Bench): Promise<Row[]
       0,
     );
   }
-  workplace.say("placement, what a choice costs");
+  workplace.say("placement, CPU time per decision");
   const costUs = await measureChoice(nodes);
   measurements.add(`${nodes} nodes, a choice`, ours, "µs CPU", costUs);
   for (const many of [1000, 10_000]) {

@@ -20,7 +20,7 @@ export class ProcessorShares {
     if (this.#second) writeFileSync(join(this.#base, "cgroup.subtree_control"), "+cpu");
   }
 
-  /** As fast as the machine is until told otherwise. @returns the group's file that takes the numbers of processes */
+  /** The group has no CPU limit until one is set. @returns the group's file that takes the numbers of processes */
   make(name: string): string {
     const group = join(this.#base, `provision-bench-${process.pid}-${name}`);
     mkdirSync(group);

@@ -69,7 +69,9 @@ export class Rivals {
   }
 
   async #fetch(debianPackage: string): Promise<string> {
-    this.#say(`fetching the Debian package ${debianPackage} (kept in ${this.#directory}, not installed)`);
+    this.#say(
+      `downloading the Debian package ${debianPackage} (cached in ${this.#directory}, not installed)`,
+    );
     const archives = join(this.#directory, `.${debianPackage}-archives`);
     rmSync(archives, { recursive: true, force: true });
     mkdirSync(join(archives, "partial"), { recursive: true });
@@ -94,7 +96,7 @@ export class Rivals {
       });
       // Of a package that is installed and in no list apt says "Reinstallation is not possible", and succeeds.
       if (tried.exitCode === 0 && fileOf(debianPackage, archives) !== undefined) return;
-      this.#say("fetching the package lists");
+      this.#say("downloading the package lists");
       mkdirSync(join(lists, "partial"), { recursive: true });
       await execa("apt-get", ["update", "-q", ...options(...own)]);
       this.#listsAreFresh = true;
@@ -105,7 +107,7 @@ export class Rivals {
   async #unpack(debianPackage: string, archives: string): Promise<string> {
     const files = readdirSync(archives).filter((name) => name.endsWith(".deb"));
     const main = fileOf(debianPackage, archives);
-    if (main === undefined) throw new Error(`apt has not fetched ${debianPackage}`);
+    if (main === undefined) throw new Error(`apt did not download ${debianPackage}`);
     const { stdout: version } = await execa("dpkg-deb", ["-f", join(archives, main), "Version"]);
     const name = `${debianPackage}_${version}`;
     const unfinished = join(archives, "tree");

@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, w
 import { join } from "node:path";
 import { execa } from "execa";
 
-/** Where Debian's own package sources are told; a deb822 file. */
+/** Where Debian's own package sources are configured; a deb822 file. */
 const debianSources = "/etc/apt/sources.list.d/debian.sources";
 
 /** The release itself: mirrors of its security updates drop the source of all but the newest, and lists may be older than that. */
@@ -20,7 +20,7 @@ export async function sourceOf(cache: string, name: string, say: (text: string) 
   const directory = join(cache, "sources");
   const kept = join(directory, name);
   if (existsSync(kept)) return kept;
-  say(`fetching the source of the Debian package ${name} (kept in ${directory})`);
+  say(`downloading the source of the Debian package ${name} (cached in ${directory})`);
   const work = join(directory, `.${name}`);
   rmSync(work, { recursive: true, force: true });
   mkdirSync(join(work, "lists/partial"), { recursive: true });

@@ -65,7 +65,7 @@ export async function startSsh(
   };
   if (master.exitCode !== 0) {
     await stop();
-    throw new Error(`ssh does not come up: ${(await server).stderr}`);
+    throw new Error(`the SSH server did not start: ${(await server).stderr}`);
   }
   return { prefix: `ssh -F none ${words.join(" ")} ${login}`, stop };
 }

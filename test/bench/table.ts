@@ -17,8 +17,8 @@ export type Report = { machine: Machine; rows: readonly Row[] };
 
 /** How it is measured, below every report. */
 const method =
-  "Medians of the rounds, all servers one after the other in each; rounds: smallest and largest ratio. A core each for server and load. " +
-  "Before it is measured every server, ours and theirs, works untimed for a moment, since V8 compiles what runs often.";
+  "Values are medians over the rounds; each round measures all servers one after another. The rounds column shows the smallest and largest ratio. " +
+  "The server and the load generator have one core each. Every server gets an untimed warm-up, because V8 compiles frequently run code.";
 
 /** The report in Markdown, one table a suite, the machine below. */
 export function renderReport({ machine, rows }: Report): string {

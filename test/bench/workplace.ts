@@ -80,7 +80,7 @@ export async function openWorkplace(cache: string, say: (text: string) => void):
     networks: [{ name: network.device, address: `${network.head}/13`, cable: true }],
     clients: [{ name: "load", address: `${network.load}/13` }],
   }).finally(() => {
-    // After the rack has told what it does at the exit: until then its servers write here.
+    // Registered after the rack's exit handler: until then its servers write here.
     process.once("exit", remove);
   });
   await rack.exec(rack.client("load"), ["ip", "route", "add", "local", network.loads, "dev", "lo"]);
@@ -114,7 +114,7 @@ function serve(rack: Rack, argv: readonly string[], logFile: string | undefined)
   alive.signal.addEventListener("abort", () => (ended = true));
   void child.then(() => alive.abort());
   const pid = child.pid ?? 0;
-  const lastWords = (): string => `has ended by itself${logFile === undefined ? "" : `: ${tail(logFile)}`}`;
+  const lastWords = (): string => `exited unexpectedly${logFile === undefined ? "" : `: ${tail(logFile)}`}`;
   return {
     pid,
     ended: () => ended,
@@ -126,9 +126,9 @@ function serve(rack: Rack, argv: readonly string[], logFile: string | undefined)
       while (!isBound(pid, protocol, port)) {
         if (ended)
           throw new Error(
-            `${argv[0]} has ended by itself${logFile === undefined ? "" : `: ${tail(logFile)}`}`,
+            `${argv[0]} exited unexpectedly${logFile === undefined ? "" : `: ${tail(logFile)}`}`,
           );
-        if (Date.now() > deadline) throw new Error(`${argv[0]} does not listen on ${protocol} port ${port}`);
+        if (Date.now() > deadline) throw new Error(`${argv[0]} is not listening on ${protocol} port ${port}`);
         await pause(20);
       }
     },

@@ -6,16 +6,16 @@ import { fuzzTargets } from "./targets.ts";
 
 const help = `Usage: npm run fuzz -- [TARGET...] [--seconds N] [--seed N] [--dry] | TARGET --input FILE
 
-Feeds every decoder with mutations of real packets, and keeps in test/fuzz/corpus what reaches new code.
+Runs every decoder on mutations of real packets. Inputs that reach new code are saved in test/fuzz/corpus.
 
-  --seconds N    for each target, one after another (default 60)
-  --seed N       the same run again (default: another each time)
-  --dry          keep nothing
-  --input FILE   run this one input, to look at a defect
+  --seconds N    time per target; targets run one after another (default: 60)
+  --seed N       random seed, to repeat a run (default: a new seed each time)
+  --dry          do not add inputs to the corpus
+  --input FILE   run only this input, to reproduce a defect
 
 Targets: ${fuzzTargets.map(({ name }) => name).join(", ")}
 
-Exit status: 0 nothing found wrong, 1 a crash, a hang or growing memory (the input is kept in test/fuzz/defects), 2 wrong usage.
+Exit status: 0 no defect found, 1 a crash, hang or memory leak (the input is saved in test/fuzz/defects), 2 usage error.
 `;
 
 const here = import.meta.dirname;
@@ -39,11 +39,12 @@ async function main(): Promise<number> {
   const wanted =
     positionals.length === 0 ? fuzzTargets : fuzzTargets.filter(({ name }) => positionals.includes(name));
   const unknown = positionals.filter((name) => fuzzTargets.every((target) => target.name !== name));
-  if (unknown.length > 0) throw new Error(`there is no target ${unknown.join(", ")}`);
-  if (!(seconds > 0) || !Number.isInteger(seed)) throw new Error("--seconds and --seed take numbers");
+  if (unknown.length > 0) throw new Error(`unknown target ${unknown.join(", ")}`);
+  if (!(seconds > 0) || !Number.isInteger(seed))
+    throw new Error("--seconds must be a positive number and --seed a whole number");
   if (values.input !== undefined) {
     for (const target of wanted) target.run(new Uint8Array(readFileSync(values.input)));
-    process.stdout.write("nothing wrong with this input\n");
+    process.stdout.write("no defect found with this input\n");
     return 0;
   }
   let wrong = 0;
@@ -61,20 +62,22 @@ async function fuzzOne(target: string, seconds: number, seed: number, keeps: boo
     corpusDirectory: join(here, "corpus", target),
     onProgress: ({ executions, covered }) => {
       if (show)
-        process.stderr.write(`\r${target}: ${executions} inputs, ${covered} characters of code\u001b[K`);
+        process.stderr.write(
+          `\r${target}: ${executions} inputs, ${covered} characters of code covered\u001b[K`,
+        );
     },
   });
   if (show) process.stderr.write("\r\u001b[K");
   const { executions, covered, corpus, found, growthBytes, fault } = outcome;
   const growth = `memory ${growthBytes < 0 ? "-" : "+"}${(Math.abs(growthBytes) / 1024 / 1024).toFixed(1)} MB`;
   process.stdout.write(
-    `${target}: ${executions} inputs in ${seconds} s, ${covered} characters of code, ${corpus} kept (${found} new), ${growth}\n`,
+    `${target}: ${executions} inputs in ${seconds} s, ${covered} characters of code covered, ${corpus} inputs in the corpus (${found} new), ${growth}\n`,
   );
   if (fault === undefined) return 0;
   process.stdout.write(`${target}: ${fault.kind}: ${fault.text}\n`);
   if (fault.bytes !== undefined) {
     const file = keep(join(here, "defects"), fault.bytes);
-    process.stdout.write(`again: npm run fuzz -- ${target} --input ${file}\n`);
+    process.stdout.write(`to reproduce: npm run fuzz -- ${target} --input ${file}\n`);
   }
   return 1;
 }

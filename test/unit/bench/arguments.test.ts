@@ -21,13 +21,13 @@ test("trees are chosen as suites are", () => {
   const run = { only: ["mpmake"], quick: true, json: false, trees: ["lua", "linux"] };
   const words = ["--only", "mpmake", "--quick", "--trees", "linux,lua"];
   assert.deepEqual(parseArguments(words), { kind: "run", run });
-  assert.deepEqual(parseArguments(["--trees=plan9"]), { kind: "faults", faults: ["there is no tree plan9"] });
+  assert.deepEqual(parseArguments(["--trees=plan9"]), { kind: "faults", faults: ["unknown tree plan9"] });
 });
 
 test("every fault is told at once", () => {
   assert.deepEqual(parseArguments(["--fast", "--only", "dhcp,ftp"]), {
     kind: "faults",
-    faults: ["there is no option --fast", "there is no suite ftp"],
+    faults: ["unknown option --fast", "unknown suite ftp"],
   });
   assert.equal(parseArguments(["--only"]).kind, "faults");
 });

@@ -132,7 +132,7 @@ test("the table shows ratios, spreads, failures, versions and the machine", () =
   const rows = rowsOf("dhcp", samples.slice(0, 5), [
     { case: "new", server: "dnsmasq", message: "has ended" },
   ]);
-  const [report, method] = renderReport({ machine, rows }).split("\n\nMedians of");
+  const [report, method] = renderReport({ machine, rows }).split("\n\nValues are medians");
   assert.match(method ?? "", /rounds/);
   assert.equal(
     report,

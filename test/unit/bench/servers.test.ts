@@ -95,5 +95,5 @@ drops: 114
 `;
   assert.deepEqual(readPerfdhcp(said), { rate: 4930.69, answeredPercent: 98.5 });
   assert.throws(() => readPerfdhcp("Failed to open socket"), /Failed to open socket/);
-  assert.throws(() => readPerfdhcp(said.replaceAll("sent packets", "sent")), /says nothing/);
+  assert.throws(() => readPerfdhcp(said.replaceAll("sent packets", "sent")), /no exchange statistics/);
 });
