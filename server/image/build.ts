@@ -41,8 +41,8 @@ export type BuildResult = {
 };
 
 /**
- * Builds an image version from its definition and tags it. When a version from the very same inputs is there already, that
- * one is tagged.
+ * Builds an image version from its definition and tags it. If a version with identical inputs exists, tags that
+ * version instead.
  */
 export async function buildImage(options: BuildOptions): Promise<BuildResult> {
   const wanted = await wantedBuild(options);
@@ -60,13 +60,15 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
   } catch (error) {
     await removeWorkspace(workspace);
     if (options.signal.aborted) {
-      throw new AppError("unavailable", "the build was interrupted; nothing of it is left", { cause: error });
+      throw new AppError("unavailable", "the build was interrupted; the partial build was removed", {
+        cause: error,
+      });
     }
     throw error;
   }
 }
 
-/** The version that a build of these very inputs has made; undefined where it would have to be built. */
+/** Returns the existing version with identical inputs, or undefined if a build is needed. */
 export async function builtVersion(settings: BuildSettings): Promise<ImageVersion | undefined> {
   return versionFrom(settings.store, await wantedBuild(settings));
 }
@@ -120,8 +122,8 @@ async function buildIn(
     },
   });
   if (inputsDigest(inputs) !== digest) {
-    throw new AppError("conflict", `${options.definitionDirectory} was changed while it was built`, {
-      hint: "build again",
+    throw new AppError("conflict", `${options.definitionDirectory} changed during the build`, {
+      hint: "run the build again",
     });
   }
   return await finishVersion(
@@ -138,7 +140,10 @@ async function buildIn(
   );
 }
 
-/** The version whose kernel and initrd the definition wants. @throws AppError("not-found") while there is none */
+/**
+ * Returns the version that supplies the kernel and initrd (`kernelOf`).
+ * @throws AppError("not-found") if it has not been built
+ */
 export function kernelVersionOf(
   { kernelOf, name }: Pick<ImageDefinition, "kernelOf" | "name">,
   { store, architecture }: Pick<BuildOptions, "store" | "architecture">,
@@ -146,9 +151,13 @@ export function kernelVersionOf(
   if (kernelOf === undefined) return undefined;
   const version = createImageCatalog(store).find(kernelOf);
   if (version?.architecture === architecture) return version;
-  throw new AppError("not-found", `${name} has its kernel of ${kernelOf}, of which ${store} has no version`, {
-    hint: `provision build-image ${kernelOf}`,
-  });
+  throw new AppError(
+    "not-found",
+    `${name} uses the kernel of image ${kernelOf}, but ${store} has no current ${architecture} version of it`,
+    {
+      hint: `provision build-image ${kernelOf}`,
+    },
+  );
 }
 
 function versionFrom(store: string, { definition: { name }, digest }: Wanted): ImageVersion | undefined {
@@ -159,7 +168,11 @@ function versionFrom(store: string, { definition: { name }, digest }: Wanted): I
 
 function checkArchitecture(definition: ImageDefinition, options: Pick<BuildOptions, "architecture">): void {
   if (definition.architectures.includes(options.architecture)) return;
-  throw new AppError("invalid", `${definition.name} is not made for ${options.architecture}`, {
-    hint: `its image.yaml has: ${definition.architectures.join(", ")}`,
-  });
+  throw new AppError(
+    "invalid",
+    `${definition.name} does not support the architecture ${options.architecture}`,
+    {
+      hint: `an architecture listed in its image.yaml: ${definition.architectures.join(", ")}`,
+    },
+  );
 }

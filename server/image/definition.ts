@@ -4,7 +4,7 @@ import { LineCounter, type Node, parseDocument } from "yaml";
 import { z } from "zod";
 import { AppError, errnoOf, messageOf, type ValidationError } from "../lib/errors.ts";
 
-/** What an image is made of: `image.yaml` of its definition's directory. */
+/** The contents of `image.yaml` in an image definition directory. */
 export type ImageDefinition = {
   name: string;
   suite: string;
@@ -37,16 +37,16 @@ export const definitionFile = "image.yaml";
 export const customizeScript = "customize.sh";
 
 /** All of these end up as arguments of programs, most of them in lists separated by commas or spaces. */
-const word = (pattern: RegExp, what: string) => z.string().regex(pattern, `this is no ${what}`);
-const debianPackage = word(/^[a-z0-9][a-z0-9+.-]+(?::[a-z0-9]+)?$/, "package name");
-const pathPattern = word(/^\/[^\s,'"\\]*$/, "absolute path pattern");
-const initrdName = word(/^[A-Za-z0-9][A-Za-z0-9_.+-]*$/, "name of a dracut module or kernel driver");
-const suiteName = word(/^[a-z][a-z0-9-]*$/, "suite or component");
+const word = (pattern: RegExp, what: string) => z.string().regex(pattern, `expected ${what}`);
+const debianPackage = word(/^[a-z0-9][a-z0-9+.-]+(?::[a-z0-9]+)?$/, "a Debian package name");
+const pathPattern = word(/^\/[^\s,'"\\]*$/, "an absolute path pattern");
+const initrdName = word(/^[A-Za-z0-9][A-Za-z0-9_.+-]*$/, "the name of a dracut module or kernel driver");
+const suiteName = word(/^[a-z][a-z0-9-]*$/, "the name of a Debian suite or component");
 const architecture = z.enum(["amd64", "arm64"]);
 
 const imageName = word(
   /^[a-z0-9](?:[a-z0-9.-]{0,61}[a-z0-9])?$/,
-  "image name: lower-case letters, digits, dots and hyphens",
+  "an image name of lower-case letters, digits, dots and hyphens",
 );
 
 const fields = z.strictObject({
@@ -70,8 +70,8 @@ const fields = z.strictObject({
   packagesByArchitecture: z.partialRecord(architecture, z.array(debianPackage)).default({}),
   dpkgExclude: z.array(pathPattern).default([]),
   dpkgInclude: z.array(pathPattern).default([]),
-  kernelArguments: z.array(word(/^\S+$/, "kernel argument: it has a blank")).default([]),
-  init: word(/^(?:\/(?!\.\.?(?:\/|$))[^\s/]+)+$/, "absolute path of a program").default(systemdInit),
+  kernelArguments: z.array(word(/^\S+$/, "a kernel argument without spaces")).default([]),
+  init: word(/^(?:\/(?!\.\.?(?:\/|$))[^\s/]+)+$/, "the absolute path of a program").default(systemdInit),
   dracut: z
     .strictObject({ modules: z.array(initrdName).min(1), drivers: z.array(initrdName) })
     .exactOptional(),
@@ -81,19 +81,19 @@ const fields = z.strictObject({
 const schema = fields.superRefine(({ name, dracut, kernelOf }, context) => {
   if ((dracut === undefined) === (kernelOf === undefined)) {
     const message =
-      "either dracut, what the initrd is made of, or kernelOf, an image whose kernel and initrd it has";
+      "set exactly one of dracut (the contents of the initrd) and kernelOf (an image whose kernel and initrd are reused)";
     context.addIssue({ code: "custom", path: ["dracut"], message });
   }
   if (kernelOf === name) {
     context.addIssue({
       code: "custom",
       path: ["kernelOf"],
-      message: "it cannot have its own: name another image",
+      message: "an image cannot reuse its own kernel; specify another image",
     });
   }
 });
 
-/** Reads a definition's directory; throws one error with every fault of its file. */
+/** Reads an image definition directory. Throws one error that lists every validation error. */
 export function readDefinition(directory: string): ImageDefinition {
   const file = path.join(directory, definitionFile);
   let text: string;
@@ -102,7 +102,7 @@ export function readDefinition(directory: string): ImageDefinition {
   } catch (error) {
     const missing = errnoOf(error) === "ENOENT" || errnoOf(error) === "ENOTDIR";
     throw new AppError(missing ? "not-found" : "environment", `cannot read ${file}: ${messageOf(error)}`, {
-      hint: `an image's definition is a directory with ${definitionFile} in it`,
+      hint: `check that the image definition is a directory that contains ${definitionFile}`,
       cause: error,
     });
   }
@@ -111,14 +111,12 @@ export function readDefinition(directory: string): ImageDefinition {
   try {
     accessSync(script, constants.X_OK);
   } catch (error) {
-    throw invalid(file, [
-      { path: [script], message: `it must be there and executable: ${messageOf(error)}` },
-    ]);
+    throw invalid(file, [{ path: [script], message: `must exist and be executable: ${messageOf(error)}` }]);
   }
   return definition;
 }
 
-/** The definition in the text; `file` is for messages. */
+/** Parses the text of `image.yaml`. `file` is used in error messages. */
 export function parseDefinition(text: string, file: string): ImageDefinition {
   const lines = new LineCounter();
   const document = parseDocument(text, { lineCounter: lines });

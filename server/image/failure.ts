@@ -14,27 +14,27 @@ const lastLines = 15;
 const causes: readonly (readonly [RegExp, string])[] = [
   [
     /temporary failure resolving|could not resolve|could not connect|unable to connect|connection timed out|failed to fetch/i,
-    "Debian's archive could not be reached: look at this machine's network, name service and http_proxy",
+    "check this machine's network, DNS and http_proxy: the Debian archive could not be reached",
   ],
-  [/no space left on device/i, "the disk is full: make room where the image store is"],
+  [/no space left on device/i, "free up space on the file system of the image store: the disk is full"],
   [
     /unable to locate package|has no installation candidate/i,
-    "image.yaml names a package that this suite does not have",
+    "check the packages in image.yaml: one of them does not exist in this Debian suite",
   ],
   [
     /unmet dependencies|unable to correct problems/i,
-    "the packages in image.yaml cannot be installed together",
+    "check the packages in image.yaml: they cannot be installed together",
   ],
   [
     /exec format error|cannot be executed/i,
-    "this machine cannot run programs of that architecture: apt-get install qemu-user-static binfmt-support",
+    "apt-get install qemu-user-static binfmt-support (this machine cannot run programs of the image's architecture)",
   ],
   [
     /no_pubkey|not signed|signatures couldn't be verified|keyring/i,
-    "the archive's keys are missing: apt-get install debian-archive-keyring",
+    "apt-get install debian-archive-keyring (the signing keys of the Debian archive are missing)",
   ],
   [
     /operation not permitted|permission denied|need to be root|must be root|superuser|unshare failed|mount failed/i,
-    "building an image needs root, with the right to mount",
+    "run the build as root, with permission to mount file systems",
   ],
 ];

@@ -48,21 +48,21 @@ export async function finishVersion(
   chmodSync(root, 0o755);
   const kernelVersion = linkBootFiles(root, workspace);
   if (resolveInside(root, init) === undefined) {
-    throw new AppError("invalid", `the image has no ${init}, with which its system begins`, {
-      hint: "image.yaml names another as init:, or customize.sh puts it there",
+    throw new AppError("invalid", `the init program ${init} is missing from the image`, {
+      hint: "set init in image.yaml to another program, or install it in customize.sh",
     });
   }
-  const phase = "sealing the tree";
+  const phase = "normalizing timestamps and computing checksums";
   const measure = await sealTree(
     root,
     epochSeconds,
     (share) => onProgress({ phase, percent: Math.floor(sealingFrom + (packingFrom - sealingFrom) * share) }),
     signal,
   );
-  onProgress({ phase: "packing the root for memory", percent: packingFrom });
+  onProgress({ phase: "creating the squashfs image", percent: packingFrom });
   const file = path.join(workspace, versionFiles.squashfs);
   const squashfsBytes = await packSquashfs({ root, file, epochSeconds, signal, environment });
-  onProgress({ phase: "writing it all to the disk", percent: 99 });
+  onProgress({ phase: "flushing to disk", percent: 99 });
   await flush(workspace);
   signal.throwIfAborted();
   return {
@@ -82,7 +82,7 @@ function packagesOf(root: string): Record<string, string> {
   return existsSync(status) && isInside(root, status) ? installedPackages(readFileSync(status, "utf8")) : {};
 }
 
-/** The same progress is told once. */
+/** Wraps a progress callback so that repeated values are dropped. */
 export function changesOnly(
   onProgress: (progress: BuildProgress) => void,
 ): (progress: BuildProgress) => void {
@@ -116,7 +116,8 @@ export function storedVersion(
   { name, version }: Pick<ImageVersion, "name" | "version">,
 ): ImageVersion {
   const image = createImageCatalog(store).find(`${name}@${version}`);
-  if (image === undefined) throw new AppError("internal", `${name}@${version} vanished after its build`);
+  if (image === undefined)
+    throw new AppError("internal", `${name}@${version} is missing from the image store after it was built`);
   return image;
 }
 
@@ -131,7 +132,7 @@ function linkBootFiles(root: string, workspace: string): string {
     const source = path.join(root, "boot", file);
     if (lstatSync(source, { throwIfNoEntry: false })?.isFile() !== true || !isInside(root, source)) {
       throw new AppError("invalid", `the image has no /boot/${file}`, {
-        hint: "customize.sh leaves the kernel and the initrd there under these names",
+        hint: "make customize.sh install the kernel as /boot/vmlinuz and the initrd as /boot/initrd.img",
       });
     }
     linkSync(source, path.join(workspace, file));
@@ -140,9 +141,13 @@ function linkBootFiles(root: string, workspace: string): string {
   const versions = existsSync(modules) && isInside(root, modules) ? readdirSync(modules) : [];
   const [kernelVersion] = versions;
   if (kernelVersion === undefined || versions.length > 1) {
-    throw new AppError("invalid", `the image must have one kernel, and has ${versions.length}`, {
-      hint: "look at the kernel packages in image.yaml",
-    });
+    throw new AppError(
+      "invalid",
+      `expected exactly one kernel in the image's /usr/lib/modules, found ${versions.length}`,
+      {
+        hint: "check the kernel packages in image.yaml",
+      },
+    );
   }
   return kernelVersion;
 }
@@ -153,7 +158,7 @@ async function flush(directory: string): Promise<void> {
   if (result.failed) {
     throw new AppError(
       "environment",
-      `what was built could not be written: ${result.shortMessage ?? "sync failed"}`,
+      `cannot flush the new image to disk: ${result.shortMessage ?? "sync failed"}`,
     );
   }
 }

@@ -78,10 +78,10 @@ export function inspectTree(
   if (dracut !== undefined) lookForInitrdContents(look, dracut.modules);
   // Another init is customize.sh's to bring.
   const hasInit = init !== systemdInit || look.has(init);
-  look.need(hasInit, init, "there is no systemd, which starts a node");
+  look.need(hasInit, init, "systemd is not installed; it is required as the init system");
   // dracut is written in bash.
   const shell = dracut === undefined ? "/bin/sh" : "/usr/bin/bash";
-  look.need(look.has(shell), shell, `there is no ${path.basename(shell)}`);
+  look.need(look.has(shell), shell, `${path.basename(shell)} is not installed`);
   lookForLibraries(look);
   return { system: systemOf(root), architecture: architectureOf(root, shell), lacks };
 }
@@ -99,27 +99,31 @@ function lookForInitrdContents({ has, need, entries }: Look, dracutModules: read
     kernels.length === 1,
     "/usr/lib/modules",
     kernels.length === 0
-      ? "there is no kernel: install its package (Debian: linux-image-amd64, Fedora: kernel)"
-      : `there are ${kernels.length} kernels, and a node boots one: remove ${kernels.slice(1).join(", ")}`,
+      ? "no kernel found; install one (Debian: linux-image-amd64, Fedora: kernel)"
+      : `expected one kernel, found ${kernels.length}; remove ${kernels.slice(1).join(", ")}`,
   );
   const [kernel = ""] = kernels;
   need(
     kernel === "" || has(`/boot/vmlinuz-${kernel}`, `/usr/lib/modules/${kernel}/vmlinuz`, "/boot/vmlinuz"),
     "/boot",
-    `there is no vmlinuz of ${kernel}`,
+    `no vmlinuz found for kernel ${kernel}`,
   );
-  need(has("/usr/bin/dracut"), "/usr/bin/dracut", "there is no dracut, which makes the initrd: install it");
+  need(
+    has("/usr/bin/dracut"),
+    "/usr/bin/dracut",
+    "dracut is not installed; it is required to build the initrd",
+  );
   need(
     has("/usr/sbin/mount.nfs", "/usr/bin/mount.nfs"),
     "/usr/sbin/mount.nfs",
-    "there is no NFS client (Debian: nfs-common, Fedora: nfs-utils)",
+    "no NFS client found; install one (Debian: nfs-common, Fedora: nfs-utils)",
   );
   const modules = entries("/usr/lib/dracut/modules.d").map((name) => name.replace(/^\d+/, ""));
   for (const name of modules.length === 0 ? [] : dracutModules) {
     need(
       modules.includes(name) || name === "provision",
       `/usr/lib/dracut/modules.d/*${name}`,
-      "dracut has no such module (Debian and Fedora: dracut-network)",
+      "dracut module not found; install it (Debian and Fedora: dracut-network)",
     );
   }
 }
@@ -130,15 +134,15 @@ function lookForLibraries({ has, need, entries }: Look): void {
     need(
       libraries.some((directory) => has(`${directory}/${library}`)),
       library,
-      `a node's agent runs on Node, which needs it (${packages})`,
+      `library not found; the agent's Node.js runtime requires it (${packages})`,
     );
   }
 }
 
 const neededLibraries = [
-  ["libc.so.6", "the GNU C library: systems on musl cannot run it"],
-  ["libstdc++.so.6", "libstdc++6, libstdc++"],
-  ["libatomic.so.1", "libatomic1, libatomic"],
+  ["libc.so.6", "GNU C library; musl-based systems are not supported"],
+  ["libstdc++.so.6", "Debian: libstdc++6, Fedora: libstdc++"],
+  ["libatomic.so.1", "Debian: libatomic1, Fedora: libatomic"],
 ] as const;
 
 function entriesOf(root: string, place: string): string[] {

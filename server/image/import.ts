@@ -47,7 +47,7 @@ export type TreeSource = {
   bring: (workspace: string, root: string) => Promise<void>;
 };
 
-/** Makes a version of a tree that no definition made, with all that a node needs put in, and tags it. */
+/** Imports a root file system as a new image version, adds what a node needs, and tags it. */
 export async function importImage(options: ImportOptions): Promise<ImageVersion> {
   const { signal, onProgress } = options;
   const source = parseSource(options.source);
@@ -60,7 +60,7 @@ export async function importImage(options: ImportOptions): Promise<ImageVersion>
   });
 }
 
-/** The same of any tree. Whatever goes wrong, the store is as it was. */
+/** Creates an image version from any root file system. On failure the image store is unchanged. */
 export async function adoptTree(
   options: Omit<ImportOptions, "source">,
   source: TreeSource,
@@ -99,12 +99,17 @@ export async function adoptTree(
     chmodSync(workspace, 0o755);
     const inputsDigest = createHash("sha256").update(`tree ${built.rootDigest}\n`).digest("hex");
     const version = publishVersion(workspace, { ...built, inputsDigest }, options);
-    options.log.info({ image: name, version: version.version }, "image version made of a tree");
+    options.log.info(
+      { image: name, version: version.version },
+      "image version created from a root file system",
+    );
     return version;
   } catch (error) {
     await removeWorkspace(workspace);
     if (signal.aborted) {
-      throw new AppError("unavailable", "it was interrupted; nothing of it is left", { cause: error });
+      throw new AppError("unavailable", "interrupted; the partial image version was removed", {
+        cause: error,
+      });
     }
     throw error;
   }
@@ -118,13 +123,20 @@ function checkTree(
   const tree = inspectTree(root, definition);
   const lacks = [...tree.lacks];
   if (tree.architecture !== undefined && tree.architecture !== architecture) {
-    lacks.push({ path: ["its programs"], message: `it is of ${tree.architecture}, not of ${architecture}` });
+    lacks.push({
+      path: ["its programs"],
+      message: `built for ${tree.architecture}, expected ${architecture}`,
+    });
   }
   if (lacks.length > 0) {
-    throw new AppError("invalid", `this is no image that a node can boot (${tree.system})`, {
-      faults: lacks,
-      hint: "add what is missing where the image is made, and import it again",
-    });
+    throw new AppError(
+      "invalid",
+      `a node cannot boot this root file system (operating system: ${tree.system})`,
+      {
+        faults: lacks,
+        hint: "fix these problems in the source, then import it again",
+      },
+    );
   }
   return tree.system;
 }
@@ -137,7 +149,7 @@ async function customize(
   kernelOf: ImageVersion | undefined,
   { definitionDirectory, nodeBinary, signal, onProgress, environment }: Omit<ImportOptions, "source">,
 ): Promise<void> {
-  onProgress({ phase: "making the initrd", percent: 40 });
+  onProgress({ phase: "building the initrd", percent: 40 });
   const shared = path.join(workspace, ".shared");
   shareDefinition(shared, { definitionDirectory, nodeBinary, kernelTree: kernelOf?.root });
   const given = {
@@ -166,6 +178,9 @@ async function customize(
   rmSync(shared, { recursive: true });
   if (result.failed) {
     const words = lastWords(result.all.split("\n")).map((line) => `  ${line}`);
-    throw new AppError("invalid", ["the tree could not be made a node's:", ...words].join("\n"));
+    throw new AppError(
+      "invalid",
+      ["customize.sh failed to prepare the root file system for booting:", ...words].join("\n"),
+    );
   }
 }

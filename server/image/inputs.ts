@@ -38,7 +38,7 @@ export async function fileDigest(file: string): Promise<string> {
   return hash.digest("hex");
 }
 
-/** Of the mode only "may be run": the rest depends on the umask of whoever checked the definition out. */
+/** Of the mode only "may be run": the rest depends on the umask of the checkout. */
 function describe(file: string): string {
   const stat = lstatSync(file);
   if (stat.isSymbolicLink()) return `link ${JSON.stringify(readlinkSync(file))}`;

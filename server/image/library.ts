@@ -28,7 +28,7 @@ export type ImageUses = {
   ofReference: (reference: string) => ImageUsers;
 };
 
-/** What an administrator does with the versions of images. Every method checks everything before it changes anything. */
+/** Administrative operations on image versions. Every method validates before it changes anything. */
 export class ImageLibrary {
   readonly #deps: LibraryDeps;
 
@@ -36,11 +36,11 @@ export class ImageLibrary {
     this.#deps = deps;
   }
 
-  /** Lets `tag` name the version that `reference` means. */
+  /** Points `tag` at the version that `reference` resolves to. */
   promote(reference: string, tag: string, dryRun: boolean): ImageChange {
     if (!isTagName(tag)) {
-      throw new AppError("invalid", `${JSON.stringify(tag)} is no tag`, {
-        hint: "a tag has lower-case letters, digits and inner hyphens, and begins with a letter: canary",
+      throw new AppError("invalid", `${JSON.stringify(tag)} is not a valid tag`, {
+        hint: "a tag of lower-case letters, digits and hyphens that starts with a letter and does not end with a hyphen, such as canary",
       });
     }
     const image = this.#find(reference);
@@ -48,7 +48,7 @@ export class ImageLibrary {
     return this.#move(image, { atMs: this.#deps.clock.nowMs(), tag, version: image.version }, dryRun);
   }
 
-  /** Lets a tag name again what it named before. Again: what it named before that. */
+  /** Points a tag back at its previous version. Each call goes back one more version. */
   rollback(name: string, tag: string, dryRun: boolean): ImageChange {
     const { store, catalog, clock } = this.#deps;
     this.#checkName(name);
@@ -58,23 +58,30 @@ export class ImageLibrary {
     const earlier = earlierVersions(readHistory(store, name), tag, now);
     const image = earlier.flatMap((version) => catalog.find(`${name}@${version}`) ?? [])[0];
     if (image === undefined) {
-      const gone = earlier.length === 0 ? "it has named no other version" : `${earlier[0]} has been removed`;
-      throw new AppError("conflict", `${name}:${tag} has nothing to go back to: ${gone}`, {
-        hint: `provision promote-image ${name}@VERSION names one (provision list-images)`,
+      const gone =
+        earlier.length === 0
+          ? "the tag has no earlier version"
+          : `its previous version ${earlier[0]} has been removed`;
+      throw new AppError("conflict", `cannot roll back ${name}:${tag}: ${gone}`, {
+        hint: `provision promote-image ${name}@VERSION (provision list-images shows the versions)`,
       });
     }
     checkWhole(image);
     return this.#move(image, { atMs: clock.nowMs(), tag, version: image.version, back: true }, dryRun);
   }
 
-  /** Removes a version that nobody uses; of `name:tag` only the tag. */
+  /** Removes an unused version or, given `name:tag`, only the tag. */
   async remove(reference: string, dryRun: boolean): Promise<ImageChange> {
     const wanted = parseReference(reference);
     if (wanted?.tag !== undefined) return await this.#removeTag(wanted.name, wanted.tag, dryRun);
     if (wanted !== undefined && wanted.version === undefined) {
-      throw new AppError("invalid", `${reference} is an image: name the version that is to go`, {
-        hint: `provision list-images, or provision collect-images ${reference}`,
-      });
+      throw new AppError(
+        "invalid",
+        `specify which version or tag of ${reference} to remove, as NAME@VERSION or NAME:TAG`,
+        {
+          hint: `provision list-images, or provision collect-images ${reference}`,
+        },
+      );
     }
     const uses = await this.#deps.uses();
     const image = this.#find(reference);
@@ -82,17 +89,17 @@ export class ImageLibrary {
     const tags = image.tags.map((tag) => `tag ${tag}`);
     const reasons = [...tags, ...users];
     if (reasons.length > 0) {
-      throw new AppError("conflict", `${nameOf(image)} is used: ${reasons.join("; ")}`, {
+      throw new AppError("conflict", `${nameOf(image)} is in use: ${reasons.join("; ")}`, {
         hint:
           users.length > 0
-            ? "let them use another image first, and reboot those that run it"
-            : `promote another version, or take the tag away: provision remove-image ${image.name}:${image.tags[0]}`,
+            ? "assign another image to these users first, and reboot the nodes that are running this version"
+            : `promote another version, or remove the tag: provision remove-image ${image.name}:${image.tags[0]}`,
       });
     }
     return await this.#removeAll([image], dryRun);
   }
 
-  /** Removes what nobody needs; of each image, or of one, the newest `keep` untagged versions stay. */
+  /** Removes unused versions of one image or of all, except the newest `keep` untagged versions of each. */
   async collect(name: string | undefined, keep: number, dryRun: boolean): Promise<ImageChange> {
     const { store, catalog } = this.#deps;
     if (name !== undefined) this.#checkName(name);
@@ -129,7 +136,12 @@ export class ImageLibrary {
     const before = taggedVersion(store, image.name, move.tag);
     const lines = [`${image.name}:${move.tag}: ${before ?? "none"} -> ${image.version}`];
     if (before === image.version) {
-      return { dryRun, lines: [`${nameOf(image)} is ${move.tag} already`], changed: [], freedBytes: 0 };
+      return {
+        dryRun,
+        lines: [`${nameOf(image)} is already tagged ${move.tag}`],
+        changed: [],
+        freedBytes: 0,
+      };
     }
     if (!dryRun) moveTag(store, image.name, move);
     return { dryRun, lines, changed: [nameOf(image)], freedBytes: 0 };
@@ -140,14 +152,18 @@ export class ImageLibrary {
     const uses = await this.#deps.uses();
     const image = this.#find(`${name}:${tag}`);
     if (tag === currentTag) {
-      throw new AppError("conflict", `${name} would be without a current version`, {
-        hint: `provision promote-image ${name}@VERSION makes another current`,
-      });
+      throw new AppError(
+        "conflict",
+        `cannot remove the tag ${name}:${tag}: every image needs a current version`,
+        {
+          hint: `provision promote-image ${name}@VERSION to make another version current`,
+        },
+      );
     }
     const users = usersText(uses.ofReference(`${name}:${tag}`));
     if (users.length > 0) {
-      throw new AppError("conflict", `${name}:${tag} is used: ${users.join("; ")}`, {
-        hint: "let them use another image first (provision set-group, provision set-node)",
+      throw new AppError("conflict", `${name}:${tag} is in use: ${users.join("; ")}`, {
+        hint: "assign another image to these users first (provision set-group, provision set-node)",
       });
     }
     if (!dryRun) removeTag(store, name, tag, clock.nowMs());
@@ -169,14 +185,14 @@ export class ImageLibrary {
   #find(reference: string): ImageVersion {
     const wanted = parseReference(reference);
     if (wanted === undefined) {
-      throw new AppError("invalid", `${JSON.stringify(reference)} names no image`, {
-        hint: "an image is named debian-13, debian-13@VERSION or debian-13:TAG",
+      throw new AppError("invalid", `${JSON.stringify(reference)} is not a valid image reference`, {
+        hint: "NAME, NAME@VERSION or NAME:TAG, such as debian-13:canary",
       });
     }
     this.#checkName(wanted.name);
     const image = this.#deps.catalog.find(reference);
     if (image !== undefined) return image;
-    throw new AppError("not-found", `the image ${reference} is not in the store`, {
+    throw new AppError("not-found", `image ${reference} not found in the image store`, {
       hint: "provision list-images",
     });
   }
@@ -185,17 +201,17 @@ export class ImageLibrary {
     const names = [...new Set(this.#deps.catalog.list().map((image) => image.name))];
     if (names.includes(name)) return;
     const near = nearestName(imageNameOf(name), names);
-    throw new AppError("not-found", `there is no image ${name} in the store`, {
-      hint: near === undefined ? "provision list-images" : `perhaps ${near}`,
+    throw new AppError("not-found", `image ${name} not found in the image store`, {
+      hint: near === undefined ? "provision list-images" : `the similar name ${near}`,
     });
   }
 }
 
-/** One text for each kind of user: `site`, `group canary`, `nodes n[001-004]`, `running on n012`. */
+/** Returns one phrase for each kind of user, such as `set on group canary` or `running on n012`. */
 export function usersText({ site, groups, nodes, running }: ImageUsers): string[] {
   return [
-    ...(site ? ["site"] : []),
-    ...(groups.length === 0 ? [] : [`group ${groups.join(", ")}`]),
+    ...(site ? ["default image in the configuration"] : []),
+    ...(groups.length === 0 ? [] : [`set on group ${groups.join(", ")}`]),
     ...(nodes.length === 0 ? [] : [`set on ${foldNames(nodes)}`]),
     ...(running.length === 0 ? [] : [`running on ${foldNames(running)}`]),
   ];
@@ -218,7 +234,7 @@ function checkWhole(image: ImageVersion): void {
     } catch (error) {
       throw new AppError(
         "conflict",
-        `${nameOf(image)} is not whole: ${file} ${errnoOf(error) === "ENOENT" ? "is missing" : "cannot be read"}`,
+        `${nameOf(image)} is incomplete: ${file} ${errnoOf(error) === "ENOENT" ? "is missing" : "cannot be read"}`,
         { hint: `provision build-image ${image.name} --force`, cause: error },
       );
     }

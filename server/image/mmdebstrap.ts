@@ -107,7 +107,7 @@ export function mmdebstrapArguments(
   ];
 }
 
-/** What customize.sh is told, wherever it runs. */
+/** Returns the environment variables for customize.sh. */
 export function customizeEnvironment({
   definition: { dracut, sourceDateEpoch },
   nodeBinary,
@@ -156,7 +156,7 @@ function failure(
     [`mmdebstrap failed (exit status ${exitCode ?? "unknown"}):`, ...words.map((line) => `  ${line}`)].join(
       "\n",
     ),
-    { hint: [...(hint === undefined ? [] : [hint]), `all of its output: ${run.logFile}`].join("; ") },
+    { hint: [...(hint === undefined ? [] : [hint]), `see the full output in ${run.logFile}`].join("; ") },
   );
 }
 

@@ -13,9 +13,9 @@ export async function inspectNodeBinary(file: string, architecture: ImageArchite
   if (found !== architecture) {
     throw new AppError(
       "invalid",
-      `${file} is no program for ${architecture}${found === undefined ? "" : ` but for ${found}`}`,
+      `${file} is not an ${architecture} executable${found === undefined ? "" : `; it is built for ${found}`}`,
       {
-        hint: `give the path of a Node 26 for ${architecture}`,
+        hint: `--node-binary with the path of a Node.js 26 binary for ${architecture}`,
       },
     );
   }
@@ -48,6 +48,8 @@ function header(file: string): Uint8Array {
       closeSync(fd);
     }
   } catch (error) {
-    throw new AppError("environment", `cannot read the Node binary: ${messageOf(error)}`, { cause: error });
+    throw new AppError("environment", `cannot read the Node.js binary: ${messageOf(error)}`, {
+      cause: error,
+    });
   }
 }

@@ -42,7 +42,7 @@ const phases: readonly Phase[] = [
     ticks: /^(?:Get:\d+|Unpacking|Setting up) /,
     ticksPerPackage: 3,
   },
-  { phase: "making the initrd", from: 68, begins: /^I: running --customize-hook/ },
+  { phase: "building the initrd", from: 68, begins: /^I: running --customize-hook/ },
   { phase: "cleaning up", from: 93, begins: /^I: cleaning package lists/ },
 ];
 

@@ -18,10 +18,13 @@ export type ShellOptions = Omit<ImportOptions, "source" | "name"> & {
 const shellOf = (root: string): string =>
   resolveInside(root, "/bin/bash") === undefined ? "/bin/sh" : "/bin/bash";
 
-/** A shell in a copy of an image version, which becomes a new version if it ends with 0 and that is confirmed; undefined if not. */
+/**
+ * Runs a shell in a copy of an image version. If it exits with 0 and the user confirms, saves the copy and returns
+ * the new version. Returns undefined if the user declines.
+ */
 export async function shellImage(options: ShellOptions): Promise<ImageVersion | undefined> {
   const { image, signal, terminal } = options;
-  const declined = new AppError("conflict", "nothing was kept");
+  const declined = new AppError("conflict", "changes discarded");
   try {
     return await adoptTree(
       { ...options, name: image.name },
@@ -34,8 +37,7 @@ export async function shellImage(options: ShellOptions): Promise<ImageVersion | 
             stdin: "ignore",
             cancelSignal: signal,
           });
-          if (copied.failed)
-            throw new AppError("environment", `the image could not be copied: ${copied.stderr}`);
+          if (copied.failed) throw new AppError("environment", `cannot copy the image: ${copied.stderr}`);
           const shared = path.join(workspace, ".nothing");
           cpSync(options.definitionDirectory, shared, { recursive: true });
           const ended = await runInside(
@@ -59,7 +61,7 @@ export async function shellImage(options: ShellOptions): Promise<ImageVersion | 
           if (ended.exitCode !== 0) {
             throw new AppError(
               "conflict",
-              `the shell ended with status ${ended.exitCode ?? "unknown"}: nothing was kept`,
+              `the shell exited with status ${ended.exitCode ?? "unknown"}; changes discarded`,
             );
           }
           if (!(await options.confirm())) throw declined;

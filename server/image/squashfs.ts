@@ -49,7 +49,7 @@ export async function packSquashfs(job: SquashfsJob): Promise<number> {
     const words = lastWords(result.all.split("\n")).map((line) => `  ${line}`);
     throw new AppError(
       "environment",
-      ["the root could not be packed for nodes that have it in memory:", ...words].join("\n"),
+      ["mksquashfs failed to pack the root file system:", ...words].join("\n"),
     );
   }
   return statSync(job.file).size;

@@ -38,8 +38,8 @@ export function moveTag(store: string, name: string, move: TagMove & { version: 
   const link = path.join(directory, `.${move.tag}-${process.pid}`);
   try {
     // A link that is older than the history, or that another hand has moved.
-    const told = readHistory(store, name).findLast(({ tag }) => tag === move.tag)?.version;
-    if (now !== undefined && isVersionName(now) && told !== now) {
+    const recorded = readHistory(store, name).findLast(({ tag }) => tag === move.tag)?.version;
+    if (now !== undefined && isVersionName(now) && recorded !== now) {
       remember(directory, { atMs: move.atMs, tag: move.tag, version: now });
     }
     remember(directory, move);
@@ -51,7 +51,7 @@ export function moveTag(store: string, name: string, move: TagMove & { version: 
     rmSync(link, { force: true });
     throw new AppError(
       "environment",
-      `cannot make ${name}@${move.version} ${move.tag}: ${messageOf(error)}`,
+      `cannot tag ${name}@${move.version} as ${move.tag}: ${messageOf(error)}`,
       {
         cause: error,
       },
@@ -66,7 +66,7 @@ export function removeTag(store: string, name: string, tag: string, atMs: number
     rmSync(path.join(directory, tag), { force: true });
     flushDirectory(directory);
   } catch (error) {
-    throw new AppError("environment", `cannot take the tag ${name}:${tag} away: ${messageOf(error)}`, {
+    throw new AppError("environment", `cannot remove the tag ${name}:${tag}: ${messageOf(error)}`, {
       cause: error,
     });
   }

@@ -11,13 +11,16 @@ export type ImportSource =
   | { kind: "oci"; path: string; tag: string }
   | { kind: "registry"; reference: string };
 
-/** Reads `oci:DIR[:TAG]`, `docker://REPOSITORY`, a directory or a tar. @throws AppError "invalid" or "not-found" */
+/**
+ * Parses an import source: `oci:DIR[:TAG]`, `docker://REPOSITORY`, a directory or a tar archive.
+ * @throws AppError "invalid" or "not-found"
+ */
 export function parseSource(text: string): ImportSource {
   const oci = /^oci:(?<path>[^:]+)(?::(?<tag>[\w.-]+))?$/.exec(text)?.groups;
   if (oci !== undefined) {
     const place = path.resolve(oci["path"] ?? "");
     if (!existsSync(path.join(place, "oci-layout"))) {
-      throw new AppError("not-found", `${place} is no OCI layout: it has no file oci-layout`);
+      throw new AppError("not-found", `${place} is not an OCI layout: the file oci-layout is missing`);
     }
     return { kind: "oci", path: place, tag: oci["tag"] ?? "latest" };
   }
@@ -27,8 +30,8 @@ export function parseSource(text: string): ImportSource {
   const place = path.resolve(text);
   const stat = statSync(place, { throwIfNoEntry: false });
   if (stat === undefined) {
-    throw new AppError("not-found", `there is no ${place}`, {
-      hint: "a directory, a tar (.gz, .zst, .xz), oci:DIR:TAG, or docker://REPOSITORY",
+    throw new AppError("not-found", `import source ${place} not found`, {
+      hint: "a directory, a tar archive (.gz, .zst, .xz), oci:DIR:TAG, or docker://REPOSITORY",
     });
   }
   return { kind: stat.isDirectory() ? "directory" : "tar", path: place };
@@ -77,7 +80,7 @@ export async function unpack({ source, workspace, root, signal }: Unpacking): Pr
       break;
     }
   }
-  if (!lstatSync(root).isDirectory()) throw new AppError("invalid", "the source is no directory");
+  if (!lstatSync(root).isDirectory()) throw new AppError("invalid", "the unpacked source is not a directory");
   removeDevices(root);
 }
 

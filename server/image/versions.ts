@@ -12,9 +12,10 @@ import { naturalOrder } from "../../common/natural-order.ts";
 import { type Manifest, manifestSchema, versionFiles } from "./manifest.ts";
 
 /**
- * The image store: `<store>/<name>/<version>/{rootfs/,rootfs.squashfs,vmlinuz,initrd.img,manifest.json}`, and
- * `<store>/<name>/<tag>`, links to versions: `current` is the one that nodes boot which name only the image. Anything else
- * in it is passed over: half-built versions, logs, what an administrator has put there.
+ * Reads the image store. Versions are
+ * `<store>/<name>/<version>/{rootfs/,rootfs.squashfs,vmlinuz,initrd.img,manifest.json}`, and tags are symbolic links
+ * `<store>/<name>/<tag>`. A reference without a tag or version resolves to `current`. Other entries, such as partial
+ * builds and logs, are ignored.
  */
 export function createImageCatalog(store: string): ImageCatalog {
   const manifests = new ManifestCache();

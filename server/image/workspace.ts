@@ -21,8 +21,8 @@ export async function openWorkspace(store: string, name: string): Promise<string
   for (const entry of readdirSync(store).filter((each) => each.startsWith(prefix))) {
     const builder = livingBuilder(entry);
     if (builder !== undefined) {
-      throw new AppError("conflict", `another build is under way in ${store} (process ${builder})`, {
-        hint: "wait for it, or stop it",
+      throw new AppError("conflict", `another build is running in ${store} (process ${builder})`, {
+        hint: "wait for that build to finish, or stop it",
       });
     }
     await removeWorkspace(path.join(store, entry));
@@ -41,8 +41,8 @@ export async function removeWorkspace(directory: string): Promise<void> {
   }
   const left = mountsBelow(directory);
   if (left.length > 0) {
-    throw new AppError("environment", `${left.join(", ")} cannot be unmounted, so ${directory} stays`, {
-      hint: `end what uses it ("fuser -vm ${left[0]}"), then: umount -R ${directory}; rm -r ${directory}`,
+    throw new AppError("environment", `cannot remove ${directory}: failed to unmount ${left.join(", ")}`, {
+      hint: `stop the processes that use it ("fuser -vm ${left[0]}"), then: umount -R ${directory}; rm -r ${directory}`,
     });
   }
   rmSync(directory, { recursive: true, force: true });
@@ -53,7 +53,7 @@ function makeStore(store: string, name: string): void {
   try {
     mkdirSync(path.join(store, name), { recursive: true, mode: 0o755 });
   } catch (error) {
-    throw new AppError("environment", `cannot make ${path.join(store, name)}: ${messageOf(error)}`, {
+    throw new AppError("environment", `cannot create ${path.join(store, name)}: ${messageOf(error)}`, {
       cause: error,
     });
   }
@@ -65,8 +65,10 @@ function checkRoom(store: string): void {
     const gigabytes = (bytes: number): string => (bytes / 1024 ** 3).toFixed(1);
     throw new AppError(
       "environment",
-      `${store} has ${gigabytes(bavail * bsize)} GB left, a build needs ${gigabytes(neededBytes)} GB`,
-      { hint: "remove old versions, or set another imageStore in the configuration" },
+      `${store} has ${gigabytes(bavail * bsize)} GB free, but a build needs ${gigabytes(neededBytes)} GB`,
+      {
+        hint: "remove old versions (provision collect-images), or set another imageStore in the configuration",
+      },
     );
   }
 }

@@ -20,35 +20,39 @@ export function portsToBoot({ ports, bootPorts }: Pick<Booting, "ports" | "bootP
   return bootPorts.flatMap((name) => ports.find((port) => portName(port) === name) ?? []);
 }
 
-/** What firmware here cannot boot from, in words; empty when all is well. */
+/** Returns a validation error for each boot NIC that the firmware cannot use. */
 export function bootFaults(machine: Booting): ValidationError[] {
   const known = new Set(machine.ports.map((port) => portName(port)));
   const unknown = machine.bootPorts.filter((name) => !known.has(name));
   const cards = portsToBoot(machine).filter(({ model }) => model === "tulip");
   const path = ["boot port"];
   return [
-    ...unknown.map((name) => ({ path, message: `${name}: the machine has ${[...known].join(", ")}` })),
+    ...unknown.map((name) => ({
+      path,
+      message: `${name}: no such NIC; the machine has ${[...known].join(", ")}`,
+    })),
     ...(machine.firmware === "uefi"
       ? cards.map((port) => ({
           path,
-          message: `${portName(port)}: UEFI (EDK2) has no driver for ZNYX's cards; with BIOS every port boots`,
+          message: `${portName(port)}: the UEFI firmware (EDK2) has no driver for ZNYX cards; use an on-board NIC or BIOS firmware`,
         }))
       : []),
     ...(machine.firmware === "bios" && cards.length > 1
       ? [
           {
             path,
-            message: `${cards.map((port) => portName(port)).join(", ")}: iPXE drives one port of ZNYX's cards at a time; name one of them`,
+            message: `${cards.map((port) => portName(port)).join(", ")}: iPXE supports only one ZNYX NIC at a time; specify one of them`,
           },
         ]
       : []),
   ];
 }
 
-/** @throws AppError("invalid") with every fault */
+/** @throws AppError("invalid") with every validation error */
 export function checkBootPorts(name: string, machine: Booting): void {
   const faults = bootFaults(machine);
-  if (faults.length > 0) throw new AppError("invalid", `${name} cannot boot so`, { faults });
+  if (faults.length > 0)
+    throw new AppError("invalid", `${name} cannot boot from the specified NICs`, { faults });
 }
 
 /** What the machine's own iPXE does: DHCP and boot on each port in turn, then all over again, as a rack's machine is set to. */
@@ -67,7 +71,7 @@ autoboot net\${index} ||
 :failed${at}
 `,
   );
-  return `#!ipxe\n${tries.join("")}echo no port has booted\nsleep 5\nreboot\n`;
+  return `#!ipxe\n${tries.join("")}echo network boot failed on every NIC\nsleep 5\nreboot\n`;
 }
 
 /** Slots of a ZNYX card behind its bridge, as on the real one. */
@@ -88,7 +92,7 @@ export function portsToHide(machine: Booting): { bus: number; slot: number }[] {
 
 /**
  * An option ROM for SeaBIOS that takes from ports of ZNYX's cards the I/O addresses which SeaBIOS gave them: iPXE's driver passes over
- * a port without, and it can drive one port of this kind only, the first it finds. The system assigns addresses anew. This is
+ * a port without, and it can drive one port of this kind only, the first it finds. The system reassigns the addresses. This is
  * what "boot from port 3" in a card's own set-up would do.
  */
 export function hidingRom(ports: readonly { bus: number; slot: number }[]): Uint8Array {

@@ -7,25 +7,27 @@ import { findMachine, turn } from "./machines.ts";
 import { labPaths } from "./paths.ts";
 import type { LabMachine } from "./state.ts";
 
-/** Cuts the cable of a port, or mends it; a cable stays as it is while the machine is off and on. @returns the port */
+export type CableAction = "cut" | "reconnect";
+
+/** Disconnects or reconnects the cable of a NIC. The state persists across power cycles. @returns the NIC */
 export async function labCable(
   name: string,
   machineName: string,
   word: string,
-  action: "cut" | "mend",
+  action: CableAction,
 ): Promise<LabPort> {
   const paths = labPaths(name);
   const machine = findMachine(paths, machineName);
   const at = findPort(machine.ports, word);
   const port = machine.ports[at];
-  if (port === undefined) throw new AppError("internal", `no port at ${at}`);
-  if (isRunning(machine.process)) await setCable(paths, machine, at, action === "mend");
+  if (port === undefined) throw new AppError("internal", `no NIC at index ${at}`);
+  if (isRunning(machine.process)) await setCable(paths, machine, at, action === "reconnect");
   const changed = { ...port, cut: action === "cut" };
   await turn(paths, () => Promise.resolve({ ...machine, ports: machine.ports.with(at, changed) }));
   return changed;
 }
 
-/** Which ports the machine's firmware tries, in their order; from the next time it is switched on. */
+/** Sets the NICs that the firmware boots from, in order. Takes effect at the next power-on. */
 export async function labBootPort(
   name: string,
   machineName: string,

@@ -36,7 +36,7 @@ export function readLabHost(searchPath: string): LabHost {
   };
 }
 
-/** Memory of this machine that can still be had, MiB. */
+/** Returns the available memory of this machine in MiB. */
 export function availableMiB(): number {
   return parseAvailableMiB(readFileSync("/proc/meminfo", "utf8"));
 }
@@ -68,7 +68,7 @@ const programs: readonly { name: string; debianPackage: string }[] = [
   { name: "ganesha.nfsd", debianPackage: "nfs-ganesha" },
 ];
 
-/** Everything that keeps a lab from being made, all at once; empty when nothing does. */
+/** Returns every unmet requirement for creating the lab. */
 export function labFaults(needs: LabNeeds, has: LabHost): ValidationError[] {
   const missing = [
     ...programs
@@ -84,19 +84,24 @@ export function labFaults(needs: LabNeeds, has: LabHost): ValidationError[] {
   return [
     ...(has.isRoot
       ? []
-      : [{ path: ["user"], message: "a lab makes network namespaces and devices: only root may" }]),
+      : [{ path: ["user"], message: "root is required to create network namespaces and devices; use sudo" }]),
     ...missing.map(({ thing, debianPackage }) => ({
       path: [thing],
-      message: `is not there (Debian package ${debianPackage}); scripts/setup installs it`,
+      message: `not found; install the Debian package ${debianPackage} or run scripts/setup`,
     })),
     ...(has.exists("/dev/net/tun")
       ? []
-      : [{ path: ["/dev/net/tun"], message: "is not there: modprobe tun, or let the container have it" }]),
+      : [
+          {
+            path: ["/dev/net/tun"],
+            message: "not found; run modprobe tun, or pass the device to the container",
+          },
+        ]),
     ...(image === undefined
       ? [
           {
             path: ["image"],
-            message: `there is no ${needs.image} in ${needs.imageStore}: ${buildCommand(needs)}`,
+            message: `${needs.image} not found in ${needs.imageStore}; build it with ${buildCommand(needs)}`,
           },
         ]
       : image.architecture === "amd64"
@@ -104,7 +109,7 @@ export function labFaults(needs: LabNeeds, has: LabHost): ValidationError[] {
         : [
             {
               path: ["image"],
-              message: `${needs.image} is for ${image.architecture}; the lab's machines are amd64`,
+              message: `${needs.image} is built for ${image.architecture}, but lab machines are amd64`,
             },
           ]),
     ...(has.availableMiB >= needed
@@ -112,7 +117,7 @@ export function labFaults(needs: LabNeeds, has: LabHost): ValidationError[] {
       : [
           {
             path: ["memory"],
-            message: `${needs.memoryMiB.length} machines (${sum(needs.memoryMiB)} MiB) and the head need about ${needed} MiB, ${has.availableMiB} MiB are free`,
+            message: `${needs.memoryMiB.length} machines (${sum(needs.memoryMiB)} MiB) and the head need about ${needed} MiB, but only ${has.availableMiB} MiB are available`,
           },
         ]),
   ];
@@ -123,8 +128,8 @@ function buildCommand({ image, imageStore }: LabNeeds): string {
   return `provision build-image ${imageNameOf(image)}${store}`;
 }
 
-/** @throws AppError("environment") with every fault */
+/** @throws AppError("environment") with every unmet requirement */
 export function checkLab(needs: LabNeeds, has: LabHost): void {
   const faults = labFaults(needs, has);
-  if (faults.length > 0) throw new AppError("environment", "a lab cannot be made here", { faults });
+  if (faults.length > 0) throw new AppError("environment", "cannot create a lab on this machine", { faults });
 }

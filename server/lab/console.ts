@@ -19,7 +19,7 @@ export function splitAtEscape(bytes: Uint8Array): { typed: Uint8Array; left: boo
   return at === -1 ? { typed: bytes, left: false } : { typed: bytes.subarray(0, at), left: true };
 }
 
-/** Joins a terminal to a machine's serial port until Ctrl-], the end of its input, or the machine's end. */
+/** Attaches a terminal to a machine's serial port until Ctrl-], the end of input, or the machine exits. */
 export async function labConsole(
   name: string,
   machineName: string,
@@ -29,15 +29,19 @@ export async function labConsole(
   const machine = findMachine(labPaths(name), machineName);
   const files = machinePaths(labPaths(name), machine.name);
   if (!isRunning(machine.process)) {
-    throw new AppError("unavailable", `${machine.name} is off`, {
-      hint: `its last words: tail ${files.consoleLog}`,
+    throw new AppError("unavailable", `${machine.name} is powered off`, {
+      hint: `tail ${files.consoleLog} to see its last console output`,
     });
   }
   streams.stdout.write(`${lastLines(files.consoleLog, 20)}\r\n`);
   try {
     await joinSocket(files.console, streams, signal);
   } catch (error) {
-    throw new AppError("unavailable", `${machine.name}'s console: ${messageOf(error)}`, { cause: error });
+    throw new AppError(
+      "unavailable",
+      `connection to the console of ${machine.name} failed: ${messageOf(error)}`,
+      { cause: error },
+    );
   }
 }
 

@@ -14,11 +14,18 @@ export async function controlMachine(
   args: Readonly<Record<string, unknown>> = {},
 ): Promise<unknown> {
   const socket = connect(socketPath);
-  const timer = setTimeout(() => socket.destroy(new Error("no answer")), answerTimeoutMs);
+  const timer = setTimeout(
+    () => socket.destroy(new Error(`no response within ${answerTimeoutMs / 1000} s`)),
+    answerTimeoutMs,
+  );
   try {
     return await converse(socket, command, args);
   } catch (error) {
-    throw new AppError("unavailable", `QEMU at ${socketPath}: ${messageOf(error)}`, { cause: error });
+    throw new AppError(
+      "unavailable",
+      `QEMU command ${command} on ${socketPath} failed: ${messageOf(error)}`,
+      { cause: error },
+    );
   } finally {
     clearTimeout(timer);
     socket.destroy();
@@ -36,7 +43,7 @@ async function converse(socket: Socket, command: string, args: object): Promise<
   const answer = async (): Promise<ControlMessage> => {
     for (;;) {
       const line = await Promise.race([lines.next(), failed.promise]);
-      if (line.done === true) throw new Error("it has closed the connection");
+      if (line.done === true) throw new Error("QEMU closed the connection");
       const message = JSON.parse(line.value) as ControlMessage;
       if (message.event === undefined) return message;
     }
@@ -46,6 +53,6 @@ async function converse(socket: Socket, command: string, args: object): Promise<
   await answer();
   say(command, args);
   const { error, return: value } = await answer();
-  if (error !== undefined) throw new Error(error.desc ?? "refused");
+  if (error !== undefined) throw new Error(error.desc ?? "command rejected");
   return value;
 }

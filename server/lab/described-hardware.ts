@@ -22,7 +22,7 @@ const defaultDiskBytes = 4e9;
 /** What a node needs that has its root in memory, with the system beside it. */
 const ramRootMiB = 1024;
 
-/** The machine that fits the description, and what of the description it cannot have. */
+/** Returns the virtual hardware for a node of a cluster file, with a note for each setting that it cannot satisfy. */
 export function describedHardware(
   { macs, settings }: DescribedMachine,
   defaults: HardwareDefaults,
@@ -80,7 +80,7 @@ function interfacesOf(
     const byMac = macs.findIndex((mac) => mac === said.mac);
     const port = said.card === undefined ? ports[byMac] : portName({ card: said.card, port: said.port ?? 1 });
     if (port !== undefined && ports.includes(port)) interfaces.set(port, name);
-    else notes.push(`interface ${name}: the machine has no such port (${whatIsSaid(said)})`);
+    else notes.push(`interface ${name}: the virtual machine has no matching NIC (${whatIsSaid(said)})`);
   }
   return { interfaces, notes };
 }
@@ -97,7 +97,7 @@ function whatIsSaid({
   pci?: string;
 }): string {
   if (card !== undefined) return `${card}/${port ?? 1}`;
-  return mac ?? (pci === undefined ? "it says none" : `PCI address ${pci}`);
+  return mac ?? (pci === undefined ? "no card, MAC or PCI address specified" : `PCI address ${pci}`);
 }
 
 /** Ports of a bond go to both switches in turn, those of a pair to one each. */
@@ -124,8 +124,10 @@ function disksOf(settings: EffectiveSettings): { wanted: WantedDisk[]; notes: st
     settings.disks ?? {},
   )) {
     const bytes = size === undefined ? defaultDiskBytes : sizeOf(size);
-    if (bus !== undefined && bus !== "scsi") notes.push(`disks ${name}: the machine's are SCSI, not ${bus}`);
-    if (path !== undefined) notes.push(`disks ${name}: the machine's are not at ${path}`);
+    if (bus !== undefined && bus !== "scsi")
+      notes.push(`disks ${name}: the virtual machine has SCSI disks, which do not match bus ${bus}`);
+    if (path !== undefined)
+      notes.push(`disks ${name}: the virtual machine's disks do not match path ${path}`);
     const disk: WantedDisk = {
       bytes,
       ...(model === undefined ? {} : { model }),

@@ -14,7 +14,7 @@ export function portArguments(machine: Networked, tapOf: (port: number) => strin
   const method = bootMethod(machine);
   const boot = portsToBoot(machine);
   const cards = machine.ports.filter(({ model }) => model === "tulip").length / portsPerZnyxCard;
-  // On-board ports first: QEMU gives out addresses in the order in which it is told of devices.
+  // On-board ports first: QEMU gives out addresses in the order of the devices on its command line.
   const onboard = machine.ports.flatMap((port, at) =>
     port.model === "tulip" ? [] : device(onboardPort(port, at, bootIndex(boot, port, method), method)),
   );
@@ -57,7 +57,7 @@ function bootIndex(boot: readonly LabPort[], port: LabPort, method: BootMethod):
 }
 
 /**
- * BIOS boots by the card's default ROM, which is iPXE (told by name, QEMU would not fit the ROM to the card's PCI ids, and
+ * BIOS boots by the card's default ROM, which is iPXE (if it were specified by name, QEMU would not fit the ROM to the card's PCI ids, and
  * SeaBIOS passes it over). With an empty ROM the card is left to EDK2's own driver and PXE client, as on most machines, or to the
  * machine's own iPXE.
  */

@@ -9,12 +9,12 @@ import { findMachine, turn } from "./machines.ts";
 import { diskFile, type LabPaths, labPaths, machinePaths } from "./paths.ts";
 import type { LabMachine } from "./state.ts";
 
-/** Takes a disk out of a machine, which may be on; what is on it stays. @returns the disk */
+/** Removes a disk from a machine, which may be running, and keeps its contents. @returns the disk */
 export async function labPullDisk(name: string, machineName: string, word: string): Promise<LabDisk> {
   const paths = labPaths(name);
   const machine = findMachine(paths, machineName);
   const disk = findDisk(machine.disks, word);
-  if (!disk.present) throw new AppError("conflict", `${machineName}'s ${disk.name} is out already`);
+  if (!disk.present) throw new AppError("conflict", `${disk.name} of ${machineName} is already removed`);
   if (isRunning(machine.process)) await unplug(machinePaths(paths, machine.name).control, disk);
   return keepDisk(paths, machine, { ...disk, present: false });
 }
@@ -34,7 +34,7 @@ async function unplug(control: string, { name }: LabDisk): Promise<void> {
   }
 }
 
-/** Puts a disk back into its place, or, with `blank`, a new one of the same size. @returns the disk */
+/** Reinserts a removed disk or, with `blank`, an empty one of the same size. @returns the disk */
 export async function labInsertDisk(
   name: string,
   machineName: string,
@@ -45,7 +45,7 @@ export async function labInsertDisk(
   const machine = findMachine(paths, machineName);
   const disk = findDisk(machine.disks, word);
   if (disk.present) {
-    throw new AppError("conflict", `${machineName}'s ${disk.name} is in its place`, {
+    throw new AppError("conflict", `${disk.name} of ${machineName} is already inserted`, {
       hint: `provision lab pull-disk ${machineName} ${disk.name}`,
     });
   }

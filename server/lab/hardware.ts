@@ -76,7 +76,7 @@ export function findPort(ports: readonly LabPort[], word: string): number {
       portName(each) === word || each.interface === word || each.mac === mac || String(at + 1) === word,
   );
   if (index !== -1) return index;
-  throw new AppError("not-found", `the machine has no port ${word}`, {
+  throw new AppError("not-found", `the machine has no NIC ${word}`, {
     hint: `one of: ${ports.map((each) => portName(each)).join(", ")}`,
   });
 }
@@ -85,7 +85,10 @@ export function findPort(ports: readonly LabPort[], word: string): number {
 export function findDisk(disks: readonly LabDisk[], word: string): LabDisk {
   const found = disks.find(({ name, serial }, at) => [name, serial, String(at + 1)].includes(word));
   if (found !== undefined) return found;
-  const hint = disks.length === 0 ? "it has no disks" : `one of: ${disks.map(({ name }) => name).join(", ")}`;
+  const hint =
+    disks.length === 0
+      ? "a machine that was created with --disks; this one has no disks"
+      : `one of: ${disks.map(({ name }) => name).join(", ")}`;
   throw new AppError("not-found", `the machine has no disk ${word}`, { hint });
 }
 
@@ -95,7 +98,7 @@ export function diskSerial(machine: number, number: number, generation: number):
   return `LAB${digits(machine, 3)}D${digits(number, 2)}G${digits(generation, 2)}`;
 }
 
-/** The hardware of a machine in words, and what of it is cut or pulled. */
+/** Formats the hardware of a machine, including disconnected NICs and removed disks. */
 export function describeHardware({
   ports,
   disks,
@@ -113,7 +116,7 @@ export function describeHardware({
     ...[...cards].map(([card, { model, count }]) => `${card} ${count}×${model}`),
     ...[...sizes].map(([bytes, count]) => `${count} ${count === 1 ? "disk" : "disks"} of ${bytes / 1e9} GB`),
     `boots from ${bootPorts.join(", then ")}`,
-    ...ports.filter(({ cut }) => cut).map((port) => `${portName(port)} cut`),
-    ...disks.filter(({ present }) => !present).map(({ name }) => `${name} out`),
+    ...ports.filter(({ cut }) => cut).map((port) => `${portName(port)} disconnected`),
+    ...disks.filter(({ present }) => !present).map(({ name }) => `${name} removed`),
   ].join(", ");
 }

@@ -12,7 +12,7 @@ import { isRunning, run, signalProcess, waitForEnd } from "../system/processes.t
 import { changeState, openState } from "./state.ts";
 import type { Accelerator } from "./qemu.ts";
 
-/** What the lab asks of its head. */
+/** The calls to the head's API that a lab needs. */
 export type LabHead = {
   status: () => Promise<StatusResponse>;
   nodes: (range?: string) => Promise<{ nodes: readonly NodeResponse[] }>;
@@ -22,7 +22,7 @@ export type LabHead = {
   apply: (request: { text: string; file: string }) => Promise<unknown>;
 };
 
-/** Speaks to the head that listens on a socket. */
+/** Returns a client for the head that listens on `socket`. */
 export type ConnectHead = (socket: string) => LabHead;
 
 /** Key pair, directories and configuration of the lab's head. */
@@ -59,7 +59,7 @@ export async function bringUpHead(
   paths: LabPaths,
   context: { connectHead: ConnectHead; signal: AbortSignal },
 ): Promise<LabHead> {
-  if (isRunning(openState(paths).head)) throw new AppError("conflict", "the lab's head runs already");
+  if (isRunning(openState(paths).head)) throw new AppError("conflict", "the lab's head is already running");
   const place = {
     name: "the lab's head",
     namespace: paths.namespace,
@@ -77,7 +77,7 @@ export async function bringUpHead(
 export async function killHead(paths: LabPaths): Promise<void> {
   const { head } = openState(paths);
   if (head === undefined || !signalProcess(head, "SIGKILL")) {
-    throw new AppError("conflict", "the lab's head does not run");
+    throw new AppError("conflict", "the lab's head is not running");
   }
   await waitForEnd([head], 10_000);
 }

@@ -19,10 +19,10 @@ export async function probeAcceleration(qemu: readonly string[], file: string): 
   try {
     accessSync("/dev/kvm", constants.R_OK | constants.W_OK);
   } catch {
-    return { accelerator: "tcg", reason: "there is no /dev/kvm" };
+    return { accelerator: "tcg", reason: "/dev/kvm is missing or not accessible" };
   }
   if (!hasVirtualization(readFileSync("/proc/cpuinfo", "utf8")))
-    return { accelerator: "tcg", reason: "the processor has neither VT-x nor AMD-V" };
+    return { accelerator: "tcg", reason: "the CPU has neither VT-x nor AMD-V" };
   writeFileSync(file, bootSector());
   const [program = "", ...args] = [...qemu, "-accel", "kvm", "-cpu", "host", ...probeArguments(file)];
   const result = await execa(program, args, {
@@ -45,10 +45,10 @@ export function verdict(result: {
   exitCode?: number | undefined;
   stderr: string;
 }): Acceleration {
-  if (result.exitCode === provenStatus) return { accelerator: "kvm", reason: "KVM booted a test sector" };
+  if (result.exitCode === provenStatus) return { accelerator: "kvm", reason: "the KVM test boot succeeded" };
   const why = result.timedOut
-    ? `KVM did not get through a test sector within ${probeMs / 1000} s`
-    : `KVM failed on a test sector: ${lastLine(result.stderr)}`;
+    ? `the KVM test boot timed out after ${probeMs / 1000} s`
+    : `the KVM test boot failed: ${lastLine(result.stderr)}`;
   return { accelerator: "tcg", reason: why };
 }
 

@@ -13,18 +13,19 @@ import {
 } from "../lib/ipv4.ts";
 import { labNetwork } from "./addresses.ts";
 
-/** The addresses of a lab: its network, its head, and what strangers get. */
+/** The subnet of a lab, the address of its head, and the DHCP pool for unknown machines. */
 export type LabAddresses = { address: string; prefixBits: number; subnet: string; pool: string };
 
-/** How many strangers a lab has room for. */
+/** Number of addresses in the DHCP pool. */
 const poolSize = 50;
 
 /** Networks from here on are too large for nodes of one wire. */
 const leastBits = 16;
 
 /**
- * The lab's own network where all nodes have their places in it; else the smallest (of /24 or more addresses) that has all of them, with the head at its first
- * free address and the pool at its end. The namespace is the lab's: it does not matter what is out there. @throws AppError("invalid")
+ * Returns the default lab subnet if all node addresses fit in it. Otherwise returns the smallest subnet (/24 or
+ * larger) that contains them, with the head at the first free address and the pool at the end.
+ * @throws AppError("invalid")
  */
 export function labAddresses(ips: readonly Ipv4[]): LabAddresses {
   const own = parseSubnet(labNetwork.subnet);
@@ -49,7 +50,10 @@ export function labAddresses(ips: readonly Ipv4[]): LabAddresses {
     numbers(number, number + poolSize - 1).every((each) => !taken.has(each)),
   );
   if (head === undefined || from === undefined || head >= from) {
-    throw new AppError("invalid", `${formatSubnet(subnet)} has no room for a head and ${poolSize} strangers`);
+    throw new AppError(
+      "invalid",
+      `${formatSubnet(subnet)} has too few free addresses for the head and a DHCP pool of ${poolSize} consecutive addresses`,
+    );
   }
   return {
     address: ipv4FromNumber(head),
@@ -65,13 +69,13 @@ function numbers(from: number, to: number): number[] {
 
 function commonSubnet(ips: readonly Ipv4[]): Subnet {
   const [one] = ips;
-  if (one === undefined) throw new AppError("internal", "no addresses to find a network for");
+  if (one === undefined) throw new AppError("internal", "cannot choose a subnet without node addresses");
   for (let bits = 24; bits >= leastBits; bits -= 1) {
     const size = 2 ** (32 - bits);
     const base = ipv4FromNumber(Math.floor(ipv4ToNumber(one) / size) * size);
     if (ips.every((ip) => isHostOf({ base, bits }, ip))) return { base, bits };
   }
-  throw new AppError("invalid", "a lab has one network, and the nodes' addresses are not in one", {
-    faults: [{ path: ["ip"], message: `${ips.length} addresses, no /${leastBits} has them all` }],
+  throw new AppError("invalid", "a lab has a single subnet, but the node addresses do not fit in one", {
+    faults: [{ path: ["ip"], message: `no /${leastBits} subnet contains all ${ips.length} addresses` }],
   });
 }

@@ -25,7 +25,7 @@ export type LabUpOptions = {
   name: string;
   /** Of each machine. */
   machines: readonly WantedMachine[];
-  /** Its network, its head, and what strangers get. */
+  /** Subnet, head address and DHCP pool. */
   addresses: LabAddresses;
   image: string;
   imageStore: string;
@@ -41,11 +41,11 @@ export type LabUpOptions = {
   keep: boolean;
 };
 
-/** What the command line gives a lab. */
+/** Dependencies that the CLI supplies to a lab. */
 export type LabContext = WaitContext & {
   searchPath: string;
   findImage: LabNeeds["findImage"];
-  /** Told of each stage. */
+  /** Called with a message at each stage. */
   say: (line: string) => void;
 };
 
@@ -53,13 +53,13 @@ export type LabContext = WaitContext & {
 const interruptMs = 200;
 
 /**
- * Makes a lab: namespace, head, machines; waits until all nodes are up. When it fails or is interrupted nothing of it is
- * left, unless it failed and was to be kept.
+ * Creates a lab (namespace, head and machines) and waits until all nodes are up. Removes the lab if it is
+ * interrupted, or if it fails and `keep` is not set.
  */
 export async function labUp(options: LabUpOptions, context: LabContext): Promise<LabStatus> {
   const paths = labPaths(options.name);
   if (options.machines.length > maxMachines) {
-    throw new AppError("invalid", `a lab has at most ${maxMachines} machines`);
+    throw new AppError("invalid", `a lab can have at most ${maxMachines} machines`);
   }
   const machines = options.machines.map((wanted, at) => newMachine(at + 1, wanted));
   refuseSecond(paths);
@@ -78,7 +78,7 @@ export async function labUp(options: LabUpOptions, context: LabContext): Promise
     return await makeLab(paths, options, machines, context);
   } catch (error) {
     // Ctrl-C also reaches a process that has just been started and is not in a session of its own yet: its end may be
-    // seen a moment before our own handler is told.
+    // seen a moment before our own handler runs.
     await sleep(interruptMs);
     if (context.signal.aborted || !options.keep) await removeLab(paths);
     context.signal.throwIfAborted();
@@ -96,12 +96,12 @@ export async function labDown(name: string): Promise<boolean> {
   return removeLab(labPaths(name));
 }
 
-/** The head dies as in a crash, without a last word. */
+/** Kills the lab's head with SIGKILL to simulate a crash. */
 export async function labKillHead(name: string): Promise<void> {
   await killHead(labPaths(name));
 }
 
-/** Starts the head of a lab whose head has ended. */
+/** Restarts the head of a lab after it has exited. */
 export async function labStartHead(
   name: string,
   context: Pick<LabContext, "connectHead" | "signal">,
@@ -113,15 +113,19 @@ function refuseSecond(paths: LabPaths): void {
   const state = readState(paths.state);
   const hint = `provision lab down${nameFlag(paths)}`;
   if (isRunning(state?.maker))
-    throw new AppError("conflict", "another `provision lab up` is at it", { hint });
+    throw new AppError("conflict", "another `provision lab up` is still running for this lab", { hint });
   if (isRunning(state?.head)) throw new AppError("conflict", "the lab is already up", { hint });
 }
 
 /** The directory is the lock: only one `lab up` can make it. */
 function claim(paths: LabPaths): void {
-  const remains = new AppError("conflict", `there are remains of a lab in ${paths.directory}`, {
-    hint: `provision lab down${nameFlag(paths)}`,
-  });
+  const remains = new AppError(
+    "conflict",
+    `an earlier lab was not removed completely: ${paths.directory} or its network namespace still exists`,
+    {
+      hint: `provision lab down${nameFlag(paths)}`,
+    },
+  );
   if (namespaceExists(paths.namespace)) throw remains;
   try {
     mkdirSync(paths.directory, { mode: 0o755 });
@@ -142,7 +146,7 @@ async function makeLab(
     version: stateVersion,
     ...(maker === undefined ? {} : { maker }),
     accelerator: "tcg",
-    acceleratorReason: "not tried yet",
+    acceleratorReason: "KVM has not been tested yet",
     createdAtMs: Date.now(),
     subnet: options.addresses.subnet,
     machines: [],
@@ -155,12 +159,12 @@ async function makeLab(
     accelerator: acceleration.accelerator,
     acceleratorReason: acceleration.reason,
   }));
-  say(`machines run with ${acceleration.accelerator.toUpperCase()}: ${acceleration.reason}`);
+  say(`using accelerator ${acceleration.accelerator.toUpperCase()}: ${acceleration.reason}`);
   signal.throwIfAborted();
   await prepareHead(paths, { ...options, accelerator: acceleration.accelerator });
   const client = await bringUpHead(paths, context);
   await startWatchdog(paths);
-  say(`the head serves in the network namespace ${paths.namespace}`);
+  say(`the head is running in network namespace ${paths.namespace}`);
   await options.describeNodes?.(client);
   const startedAtMs = performance.now();
   for (const [on, machine] of machines.entries()) {
@@ -175,12 +179,16 @@ async function makeLab(
 }
 
 function accelerationFor(paths: LabPaths, wanted: LabUpOptions["accelerator"]): Promise<Acceleration> {
-  if (wanted !== "auto") return Promise.resolve({ accelerator: wanted, reason: "as told" });
+  if (wanted !== "auto")
+    return Promise.resolve({
+      accelerator: wanted,
+      reason: "selected by --accelerator or PROVISION_LAB_ACCELERATOR",
+    });
   return probeAcceleration(inNamespace(paths.namespace, [qemuProgram]), `${paths.directory}/boot-sector`);
 }
 
 /** See watchdog.ts. */
 async function startWatchdog(paths: LabPaths): Promise<void> {
   const argv = [pinnedNode, workerEntryPoints.labWatchdog, paths.name];
-  await startDetached(inNamespace(paths.namespace, argv), `${paths.directory}/minder.log`);
+  await startDetached(inNamespace(paths.namespace, argv), `${paths.directory}/watchdog.log`);
 }

@@ -42,7 +42,7 @@ export async function switchOn(paths: LabPaths, state: LabState, machine: LabMac
   return switched;
 }
 
-/** Cuts or mends the cable of a machine that is on; its port's carrier goes with it where QEMU's card shows one. */
+/** Cuts or reconnects the cable of a machine that is on; its port's carrier goes with it where QEMU's card shows one. */
 export async function setCable(
   paths: LabPaths,
   { name }: LabMachine,
@@ -62,8 +62,8 @@ async function waitForControl(paths: LabPaths, machine: LabMachine): Promise<voi
       return;
     } catch (error) {
       if (!isRunning(machine.process) || performance.now() > deadline) {
-        throw new AppError("environment", `machine ${machine.name} does not start`, {
-          faults: [{ path: [files.log], message: lastLines(files.log, 5) || "QEMU said nothing" }],
+        throw new AppError("environment", `machine ${machine.name} failed to start`, {
+          faults: [{ path: [files.log], message: lastLines(files.log, 5) || "QEMU printed no output" }],
           cause: error,
         });
       }

@@ -18,7 +18,7 @@ export type NewMachine = Omit<LabMachine, "process" | "startedAtMs">;
 /** A machine that a lab is to have. `ip`: absent, what the head gives it. */
 export type WantedMachine = { name: string; ip?: Ipv4; hardware: WantedHardware };
 
-/** The lab's machines as they are called and numbered where no file says otherwise. */
+/** Returns a machine with the default name and address for its index. */
 export function plainMachine(index: number, hardware: WantedHardware): WantedMachine {
   return { name: machineName(index), ip: machineIp(index), hardware };
 }
@@ -50,7 +50,7 @@ export async function addMachine(paths: LabPaths, machine: NewMachine): Promise<
   return turn(paths, (state) => switchOn(paths, state, off));
 }
 
-/** One machine more in a lab that runs; `register`: as a node, else as a stranger. */
+/** Adds a machine to a running lab and powers it on. With `register`, also adds it to the inventory. */
 export async function labAdd(
   name: string,
   wanted: { name?: string; hardware: WantedHardware; register: boolean },
@@ -59,18 +59,18 @@ export async function labAdd(
   const paths = labPaths(name);
   const state = openState(paths);
   const index = freeIndex(state);
-  if (index > maxMachines) throw new AppError("conflict", `a lab has at most ${maxMachines} machines`);
+  if (index > maxMachines) throw new AppError("conflict", `a lab can have at most ${maxMachines} machines`);
   const { name: called = machineName(index), hardware } = wanted;
   // Elsewhere than in the lab's own network the head finds it an address.
   const place = state.subnet === labNetwork.subnet ? { ip: machineIp(index) } : {};
   const machine = newMachine(index, { name: called, hardware, ...place });
   if (!isNodeName(machine.name)) {
-    throw new AppError("invalid", `${machine.name} cannot be a node's name`, {
-      hint: "lower-case letters, digits and inner hyphens",
+    throw new AppError("invalid", `${machine.name} is not a valid node name`, {
+      hint: "a name of lower-case letters, digits and hyphens that does not start or end with a hyphen",
     });
   }
   if (state.machines.some((other) => other.name === machine.name)) {
-    throw new AppError("conflict", `the lab has a machine ${machine.name} already`, {
+    throw new AppError("conflict", `the lab already has a machine named ${machine.name}`, {
       hint: `provision lab power${nameFlag(paths)} ${machine.name} on`,
     });
   }
@@ -81,15 +81,15 @@ export async function labAdd(
 export const powerActions = ["on", "off", "reset"] as const;
 export type PowerAction = (typeof powerActions)[number];
 
-/** The switch and the button at a machine's front. */
+/** Powers a machine on or off, or resets it. */
 export async function labPower(name: string, machineName: string, action: PowerAction): Promise<LabMachine> {
   const paths = labPaths(name);
   const machine = findMachine(paths, machineName);
   const on = isRunning(machine.process);
   if (action === "off") return turn(paths, () => switchOff(machine));
-  if (action === "on" && on) throw new AppError("conflict", `${machine.name} is on already`);
+  if (action === "on" && on) throw new AppError("conflict", `${machine.name} is already powered on`);
   if (action === "on") return turn(paths, (state) => switchOn(paths, state, machine));
-  if (!on) throw new AppError("conflict", `${machine.name} is off`);
+  if (!on) throw new AppError("conflict", `cannot reset ${machine.name}: it is powered off`);
   return turn(paths, () => resetMachine(paths, machine));
 }
 
@@ -99,7 +99,7 @@ export function findMachine(paths: LabPaths, name: string): LabMachine {
   const machine = machines.find((candidate) => candidate.name === name);
   if (machine !== undefined) return machine;
   const known = machines.map((candidate) => candidate.name).join(", ");
-  throw new AppError("not-found", `the lab has no machine ${name}`, { hint: `one of: ${known}` });
+  throw new AppError("not-found", `the lab has no machine named ${name}`, { hint: `one of: ${known}` });
 }
 
 /** Changes a machine, and what is kept of it. */

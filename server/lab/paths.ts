@@ -30,11 +30,11 @@ const base = "provision-lab";
 /** @throws AppError("invalid") when the name cannot be part of a file's and a namespace's name */
 export function labPaths(name: string): LabPaths {
   if (name !== "" && !/^[a-z0-9](?:[a-z0-9-]{0,18}[a-z0-9])?$/.test(name)) {
-    throw new AppError("invalid", "a lab cannot be called so", {
+    throw new AppError("invalid", "invalid lab name", {
       faults: [
         {
           path: ["labName"],
-          message: `${JSON.stringify(name)}: expected 1 to 20 of a-z, 0-9 and inner hyphens`,
+          message: `${JSON.stringify(name)}: expected 1 to 20 lower-case letters, digits and hyphens, not starting or ending with a hyphen`,
         },
       ],
     });

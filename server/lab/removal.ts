@@ -36,7 +36,7 @@ export async function removeLab(paths: LabPaths): Promise<boolean> {
   return found;
 }
 
-/** A `lab up` that is still at it would make things behind our back: it is told to stop, and removes what it made. */
+/** A `lab up` that is still at it would make things behind our back: it gets SIGTERM, and removes what it made. */
 async function endMaker(state: LabProcesses | undefined): Promise<void> {
   const maker: ProcessIdentity | undefined = state?.maker;
   if (maker === undefined || maker.pid === process.pid || !isRunning(maker)) return;

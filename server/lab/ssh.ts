@@ -35,7 +35,7 @@ export function knownHosts(nodes: readonly Pick<NodeResponse, "ip" | "sshHostKey
   return nodes.map(({ ip, sshHostKey }) => `${ip} ${sshHostKey.split(" ").slice(0, 2).join(" ")}\n`).join("");
 }
 
-/** Runs a command on a node, or a shell, with this process's own input and output. @returns ssh's exit status */
+/** Runs a command or a shell on a node, using this process's standard streams. @returns the exit status of ssh */
 export async function labSsh(
   name: string,
   node: string,
@@ -49,7 +49,7 @@ export async function labSsh(
   const hosts = known ?? (existsSync(paths.knownHosts) ? machines : []);
   const target = hosts.find((candidate) => candidate.name === node);
   if (target?.ip === undefined) {
-    throw new AppError("not-found", `the lab's head knows no node ${node}`, {
+    throw new AppError("not-found", `node ${node} not found in the lab's inventory`, {
       hint: `one of: ${hosts.map((candidate) => candidate.name).join(", ")}`,
     });
   }

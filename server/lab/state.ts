@@ -95,11 +95,11 @@ export function openState(paths: LabPaths): LabState {
   const found = readState(paths.state);
   if (found !== undefined) return found;
   if (readProcesses(paths.state) !== undefined) {
-    throw new AppError("conflict", "the lab was made by another version of Provision", {
+    throw new AppError("conflict", "the lab was created by another version of Provision", {
       hint: `provision lab down${nameFlag(paths)}`,
     });
   }
-  const message = paths.name === "" ? "no lab is up" : `no lab called ${paths.name} is up`;
+  const message = paths.name === "" ? "no lab is up" : `no lab named ${paths.name} is up`;
   throw new AppError("not-found", message, { hint: `provision lab up${nameFlag(paths)}` });
 }
 
@@ -127,7 +127,8 @@ export function freeIndex(value: LabState): number {
 /** Reads, changes and writes at once, so that commands at the same time do not undo one another's changes. */
 export function changeState(file: string, change: (before: LabState) => LabState): LabState {
   const before = readState(file);
-  if (before === undefined) throw new AppError("unavailable", "the lab has been removed meanwhile");
+  if (before === undefined)
+    throw new AppError("unavailable", "the lab was removed while this command was running");
   const after = change(before);
   writeState(file, after);
   return after;

@@ -19,7 +19,7 @@ export type WaitContext = {
   progress: (status: LabStatus, elapsedMs: number) => void;
 };
 
-/** Waits until the machines are up. @throws AppError with the last words of those that are not */
+/** Waits until the machines are up. @throws AppError with the last console output of those that are not */
 export async function watchUntilUp(
   paths: LabPaths,
   options: Waiting,
@@ -33,10 +33,10 @@ export async function watchUntilUp(
     const late = notUp(status);
     if (late.length <= options.booting) return status;
     if (status.head === "stopped" && !isRunning(readState(paths.state)?.head)) {
-      throw headFailure({ log: paths.headLog }, "the lab's head ended");
+      throw headFailure({ log: paths.headLog }, "the lab's head exited unexpectedly");
     }
     const off = status.nodes.filter(({ state }) => state === "off");
-    if (off.length > 0) throw stopped(paths, options, off, "went off");
+    if (off.length > 0) throw stopped(paths, options, off, "powered off unexpectedly");
     if (elapsedMs > options.timeoutMs) {
       throw stopped(paths, options, late, `did not come up within ${Math.round(options.timeoutMs / 1000)} s`);
     }
@@ -48,16 +48,16 @@ function stopped(paths: LabPaths, options: Waiting, nodes: readonly LabNode[], m
   const faults: ValidationError[] = nodes.flatMap(({ name, state }) => {
     const files = machinePaths(paths, name);
     return [
-      { path: [name], message: `stands at ${state}` },
-      { path: [name], message: `the end of its console:\n${lastWords(files.consoleLog)}` },
-      ...(state === "off" ? [{ path: [name], message: `QEMU said:\n${lastLines(files.log, 4)}` }] : []),
+      { path: [name], message: `last state: ${state}` },
+      { path: [name], message: `last console output:\n${lastWords(files.consoleLog)}` },
+      ...(state === "off" ? [{ path: [name], message: `QEMU output:\n${lastLines(files.log, 4)}` }] : []),
     ];
   });
   const first = nodes[0]?.name ?? "";
   const flag = nameFlag(paths);
   const hint = options.keep
     ? `provision lab console${flag} ${first}; then provision lab down${flag}`
-    : `provision lab up${flag} --keep, which leaves it for you to look at`;
+    : `provision lab up${flag} --keep, which keeps the failed lab for debugging`;
   return new AppError("unavailable", `${nodes.map(({ name }) => name).join(", ")} ${message}`, {
     faults,
     hint,
@@ -68,5 +68,5 @@ function stopped(paths: LabPaths, options: Waiting, nodes: readonly LabNode[], m
 function lastWords(consoleLog: string): string {
   const text = stripVTControlCharacters(lastLines(consoleLog, 40)).replaceAll(/[^\n\P{Cc}]/gu, "");
   const lines = text.split("\n").filter((line) => line.trim() !== "");
-  return lines.slice(-6).join("\n") || "it wrote nothing";
+  return lines.slice(-6).join("\n") || "(no output)";
 }

@@ -42,7 +42,7 @@ export class Addresses {
     return promise;
   }
 
-  /** Never rejects: who waits for an address is told. */
+  /** Never rejects: errors go to the callers that wait for an address. */
   async #run(): Promise<void> {
     this.#running = true;
     while (this.#waiting.length > 0) {
@@ -52,7 +52,10 @@ export class Addresses {
         await execa("ip", ["-batch", "-"], { input: `${batch.map(({ line }) => line).join("\n")}\n` });
         for (const { done } of batch) done();
       } catch (error) {
-        const problem = new AppError("environment", `ip(8) cannot give addresses: ${messageOf(error)}`);
+        const problem = new AppError(
+          "environment",
+          `cannot change the addresses of interface ${this.#device}: ${messageOf(error)}`,
+        );
         for (const { failed } of batch) failed(problem);
       }
     }

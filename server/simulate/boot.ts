@@ -11,7 +11,7 @@ import { checkReply, runScripts } from "./ipxe.ts";
 import { runSystem } from "./system.ts";
 import { edk2Tftp, fetchFile, probeSize, romTftp, type TftpProfile, TftpRefusal } from "./tftp-client.ts";
 
-/** A whole boot, from the power button to the agent's first report. @throws BootFailure where it ends before */
+/** Simulates one boot from power-on to the agent's first report. @throws BootFailure if the boot stops earlier */
 export function* boot(machine: Machine): Walk {
   yield* loadLoader(machine);
   yield* phase("loader address");
@@ -21,9 +21,9 @@ export function* boot(machine: Machine): Walk {
   if (!/^https?:\/\//.test(url)) {
     throw new BootFailure(
       url === ""
-        ? "iPXE is given an address and nothing to boot: it would go on to the next boot device"
-        : `iPXE is told to boot ${url}, which is no boot script's URL`,
-      "provision show-node, and unknownMachines in the head's configuration",
+        ? "iPXE received an address but no boot file; it would continue with the next boot device"
+        : `iPXE received the boot file ${url}; expected the HTTP URL of a boot script`,
+      "provision show-node, and check unknownMachines in the head's configuration",
     );
   }
   const loaded = yield* runScripts(machine, url);
@@ -52,17 +52,17 @@ function* loadLoader(machine: Machine): Walk {
 function* loadByTftp(machine: Machine, address: Address, dhcp: DhcpProfile, tftp: TftpProfile): Walk {
   yield* phase("loader");
   const file = bootFileOf(address.ack);
-  if (file === "") throw new BootFailure(`${dhcp.name}: acknowledged, but without a boot file`);
+  if (file === "") throw new BootFailure(`${dhcp.name}: the DHCP ACK has no boot file`);
   yield* noteOtherLoader(file);
   const server = bootServerOf(address);
   const size = yield* probeSize(tftp, server, file);
-  yield* note(`${tftp.name} asks for the size before it fetches: ${size ?? "not told"}`);
+  yield* note(`${tftp.name} requests the file size before downloading: ${size ?? "not reported"}`);
   if (!machine.files) return;
   const { bytes, blocks, blockBytes, window } = yield* fetchFile(tftp, server, file);
   if (size !== undefined && size !== bytes) {
-    throw new BootFailure(`TFTP: ${file} was said to have ${size} bytes and ${bytes} came`);
+    throw new BootFailure(`TFTP: expected ${size} bytes of ${file}, received ${bytes}`);
   }
-  yield* note(`${bytes} bytes in ${blocks} blocks of ${blockBytes}, ${window} in flight`, file);
+  yield* note(`${bytes} bytes in ${blocks} blocks of ${blockBytes} bytes, window size ${window}`, file);
 }
 
 /** The loader itself is fetched, whichever it is; what it does then is walked as iPXE does it. */
@@ -71,7 +71,7 @@ function* noteOtherLoader(file: string): Walk {
   const isPxelinux = isOne(pxelinux.bios);
   if (!isPxelinux && !isOne(...Object.values(grub), shim.x64)) return;
   yield* note(
-    `this machine is given ${isPxelinux ? "PXELINUX" : "GRUB"}; from here on it is walked as an iPXE, which fetches the same files`,
+    `this machine's loader is ${isPxelinux ? "PXELINUX" : "GRUB"}; the simulation continues as iPXE, which downloads the same files`,
   );
 }
 
@@ -93,7 +93,8 @@ function* loadByHttp(machine: Machine, url: string): Walk {
   yield* noteOtherLoader(url);
   const head = yield* http({ method: "HEAD", url, headers: edk2Headers, want: "count" });
   checkReply(url, head);
-  if (head.lengthBytes === undefined) throw new BootFailure(`${url}: the head does not tell the length`);
+  if (head.lengthBytes === undefined)
+    throw new BootFailure(`${url}: the response has no Content-Length header`);
   if (!machine.files) return;
   const reply = yield* http({ method: "GET", url, headers: edk2Headers, want: "count" });
   checkReply(url, reply);

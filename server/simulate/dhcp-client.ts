@@ -31,7 +31,9 @@ export function* acquire(
     yield { kind: "address", ip: answer.yiaddr, bits };
     return { ip: answer.yiaddr, bits, server, ack: answer };
   }
-  throw new BootFailure(`${profile.name}: its address was refused ${nakLimit} times (NAK)`);
+  throw new BootFailure(
+    `${profile.name}: the DHCP server rejected the requested address ${nakLimit} times (NAK)`,
+  );
 }
 
 function* discover(
@@ -56,12 +58,12 @@ function* discover(
   const seconds = Math.round(profile.discoverWaitsMs.reduce((sum, waitMs) => sum + waitMs, 0) / 1000);
   throw foreign
     ? new BootFailure(
-        `${profile.name}: offered an address, but nothing to boot that this firmware takes`,
-        "provision why, and look at options 60, 66 and 67 of the offer",
+        `${profile.name}: the DHCP offer has an address but no boot file that this firmware accepts`,
+        "provision why, and check options 60, 66 and 67 of the offer",
       )
     : new BootFailure(
         `${profile.name}: no DHCP server offered an address within ${seconds} s`,
-        "is the head running, does it serve this network, and is there room in its pool?",
+        "check that the head is running, serves this network and has free addresses in its DHCP pool",
       );
 }
 
@@ -129,5 +131,5 @@ function typeOf(packet: DhcpPacket): MessageType | undefined {
 }
 
 function requireSilence(event: Event): void {
-  if (event.kind === "broken") throw new BootFailure(`DHCP cannot be sent: ${event.message}`);
+  if (event.kind === "broken") throw new BootFailure(`cannot send the DHCP message: ${event.message}`);
 }

@@ -37,8 +37,8 @@ export type Effect =
   | { kind: "http"; request: HttpRequest; waitMs: number }
   /** From now on the machine has this address. */
   | { kind: "address"; ip: Ipv4; bits: number }
-  /** `firmware`: its own habit. `told`: the head's script says so. */
-  | { kind: "pause"; ms: number; why: "firmware" | "told" }
+  /** `firmware`: a delay built into the firmware. `script`: a `sleep` in the boot script. */
+  | { kind: "pause"; ms: number; why: "firmware" | "script" }
   /** The exchanges that follow belong to this phase. */
   | { kind: "phase"; phase: WalkPhase }
   /** For people: what the machine makes of what it got. */
@@ -118,7 +118,7 @@ export function* note(text: string, title?: string): Walk {
   yield { kind: "note", text, ...(title === undefined ? {} : { title }) };
 }
 
-export function* pause(ms: number, why: "firmware" | "told"): Walk {
+export function* pause(ms: number, why: "firmware" | "script"): Walk {
   if (ms > 0) yield { kind: "pause", ms, why };
 }
 
@@ -127,5 +127,5 @@ export function* http(request: HttpRequest, waitMs = 60_000): Walk<HttpReply> {
   const event = yield { kind: "http", request, waitMs };
   if (event.kind === "http") return event;
   if (event.kind === "broken") throw new BootFailure(`${request.url}: ${event.message}`);
-  throw new BootFailure(`${request.url}: no answer within ${waitMs / 1000} s`);
+  throw new BootFailure(`${request.url}: no response within ${waitMs / 1000} s`);
 }

@@ -29,9 +29,10 @@ const maxLines = 10_000;
 export function parseScript(text: string): Script {
   const rows = text.split(/\r?\n/);
   if (rows[0]?.trimEnd() !== "#!ipxe") {
-    throw new BootFailure("what came is no iPXE script: it does not begin with `#!ipxe`");
+    throw new BootFailure("the response is not an iPXE script: it does not start with `#!ipxe`");
   }
-  if (rows.length > maxLines) throw new BootFailure(`a boot script of ${rows.length} lines`);
+  if (rows.length > maxLines)
+    throw new BootFailure(`the boot script has ${rows.length} lines; the limit is ${maxLines}`);
   const labels = new Map<string, number>();
   const lines: ScriptLine[] = [];
   for (const [index, row] of rows.entries()) {
@@ -47,7 +48,9 @@ export function parseScript(text: string): Script {
 function parseLine(text: string, line: number): ScriptLine {
   if (text.startsWith(":")) return { line, text, label: text.slice(1).trim(), commands: [] };
   if (text.includes("${")) {
-    throw new BootFailure(`line ${line} of the boot script uses a setting, which is not simulated: ${text}`);
+    throw new BootFailure(
+      `line ${line} of the boot script uses an iPXE variable, which is not simulated: ${text}`,
+    );
   }
   const commands: { when: Command["when"]; words: string[] }[] = [{ when: "first", words: [] }];
   for (const word of text.split(/\s+/)) {
@@ -65,10 +68,14 @@ function checkCommand(words: readonly string[], line: number, text: string): voi
     throw new BootFailure(`line ${line} of the boot script has a command that is not simulated: ${text}`);
   }
   if (rest.length < arity[0] || rest.length > arity[1]) {
-    throw new BootFailure(`line ${line} of the boot script: \`${name}\` cannot take that: ${text}`);
+    throw new BootFailure(
+      `line ${line} of the boot script: wrong number of arguments for \`${name}\`: ${text}`,
+    );
   }
   if (name === "sleep" && !/^\d{1,6}$/.test(rest[0] ?? "")) {
-    throw new BootFailure(`line ${line} of the boot script: how long to sleep? ${text}`);
+    throw new BootFailure(
+      `line ${line} of the boot script: \`sleep\` expects a whole number of seconds: ${text}`,
+    );
   }
 }
 
@@ -92,6 +99,6 @@ export function readFetch(words: readonly string[]): {
       throw new BootFailure(`\`${words[0]} ${word}\` is not simulated`);
   }
   const url = words[at];
-  if (url === undefined) throw new BootFailure(`\`${words.join(" ")}\` names nothing to fetch`);
+  if (url === undefined) throw new BootFailure(`\`${words.join(" ")}\` has no URL`);
   return { ...(name === undefined ? {} : { name }), replace, url, rest: words.slice(at + 1) };
 }

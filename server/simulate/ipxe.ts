@@ -115,9 +115,9 @@ class ScriptRun {
     if (this.#sleptMs + seconds * 1000 > this.#machine.patienceMs) throw this.#impatient();
     this.#sleptMs += seconds * 1000;
     if (seconds > 0) this.#idleSteps = this.#fetches = 0;
-    yield* note(`told to wait ${seconds} s: ${this.#echoes.join(" ")}`);
+    yield* note(`the boot script waits ${seconds} s: ${this.#echoes.join(" ")}`);
     this.#echoes = [];
-    yield* pause(seconds * 1000, "told");
+    yield* pause(seconds * 1000, "script");
     return "ok";
   }
 
@@ -159,7 +159,7 @@ class ScriptRun {
 
   #boot(): Step {
     const kernel = this.#kernel;
-    if (kernel === undefined) throw new BootFailure("the boot script boots without having loaded a kernel");
+    if (kernel === undefined) throw new BootFailure("the boot script runs `boot` before loading a kernel");
     const loaded = { kernel, commandLine: kernel.args, initrds: this.#initrds };
     return { kind: "boot", loaded };
   }
@@ -179,24 +179,22 @@ class ScriptRun {
   }
 
   #impatient(): BootFailure {
-    const slept = `it has waited for ${Math.round(this.#sleptMs / 1000)} s as the head's scripts say`;
+    const slept = `gave up after waiting ${Math.round(this.#sleptMs / 1000)} s in boot scripts; a real machine would keep retrying`;
     if (this.#lastFailure !== undefined) {
       return new BootFailure(`${this.#lastFailure.message} (${slept})`, this.#lastFailure.hint);
     }
-    return new BootFailure(`${this.#echoes.join(" ") || "told to wait"} (${slept}, and would go on)`);
+    return new BootFailure(`${this.#echoes.join(" ") || "the boot script keeps waiting"} (${slept})`);
   }
 }
 
 function roundInCircles(): BootFailure {
-  return new BootFailure("the boot script goes round in circles");
+  return new BootFailure("the boot script is stuck in an endless loop");
 }
 
 function labelled(script: Script, label: string, at: number): number {
   const target = script.labels.get(label);
   if (target !== undefined) return target;
-  throw new BootFailure(
-    `line ${script.lines[at]?.line ?? 0} of the boot script: there is no label :${label}`,
-  );
+  throw new BootFailure(`line ${script.lines[at]?.line ?? 0} of the boot script: label :${label} not found`);
 }
 
 function* fetchScript(url: string): Walk<string> {
@@ -220,6 +218,6 @@ export function checkReply(url: string, { status, body, bytes, lengthBytes }: Ht
     throw new BootFailure(`${url}: HTTP status ${status}${said === "" ? "" : `: ${said}`}`);
   }
   if (bytes > 0 && lengthBytes !== undefined && lengthBytes !== bytes) {
-    throw new BootFailure(`${url}: ${bytes} bytes came of ${lengthBytes}`);
+    throw new BootFailure(`${url}: expected ${lengthBytes} bytes, received ${bytes}`);
   }
 }

@@ -4,7 +4,7 @@ import type { Effect, Event, WalkPhase } from "./effects.ts";
 export class Ledger {
   phase: WalkPhase = "address";
   readonly phaseMs: Partial<Record<WalkPhase, number>> = {};
-  toldMs = 0;
+  scriptWaitMs = 0;
   bytes = 0;
   repeats = 0;
 
@@ -14,7 +14,7 @@ export class Ledger {
       this.phase = effect.phase;
       this.phaseMs[effect.phase] ??= 0;
     } else if (effect.kind === "pause") {
-      if (effect.why === "told") this.toldMs += tookMs;
+      if (effect.why === "script") this.scriptWaitMs += tookMs;
     } else {
       this.phaseMs[this.phase] = (this.phaseMs[this.phase] ?? 0) + tookMs;
     }

@@ -14,7 +14,7 @@ export function readArchive(bytes: Uint8Array): ArchiveFile[] {
   let at = 0;
   for (;;) {
     if (at + headerBytes > text.length || text.toString("latin1", at, at + 6) !== "070701") {
-      throw new BootFailure(`the overlay is no initrd: no entry at byte ${at}`);
+      throw new BootFailure(`the overlay is not a valid cpio archive: no entry header at byte ${at}`);
     }
     const field = (index: number): number =>
       Number.parseInt(text.toString("latin1", at + 6 + index * 8, at + 14 + index * 8), 16);
@@ -22,7 +22,7 @@ export function readArchive(bytes: Uint8Array): ArchiveFile[] {
     const nameAt = at + headerBytes;
     const contentAt = padded(nameAt + nameBytes);
     if (!Number.isInteger(mode + size + nameBytes) || contentAt + size > text.length) {
-      throw new BootFailure(`the overlay is cut off in the entry at byte ${at}`);
+      throw new BootFailure(`the overlay is truncated in the entry at byte ${at}`);
     }
     const path = text.toString("utf8", nameAt, nameAt + nameBytes - 1);
     if (path === "TRAILER!!!") return files;

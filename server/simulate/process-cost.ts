@@ -20,7 +20,7 @@ export function readProcessUse(pid: number): ProcessUse {
   };
 }
 
-/** From now on the peak is counted anew. */
+/** Resets the peak resident memory of a process. */
 export function resetPeak(pid: number): void {
   writeFileSync(`/proc/${pid}/clear_refs`, "5");
 }

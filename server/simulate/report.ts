@@ -60,12 +60,12 @@ export type ReportInput = {
   notes: readonly string[];
 };
 
-/** Sums a simulation up. */
+/** Summarizes the outcomes of a simulation. */
 export function reportOf(input: ReportInput): SimulationReport {
   const { outcomes, durationMs, seed, walkerCpuMs, notes, head } = input;
   const up = outcomes.filter(({ failure }) => failure === undefined);
   const bytes = outcomes.reduce((sum, outcome) => sum + outcome.bytes, 0);
-  const told = outcomes.filter(({ toldMs }) => toldMs > 0);
+  const delayed = outcomes.filter(({ scriptWaitMs }) => scriptWaitMs > 0);
   const seconds = Math.max(durationMs, 1) / 1000;
   return {
     machines: outcomes.length,
@@ -80,7 +80,7 @@ export function reportOf(input: ReportInput): SimulationReport {
     bytes,
     bytesPerSecond: bytes / seconds,
     repeats: outcomes.reduce((sum, outcome) => sum + outcome.repeats, 0),
-    told: { machines: told.length, ...distributionOf(told.map(({ toldMs }) => toldMs)) },
+    told: { machines: delayed.length, ...distributionOf(delayed.map(({ scriptWaitMs }) => scriptWaitMs)) },
     phases: walkPhases.flatMap((phase) => {
       const times = outcomes.flatMap(({ phaseMs }) => phaseMs[phase] ?? []);
       return times.length === 0 ? [] : [{ phase, count: times.length, ...distributionOf(times) }];
@@ -99,7 +99,9 @@ const busyShare = 0.8;
 function saturation(walkerCpuMs: number, durationMs: number): string[] {
   if (durationMs < 1000 || walkerCpuMs < busyShare * durationMs) return [];
   const share = Math.round((100 * walkerCpuMs) / durationMs);
-  return [`the process that plays the machines was at ${share} % of a processor: the times are its own, too`];
+  return [
+    `the simulator used ${share} % of a CPU, so the times include its own delays as well as the head's`,
+  ];
 }
 
 function headCost(head: NonNullable<ReportInput["head"]>, up: readonly WalkOutcome[]): HeadCost {

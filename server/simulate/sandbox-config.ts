@@ -1,12 +1,12 @@
 import { parseDocument } from "yaml";
 import { renderConfigFile } from "../config/template.ts";
 
-/** Where a twin has what is its own. */
+/** Paths that the sandbox head does not share with the real head. */
 export type SandboxPaths = { stateDirectory: string; socket: string };
 
 /** The network of machines that are made up: room for 60,000, and not the rack's. */
 export const inventedNetwork = {
-  interface: "twin0",
+  interface: "sim0",
   address: "10.77.0.1",
   subnet: "10.77.0.0/16",
   pool: "10.77.0.100-10.77.0.250",
@@ -16,7 +16,7 @@ export const inventedNetwork = {
 export const inventedFirst = { ip: "10.77.1.1+", mac: "52:54:00:77:00:00+" } as const;
 export const inventedLimit = 60_000;
 
-/** The head's own configuration with nothing changed but what must be: the twin's places, no NFS server, and no agent. */
+/** Returns the head's configuration adapted for the sandbox: separate paths, no NFS server and no agent. */
 export function sandboxConfig(text: string, places: SandboxPaths): string {
   const document = parseDocument(text);
   for (const [key, value] of Object.entries(places)) document.set(key, value);

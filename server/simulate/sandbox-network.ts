@@ -1,6 +1,6 @@
 import { formatSubnet, type Subnet, ipv4FromNumber, ipv4ToNumber } from "../lib/ipv4.ts";
 
-/** Where the two ends of a twin's only cable are. */
+/** The two ends of the veth pair between the sandbox head and the simulated machines. */
 export type SandboxNetwork = {
   /** Network namespaces. */
   head: string;

@@ -23,8 +23,8 @@ import { inventedConfig, type SandboxPaths, sandboxConfig } from "./sandbox-conf
 import { networkCommands } from "./sandbox-network.ts";
 
 /**
- * A second head, in network namespaces of its own, that machines can be walked against without a trace on the first: the
- * same program and configuration, its own database.
+ * A second head in separate network namespaces, with the same program and configuration as the real head but its own
+ * database.
  */
 export type Sandbox = {
   config: Config;
@@ -64,7 +64,7 @@ function placeOf(config: Config | undefined): string {
   return path.dirname(config?.stateDirectory ?? "/var/lib/provision");
 }
 
-/** Makes the twin and waits until it serves. Whatever comes of it, removeSandbox takes all of it away. */
+/** Starts the sandbox head and waits until it is ready. Call removeSandbox afterwards, even if this fails. */
 export async function createSandbox(options: SandboxOptions): Promise<Sandbox> {
   const { config, signal } = options;
   await removeRemains(config);
@@ -82,7 +82,7 @@ export async function createSandbox(options: SandboxOptions): Promise<Sandbox> {
     await run(argv);
   }
   const place = {
-    name: "the twin of the head",
+    name: "the sandbox head",
     namespace: paths.head,
     config: configFile,
     log: path.join(paths.directory, "head.log"),
@@ -92,12 +92,12 @@ export async function createSandbox(options: SandboxOptions): Promise<Sandbox> {
   return { config: own, socket, process: head, machines: paths.machines, notes };
 }
 
-/** @throws AppError with the end of its log when the twin's head has ended */
-export function checkAlive(twin: Sandbox): void {
-  if (isRunning(twin.process)) return;
+/** @throws AppError with the last log lines if the sandbox head has exited */
+export function checkAlive(sandbox: Sandbox): void {
+  if (isRunning(sandbox.process)) return;
   throw headFailure(
-    { log: path.join(path.dirname(twin.config.file), "head.log") },
-    "the twin of the head ended",
+    { log: path.join(path.dirname(sandbox.config.file), "head.log") },
+    "the sandbox head exited unexpectedly",
   );
 }
 
@@ -113,14 +113,18 @@ async function prepareStore(
   };
   if (store.kind === "snapshot") {
     if (config === undefined) {
-      throw new AppError("not-found", "this machine has no head whose nodes could be simulated", {
-        hint: "provision init, or machines that are made up: provision simulate --nodes 100",
-      });
+      throw new AppError(
+        "not-found",
+        "cannot simulate nodes from the inventory: no head is configured on this machine",
+        {
+          hint: "provision init, or simulate generated nodes: provision simulate --nodes 100",
+        },
+      );
     }
     if (config.dhcp.mode === "proxy") {
       throw new AppError(
         "invalid",
-        "this head runs beside another DHCP server: its twin would be alone, and no machine would get an address",
+        "cannot simulate a head in proxyDHCP mode: the sandbox has no other DHCP server to assign addresses",
         { hint: "from a machine on the nodes' network: provision simulate --interface eth1 MAC" },
       );
     }
@@ -144,16 +148,15 @@ function inventedStore(
   let imageStore = config?.imageStore ?? "/var/lib/provision/images";
   if (store.fileBytes !== undefined || store.findImage(imageStore)(image) === undefined) {
     const bytes = store.fileBytes ?? defaultFileBytes;
-    if (store.fileBytes === undefined)
-      notes.push(`there is no image ${image}: files of zeros stand in for it`);
-    notes.push(`kernel and initrd are made up, ${bytes} bytes together`);
+    if (store.fileBytes === undefined) notes.push(`image ${image} not found; using dummy files instead`);
+    notes.push(`the kernel and initrd are dummy files of ${bytes} bytes in total`);
     imageStore = path.join(directory, "images");
     image = imageNameOf(image);
     writeSyntheticImage(imageStore, image, bytes);
   }
   let loaderDirectory = config?.loaderDirectory ?? "/usr/lib/ipxe";
   if (!["undionly.kpxe", "snponly.efi"].every((name) => existsSync(path.join(loaderDirectory, name)))) {
-    notes.push(`boot loaders are missing in ${loaderDirectory}: files of zeros stand in for them`);
+    notes.push(`boot loaders not found in ${loaderDirectory}; using dummy files instead`);
     loaderDirectory = path.join(directory, "loaders");
     writeSyntheticLoaders(loaderDirectory);
   }
@@ -170,7 +173,7 @@ function inventedStore(
   };
 }
 
-/** Ends and removes all that a twin of this process consists of, from whatever there is of it. */
+/** Stops and removes this process's sandbox, including a partly created one. */
 export async function removeSandbox(config: Config | undefined): Promise<void> {
   await remove(pathsOf(process.pid, config));
 }

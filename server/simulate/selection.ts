@@ -20,7 +20,7 @@ export function selectNodes(
 ): Selection {
   const without = nodes.filter(({ macs }) => macs.length === 0).map(({ name }) => name);
   if (without.length > 0) {
-    throw new AppError("invalid", `no machine could boot as ${foldNames(without)}: no MAC address is known`, {
+    throw new AppError("invalid", `cannot simulate ${foldNames(without)}: no MAC address in the inventory`, {
       hint: `provision set-node ${without[0]} --mac …`,
     });
   }
@@ -31,13 +31,13 @@ export function selectNodes(
   });
   const far = foldNames(nodes.filter((node) => !near.includes(node)).map(({ name }) => name));
   if (near.length === 0) {
-    throw new AppError("invalid", `${far} is behind a relay agent, which is not simulated`, {
+    throw new AppError("invalid", `cannot simulate ${far}: nodes behind a DHCP relay are not supported`, {
       hint: "from a machine on that network: provision simulate --interface eth1 MAC",
     });
   }
   return {
     machines: near.map(({ name, macs }, index) => machineOf(name, macs[0] ?? "", firmware, index)),
-    notes: far === "" ? [] : [`${far} left out: behind a relay agent, which is not simulated`],
+    notes: far === "" ? [] : [`skipped ${far}: nodes behind a DHCP relay are not simulated`],
   };
 }
 

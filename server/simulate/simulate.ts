@@ -25,12 +25,12 @@ export type SimulateOptions = {
     | { kind: "ports"; macs: readonly string[] };
   /** One for each machine in turn, over and over. */
   firmware: readonly WalkFirmware[];
-  /** Walk against the head that is reached by this interface, and not against a twin. */
+  /** Boot from the real head on this interface's network instead of a sandbox head. */
   device?: string;
   walk: Omit<WalkSpec, "device" | "machines" | "ports">;
 };
 
-/** What of a head's API a simulation needs. */
+/** The calls to the head's API that a simulation needs. */
 export type SimulatedHead = {
   status: () => Promise<StatusResponse>;
   nodes: (range?: string) => Promise<{ nodes: readonly NodeResponse[] }>;
@@ -48,19 +48,21 @@ export type SimulateContext = {
   /** A copy of the head's database; this process takes it away. */
   snapshot: () => Promise<string>;
   findImage: (store: string) => ImageCatalog["find"];
-  /** Told of everything that the machines' process says. */
+  /** Called with each line of output from the simulator process. */
   heard: (line: WalkLine, machines: number) => void;
-  /** Told of each stage. */
+  /** Called with a message at each stage. */
   say: (line: string) => void;
 };
 
-/** `why`: what the twin makes of the one machine that did not come up. */
+/** `why` is the sandbox head's diagnosis when a single machine was simulated and did not come up. */
 export type Simulation = { report: SimulationReport; why?: WhyResponse };
 
-/** Walks machines through their boots and sums up. Nothing of a twin is left, however it ends. */
+/** Simulates the boots and returns a report. Always removes the sandbox. */
 export async function simulate(options: SimulateOptions, context: SimulateContext): Promise<Simulation> {
   if (process.getuid?.() !== 0) {
-    throw new AppError("forbidden", "only root may make network namespaces and addresses", { hint: "sudo" });
+    throw new AppError("forbidden", "simulate requires root to create network namespaces and addresses", {
+      hint: "sudo",
+    });
   }
   if (options.device !== undefined) return simulateLive(options.device, options, context);
   try {
@@ -80,21 +82,20 @@ async function simulateLive(
   context: SimulateContext,
 ): Promise<Simulation> {
   const { machines } = options;
-  if (machines.kind !== "ports") throw new AppError("internal", "a live head's nodes are not known here");
+  if (machines.kind !== "ports")
+    throw new AppError("internal", "simulating against a real head requires MAC addresses");
   const { machines: walked } = selectPorts(machines.macs, options.firmware);
   const spec = { ...options.walk, device, machines: walked, ports: { dhcp: 67, tftp: 69 } };
   const { outcomes, durationMs, cpuMs } = await runWalker([], spec, context);
-  const notes = [
-    "the head is a real one: these boots are in its timeline, its leases and its discovered machines",
-  ];
+  const notes = ["a real head was used: these boots appear in its events, leases and discovered machines"];
   return { report: reportOf({ outcomes, seed: spec.seed, durationMs, walkerCpuMs: cpuMs, notes }) };
 }
 
 async function simulateInSandbox(options: SimulateOptions, context: SimulateContext): Promise<Simulation> {
   const { machines } = options;
   const { config, signal, connectHead, findImage } = context;
-  context.say("making a twin of the head");
-  const twin = await createSandbox({
+  context.say("starting a sandbox head");
+  const sandbox = await createSandbox({
     signal,
     config,
     store:
@@ -107,28 +108,28 @@ async function simulateInSandbox(options: SimulateOptions, context: SimulateCont
         : { kind: "snapshot", take: context.snapshot },
     status: (socket) => connectHead(socket).status(),
   });
-  const head = connectHead(twin.socket);
-  const { machines: walked, notes: selected } = await select(options, head, twin.config.networks);
+  const head = connectHead(sandbox.socket);
+  const { machines: walked, notes: selected } = await select(options, head, sandbox.config.networks);
   const names = walked.filter(({ name }) => parseMac(name) === undefined).map(({ name }) => name);
   await makePrograms(head, names);
   signal.throwIfAborted();
-  const { dhcp, tftp } = twin.config.ports;
+  const { dhcp, tftp } = sandbox.config.ports;
   const spec: WalkSpec = { ...options.walk, device: machinesDevice, machines: walked, ports: { dhcp, tftp } };
   context.say(
-    `a twin of the head serves; ${walked.length === 1 ? "one machine is" : `${walked.length} machines are`} switched on`,
+    `the sandbox head is running; powering on ${walked.length} ${walked.length === 1 ? "machine" : "machines"}`,
   );
-  resetPeak(twin.process.pid);
-  const before = readProcessUse(twin.process.pid);
-  const { outcomes, durationMs, cpuMs } = await runWalker(inNamespace(twin.machines, []), spec, context);
-  checkAlive(twin);
-  const after = readProcessUse(twin.process.pid);
+  resetPeak(sandbox.process.pid);
+  const before = readProcessUse(sandbox.process.pid);
+  const { outcomes, durationMs, cpuMs } = await runWalker(inNamespace(sandbox.machines, []), spec, context);
+  checkAlive(sandbox);
+  const after = readProcessUse(sandbox.process.pid);
   const cost: NonNullable<ReportInput["head"]> = {
     cpuMs: after.cpuMs - before.cpuMs,
     residentBeforeBytes: before.residentBytes,
     residentPeakBytes: after.residentPeakBytes,
     onRecord: await onRecord(head, names, spec.files),
   };
-  const notes = [...twin.notes, ...selected, ...notesOf(spec)];
+  const notes = [...sandbox.notes, ...selected, ...notesOf(spec)];
   const report = reportOf({ outcomes, seed: spec.seed, durationMs, walkerCpuMs: cpuMs, head: cost, notes });
   const [only] = walked;
   if (report.failed !== 1 || only === undefined || walked.length !== 1) return { report };
@@ -145,9 +146,11 @@ async function makePrograms(head: SimulatedHead, [node]: readonly string[]): Pro
 
 function notesOf(spec: WalkSpec): string[] {
   return [
-    "roots are not mounted: NFS is not simulated",
-    ...(spec.files ? [] : ["loaders, kernels and initrds were asked about, not fetched"]),
-    ...(spec.pace === 1 ? [] : [`the firmware's own pauses were multiplied by ${spec.pace}`]),
+    "NFS is not simulated, so no root file system was mounted",
+    ...(spec.files
+      ? []
+      : ["loaders, kernels and initrds were not downloaded; only their sizes were requested"]),
+    ...(spec.pace === 1 ? [] : [`firmware delays were multiplied by ${spec.pace}`]),
   ];
 }
 
@@ -164,7 +167,7 @@ async function select(
 
 async function inventNodes(head: SimulatedHead, count: number): Promise<void> {
   if (count > inventedLimit)
-    throw new AppError("invalid", `at most ${inventedLimit} machines can be made up`);
+    throw new AppError("invalid", `cannot generate more than ${inventedLimit} nodes`);
   const last = String(count);
   const range = `n[${"1".padStart(last.length, "0")}-${last}]`;
   await head.addNodes({ range, macs: [inventedFirst.mac], ip: inventedFirst.ip });
@@ -235,6 +238,6 @@ async function runWalker(
   if (ended) return walked;
   throw new AppError(
     "internal",
-    `the machines' process ended before they did: ${result.stderr || result.shortMessage}`,
+    `the simulator process exited before all boots finished: ${result.stderr || result.shortMessage}`,
   );
 }

@@ -1,6 +1,6 @@
 import type { WalkFirmware, WalkPhase } from "./effects.ts";
 
-/** What the process that plays the machines is told: one line of JSON on its standard input, whose end ends it. */
+/** Input of the simulator process: one line of JSON on standard input. The process exits when the input is closed. */
 export type WalkSpec = {
   /** The interface by which the machines are plugged in. */
   device: string;
@@ -34,7 +34,7 @@ export type WalkOutcome = {
   /** In each phase, without the firmware's own pauses and what the head's scripts made it sleep. */
   phaseMs: Readonly<Partial<Record<WalkPhase, number>>>;
   /** Slept because a script said so. */
-  toldMs: number;
+  scriptWaitMs: number;
   /** Power on to the end, everything included. */
   totalMs: number;
   /** Of files, scripts and answers. */

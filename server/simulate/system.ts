@@ -6,13 +6,13 @@ import { BootFailure, http, type Machine, note, phase, type Walk, type WalkPhase
 import type { Loaded } from "./ipxe.ts";
 import { type ArchiveFile, readArchive } from "./overlay-archive.ts";
 
-/** What the node's own files tell it about the head (templates/node/boot.env.hbs). */
+/** The head's URL and the boot token, from the node overlay (templates/node/boot.env.hbs). */
 export type BootEnvironment = { url: string; token: string };
 
 /** The initrd's and the agent's part: an address, three phases, and the exchange of the token for a credential. */
 export function* runSystem(machine: Machine, loaded: Loaded): Walk {
   const files = overlayFilesOf(loaded);
-  yield* note(listing(files), "the node's own files");
+  yield* note(listing(files), "files in the node overlay");
   const { url, token } = bootEnvironment(files);
   yield* note(`${loaded.commandLine}\n`, "kernel command line");
   yield* phase("system address");
@@ -22,7 +22,7 @@ export function* runSystem(machine: Machine, loaded: Loaded): Walk {
     message: "network up",
     uptimeSeconds: 8,
   });
-  yield* note("the root would be mounted by NFS here, which is not simulated");
+  yield* note("a real node would now mount its root file system; NFS is not simulated");
   yield* report(`${url}/phase`, token, "root", { phase: "root", message: "root mounted", uptimeSeconds: 12 });
   const digest = createHash("sha256").update(machine.credential).digest("hex");
   yield* report(`${url}/credential`, token, "credential", { credentialDigest: digest });
@@ -34,7 +34,7 @@ function overlayFilesOf(loaded: Loaded): ArchiveFile[] {
   const overlay = loaded.initrds.find(({ content }) => content.length > 0);
   if (overlay !== undefined) return readArchive(overlay.content);
   throw new BootFailure(
-    "the boot script loads no overlay: the node would know neither its name nor its token",
+    "the boot script loads no overlay: the node would have no host name and no boot token",
   );
 }
 

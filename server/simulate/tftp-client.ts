@@ -50,9 +50,9 @@ export class TftpRefusal extends BootFailure {
 
   constructor(path: string, code: number, message: string) {
     super(
-      `TFTP: the head refuses ${path}: ${message} (error ${code})`,
+      `TFTP: the head rejected the request for ${path}: ${message} (error ${code})`,
       code === errorCodes.fileNotFound
-        ? "is the boot loader in the head's loader directory? (apt-get install ipxe)"
+        ? "check that the boot loader is in the head's loaderDirectory (apt-get install ipxe)"
         : undefined,
     );
     this.code = code;
@@ -158,13 +158,13 @@ function* listen(profile: TftpProfile, server: Ipv4, path: string, packet: TftpP
 function silence(profile: TftpProfile, server: Ipv4, path: string): BootFailure {
   const seconds = (profile.timeoutMs * profile.tries) / 1000;
   return new BootFailure(
-    `TFTP: ${server} is silent about ${path} for ${seconds} s`,
-    "is port 69/udp of the head open to this network?",
+    `TFTP: no response from ${server} for ${path} within ${seconds} s`,
+    "check that UDP port 69 of the head is reachable from this network",
   );
 }
 
 function requireSilence(event: Event, path: string): void {
-  if (event.kind === "broken") throw new BootFailure(`TFTP of ${path}: ${event.message}`);
+  if (event.kind === "broken") throw new BootFailure(`TFTP transfer of ${path} failed: ${event.message}`);
 }
 
 function valueOf(options: readonly TftpOption[], name: string): number | undefined {

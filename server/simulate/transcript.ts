@@ -21,9 +21,9 @@ export function entryOfEffect(effect: Effect): TranscriptEntry | undefined {
       return { mark: ">", title: `HTTP ${method} ${url}`, ...(body === undefined ? {} : { text: body }) };
     }
     case "address":
-      return { mark: "-", title: `has the address ${effect.ip}/${effect.bits}` };
+      return { mark: "-", title: `configured address ${effect.ip}/${effect.bits}` };
     case "pause": {
-      const who = effect.why === "firmware" ? "the firmware waits" : "sleeps, as told,";
+      const who = effect.why === "firmware" ? "the firmware waits" : "iPXE sleeps";
       return { mark: "-", title: `${who} ${effect.ms / 1000} s` };
     }
     case "phase":
@@ -57,7 +57,7 @@ export function entryOfEvent(effect: Effect, event: Event, tookMs: number): Tran
       };
     }
     case "timeout":
-      return { mark: "-", title: `nothing came within ${(tookMs / 1000).toFixed(1)} s` };
+      return { mark: "-", title: `no response within ${(tookMs / 1000).toFixed(1)} s` };
     case "broken":
       return { mark: "-", title: event.message };
     case "done":
@@ -73,7 +73,7 @@ function typeName(packet: DhcpPacket): string {
   }
 }
 
-/** Data and acknowledgements are hundreds: their sum is told at the end of a transfer. */
+/** Data and acknowledgements are hundreds: their total is shown at the end of a transfer. */
 function tftpWords(packet: TftpPacket): string | undefined {
   const options = (list: readonly { name: string; value: string }[]): string =>
     list.map(({ name, value }) => ` ${name}=${value}`).join("");

@@ -8,9 +8,9 @@ export type WalkDeps = {
   perform: (effect: Effect) => Event | Promise<Event>;
   /** Milliseconds, from anywhere. */
   nowMs: () => number;
-  /** Told of each phase as it begins. */
+  /** Called at the start of each phase. */
   reached?: (phase: WalkPhase) => void;
-  /** Told of every packet; absent: no text is made of them. */
+  /** Called for every packet. If absent, packets are not formatted. */
   entry?: (entry: TranscriptEntry, phase: WalkPhase) => void;
 };
 
@@ -34,7 +34,7 @@ export async function walk(name: string, machine: Machine, deps: WalkDeps): Prom
           },
         }),
     phaseMs: ledger.phaseMs,
-    toldMs: ledger.toldMs,
+    scriptWaitMs: ledger.scriptWaitMs,
     totalMs: nowMs() - startedMs,
     bytes: ledger.bytes,
     repeats: ledger.repeats,

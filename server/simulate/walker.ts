@@ -13,7 +13,7 @@ import { DhcpWire, MachineWire } from "./wires.ts";
  * on standard input; when that ends, so does it, and takes its addresses away again.
  */
 
-/** How often the progress is told. */
+/** How often the progress is reported. */
 const progressMs = 250;
 
 function say(line: WalkLine): void {
@@ -124,7 +124,7 @@ async function play(spec: WalkSpec, addresses: Addresses): Promise<void> {
 }
 
 async function main(): Promise<void> {
-  // Ctrl-C is for whoever started this process, who then closes its input.
+  // The parent process handles Ctrl-C and then closes this process's input.
   for (const signal of ["SIGINT", "SIGHUP"] as const) process.on(signal, () => undefined);
   const input = createInterface({ input: process.stdin });
   let addresses: Addresses | undefined;

@@ -36,7 +36,7 @@ export class DhcpWire {
     });
   }
 
-  /** The next message for this key; whoever waited for it before waits no more. */
+  /** The next message for this key; replaces any earlier listener. */
   listen(key: string, take: (event: Event) => void): void {
     this.#waiting.set(key, take);
   }
@@ -151,7 +151,7 @@ export class MachineWire {
       this.#tftp = new TftpPort(remote, this.#address ?? "0.0.0.0", packet);
     }
     const port = this.#tftp;
-    if (port === undefined) return { kind: "broken", message: "no transfer is under way" };
+    if (port === undefined) return { kind: "broken", message: "no transfer is in progress" };
     return port.exchange(packet === undefined ? undefined : encodeTftp(packet), effect.to, waitMs);
   }
 

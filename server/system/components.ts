@@ -2,14 +2,14 @@ import { AppError, messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import type { PartStatus } from "../model/responses.ts";
 
-/** `stop` also ends what a start that failed has left open. */
+/** `stop` also releases whatever a failed `start` left open. */
 export type Lifecycle = { start: () => Promise<void>; stop: () => Promise<void> };
 
 const unseen = ["api", "tracker", "loaders"] as const;
 
 type Unseen = (typeof unseen)[number];
 
-/** A long-lived part of the head. */
+/** A long-running component of the head. */
 export type Part = Lifecycle & {
   name: PartStatus["name"] | Unseen;
   /** In place of `stop` when a later part could not start: what a head before had running for nodes goes on. */
@@ -18,7 +18,7 @@ export type Part = Lifecycle & {
   status?: () => Pick<PartStatus, "detail"> & Partial<Pick<PartStatus, "counters" | "state">>;
 };
 
-/** Started in order, stopped in reverse. */
+/** Starts components in order and stops them in reverse order. */
 export class Components {
   readonly #parts: readonly Part[];
   readonly #log: Log;
@@ -29,7 +29,7 @@ export class Components {
     this.#log = log;
   }
 
-  /** All of them, or none. @throws what the one that failed said, with its name before. */
+  /** Starts all components, or none. @throws the error of the component that failed, prefixed with its name */
   async start(core: { close: () => Promise<void> }): Promise<void> {
     const started: Part[] = [];
     for (const part of this.#parts) {
@@ -50,7 +50,7 @@ export class Components {
     await this.#stop(this.#parts);
   }
 
-  /** The last that was started first: what machines meet before anything else. */
+  /** Returns the status of each visible component in reverse start order, which lists the boot protocols first. */
   statuses(): PartStatus[] {
     return this.#parts.toReversed().flatMap(({ name, status }) => {
       if (status === undefined || isUnseen(name)) return [];
@@ -64,7 +64,7 @@ export class Components {
       try {
         await end(part);
       } catch (error) {
-        this.#log.error({ part: part.name, error: messageOf(error) }, "could not be stopped in order");
+        this.#log.error({ part: part.name, error: messageOf(error) }, "component did not shut down cleanly");
       }
       this.#states.set(part.name, "stopped");
     }
@@ -83,7 +83,7 @@ function named(name: string, error: AppError): AppError {
   });
 }
 
-/** `{ dropped: { truncated: 2 } }` as `{ "dropped.truncated": 2 }`. */
+/** Flattens `{ dropped: { truncated: 2 } }` to `{ "dropped.truncated": 2 }`. */
 export function flatCounters(
   counters: Readonly<Record<string, number | Readonly<Record<string, number>>>>,
 ): PartStatus["counters"] {
@@ -95,7 +95,7 @@ export function flatCounters(
   return Object.fromEntries(flat) as PartStatus["counters"];
 }
 
-/** The same counters of several, added up. */
+/** Adds up counters of the same name. */
 export function sumCounters(each: readonly PartStatus["counters"][]): PartStatus["counters"] {
   const sum: Record<string, number> = {};
   for (const counters of each) {

@@ -5,7 +5,7 @@ import { provisionCommand } from "../paths.ts";
 import { inNamespace } from "./namespace.ts";
 import { isRunning, lastLines, type ProcessIdentity, startDetached } from "./processes.ts";
 
-/** A head that a command starts for itself, in a network namespace. */
+/** Location of a head that a command starts in a network namespace. */
 export type HeadPlace = {
   /** As messages call it: `the lab's head`. */
   name: string;
@@ -19,13 +19,16 @@ export type HeadPlace = {
 /** A head takes some seconds on a slow machine; its NFS server a few more. */
 const startTimeoutMs = 60_000;
 
-/** Starts `provision serve`. It outlives this process. */
+/** Starts `provision serve` as a detached process. */
 export function startHead({ namespace, config, log }: HeadPlace): Promise<ProcessIdentity> {
   const argv = [provisionCommand, "serve", "--config", config];
   return startDetached(inNamespace(namespace, argv), log);
 }
 
-/** Waits until the head and all of its parts serve. @throws AppError with the end of its log when it does not come */
+/**
+ * Waits until all components of the head are running.
+ * @throws AppError with the last log lines if it exits or times out
+ */
 export async function waitForHead(
   place: Pick<HeadPlace, "name" | "log">,
   head: ProcessIdentity,
@@ -36,9 +39,9 @@ export async function waitForHead(
   let last: unknown;
   for (;;) {
     signal.throwIfAborted();
-    if (!isRunning(head)) throw headFailure(place, `${place.name} ended`);
+    if (!isRunning(head)) throw headFailure(place, `${place.name} exited during startup`);
     if (performance.now() > deadline) {
-      throw headFailure(place, `${place.name} does not serve after ${startTimeoutMs / 1000} s`, last);
+      throw headFailure(place, `${place.name} is not ready after ${startTimeoutMs / 1000} s`, last);
     }
     try {
       const { parts } = await status();
@@ -50,11 +53,11 @@ export async function waitForHead(
   }
 }
 
-/** What to say of a head that ended or does not serve: with the end of its log. */
+/** Creates the error for a head that exited or is not ready, including its last log lines. */
 export function headFailure(place: Pick<HeadPlace, "log">, message: string, cause?: unknown): AppError {
   const log = lastLines(place.log, 8);
   return new AppError("unavailable", message, {
-    faults: log === "" ? [] : [{ path: [place.log], message: `the end of its log:\n${log}` }],
+    faults: log === "" ? [] : [{ path: [place.log], message: `last log lines:\n${log}` }],
     cause,
   });
 }

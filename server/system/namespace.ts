@@ -1,7 +1,7 @@
 import { readdirSync } from "node:fs";
 import { identify, type ProcessIdentity, run } from "./processes.ts";
 
-/** A command line that runs inside the namespace. */
+/** Returns a command line that runs `argv` in the network namespace. */
 export function inNamespace(namespace: string, argv: readonly string[]): string[] {
   return ["ip", "netns", "exec", namespace, ...argv];
 }
@@ -14,13 +14,13 @@ export function namespaceExists(namespace: string): boolean {
   }
 }
 
-/** Every process in the namespace: only what its maker started can be there. */
+/** Returns every process in the network namespace. */
 export async function processesIn(namespace: string): Promise<ProcessIdentity[]> {
   const pids = (await run(["ip", "netns", "pids", namespace])).split("\n").map(Number);
   return pids.flatMap((pid) => (pid > 0 ? (identify(pid) ?? []) : []));
 }
 
-/** Its devices go with it. */
+/** Deletes the network namespace and its interfaces. */
 export async function removeNamespace(namespace: string): Promise<void> {
   await run(["ip", "netns", "delete", namespace]);
 }

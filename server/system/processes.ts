@@ -5,14 +5,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
 import { AppError, messageOf } from "../lib/errors.ts";
 
-/** A process that is never mistaken for another: numbers are used again, a number with its start is not. */
+/** Identifies a process by PID and start time, because PIDs are reused. */
 export type ProcessIdentity = {
   pid: number;
   /** Field 22 of /proc/PID/stat: clock ticks since the machine started. */
   startTicks: number;
 };
 
-/** What /proc/PID/stat says; the command's name may hold blanks and brackets (proc(5)). */
+/** Parses /proc/PID/stat. The command name may contain spaces and parentheses (proc(5)). */
 export function parseProcessStat(text: string): { state: string; startTicks: number } | undefined {
   const fields = text.slice(text.lastIndexOf(")") + 2).split(" ");
   const state = fields[0];
@@ -20,7 +20,7 @@ export function parseProcessStat(text: string): { state: string; startTicks: num
   return state === undefined || !Number.isInteger(startTicks) ? undefined : { state, startTicks };
 }
 
-/** Undefined when there is no such process, or only what is left of one. */
+/** Returns the identity of a process, or undefined if it does not exist or is a zombie. */
 export function identify(pid: number): ProcessIdentity | undefined {
   try {
     const stat = parseProcessStat(readFileSync(`/proc/${pid}/stat`, "utf8"));
@@ -36,7 +36,7 @@ export function isRunning(process: ProcessIdentity | undefined): boolean {
   return process !== undefined && identify(process.pid)?.startTicks === process.startTicks;
 }
 
-/** Sends a signal to that process and to no other. False when it has ended. */
+/** Sends a signal unless the PID has been reused. Returns false if the process has exited. */
 export function signalProcess(target: ProcessIdentity, signal: NodeJS.Signals): boolean {
   if (!isRunning(target)) return false;
   try {
@@ -46,7 +46,7 @@ export function signalProcess(target: ProcessIdentity, signal: NodeJS.Signals): 
   }
 }
 
-/** Waits until all have ended, at most so long. @returns those that have not */
+/** Waits up to `timeoutMs` for the processes to exit. @returns those that are still running */
 export async function waitForEnd(
   processes: readonly ProcessIdentity[],
   timeoutMs: number,
@@ -60,7 +60,7 @@ export async function waitForEnd(
   return left;
 }
 
-/** Ends processes in order where they can, and in any case. */
+/** Sends SIGTERM, then SIGKILL to the processes that are still running after `patienceMs`. */
 export async function endProcesses(processes: readonly ProcessIdentity[], patienceMs: number): Promise<void> {
   for (const target of processes) signalProcess(target, "SIGTERM");
   const stubborn = await waitForEnd(processes, patienceMs);
@@ -69,8 +69,8 @@ export async function endProcesses(processes: readonly ProcessIdentity[], patien
 }
 
 /**
- * Starts a program that outlives us: in a session of its own, nothing to read, output appended to a file.
- * @throws AppError("environment") when it cannot be started
+ * Starts a program in a new session, without standard input, and appends its output to `logFile`.
+ * @throws AppError("environment") if it cannot be started
  */
 export async function startDetached(argv: readonly string[], logFile: string): Promise<ProcessIdentity> {
   const [file = "", ...args] = argv;
@@ -94,7 +94,7 @@ export async function startDetached(argv: readonly string[], logFile: string): P
   throw new AppError("environment", `${file} did not start: ${result.shortMessage ?? lastLines(logFile, 5)}`);
 }
 
-/** Runs a program to its end; 30 s at most. @throws AppError("environment") with what it said */
+/** Runs a program for at most 30 s and returns its output. @throws AppError("environment") with its standard error */
 export async function run(argv: readonly string[]): Promise<string> {
   const [file = "", ...args] = argv;
   try {
@@ -108,7 +108,7 @@ export async function run(argv: readonly string[]): Promise<string> {
   }
 }
 
-/** The program's full path, or undefined. The places where administration programs lie are searched too. */
+/** Returns the full path of a program in `searchPath` or the sbin directories, or undefined. */
 export function findProgram(name: string, searchPath: string): string | undefined {
   return [...searchPath.split(":"), "/usr/local/sbin", "/usr/sbin", "/sbin"]
     .filter((directory) => directory !== "")
@@ -116,7 +116,7 @@ export function findProgram(name: string, searchPath: string): string | undefine
     .find((file) => existsSync(file) && statSync(file).isFile());
 }
 
-/** The end of a text file, empty when it cannot be read. */
+/** Returns the last lines of a text file, or an empty string if it cannot be read. */
 export function lastLines(file: string, count: number): string {
   try {
     return readFileSync(file, "utf8").trimEnd().split("\n").slice(-count).join("\n");

@@ -29,7 +29,7 @@ before(
     expectSuccess(await provision("promote-image", `debian-13@${canary}`, "--tag", "canary"), ["promote"]);
     expectSuccess(await provision("add-group", "few", "--image", "debian-13:canary"), ["add-group"]);
     // Strangers wait in their loaders: neither boots before it is what it is to be.
-    const memory = ["--memory", "768", "--stranger"];
+    const memory = ["--memory", "768", "--unknown"];
     const first = await addMachine("n001", ...memory, "--onboard", "2xvirtio");
     const uefi = ["--firmware", "uefi", "--onboard", "3xvirtio", "--boot-port", "onboard/2"];
     const second = await addMachine("n002", ...memory, ...uefi);
@@ -145,7 +145,7 @@ test(
     );
     const refused = await provision("remove-image", `debian-13@${stable}`);
     assert.equal(refused.exitCode, 1);
-    assert.match(refused.stderr, /is used: running on n001/);
+    assert.match(refused.stderr, /is in use: running on n001/);
     assert.deepEqual(
       (await json<ImageChangeResponse>("collect-images", "debian-13", "--keep", "0")).changed,
       [],

@@ -317,10 +317,10 @@ longTest(
   "a machine that is nobody's waits, why says so, and it boots once it is added, over a head that is killed",
   {},
   async () => {
-    const added = expectSuccess(await lab("add", "x1", "--stranger", "--firmware", "uefi"), ["lab add"]);
+    const added = expectSuccess(await lab("add", "x1", "--unknown", "--firmware", "uefi"), ["lab add"]);
     const mac = /[0-9a-f:]{17}$/.exec(added.stdout.trim())?.[0] ?? "";
     const answer = await eventually(
-      "the stranger waits in its loader",
+      "the unknown machine waits in its loader",
       120,
       async () => {
         // Not found until the machine has sent its first packet.
@@ -367,7 +367,7 @@ longTest(
       ["add-node"],
     );
     const addedAtMs = Date.now();
-    expectSuccess(await lab("add", "m4", "--stranger"), ["lab add"]);
+    expectSuccess(await lab("add", "m4", "--unknown"), ["lab add"]);
     const answer = await eventually(
       "why n004 tells of the kernel",
       90,
@@ -434,5 +434,5 @@ test("lab down leaves no process, namespace, interface, mount or file", async ()
   assert.deepEqual(tracesOf(paths, machine, inode), []);
   const again = await lab("down");
   assert.equal(again.exitCode, 0);
-  assert.match(again.stdout, /there is no lab/);
+  assert.match(again.stdout, /no lab to remove/);
 });

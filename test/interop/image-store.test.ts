@@ -20,7 +20,10 @@ test("a disk that is full of what a killed build has left has room for the next"
       [],
     );
     writeFileSync(join(store, "notes"), new Uint8Array(16 * 1024 ** 2));
-    await assert.rejects(openWorkspace(join(store, "other"), "debian-13"), /has 1\.7 GB left, a build needs/);
+    await assert.rejects(
+      openWorkspace(join(store, "other"), "debian-13"),
+      /has 1\.7 GB free, but a build needs/,
+    );
   } finally {
     await execa("umount", [store]);
   }

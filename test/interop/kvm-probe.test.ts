@@ -11,5 +11,5 @@ test("a QEMU that works passes the probe for KVM: tried with its emulator, which
   writeFileSync(file, bootSector());
   const words = ["-accel", "tcg", ...probeArguments(file)];
   const result = await execa("qemu-system-x86_64", words, { reject: false, timeout: 60_000 });
-  assert.equal(verdict(result).reason, "KVM booted a test sector");
+  assert.equal(verdict(result).accelerator, "kvm");
 });

@@ -47,7 +47,7 @@ test("a node is walked by each firmware against a twin, and its own head does no
     assert.match(stdout, /yiaddr 10\.77\.0\.12/);
     assert.match(stdout, /- kernel command line\n.*root=nfs4:10\.77\.0\.1:/);
     assert.match(stdout, /1 of 1 machine up/);
-    assert.match(stdout, /every step of 1 boot/);
+    assert.match(stdout, /complete for 1 boot/);
   }
   const { events } = JSON.parse((await head.provision("events", "--json")).stdout) as EventsResponse;
   assert.deepEqual(events, []);
@@ -98,7 +98,7 @@ test("the twin has made the nodes' programs before machines are switched on and 
   });
   const called: boolean[] = [];
   for await (const line of run.iterable({ from: "stderr" }))
-    if (line.includes("switched on")) called.push(existsSync(join(tools, "called")));
+    if (line.includes("powering on")) called.push(existsSync(join(tools, "called")));
   assert.deepEqual(called, [true]);
 });
 
@@ -155,7 +155,7 @@ test("Ctrl-C in the middle of a storm leaves nothing behind", async (t) => {
   );
   let said = "";
   child.stderr.on("data", (chunk: Buffer) => {
-    if (!said.includes("switched on") && (said += chunk.toString()).includes("switched on"))
+    if (!said.includes("powering on") && (said += chunk.toString()).includes("powering on"))
       child.kill("SIGINT");
   });
   const { exitCode, stderr } = await child;

@@ -79,8 +79,9 @@ after(async () => {
 /** Ports of n001 whose cables are cut. */
 const cut: string[] = [];
 
-async function mend(): Promise<void> {
-  for (const port of cut.splice(0)) expectSuccess(await lab("mend", "n001", labPort(port)), ["mend"]);
+async function reconnect(): Promise<void> {
+  for (const port of cut.splice(0))
+    expectSuccess(await lab("reconnect", "n001", labPort(port)), ["reconnect"]);
 }
 
 /** The number of the boot before n001 was last switched on, and the port that it boots by. */
@@ -91,7 +92,7 @@ let bootPort = "";
 async function restart(port: string, settings: readonly string[] = []): Promise<void> {
   await lab("power", "n001", "off");
   // What a test that failed has left cut is not the next one's.
-  await mend();
+  await reconnect();
   bootBefore = (await events()).at(-1)?.boot ?? 0;
   bootPort = port;
   expectSuccess(await lab("boot-port", "n001", labPort(port)), ["boot-port"]);
@@ -397,7 +398,7 @@ test("a copy goes on while the active link is cut, and then the next", { timeout
   };
   t.diagnostic(`${bytes} bytes copied, longest stall ${(longestMs / 1000).toFixed(1)} s`);
   assert.equal(sha256(join(paths.shared, "copy")), told.sha256);
-  await mend();
+  await reconnect();
   await eventually(
     "the bond is whole again",
     60,
@@ -509,7 +510,7 @@ longTest(
     const boot = await reached("root", 300);
     const word = boot.findLast((event) => event.kind === "starting" && /described network/.test(event.text));
     t.diagnostic(word?.text ?? "");
-    assert.match(word?.text ?? "", /\(v9\) did not lead to the root .* network up on lan0/);
+    assert.match(word?.text ?? "", /\(v9\) could not reach the root .* network up on lan0/);
   },
 );
 

@@ -69,7 +69,7 @@ test(
     writeFileSync(secret, "of the head");
     const failed = await provision(["shell-image", "theirs", "--yes"], "touch /gone; exit 3\n");
     assert.equal(failed.exitCode, 1);
-    assert.match(failed.stderr, /ended with status 3: nothing was kept/);
+    assert.match(failed.stderr, /exited with status 3; changes discarded/);
     const script = `test ! -e ${secret} && ! mknod /disk b 8 0 2>/dev/null && ! mount -t proc proc /mnt 2>/dev/null &&
     rm -rf /var/tmp && ln -s ${place} /var/tmp && ls /proc/1 >/dev/null && echo made by hand >/etc/mine\n`;
     const made = await provision(["shell-image", "theirs", "--yes", "--tag", "canary", "--json"], script);
@@ -93,7 +93,7 @@ test("a tree that is no node's is refused with all that it lacks, and leaves not
   symlinkSync("/etc", join(tree, "etc"));
   const refused = await provision(["import-image", "poor", tree]);
   assert.equal(refused.exitCode, 2);
-  for (const lack of [/no kernel/, /no systemd/, /no dracut/, /no NFS client/])
+  for (const lack of [/no kernel/, /systemd is not installed/, /dracut is not installed/, /no NFS client/])
     assert.match(refused.stderr, lack);
   const absent = await provision(["import-image", "poor", "/nowhere.tar"]);
   assert.equal(absent.exitCode, 1);

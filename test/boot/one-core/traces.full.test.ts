@@ -25,7 +25,7 @@ const stages: readonly { stage: string; reached: (said: string) => boolean }[] =
   { stage: "its directory is there", reached: () => existsSync(paths.directory) },
   { stage: "its namespace is there", reached: () => existsSync(`/run/netns/${paths.namespace}`) },
   { stage: "its head comes up", reached: () => existsSync(paths.headLog) },
-  { stage: "its head serves", reached: (said) => said.includes("the head serves") },
+  { stage: "its head serves", reached: (said) => said.includes("the head is running") },
   { stage: "its first machine is on", reached: () => existsSync(`${paths.directory}/n001.qmp`) },
   { stage: "its machines boot", reached: (said) => said.includes("n002 (uefi)") },
 ];
@@ -66,7 +66,7 @@ test("lab down removes what a lab up left that was killed, at any stage", async 
     const inode = namespaceInode(paths);
     const again = await lab("up", "--image-store", imageStore);
     assert.equal(again.exitCode, 1, stage.stage);
-    assert.match(again.stderr, /remains of a lab|already up/);
+    assert.match(again.stderr, /not removed completely|already up/);
     assert.match(again.stderr, new RegExp(`provision lab down --name ${name}`));
     assert.equal((await lab("down")).exitCode, 0);
     assert.deepEqual(tracesOf(paths, machine, inode), [], stage.stage);
@@ -86,7 +86,7 @@ test("a lab whose nodes do not come up in time says where they stand and is remo
   const words = ["--nodes", "1", "--timeout", "3", "--image-store", imageStore];
   const failed = await lab("up", ...words);
   assert.equal(failed.exitCode, 1);
-  assert.match(failed.stderr, /n001 did not come up within 3 s\n {2}n001: stands at (?!up)\w+/);
+  assert.match(failed.stderr, /n001 did not come up within 3 s\n {2}n001: last state: (?!up)\w+/);
   assert.match(failed.stderr, /--keep/);
   assert.deepEqual(tracesOf(paths, machine), []);
 });
@@ -116,7 +116,7 @@ test("with --keep it stays, its console can be read, and down removes it", async
 test("everything that is wrong is told before anything is made", async () => {
   const wrong = await lab("up", "--image", "no-such-image", "--nodes", "90", "--memory", "500000");
   assert.equal(wrong.exitCode, 1);
-  assert.match(wrong.stderr, /image: there is no no-such-image in [^]*memory: 90 machines \(45000000 MiB\)/);
+  assert.match(wrong.stderr, /image: no-such-image not found in [^]*memory: 90 machines \(45000000 MiB\)/);
   assert.deepEqual(tracesOf(paths, machine), []);
   for (const words of [
     ["up", "--firmware", "coreboot"],
@@ -128,6 +128,6 @@ test("everything that is wrong is told before anything is made", async () => {
   for (const words of [["status"], ["console", "n001"], ["ssh", "n001"], ["power", "n001", "off"]]) {
     const { exitCode, stderr } = await lab(words[0] ?? "", ...words.slice(1));
     assert.equal(exitCode, 1, words.join(" "));
-    assert.match(stderr, /no lab called/);
+    assert.match(stderr, /no lab named/);
   }
 });

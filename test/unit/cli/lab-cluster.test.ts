@@ -59,7 +59,7 @@ test("as many as memory carries of both kinds, or those that are named; who is l
   assert.deepEqual(names({ nodes: "n[003,012]" }), ["n003", "n012"]);
   assert.equal(names({ nodes: "@raid" }).length, 8);
   assert.deepEqual(plan(cabinet, { nodes: "@raid" }).notes, [
-    "8 of the file's nodes have no machine here: n[009-016]",
+    "no virtual machine is created for 8 of the nodes in the file: n[009-016]",
   ]);
   assert.throws(() => plan(cabinet, { nodes: "n099" }), AppError);
 });

@@ -6,7 +6,9 @@ import { portName } from "../../../server/lab/hardware.ts";
 import { buildHardware } from "../../../server/lab/wanted-hardware.ts";
 import { cabinetHardware } from "../../support/lab-hardware.ts";
 import type { LabNode, LabStatus } from "../../../server/lab/status.ts";
+import { createProgram } from "../../../server/cli/program.ts";
 import { provision } from "./fake-head.ts";
+import { provisionInProcess } from "./in-process.ts";
 
 const booting: LabNode = {
   name: "n001",
@@ -66,7 +68,7 @@ function terminal(live: boolean): { terminal: Terminal; written: string[] } {
 describe("lab status", () => {
   it("tells how the lab runs, and the seconds of each machine's steps", () => {
     const text = describeLab(statusOf(booting, up, off), terminal(false).terminal);
-    assert.match(text, /^head running, namespace provision-lab, .* run with TCG \(no \/dev\/kvm\)\n/);
+    assert.match(text, /^head running, namespace provision-lab, .* accelerator TCG \(no \/dev\/kvm\)\n/);
     assert.match(
       text,
       /^NODE +FIRMWARE +STATE +OFFERED +LOADER +SCRIPT +KERNEL +INITRD +OVERLAY +STARTING +ROOT +UP$/m,
@@ -79,7 +81,10 @@ describe("lab status", () => {
     const { ports, disks } = buildHardware(cabinetHardware(), 1);
     const named = ports.map((port, at) => ({ ...port, name: portName(port), cut: at === 1 }));
     const text = describeLab(statusOf({ ...booting, ports: named, disks }), terminal(false).terminal);
-    assert.match(text, /^n001: onboard 2×e1000, znyx 4×tulip, 3 disks of 18 GB, .*, onboard\/2 cut$/m);
+    assert.match(
+      text,
+      /^n001: onboard 2×e1000, znyx 4×tulip, 3 disks of 18 GB, .*, onboard\/2 disconnected$/m,
+    );
   });
 });
 
@@ -104,6 +109,49 @@ describe("what lab up shows", () => {
   });
 });
 
+/** Parses `provision lab WORDS` without running the command. Returns its canonical name and its `unknown` option. */
+function parseLab(...words: string[]): { command: string; unknown: unknown } | undefined {
+  const program = createProgram({
+    streams: process,
+    env: {},
+    interrupt: () => assert.fail("no command runs"),
+    finishUnread: () => undefined,
+    setExitStatus: () => undefined,
+  });
+  let parsed: ReturnType<typeof parseLab>;
+  for (const command of program.commands.find((each) => each.name() === "lab")?.commands ?? []) {
+    command.action(() => {
+      parsed = { command: command.name(), unknown: command.getOptionValue("unknown") };
+    });
+  }
+  program.parse(["lab", ...words], { from: "user" });
+  return parsed;
+}
+
+describe("lab aliases", () => {
+  it("lab add accepts --unknown and --stranger", () => {
+    assert.deepEqual(parseLab("add", "x1"), { command: "add", unknown: undefined });
+    for (const flag of ["--unknown", "--stranger"]) {
+      assert.deepEqual(parseLab("add", "x1", flag), { command: "add", unknown: true });
+    }
+  });
+  it("lab mend runs lab reconnect", () => {
+    for (const word of ["reconnect", "mend"]) {
+      assert.equal(parseLab(word, "n001", "onboard/1")?.command, "reconnect");
+    }
+  });
+  it("help lists the aliases", async () => {
+    for (const [words, expected] of [
+      [["lab"], /^ +reconnect [^]*\(alias:\s+lab\s+mend\)/m],
+      [["lab", "reconnect"], /^Usage: provision lab reconnect\|mend /],
+      [["lab", "mend"], /^Usage: provision lab reconnect\|mend /],
+      [["lab", "add"], /--stranger +alias of --unknown/],
+    ] as const) {
+      assert.match((await provisionInProcess(["help", ...words])).stdout, expected);
+    }
+  });
+});
+
 describe("lab commands where there is no such lab", { concurrency: 2 }, () => {
   const name = ["--name", `none-${process.pid}`];
   for (const words of [
@@ -113,6 +161,7 @@ describe("lab commands where there is no such lab", { concurrency: 2 }, () => {
     ["lab", "power", ...name, "n001", "off"],
     ["lab", "add", ...name],
     ["lab", "cut", ...name, "n001", "onboard/1"],
+    ["lab", "reconnect", ...name, "n001", "onboard/1"],
     ["lab", "mend", ...name, "n001", "onboard/1"],
     ["lab", "boot-port", ...name, "n001", "onboard/1", "onboard/2"],
     ["lab", "pull-disk", ...name, "n001", "disk1"],
@@ -120,18 +169,18 @@ describe("lab commands where there is no such lab", { concurrency: 2 }, () => {
   ]) {
     it(words.slice(0, 2).join(" "), async () => {
       const { status, stderr } = await provision(words);
-      assert.match(stderr, /provision: no lab called none-\d+ is up/);
+      assert.match(stderr, /provision: no lab named none-\d+ is up/);
       assert.equal(status, 1);
     });
   }
 
   it("wrong values are told of before anything is made", async () => {
     for (const [words, message] of [
-      [["lab", "up", "--firmware", "bios,vax"], /it takes bios and uefi, with commas\./],
-      [["lab", "up", "--nodes", "101"], /--nodes: 101: without a file it takes a whole number from 0 to 100/],
-      [["lab", "up", "rack.yaml", "--znyx", "1"], /--znyx: the file says what its machines have/],
-      [["lab", "up", "--disks", "3x1KB"], /it takes up to 24 sizes from 1 MiB/],
-      [["lab", "up", "--onboard", "tulip"], /it takes up to nine of virtio and e1000/],
+      [["lab", "up", "--firmware", "bios,vax"], /expected bios or uefi/],
+      [["lab", "up", "--nodes", "101"], /--nodes: 101: expected a whole number from 0 to 100/],
+      [["lab", "up", "rack.yaml", "--znyx", "1"], /--znyx: cannot be used with a cluster file/],
+      [["lab", "up", "--disks", "3x1KB"], /up to 24 disks of at least 1 MiB/],
+      [["lab", "up", "--onboard", "tulip"], /up to 9 NICs, each virtio or e1000/],
       [["lab", "up", "--accelerator", "warp"], /Allowed choices are auto, kvm, tcg/],
       [["lab", "power", "n001", "explode"], /explode: expected on, off, reset/],
       [["lab", "status", "--name", "No Such"], /--name: /],

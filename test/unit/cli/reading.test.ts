@@ -225,7 +225,7 @@ describe("reading commands", { concurrency: 2 }, () => {
       ["list-groups", "no groups yet; try: provision add-group"],
       ["list-leases", "no address has been handed out yet"],
       ["list-discovered", "no unknown machine has been seen"],
-      ["list-images", "no image yet; try: sudo provision build-image"],
+      ["list-images", "no images found; try: sudo provision build-image"],
     ] as const) {
       const { status, stdout, stderr } = await provisionInProcess([command, "--config", head.config]);
       assert.equal(status, 0);

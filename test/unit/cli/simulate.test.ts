@@ -10,14 +10,14 @@ import type { WalkOutcome } from "../../../server/simulate/spec.ts";
 import { headDirectory, provision } from "./fake-head.ts";
 
 const wrong: readonly (readonly [string, RegExp])[] = [
-  ["", /one of: a node or a range, --inventory, --nodes/],
-  ["n001 --nodes 5", /one of: a node or a range, --inventory, --nodes/],
-  ["n001 --file-size 1M", /--file-size: nodes of the inventory boot their own images/],
-  ["--nodes 5 --interface eth0", /--interface: machines are named by their MAC addresses/],
-  ["--nodes 5 --firmware floppy", /it takes bios, uefi, http/],
-  ["--nodes 5 --arrival soon", /all, or poisson:RATE/],
+  ["", /one of: a node or range, --inventory, --nodes/],
+  ["n001 --nodes 5", /one of: a node or range, --inventory, --nodes/],
+  ["n001 --file-size 1M", /--file-size: requires --nodes/],
+  ["--nodes 5 --interface eth0", /--interface: requires MAC addresses/],
+  ["--nodes 5 --firmware floppy", /expected one of bios, uefi, http/],
+  ["--nodes 5 --arrival soon", /all or poisson:RATE/],
   ["--nodes 5 --pace fast", /a number from 0 to 100/],
-  ["--nodes 5 --file-size 1T", /a size such as 48M/],
+  ["--nodes 5 --file-size 1T", /a size from 1K to 16G/],
   ["--nodes 0", /a whole number from 1 to 60000/],
 ];
 
@@ -38,7 +38,7 @@ describe("simulate", () => {
     phase: "kernel",
     failure: { message: "no kernel\u001b[2J", hint: "build one" },
     phaseMs: { address: 3, kernel: 2000 },
-    toldMs: 0,
+    scriptWaitMs: 0,
     totalMs: 5000,
     bytes: 10,
     repeats: 1,
@@ -69,7 +69,7 @@ describe("simulate", () => {
     );
     assert.match(text, /0 of 1 machine up/);
     assert.match(text, /failed at kernel: n1\n {4}no kernel\?\[2J\n {4}try: build one/);
-    assert.match(text, /the head says: it stands\n {4}try: this/);
+    assert.match(text, /diagnosis from the head: it stands\n {4}try: this/);
     assert.match(text, /note: odd/);
   });
 
@@ -90,7 +90,7 @@ describe("simulate", () => {
       const { terminal, written } = screen();
       let nowMs = 0;
       const display = createSimulationDisplay(terminal, json, { nowMs: () => nowMs });
-      display.say("making a twin");
+      display.say("starting a sandbox");
       for (; nowMs <= 20_000; nowMs += 250) {
         if (nowMs === 15_000) display.heard({ line: "outcome", ...outcome }, 2);
         display.heard(progress, 2);
@@ -100,7 +100,7 @@ describe("simulate", () => {
     };
     assert.match(
       walk(false),
-      /^making a twin\n0 up, 0 failed, of 2 {3}address 2 .* up 1\n0 up, 1 failed, of 2 .*\n$/,
+      /^starting a sandbox\n0 of 2 up, 0 failed {3}address 2 .* up 1\n0 of 2 up, 1 failed .*\n$/,
     );
     assert.equal(walk(true), "");
   });

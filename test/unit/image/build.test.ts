@@ -255,10 +255,10 @@ describe("image with another's kernel", () => {
   it("is refused while that one is not there, and when its init is not in the tree", async () => {
     const text = definitionText.replace(/dracut:[^]*/, "kernelOf: debian\n");
     writeFileSync(path.join(bench.definition, "image.yaml"), text);
-    await assert.rejects(build(), /has its kernel of debian, of which .* has no version/);
+    await assert.rejects(build(), /uses the kernel of image debian, but .* has no current amd64 version/);
     assert.equal(calls(), 0);
     writeFileSync(path.join(bench.definition, "image.yaml"), `${definitionText}init: /sbin/init\n`);
-    await assert.rejects(build(), /the image has no \/sbin\/init, with which its system begins/);
+    await assert.rejects(build(), /init program \/sbin\/init is missing/);
     assert.deepEqual(leftovers(), []);
   });
 });
@@ -303,7 +303,7 @@ describe("build that fails", () => {
       assert.match(error.message, /exit status 100/);
       assert.match(error.message, /line 30\n {2}E: Unable to locate package no-such$/);
       assert.doesNotMatch(error.message, /line 5\n/);
-      assert.match(error.hint ?? "", /image\.yaml names a package.*build\.log/);
+      assert.match(error.hint ?? "", /check the packages in image\.yaml.*build\.log/);
       return true;
     });
     assert.deepEqual(leftovers(), []);
@@ -341,17 +341,17 @@ describe("build that fails", () => {
     mmdebstrapThat(`${tinyTree}\nrm "$root/boot/vmlinuz"`);
     await assert.rejects(build(), /no \/boot\/vmlinuz/);
     mmdebstrapThat(`${tinyTree}\nmkdir "$root/usr/lib/modules/6.13"`);
-    await assert.rejects(build(), /one kernel, and has 2/);
+    await assert.rejects(build(), /exactly one kernel .* found 2/);
     assert.deepEqual(leftovers(), []);
   });
 
   it("refuses a runtime for another machine, and an architecture that the definition has not", async () => {
     writeFileSync(bench.node, elfHeader(183));
-    await assert.rejects(build(), /no program for amd64 but for arm64/);
+    await assert.rejects(build(), /not an amd64 executable; it is built for arm64/);
     writeFileSync(bench.node, "#!/bin/sh\n");
-    await assert.rejects(build(), /no program for amd64/);
-    await assert.rejects(build({ nodeBinary: "/nowhere/node" }), /cannot read the Node binary/);
-    await assert.rejects(build({ architecture: "arm64" }), /not made for arm64/);
+    await assert.rejects(build(), /not an amd64 executable/);
+    await assert.rejects(build({ nodeBinary: "/nowhere/node" }), /cannot read the Node\.js binary/);
+    await assert.rejects(build({ architecture: "arm64" }), /does not support the architecture arm64/);
     assert.equal(elfArchitecture(new Uint8Array(3)), undefined);
     assert.equal(calls(), 0);
   });

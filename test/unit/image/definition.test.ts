@@ -54,8 +54,8 @@ describe("image definition", () => {
     const without = good.replace(dracut, "");
     assert.equal(parseDefinition(`${without}kernelOf: debian-13\n`, "image.yaml").kernelOf, "debian-13");
     for (const text of [without, `${good}kernelOf: debian-13\n`])
-      assert.match(faultsOf(text)[0]?.message ?? "", /^either dracut, .* or kernelOf/);
-    assert.match(faultsOf(`${without}kernelOf: tiny\n`)[0]?.message ?? "", /cannot have its own/);
+      assert.match(faultsOf(text)[0]?.message ?? "", /exactly one of dracut .* and kernelOf/);
+    assert.match(faultsOf(`${without}kernelOf: tiny\n`)[0]?.message ?? "", /cannot reuse its own kernel/);
     for (const init of ["sbin/init", "/sbin/../init", "/", "/sbin/in it"])
       assert.equal(faultsOf(`${good}init: ${init}\n`).map(errorLocation)[0], "image.yaml:16 init");
   });

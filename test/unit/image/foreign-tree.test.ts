@@ -53,7 +53,8 @@ describe("a tree that somebody else has made", () => {
     const said = inspectTree(root, ours)
       .lacks.map(({ message }) => message)
       .join("\n");
-    for (const what of [/no kernel/, /no dracut/, /no NFS client/, /musl/]) assert.match(said, what);
+    for (const what of [/no kernel/, /dracut is not installed/, /no NFS client/, /musl/])
+      assert.match(said, what);
     rmSync(path.join(root, "usr/lib/dracut/modules.d/95nfs"), { recursive: true });
     put(root, "usr/lib/modules/1/x");
     put(root, "usr/lib/modules/2/x");
@@ -61,7 +62,7 @@ describe("a tree that somebody else has made", () => {
       .lacks.map(toErrorDetail)
       .map(({ place, message }) => `${place} ${message}`);
     assert.ok(places.some((text) => text.startsWith("/usr/lib/dracut/modules.d/*nfs ")));
-    assert.ok(places.some((text) => /2 kernels/.test(text)));
+    assert.ok(places.some((text) => /one kernel, found 2/.test(text)));
     assert.equal(inspectTree(temporaryDirectory(t), ours).system, "unknown");
   });
 

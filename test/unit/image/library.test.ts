@@ -60,13 +60,22 @@ describe("promote", () => {
     for (const tag of ["", "Canary", "../x", "20260101-aaaaaaaa", "a b", "-a", "a-"]) {
       assert.throws(
         () => library.promote(`debian-13@${c}`, tag, false),
-        refusal("invalid", /is no tag/),
+        refusal("invalid", /not a valid tag/),
         tag,
       );
     }
-    assert.throws(() => library.promote("debian-14", "current", false), refusal("not-found", /no image/));
-    assert.throws(() => library.promote("debian-13:x", "current", false), refusal("not-found", /not in the/));
-    assert.throws(() => library.promote("../etc", "current", false), refusal("invalid", /names no image/));
+    assert.throws(
+      () => library.promote("debian-14", "current", false),
+      refusal("not-found", /image debian-\d+ not found/),
+    );
+    assert.throws(
+      () => library.promote("debian-13:x", "current", false),
+      refusal("not-found", /debian-13:x not found/),
+    );
+    assert.throws(
+      () => library.promote("../etc", "current", false),
+      refusal("invalid", /not a valid image reference/),
+    );
     rmSync(path.join(store, "debian-13", c, "initrd.img"));
     assert.throws(
       () => library.promote(`debian-13@${c}`, "current", false),
@@ -91,7 +100,7 @@ describe("rollback", () => {
     assert.equal(current(), a);
     assert.throws(
       () => library.rollback("debian-13", "current", false),
-      refusal("conflict", /nothing to go back to/),
+      refusal("conflict", /cannot roll back/),
     );
     assert.throws(() => library.rollback("debian-13", "nightly", false), refusal("not-found", /nightly/));
   });
@@ -120,8 +129,11 @@ describe("remove", () => {
       library.remove(`debian-13@${a}`, false),
       refusal("conflict", /group old; set on n\[001-002\]; running on n003$/),
     );
-    await assert.rejects(library.remove(`debian-13@${b}`, false), refusal("conflict", /tag current; site$/));
-    await assert.rejects(library.remove("debian-13", false), refusal("invalid", /name the version/));
+    await assert.rejects(
+      library.remove(`debian-13@${b}`, false),
+      refusal("conflict", /tag current; default image in the configuration$/),
+    );
+    await assert.rejects(library.remove("debian-13", false), refusal("invalid", /specify which version/));
     assert.equal((await library.remove(`debian-13@${c}`, true)).freedBytes, 10);
     assert.ok(existsSync(path.join(store, "debian-13", c)));
     await library.remove(`debian-13@${c}`, false);
@@ -138,7 +150,7 @@ describe("remove", () => {
     await assert.rejects(library.remove("debian-13:canary", false), refusal("conflict", /group canary/));
     await assert.rejects(
       library.remove("debian-13:current", false),
-      refusal("conflict", /without a current/),
+      refusal("conflict", /needs a current version/),
     );
     await library.remove("debian-13:nightly", false);
     assert.deepEqual(catalog.find(`debian-13@${c}`)?.tags, ["canary"]);
@@ -158,7 +170,10 @@ describe("collect", () => {
     );
     await library.collect("debian-13", 0, false);
     assert.deepEqual(left(), [d, b, a], "a is the way back from b");
-    await assert.rejects(library.collect("debian-31", 0, false), refusal("not-found", /no image/));
+    await assert.rejects(
+      library.collect("debian-31", 0, false),
+      refusal("not-found", /image debian-\d+ not found/),
+    );
   });
 
   it("keeps what is tagged while it finds out who uses what, and lets nobody tag what goes", async (t) => {

@@ -52,7 +52,7 @@ describe("progress of a build", () => {
         "44 installing packages",
         "56 installing packages",
         "68 installing packages",
-        "68 making the initrd",
+        "68 building the initrd",
         "93 cleaning up",
       ],
     );

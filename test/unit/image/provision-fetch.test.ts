@@ -70,7 +70,7 @@ describe("the initrd's download of a root", () => {
     const { file, run, ranges } = await fetching(t, [cutAfter(100_000), rest]);
     const first = await run();
     assert.equal(first.exitCode, 1);
-    assert.match(first.stderr, /it was cut off at \d+ of 300000 bytes$/);
+    assert.match(first.stderr, /interrupted after \d+ of 300000 bytes$/);
     assert.equal((await run()).exitCode, 0);
     assert.match(ranges[1] ?? "", /^bytes=[1-9]\d*-$/);
     assert.ok(readFileSync(file).equals(content));
@@ -95,7 +95,7 @@ describe("the initrd's download of a root", () => {
     const { file, run } = await fetching(t, []);
     const { exitCode, stderr } = await run();
     assert.equal(exitCode, 1);
-    assert.match(stderr, /answers 404: the image is no longer in the store$/);
+    assert.match(stderr, /HTTP status 404: the image is no longer in the store$/);
     assert.equal(existsSync(file), false);
   });
 });

@@ -54,12 +54,9 @@ test("its iPXE looks for each port by its MAC, in order, and starts the machine 
 test("what the firmware cannot boot from is refused with every fault", () => {
   assert.deepEqual(bootFaults(cabinet("znyx/1")), []);
   assert.equal(bootFaults(cabinet("znyx/1", "onboard/9")).length, 1);
-  assert.match(
-    bootFaults(cabinet("znyx/1", "znyx/2"))[0]?.message ?? "",
-    /one port of ZNYX's cards at a time/,
-  );
+  assert.match(bootFaults(cabinet("znyx/1", "znyx/2"))[0]?.message ?? "", /one ZNYX NIC at a time/);
   const uefi = buildHardware(cabinetHardware({ firmware: "uefi", bootPorts: ["znyx/2"] }), 1);
-  assert.match(bootFaults(uefi)[0]?.message ?? "", /UEFI \(EDK2\) has no driver/);
+  assert.match(bootFaults(uefi)[0]?.message ?? "", /UEFI firmware \(EDK2\) has no driver/);
   assert.throws(
     () => checkBootPorts("n001", uefi),
     (error) => error instanceof AppError && error.code === "invalid" && error.faults?.length === 1,

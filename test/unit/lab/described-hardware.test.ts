@@ -73,9 +73,9 @@ test("a port may be told by its MAC; one that the machine cannot have is told of
     1,
   );
   assert.deepEqual(notes, [
-    "interface x: the machine has no such port (00:00:5e:00:00:01)",
-    "interface y: the machine has no such port (PCI address 0000:02:04.0)",
-    "interface z: the machine has no such port (znyx/5)",
+    "interface x: the virtual machine has no matching NIC (00:00:5e:00:00:01)",
+    "interface y: the virtual machine has no matching NIC (PCI address 0000:02:04.0)",
+    "interface z: the virtual machine has no matching NIC (znyx/5)",
   ]);
 });
 
@@ -135,8 +135,8 @@ test("disks come by count and size, and what no disk here can be is told of", ()
     ],
   );
   assert.deepEqual(notes, [
-    "disks odd: the machine's are SCSI, not nvme",
-    "disks odd: the machine's are not at pci-0000:*",
+    "disks odd: the virtual machine has SCSI disks, which do not match bus nvme",
+    "disks odd: the virtual machine's disks do not match path pci-0000:*",
   ]);
 });
 

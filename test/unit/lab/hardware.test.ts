@@ -34,7 +34,10 @@ test("ports follow the cards; each has a MAC of its own, and neighbours go to di
   assert.equal(describeHardware(cabinet), built);
   const ports = cabinet.ports.with(3, { ...(cabinet.ports[3] ?? assert.fail()), cut: true });
   const disks = cabinet.disks.with(1, { ...(cabinet.disks[1] ?? assert.fail()), present: false });
-  assert.equal(describeHardware({ ...cabinet, ports, disks }), `${built}, znyx/2 cut, disk2 out`);
+  assert.equal(
+    describeHardware({ ...cabinet, ports, disks }),
+    `${built}, znyx/2 disconnected, disk2 removed`,
+  );
 });
 
 test("MACs that are given go to the ports in their order", () => {

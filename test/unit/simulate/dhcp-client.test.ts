@@ -86,7 +86,7 @@ test("a machine that hears nothing asks four times, 4, 8, 16 and 32 s apart, and
   assert.deepEqual(waits, [4000, 8000, 16_000, 32_000]);
   assert.ok(failure instanceof BootFailure);
   assert.match(failure.message, /no DHCP server offered an address within 60 s/);
-  assert.match(failure.hint ?? "", /is the head running/);
+  assert.match(failure.hint ?? "", /check that the head is running/);
 });
 
 test("a lost OFFER and a lost ACK are survived, with the transaction's own number throughout", () => {
@@ -127,7 +127,7 @@ test("offers of other servers are passed over while firmware waits for one that 
           : { kind: "timeout" },
     ),
   );
-  assert.match(String(failure), /nothing to boot that this firmware takes/);
+  assert.match(String(failure), /no boot file that this firmware accepts/);
 });
 
 test("after a NAK a machine begins anew, and after the third it is told so", () => {
@@ -141,5 +141,5 @@ test("after a NAK a machine begins anew, and after the third it is told so", () 
     }),
   );
   assert.equal(requests, 3);
-  assert.match(String(failure), /refused 3 times/);
+  assert.match(String(failure), /rejected the requested address 3 times/);
 });

@@ -82,7 +82,7 @@ test("patience ends with what the machine was told last", () => {
   );
   assert.ok(failure instanceof BootFailure);
   assert.match(failure.message, /52:54:00:00:04:01 is not in the inventory.*add-node/);
-  assert.match(failure.message, /waited for 10 s/);
+  assert.match(failure.message, /after waiting 10 s/);
 });
 
 test("a file that cannot be had goes the script's own way round, or ends the walk of one that is to stop there", () => {
@@ -108,7 +108,7 @@ test("a file that comes short is no file", () => {
       web({ "/boot/script.ipxe": textReply(bootScript), "/kernel": short }),
     ),
   );
-  assert.match(String(failure), /60 bytes came of 100/);
+  assert.match(String(failure), /expected 100 bytes, received 60/);
 });
 
 test("without files only the overlay is fetched, since the node's token is in it", () => {
@@ -123,22 +123,22 @@ test("without files only the overlay is fetched, since the node's token is in it
 });
 
 const wrong: readonly (readonly [string, string, RegExp])[] = [
-  ["no script at all", "<html>", /no iPXE script/],
+  ["no script at all", "<html>", /not an iPXE script/],
   [
     "a command that is not simulated",
     "#!ipxe\necho hello\nsanboot x\n",
     /line 3 .* not simulated: sanboot x/,
   ],
-  ["a setting", "#!ipxe\nkernel ${base}/kernel\n", /line 2 .* uses a setting/],
-  ["a label that is not there", "#!ipxe\ngoto away\n", /line 2 .* no label :away/],
-  ["no time to sleep", "#!ipxe\nsleep soon\n", /line 2 .* how long to sleep/],
+  ["a setting", "#!ipxe\nkernel ${base}/kernel\n", /line 2 .* uses an iPXE variable/],
+  ["a label that is not there", "#!ipxe\ngoto away\n", /line 2 .* label :away not found/],
+  ["no time to sleep", "#!ipxe\nsleep soon\n", /line 2 .* expects a whole number of seconds/],
   ["an option that is not known", "#!ipxe\nkernel --timeout 5 x\n", /--timeout` is not simulated/],
-  ["nothing to fetch", "#!ipxe\nkernel --name x\n", /names nothing to fetch/],
-  ["booting without a kernel", "#!ipxe\nboot\n", /without having loaded a kernel/],
+  ["nothing to fetch", "#!ipxe\nkernel --name x\n", /has no URL/],
+  ["booting without a kernel", "#!ipxe\nboot\n", /before loading a kernel/],
   ["an end without a boot", "#!ipxe\necho done\n", /ends without booting/],
-  ["circles", "#!ipxe\n:a\ngoto a\n", /round in circles/],
-  ["circles without sleep", "#!ipxe\n:a\nsleep 0\ngoto a\n", /round in circles/],
-  ["circles over the wire", `#!ipxe\nchain ${scriptUrl}\n`, /round in circles/],
+  ["circles", "#!ipxe\n:a\ngoto a\n", /endless loop/],
+  ["circles without sleep", "#!ipxe\n:a\nsleep 0\ngoto a\n", /endless loop/],
+  ["circles over the wire", `#!ipxe\nchain ${scriptUrl}\n`, /endless loop/],
   ["a failure that nobody catches", `#!ipxe\nkernel ${base}/none\n`, /stops at line 2, .*HTTP status 404/],
 ];
 for (const [what, text, message] of wrong) {

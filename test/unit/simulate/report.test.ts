@@ -11,7 +11,7 @@ function outcome(name: string, changes: Partial<WalkOutcome> = {}): WalkOutcome 
     firmware: "bios",
     phase: "up",
     phaseMs: { address: 10, loader: 20 },
-    toldMs: 0,
+    scriptWaitMs: 0,
     totalMs: 100,
     bytes: 1000,
     repeats: 0,
@@ -37,7 +37,7 @@ test("a storm in figures: what each machine cost, and the same fault of many mac
     });
   const report = reportOf({
     outcomes: [
-      outcome("n1", { toldMs: 5000, totalMs: 6000 }),
+      outcome("n1", { scriptWaitMs: 5000, totalMs: 6000 }),
       outcome("n2", { firmware: "uefi", repeats: 3 }),
       lost("n3", "52-54-00-00-00-03"),
       lost("n4", "52-54-00-00-00-04"),
@@ -78,7 +78,7 @@ test("a report says when it was the machines' own process that was too slow", ()
   const notesAt = (walkerCpuMs: number): readonly string[] =>
     reportOf({ outcomes: [outcome("n1")], seed: 1, durationMs: 10_000, walkerCpuMs, notes: ["one"] }).notes;
   assert.deepEqual(notesAt(5000), ["one"]);
-  assert.match(notesAt(9000).join(), /one,.*at 90 % of a processor/);
+  assert.match(notesAt(9000).join(), /one,.*used 90 % of a CPU/);
 });
 
 test("the same seed gives the same arrivals, and the rate is kept", () => {

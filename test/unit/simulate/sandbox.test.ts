@@ -28,9 +28,9 @@ const ours = renderConfigFile({
 
 test("a twin's configuration is the head's but for its places, the NFS server and the agent", () => {
   const head = parseConfig(ours, "head.yaml");
-  const twin = parseConfig(sandboxConfig(ours, places), "twin.yaml");
+  const sandbox = parseConfig(sandboxConfig(ours, places), "sandbox.yaml");
   const cluster = { ...head.cluster, agent: false };
-  assert.deepEqual(twin, { ...head, ...places, nfs: { backend: "none" }, cluster, file: "twin.yaml" });
+  assert.deepEqual(sandbox, { ...head, ...places, nfs: { backend: "none" }, cluster, file: "sandbox.yaml" });
 });
 
 test("machines that are made up have a network of their own and the head's other settings", () => {
@@ -42,11 +42,11 @@ test("machines that are made up have a network of their own and the head's other
     image: "debian-13",
   };
   const text = `${ours}\nrouter: 10.0.1.254\ndhcp:\n  mode: proxy\nboot:\n  concurrent: 7\n`;
-  const config = parseConfig(inventedConfig(text, more), "twin.yaml");
+  const config = parseConfig(inventedConfig(text, more), "sandbox.yaml");
   assert.deepEqual([config.kernelArguments, config.boot.concurrent, config.ports.http], [["quiet"], 7, 8081]);
-  assert.deepEqual([config.nfs.backend, config.imageStore, config.interface], ["none", "/i", "twin0"]);
+  assert.deepEqual([config.nfs.backend, config.imageStore, config.interface], ["none", "/i", "sim0"]);
   assert.deepEqual([config.dhcp.mode, config.networks[0].router], ["server", undefined]);
-  assert.equal(parseConfig(inventedConfig(undefined, more), "twin.yaml").interface, "twin0");
+  assert.equal(parseConfig(inventedConfig(undefined, more), "sandbox.yaml").interface, "sim0");
 });
 
 test("both ends of the cable are born inside, and the head has one next hop for every address of its subnet", () => {

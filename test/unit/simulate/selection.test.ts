@@ -32,7 +32,7 @@ test("nodes of the head's own wire take the kinds of firmware in turn; those beh
     { name: "n1", mac: "52:54:00:00:00:01", firmware: "bios" },
     { name: "n3", mac: "52:54:00:00:00:03", firmware: "uefi" },
   ]);
-  assert.deepEqual(notes, ["n2 left out: behind a relay agent, which is not simulated"]);
+  assert.deepEqual(notes, ["skipped n2: nodes behind a DHCP relay are not simulated"]);
 });
 
 test("what cannot be walked is refused with its name and what to do", () => {
@@ -42,7 +42,7 @@ test("what cannot be walked is refused with its name and what to do", () => {
   });
   assert.throws(
     () => selectNodes([node("n2", "10.0.2.11", "52:54:00:00:00:02")], ["bios"], [...networks]),
-    /n2 is behind a relay agent/,
+    /cannot simulate n2: .* DHCP relay/,
   );
 });
 

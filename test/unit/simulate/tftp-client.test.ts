@@ -182,5 +182,5 @@ test("a refusal and a silent server are told apart", () => {
   );
   assert.ok(silent instanceof BootFailure);
   assert.equal(asked, romTftp.tries);
-  assert.match(silent.message, /silent about undionly.kpxe for 24 s/);
+  assert.match(silent.message, /no response .* for undionly.kpxe within 24 s/);
 });

@@ -27,7 +27,7 @@ export function addHelp(program: Command, { streams }: CliContext): void {
 function findCommand(program: Command, words: readonly string[]): Command {
   let found = program;
   for (const word of words) {
-    const next = found.commands.find((command) => command.name() === word);
+    const next = found.commands.find((command) => [command.name(), ...command.aliases()].includes(word));
     if (next === undefined) throw noSuchCommand(found, word);
     found = next;
   }

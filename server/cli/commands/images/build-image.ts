@@ -15,25 +15,25 @@ import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "build a node image from its definition",
-  description: `Builds a node image from its definition in images/NAME of the checkout, keeps it as a new immutable version in the image store, and tags that version: "current", unless told, is what nodes boot that name only the image. When a version from the very same definition is there already, that one is tagged and nothing is built.
+  description: `Builds a node image from the definition in images/NAME of the checkout, stores it as a new immutable version and tags it. The default tag is "current": nodes whose image is given without a tag or version boot it. If the store already has a version built from an identical definition, that version is tagged and nothing is built.
 
-It takes some minutes, about 1.5 GB while it runs, root, and a mirror of Debian. Ctrl-C ends it and leaves nothing behind. Nodes that run keep the version they have booted. No configuration is needed: without one the store is /var/lib/provision/images.`,
+A build takes a few minutes and needs root, a Debian mirror and about 1.8 GB of free space in the image store. Ctrl-C cancels it and removes the partial build. Running nodes keep the version they booted. No configuration file is required; without one, the image store is /var/lib/provision/images.`,
   examples: [
-    ["sudo provision build-image debian-13", "build it, unless it is built already"],
+    ["sudo provision build-image debian-13", "build the image unless it is up to date"],
     [
       "sudo provision build-image debian-13 --force",
-      "build it anew, with what Debian's archive offers today",
+      "rebuild with the latest packages from the Debian archive",
     ],
     [
       "sudo provision build-image debian-13 --tag canary",
-      "for those that boot debian-13:canary; promote-image lets all others follow",
+      "build for the nodes that boot debian-13:canary; use promote-image to roll it out to the rest",
     ],
-    ["provision build-image debian-13 --dry-run", "only say whether something would be built"],
+    ["provision build-image debian-13 --dry-run", "show whether a build is needed"],
   ],
   exitStatus: [
-    "0  the version is there and has the tag",
-    "1  failed; the store is as it was",
-    "2  wrong usage, or a faulty definition",
+    "0  the version exists and is tagged",
+    "1  the build failed; the image store is unchanged",
+    "2  usage error or invalid image definition",
   ],
 };
 
@@ -42,8 +42,8 @@ type Options = NodeImageFlags & { force?: boolean };
 /** `provision build-image` */
 export function addBuildImage(program: Command, context: CliContext): void {
   const command = define(program, "build-image", text)
-    .argument("<image>", "name of the image: a directory below images/")
-    .option("--force", "build even when nothing in the definition has changed");
+    .argument("<image>", "image name: a directory under images/")
+    .option("--force", "build even if the definition has not changed");
   addNodeImageFlags(command);
   act<Options>(command, text, "changes", context, async (run, name = "") => {
     const settings = { ...nodeImageSettings(run, name), force: run.options.force === true };
@@ -91,8 +91,7 @@ function describe(
 ): string {
   if (version === undefined) return `would build: ${name}`;
   const full = `${version.name}@${version.version}`;
-  if (dryRun) return `would build nothing: ${full} is built from this definition`;
-  if (cached === true)
-    return `${full} is ${tag}; its definition has not changed since (--force builds anyway)`;
-  return `${full} is built and ${tag}: ${formatBytes(version.bytes)}, in ${formatDuration(durationMs)}`;
+  if (dryRun) return `nothing to build: ${full} was built from the same definition`;
+  if (cached === true) return `${full} is up to date and tagged ${tag} (use --force to rebuild)`;
+  return `built ${full} (${formatBytes(version.bytes)}) in ${formatDuration(durationMs)} and tagged it ${tag}`;
 }

@@ -4,19 +4,19 @@ import { dryRunOf, reportImageChange } from "./image-changes.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
-  summary: "remove versions of images that nobody needs",
-  description: `Removes versions from the image store that have no tag, that neither the site nor a group nor a node names, that no node runs, and to which no tag would roll back. Of each image the newest few of these stay.`,
+  summary: "remove unused image versions",
+  description: `Removes unused versions from the image store. A version is kept if it has a tag, if the site configuration, a group or a node refers to it, if a node is running it, or if rollback-image would return to it. The newest untagged versions of each image are also kept (see --keep).`,
   examples: [
-    ["provision collect-images --dry-run", "only say what would go"],
-    ["provision collect-images debian-13 --keep 0", "of one image everything that is not needed"],
+    ["provision collect-images --dry-run", "list the versions that would be removed"],
+    ["provision collect-images debian-13 --keep 0", "remove every unused version of debian-13"],
   ],
 };
 
 /** `provision collect-images` */
 export function addCollectImages(program: Command, context: CliContext): void {
   const command = define(program, "collect-images", text)
-    .argument("[image]", "name of an image (default: all)")
-    .option("--keep <count>", "versions without a tag that stay of each image (default: 3)", countOf);
+    .argument("[image]", "image name (default: all images)")
+    .option("--keep <count>", "number of untagged versions to keep per image (default: 3)", countOf);
   act<{ keep?: number }>(command, text, "changes", context, async (run, name) => {
     const { keep } = run.options;
     const request = {
@@ -31,5 +31,5 @@ export function addCollectImages(program: Command, context: CliContext): void {
 
 function countOf(value: string): number {
   if (/^\d{1,4}$/.test(value)) return Number(value);
-  throw new InvalidArgumentError("it takes a number.");
+  throw new InvalidArgumentError("expected a whole number from 0 to 9999.");
 }

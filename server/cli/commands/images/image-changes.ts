@@ -2,7 +2,7 @@ import { formatBytes } from "../../../../common/sizes.ts";
 import type { ImageChangeResponse } from "../../../model/responses.ts";
 import type { Run } from "../../run.ts";
 
-/** Prints what was done to the image store, or would be: a line each, and what it has freed. */
+/** Prints the changes to the image store, one per line, and the space freed. Handles --dry-run and --json. */
 export function reportImageChange(run: Run, heading: string, answer: ImageChangeResponse): void {
   const { terminal } = run;
   if (run.options.json === true) {

@@ -3,8 +3,8 @@ import type { Run } from "../../run.ts";
 
 const defaultStore = "/var/lib/provision/images";
 
-/** The configuration's image store; where nobody has written a configuration yet, the usual one. */
+/** Returns the configured image store, or the default one if there is no configuration file. */
 export function imageStoreOf(run: Run): string {
-  const told = run.options.config !== undefined;
-  return told || existsSync(run.configFile()) ? run.config().imageStore : defaultStore;
+  const explicit = run.options.config !== undefined;
+  return explicit || existsSync(run.configFile()) ? run.config().imageStore : defaultStore;
 }

@@ -9,23 +9,25 @@ import { createProgressReport } from "../../output/progress.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
-  summary: "make a node image of a directory, a tar or a container image",
-  description: `Makes a new version of an image of a root file system that was made elsewhere, and tags it. The source is a directory, a tar (also .gz, .zst, .xz), an OCI layout (oci:DIRECTORY:TAG), or an image of a registry (docker://REPOSITORY:TAG), which skopeo and umoci fetch and unpack.
+  summary: "import a node image from a directory, tar archive or container image",
+  description: `Imports a root file system that was built elsewhere as a new image version, and tags it. The source is a directory, a tar archive (optionally .gz, .zst or .xz), an OCI layout (oci:DIRECTORY:TAG) or an image in a registry (docker://REPOSITORY:TAG). Container images are downloaded with skopeo and unpacked with umoci.
 
-The tree must be a whole system: one kernel, systemd, dracut with its network modules, an NFS client, and the GNU C library; what it lacks is named. Kernel and initrd come from inside it: its own dracut makes the initrd, with the module, drivers and kernel arguments of a definition of this checkout (--definition), and the agent and its runtime are put in. With --definition busybox the tree needs neither kernel, systemd nor dracut, but busybox and dropbear: its kernel is debian-13's. All of that runs inside the tree, which sees nothing of this machine. Device files in it are left out. Needs root. Ctrl-C leaves nothing behind.`,
+The source must be a complete system: exactly one kernel, systemd, dracut with its network modules, an NFS client and the GNU C library. Anything missing is listed. The image boots its own kernel. Its own dracut builds the initrd, using the dracut module, drivers and kernel arguments of an image definition in this checkout (--definition). The agent's runtime and service are added. With --definition busybox, the source needs busybox and dropbear instead of a kernel, systemd and dracut, and the image uses the kernel of debian-13.
+
+These steps run inside the imported root file system, isolated from this machine. Device files are not imported. Requires root. Ctrl-C cancels the import and removes the partial result.`,
   examples: [
-    ["sudo provision import-image rocky /srv/rocky-root", "of a directory"],
+    ["sudo provision import-image rocky /srv/rocky-root", "import a directory"],
     [
       "sudo provision import-image rocky rocky.tar.zst --tag canary",
-      "of a tar, for debian-13:canary's kind of use",
+      "import a tar archive and tag it rocky:canary",
     ],
-    ["sudo provision import-image fedora oci:/srv/layouts/fedora:43", "of an OCI layout"],
-    ["sudo provision import-image fedora docker://registry.example/fedora-node:43", "of a registry"],
+    ["sudo provision import-image fedora oci:/srv/layouts/fedora:43", "import an OCI layout"],
+    ["sudo provision import-image fedora docker://registry.example/fedora-node:43", "import from a registry"],
   ],
   exitStatus: [
-    "0  the version is there and has the tag",
-    "1  failed; the store is as it was",
-    "2  wrong usage, or the tree lacks what a node needs",
+    "0  the version was imported and tagged",
+    "1  the import failed; the image store is unchanged",
+    "2  usage error, or the source lacks software that a node needs",
   ],
 };
 
@@ -34,18 +36,18 @@ type Options = NodeImageFlags & { definition: string };
 /** `provision import-image` */
 export function addImportImage(program: Command, context: CliContext): void {
   const command = define(program, "import-image", text)
-    .argument("<name>", "name of the image, new or not")
-    .argument("<source>", "directory, tar, oci:DIRECTORY:TAG or docker://REPOSITORY:TAG")
+    .argument("<name>", "name of a new or existing image")
+    .argument("<source>", "directory, tar archive, oci:DIRECTORY:TAG or docker://REPOSITORY:TAG")
     .option(
       "--definition <name>",
-      "directory below images/ whose dracut module, drivers and kernel arguments it gets (default: debian-13)",
+      "image definition under images/ that supplies the dracut module, drivers and kernel arguments (default: debian-13)",
       "debian-13",
     );
   addNodeImageFlags(command);
   act<Options>(command, text, "changes", context, async (run, name = "", source = "") => {
     if (!isImageName(name)) {
-      throw new AppError("invalid", `${JSON.stringify(name)} is no image name`, {
-        hint: "lower-case letters, digits, dots and hyphens: fedora-43",
+      throw new AppError("invalid", `${JSON.stringify(name)} is not a valid image name`, {
+        hint: "a name of lower-case letters, digits, dots and hyphens, such as fedora-43",
       });
     }
     const settings = nodeImageSettings(run, run.options.definition);
@@ -53,7 +55,7 @@ export function addImportImage(program: Command, context: CliContext): void {
       const { parseSource } = await import("../../../image/unpack.ts");
       const parsed = parseSource(source);
       if (run.options.json === true) run.json({ dryRun: true, source: parsed });
-      else run.terminal.out(`would import ${name} of the ${parsed.kind} ${source}`);
+      else run.terminal.out(`would import ${name} from ${source} (${parsed.kind})`);
       return;
     }
     const { importImage } = await import("../../../image/import.ts");
@@ -74,7 +76,7 @@ export function addImportImage(program: Command, context: CliContext): void {
       if (run.options.json === true) run.json({ version });
       else {
         const { name: image, version: made, bytes } = version;
-        run.terminal.out(`${image}@${made} is imported and ${settings.tag}: ${formatBytes(bytes)}`);
+        run.terminal.out(`imported ${image}@${made} (${formatBytes(bytes)}) and tagged it ${settings.tag}`);
       }
     } finally {
       clearInterval(timer);

@@ -10,10 +10,12 @@ import { type Column, renderTable } from "../../output/table.ts";
 
 const text: CommandText = {
   summary: "list node images and their versions",
-  description: `Lists the versions of node images in the image store, with their tags and with who uses them: the site, groups and nodes that name them, and nodes that run them. A node that names only an image boots its current version; NAME:TAG is what a tag names; NAME@VERSION, as printed here, pins one.`,
+  description: `Lists the image versions in the image store with their tags and users. USED BY shows whether the site configuration ("site"), groups (@NAME) or nodes refer to a version, and which nodes are running it. IN RAM is the size of the compressed root file system that a node with its root in RAM downloads.
+
+An image is referred to as NAME (the version tagged "current"), NAME:TAG (the version with that tag) or NAME@VERSION (one fixed version, as listed here).`,
   examples: [
-    ["provision list-images", "every version"],
-    ["provision set-node n001 --image debian-13@20261122-3f9a1c04", "pin one of them"],
+    ["provision list-images", "list all versions"],
+    ["provision set-node n001 --image debian-13@20261122-3f9a1c04", "pin n001 to one version"],
   ],
 };
 
@@ -24,7 +26,7 @@ export function addListImages(program: Command, context: CliContext): void {
     const answer = await run.head((head) => head.call("GET /api/images"));
     if (run.options.json === true) run.json(answer);
     else if (answer.images.length === 0) {
-      run.terminal.err("no image yet; try: sudo provision build-image debian-13");
+      run.terminal.err("no images found; try: sudo provision build-image debian-13");
     } else run.terminal.out(renderTable(imageColumns(Date.now()), answer.images, run.terminal));
   });
 }

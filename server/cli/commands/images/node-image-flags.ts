@@ -9,7 +9,7 @@ import { imageDefinitions, pinnedNode } from "../../../paths.ts";
 import { imageStoreOf } from "./image-store.ts";
 import type { Run } from "../../run.ts";
 
-/** Flags of the commands that make a version of an image. */
+/** Flags shared by the commands that create an image version. */
 export type NodeImageFlags = {
   tag?: string;
   architecture?: ImageArchitecture;
@@ -19,23 +19,29 @@ export type NodeImageFlags = {
 
 export function addNodeImageFlags(command: Command): Command {
   return command
-    .option("--tag <name>", "tag of the version (default: current)", tagOf)
-    .option("--architecture <name>", "amd64 or arm64 (default: this machine's)", architectureOf)
+    .option("--tag <name>", "tag for the new version (default: current)", tagOf)
+    .option(
+      "--architecture <name>",
+      "amd64 or arm64 (default: the architecture of this machine)",
+      architectureOf,
+    )
     .option(
       "--node-binary <file>",
-      "the Node that nodes of that architecture run their agent with (default: the pinned Node of this installation)",
+      "Node.js binary that runs the agent on the nodes; must match --architecture (default: the one installed by scripts/setup)",
     )
-    .option("--image-store <directory>", "image store (default: imageStore of the configuration)");
+    .option("--image-store <directory>", "image store (default: imageStore in the configuration)");
 }
 
 function tagOf(value: string): string {
   if (isTagName(value)) return value;
-  throw new InvalidArgumentError("a tag has lower-case letters, digits and inner hyphens: canary.");
+  throw new InvalidArgumentError(
+    "expected lower-case letters, digits and hyphens, starting with a letter and not ending with a hyphen, such as canary.",
+  );
 }
 
 function architectureOf(value: string): ImageArchitecture {
   if (value === "amd64" || value === "arm64") return value;
-  throw new InvalidArgumentError("it takes amd64 or arm64.");
+  throw new InvalidArgumentError("expected amd64 or arm64.");
 }
 
 export type NodeImageSettings = {
@@ -47,7 +53,10 @@ export type NodeImageSettings = {
   environment: Readonly<Record<string, string | undefined>>;
 };
 
-/** `definition`: name of a directory below images/. @throws AppError "not-found" when it has none of that name */
+/**
+ * Resolves the flags and `definition`, a directory under images/.
+ * @throws AppError "not-found" if there is no such definition
+ */
 export function nodeImageSettings(run: Run<NodeImageFlags>, definition: string): NodeImageSettings {
   const { options, context } = run;
   const definitionDirectory = join(imageDefinitions, definition);
@@ -69,7 +78,7 @@ function noSuchImage(name: string): AppError {
   const near = nearestName(name, names);
   return new AppError(
     "not-found",
-    `there is no image ${name} in ${imageDefinitions}; it has ${names.sort().join(", ")}`,
+    `image definition ${name} not found in ${imageDefinitions}; available: ${names.sort().join(", ")}`,
     near === undefined ? {} : { hint: `provision build-image ${near}` },
   );
 }

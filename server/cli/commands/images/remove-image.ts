@@ -4,12 +4,14 @@ import { dryRunOf, reportImageChange } from "./image-changes.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
-  summary: "remove a version of an image, or a tag",
-  description: `Removes a version of an image from the store, or, of NAME:TAG, only the tag. It refuses, and says whose it is, while the version has a tag, while the site, a group or a node names it, and while a node runs that has booted it: its root would be taken away under it.`,
+  summary: "remove an image version or a tag",
+  description: `Removes a version (NAME@VERSION) from the image store, or removes only a tag (NAME:TAG).
+
+A version cannot be removed while it has a tag, while the site configuration, a group or a node refers to it, or while a node is running it, because that node would lose its root file system. The error lists these users.`,
   examples: [
     ["provision remove-image debian-13@20261122-3f9a1c04", "remove one version"],
-    ["provision remove-image debian-13:canary", "take the tag away, and leave the version"],
-    ["provision collect-images --dry-run", "what nobody needs any more"],
+    ["provision remove-image debian-13:canary", "remove the tag and keep the version"],
+    ["provision collect-images --dry-run", "list the unused versions"],
   ],
 };
 

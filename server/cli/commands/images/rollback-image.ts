@@ -4,20 +4,20 @@ import { dryRunOf, reportImageChange } from "./image-changes.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
-  summary: "let an image's tag go back to what it named before",
-  description: `Lets "current", or another tag, name the version again that it named before; said again, the one before that. Nodes take it when they boot next. Versions that have been removed meanwhile are passed over.`,
+  summary: "point a tag back at its previous image version",
+  description: `Points "current", or another tag, back at the version it had before. Each further rollback goes back one more version; removed versions are skipped. Nodes get the version at their next boot.`,
   examples: [
-    ["provision rollback-image debian-13", "the version before the present one"],
-    ["provision rollback-image debian-13 --dry-run", "only say which one that is"],
-    ["provision rollback-image debian-13 --tag canary", "of another tag"],
+    ["provision rollback-image debian-13", "return to the previous version"],
+    ["provision rollback-image debian-13 --dry-run", "show which version that would be"],
+    ["provision rollback-image debian-13 --tag canary", "roll back the canary tag"],
   ],
 };
 
 /** `provision rollback-image` */
 export function addRollbackImage(program: Command, context: CliContext): void {
   const command = define(program, "rollback-image", text)
-    .argument("<image>", "name of the image")
-    .option("--tag <name>", "tag that is to go back (default: current)");
+    .argument("<image>", "image name")
+    .option("--tag <name>", "tag to roll back (default: current)");
   act<{ tag?: string }>(command, text, "changes", context, async (run, name = "") => {
     const { tag } = run.options;
     const request = { name, ...(tag === undefined ? {} : { tag }), ...dryRunOf(run) };

@@ -8,21 +8,24 @@ import { usageError } from "../../output/problem.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
-  summary: "change an image by hand, in a shell in a copy of it",
-  description: `Starts a shell in a copy of an image version, with this machine's network and nothing else of it. When the shell ends with status 0 and you say yes, the copy becomes a new version with the tag; otherwise, and on Ctrl-C at the question, nothing of it is left. Where standard input is no terminal the shell reads its commands from there, and --yes is needed.
+  summary: "modify a copy of an image in a shell and save it as a new version",
+  description: `Starts a shell in a copy of an image version. The shell shares this machine's network but is otherwise isolated from it. If the shell exits with status 0 and you confirm, the copy is saved as a new version and tagged. Otherwise, or if you press Ctrl-C at the prompt, the copy is discarded. If standard input is not a terminal, the shell reads its commands from it and --yes is required.
 
-A definition in images/ is the better place for what is to last: the next build knows nothing of what was done here.`,
+The next build-image does not include changes made here. Put permanent changes in the image definition under images/.`,
   examples: [
     [
       "sudo provision shell-image debian-13 --tag canary",
-      "try something; exit ends it, exit 1 throws it away",
+      "try out a change; exit offers to save it, exit 1 discards it",
     ],
-    ["echo 'apt-get install -y htop' | sudo provision shell-image debian-13 --yes", "without a terminal"],
+    [
+      "echo 'apt-get install -y htop' | sudo provision shell-image debian-13 --yes",
+      "install a package from a script",
+    ],
   ],
   exitStatus: [
-    "0  the new version is there, or was declined",
-    "1  failed, or the shell ended with another status than 0; the store is as it was",
-    "2  wrong usage",
+    "0  the new version was saved, or you declined to save it",
+    "1  failed, or the shell exited with a non-zero status; the image store is unchanged",
+    "2  usage error",
   ],
 };
 
@@ -32,10 +35,10 @@ type Options = NodeImageFlags & { definition: string; yes?: boolean };
 export function addShellImage(program: Command, context: CliContext): void {
   const command = define(program, "shell-image", text)
     .argument("<image>", "NAME, NAME@VERSION or NAME:TAG")
-    .option("--yes", "keep what the shell has made without a question")
+    .option("--yes", "save the changes without asking for confirmation")
     .option(
       "--definition <name>",
-      "directory below images/ whose dracut module and drivers the initrd gets (default: debian-13)",
+      "image definition under images/ that supplies the dracut module and drivers for the initrd (default: debian-13)",
       "debian-13",
     );
   addNodeImageFlags(command);
@@ -46,7 +49,7 @@ export function addShellImage(program: Command, context: CliContext): void {
     const { createImageCatalog } = await import("../../../image/versions.ts");
     const image = createImageCatalog(settings.store).find(reference);
     if (image === undefined) {
-      throw new AppError("not-found", `the image ${reference} is not in ${settings.store}`, {
+      throw new AppError("not-found", `image ${reference} not found in ${settings.store}`, {
         hint: "provision list-images",
       });
     }
@@ -57,7 +60,7 @@ export function addShellImage(program: Command, context: CliContext): void {
       return;
     }
     if (!terminal.interactive && !yes) {
-      throw usageError("", "nobody is there to answer whether it is to be kept", "--yes");
+      throw usageError("", "cannot ask whether to save the changes: not running in a terminal", "--yes");
     }
     const { shellImage } = await import("../../../image/shell.ts");
     const version = await shellImage({
@@ -70,17 +73,21 @@ export function addShellImage(program: Command, context: CliContext): void {
       confirm: async () => yes || (await ask(imageNameOf(reference), settings.tag, run.context.interrupt())),
     });
     if (json) run.json({ version: version ?? null });
-    else if (version === undefined) terminal.out("nothing was kept");
-    else terminal.out(`${version.name}@${version.version} is made of ${full} and ${settings.tag}`);
+    else if (version === undefined) terminal.out("changes discarded");
+    else
+      terminal.out(`created ${version.name}@${version.version} from ${full} and tagged it ${settings.tag}`);
   });
 }
 
 async function ask(name: string, tag: string, signal: AbortSignal): Promise<boolean> {
   const question = createInterface({ input: process.stdin, output: process.stdout });
   try {
-    const answer = await question.question(`Make a new version of ${name} of this, tagged ${tag}? [y/N] `, {
-      signal,
-    });
+    const answer = await question.question(
+      `Save the changes as a new version of ${name}, tagged ${tag}? [y/N] `,
+      {
+        signal,
+      },
+    );
     return /^y(?:es)?$/i.test(answer.trim());
   } finally {
     question.close();

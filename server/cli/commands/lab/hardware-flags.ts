@@ -8,7 +8,7 @@ import {
   type WantedHardware,
 } from "../../../lab/wanted-hardware.ts";
 
-/** What `lab up` and `lab add` are told of a machine's hardware. */
+/** Hardware flags of `lab up` and `lab add`. */
 export type HardwareOptions = {
   memory: number;
   cpus: number;
@@ -18,7 +18,7 @@ export type HardwareOptions = {
   bootPort?: readonly string[];
 };
 
-/** Flags of hardware that a cluster file says by itself. */
+/** Hardware flags that cannot be combined with a cluster file, which specifies the hardware itself. */
 export const describedFlags = {
   onboard: "--onboard",
   znyx: "--znyx",
@@ -28,22 +28,22 @@ export const describedFlags = {
 
 export function addHardwareFlags(command: Command): Command {
   return command
-    .option("--memory <MiB>", "memory of each machine (default: 512)", wholeNumber(320, 1_048_576), 512)
-    .option("--cpus <count>", "processors of each machine (default: 1)", wholeNumber(1, 64), 1)
+    .option("--memory <MiB>", "memory per machine (default: 512)", wholeNumber(320, 1_048_576), 512)
+    .option("--cpus <count>", "CPUs per machine (default: 1)", wholeNumber(1, 64), 1)
     .option(
       "--onboard <ports>",
-      "on-board network ports: virtio, e1000, or a list such as 2xe1000 (default: virtio)",
+      "on-board NICs: virtio, e1000, or a list such as virtio,2xe1000 (default: virtio)",
       onboardPorts,
     )
     .option(
       "--znyx <count>",
-      "four-port ZNYX network cards, each with its bridge (default: 0)",
+      "number of ZNYX cards, each with four NICs behind a PCI bridge (default: 0)",
       wholeNumber(0, 4),
     )
     .option("--disks <sizes>", "SCSI disks, such as 3x18GB or 18GB,256MiB (default: none)", disks)
     .option(
       "--boot-port <ports>",
-      "which ports the firmware tries, in their order, such as znyx/3 or onboard/2,onboard/1 (default: onboard/1)",
+      "NICs to boot from, in boot order, such as znyx/3 or onboard/2,onboard/1 (default: onboard/1)",
       (value: string) => value.split(",").map((word) => word.trim()),
     );
 }
@@ -60,19 +60,21 @@ export function wantedHardware(options: HardwareOptions, firmware: Firmware): Wa
   };
 }
 
-/** A flag's value from `least` to `most`. */
+/** Returns a parser for a flag whose value is a whole number from `least` to `most`. */
 export function wholeNumber(least: number, most: number): (value: string) => number {
   return (value) => {
     const number = Number(value);
     if (/^\d+$/.test(value) && number >= least && number <= most) return number;
-    throw new InvalidArgumentError(`it takes a whole number from ${least} to ${most}.`);
+    throw new InvalidArgumentError(`expected a whole number from ${least} to ${most}.`);
   };
 }
 
 function onboardPorts(value: string): readonly OnboardModel[] {
   const ports = parseOnboard(value, onboardModels);
   if (ports === undefined || ports.length > 9) {
-    throw new InvalidArgumentError(`it takes up to nine of ${onboardModels.join(" and ")}, with commas.`);
+    throw new InvalidArgumentError(
+      `expected a comma-separated list of up to 9 NICs, each ${onboardModels.join(" or ")}.`,
+    );
   }
   return ports;
 }
@@ -81,7 +83,7 @@ function disks(value: string): readonly WantedDisk[] {
   const wanted = parseDisks(value);
   if (wanted === undefined || wanted.length > 24) {
     throw new InvalidArgumentError(
-      "it takes up to 24 sizes from 1 MiB, such as 18GB or 3x256MiB, with commas.",
+      "expected a comma-separated list of up to 24 disks of at least 1 MiB, such as 18GB or 3x256MiB.",
     );
   }
   return wanted;

@@ -31,7 +31,10 @@ export type ClusterLab = {
   notes: readonly string[];
 };
 
-/** Which machines of a cluster file are made here, and of what. @throws AppError with every fault of the file */
+/**
+ * Selects the nodes of a cluster file that get a virtual machine, and their hardware.
+ * @throws AppError with every validation error in the file
+ */
 export function planClusterLab(text: string, file: string, options: ClusterLabOptions): ClusterLab {
   const { description, faults } = readCluster(text, file);
   checkFaults(file, faults);
@@ -40,7 +43,7 @@ export function planClusterLab(text: string, file: string, options: ClusterLabOp
   const isCount = /^\d*$/.test(wanted);
   const named = isCount ? undefined : new Set(expandRange(wanted, lookupOf(description)));
   const most = isCount && wanted !== "" ? Number(wanted) : maxMachines;
-  // Who names nodes is told if they do not fit, and gets all of them or none.
+  // Nodes selected by name are never dropped: the lab fails to start if they do not fit in memory.
   const { chosen, leftOut } =
     named === undefined
       ? chooseMachines(candidates, options.availableMiB, most)
@@ -121,5 +124,5 @@ function notesOf(chosen: readonly MachineCandidate[]): string[] {
 function leftOutNote(leftOut: readonly MachineCandidate[]): string[] {
   if (leftOut.length === 0) return [];
   const names = foldNames(leftOut.map(({ name }) => name));
-  return [`${leftOut.length} of the file's nodes have no machine here: ${names}`];
+  return [`no virtual machine is created for ${leftOut.length} of the nodes in the file: ${names}`];
 }

@@ -14,7 +14,7 @@ const defaultStore = "/var/lib/provision/images";
 /** What every command of the lab takes. */
 export type LabOptions = { name: string };
 
-/** What a lab takes from this process. */
+/** Returns the dependencies that the lab functions need from the CLI. */
 export function labContext(run: Run): LabContext {
   const { context, terminal } = run;
   const signal = context.interrupt();
@@ -27,17 +27,17 @@ export function labContext(run: Run): LabContext {
   };
 }
 
-/** The image store of this machine's head, where it has one. */
+/** Returns the image store of this machine's configuration, or the default one if there is none. */
 export function storeOf(run: Run): string {
-  const told = run.options.config !== undefined || existsSync(defaultConfigFile);
-  return told ? run.config().imageStore : defaultStore;
+  const configured = run.options.config !== undefined || existsSync(defaultConfigFile);
+  return configured ? run.config().imageStore : defaultStore;
 }
 
 /** `--name` */
 export function labName(): Option {
   return new Option(
     "--name <lab>",
-    "which lab, where there are several (default: the one without a name)",
+    "name of the lab, for running several side by side (default: the unnamed lab)",
   ).default("");
 }
 

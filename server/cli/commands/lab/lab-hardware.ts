@@ -1,117 +1,121 @@
 import type { Command } from "commander";
+import type { CableAction } from "../../../lab/cables.ts";
 import { portName } from "../../../lab/hardware.ts";
 import { type CommandText, define } from "../../define.ts";
 import { actOnLab, labName, type LabOptions } from "./lab-context.ts";
 import type { CliContext } from "../../run.ts";
 
-/** The commands about the cables and disks of one machine of a lab. */
+/** Adds the commands that change the cables, boot order and disks of a lab machine. */
 export function addLabHardwareCommands(lab: Command, cli: CliContext): void {
   addCable(lab, "cut", cli);
-  addCable(lab, "mend", cli);
+  addCable(lab, "reconnect", cli).alias("mend");
   addBootPort(lab, cli);
   addPullDisk(lab, cli);
   addInsertDisk(lab, cli);
 }
 
-const portWords = `A port is named by card and number (onboard/1, znyx/3), by its interface in the cluster file, by its place among all ports of the machine (6), or by its MAC.`;
+const portWords = `Specify a NIC by card and number (onboard/1, znyx/3), by its interface name in the cluster file, by its position among all NICs of the machine (6), or by its MAC address.`;
 
-const cableTexts: Readonly<Record<"cut" | "mend", CommandText>> = {
+const cableTexts: Readonly<Record<CableAction, CommandText>> = {
   cut: {
-    summary: "cut the cable of a machine's port",
-    description: `Nothing passes any more, either way. On-board ports lose their carrier, as miimon sees it; QEMU's emulation of ZNYX's ports does not show it, so there only ARP monitoring notices. The cable stays cut while the machine is switched off and on.
+    summary: "disconnect the network cable of a machine's NIC",
+    description: `Stops all traffic on the NIC in both directions. An on-board NIC loses carrier, which a bond detects with miimon. QEMU's ZNYX NICs do not report the loss of carrier, so only ARP monitoring detects it. The cable stays disconnected when the machine is powered off and on.
 
 ${portWords}`,
     examples: [
-      ["sudo provision lab cut n001 onboard/1", "pull the cable under its root"],
-      ["sudo provision lab mend n001 onboard/1", "plug it in again"],
+      ["sudo provision lab cut n001 onboard/1", "disconnect the first on-board NIC of n001"],
+      ["sudo provision lab reconnect n001 onboard/1", "reconnect it"],
     ],
   },
-  mend: {
-    summary: "mend the cable of a machine's port",
-    description: `Undoes provision lab cut.
+  reconnect: {
+    summary: "reconnect the network cable of a machine's NIC (alias: lab mend)",
+    description: `Reconnects a cable that was disconnected with \`provision lab cut\`. \`provision lab mend\` is an alias of this command.
 
 ${portWords}`,
-    examples: [["sudo provision lab mend n001 znyx/2", "plug it in again"]],
+    examples: [["sudo provision lab reconnect n001 znyx/2", "reconnect the second NIC of the ZNYX card"]],
   },
 };
 
-function addCable(lab: Command, action: "cut" | "mend", cli: CliContext): void {
+function addCable(lab: Command, action: CableAction, cli: CliContext): Command {
   const text = cableTexts[action];
   const command = define(lab, action, text)
-    .argument("<machine>", "name of a machine (lab status)")
-    .argument("<port>", "which of its ports")
+    .argument("<machine>", "machine name, as shown by lab status")
+    .argument("<port>", "NIC, such as onboard/1")
     .addOption(labName());
   actOnLab<LabOptions>(command, text, "other", cli, async (run, machine = "", word = "") => {
     const { labCable } = await import("../../../lab/cables.ts");
     const port = await labCable(run.options.name, machine, word, action);
-    run.terminal.out(`${machine}: ${portName(port)} (${port.mac}) is ${port.cut ? "cut" : "plugged in"}`);
+    run.terminal.out(
+      `${machine}: ${portName(port)} (${port.mac}) is ${port.cut ? "disconnected" : "connected"}`,
+    );
   });
+  return command;
 }
 
 const bootPortText: CommandText = {
-  summary: "say which ports a machine boots from",
-  description: `Sets the ports that the machine's firmware tries, in their order, when it is next switched on (lab power NAME off, then on). A machine with BIOS boots from any; of ZNYX's ports one at a time, which its own iPXE drives. With UEFI on-board ports boot, as EDK2 has no driver for ZNYX's cards.
+  summary: "set the NICs that a machine boots from",
+  description: `Sets the NICs that the machine's firmware tries, in boot order. The change takes effect at the next power-on (lab power NAME off, then on). A BIOS machine can boot from any NIC, but the list may contain only one ZNYX NIC. A UEFI machine can boot only from on-board NICs, because its firmware (EDK2) has no driver for ZNYX cards.
 
 ${portWords}`,
   examples: [
-    ["sudo provision lab boot-port n001 znyx/3", "the third port of its card"],
-    ["sudo provision lab boot-port n001 onboard/2 onboard/1", "the second, else the first"],
+    ["sudo provision lab boot-port n001 znyx/3", "boot from the third NIC of the ZNYX card"],
+    ["sudo provision lab boot-port n001 onboard/2 onboard/1", "try the second on-board NIC, then the first"],
   ],
 };
 
 function addBootPort(lab: Command, cli: CliContext): void {
   const command = define(lab, "boot-port", bootPortText)
-    .argument("<machine>", "name of a machine (lab status)")
-    .argument("<port...>", "its ports, the first to try first")
+    .argument("<machine>", "machine name, as shown by lab status")
+    .argument("<port...>", "NICs in boot order")
     .addOption(labName());
   actOnLab<LabOptions>(command, bootPortText, "other", cli, async (run, machine = "", ...words) => {
     const { labBootPort } = await import("../../../lab/cables.ts");
     const { bootPorts } = await labBootPort(run.options.name, machine, words);
-    run.terminal.out(`${machine} boots from ${bootPorts.join(", then ")} when it is next switched on`);
+    run.terminal.out(`${machine} will boot from ${bootPorts.join(", then ")} at the next power-on`);
   });
 }
 
-const diskWords = `A disk is named as in lab status (disk1), by its number, or by its serial number.`;
+const diskWords = `Specify a disk by its name (disk1), its number (1) or its serial number; lab status --json lists them.`;
 
 const pullText: CommandText = {
-  summary: "pull a disk out of a machine",
-  description: `Takes a SCSI disk away, from a machine that is on as well. What is on it stays until the lab is removed.
+  summary: "remove a disk from a machine",
+  description: `Removes a SCSI disk from a machine, even while it is running. The contents of the disk are kept until the lab is removed.
 
 ${diskWords}`,
   examples: [
     ["sudo provision lab pull-disk n001 disk2", "degrade an array"],
-    ["sudo provision lab insert-disk n001 disk2 --blank", "replace it by a new one"],
+    ["sudo provision lab insert-disk n001 disk2 --blank", "replace the disk with a blank one"],
   ],
 };
 
 function addPullDisk(lab: Command, cli: CliContext): void {
   const command = define(lab, "pull-disk", pullText)
-    .argument("<machine>", "name of a machine (lab status)")
-    .argument("<disk>", "which of its disks")
+    .argument("<machine>", "machine name, as shown by lab status")
+    .argument("<disk>", "disk, such as disk1")
     .addOption(labName());
   actOnLab<LabOptions>(command, pullText, "other", cli, async (run, machine = "", word = "") => {
     const { labPullDisk } = await import("../../../lab/disks.ts");
     const disk = await labPullDisk(run.options.name, machine, word);
-    run.terminal.out(`${machine}: ${disk.name} (${disk.serial}) is out`);
+    run.terminal.out(`${machine}: ${disk.name} (${disk.serial}) removed`);
   });
 }
 
 const insertText: CommandText = {
-  summary: "put a disk back into a machine, or a new one",
-  description: `Puts the disk that was pulled back into its place, or a new one of the same size, with a serial number of its own.
+  summary: "reinsert a removed disk, or replace it with a blank one",
+  description: `Reinserts a disk that was removed with \`provision lab pull-disk\`. With --blank, inserts an empty disk of the same size with a new serial number instead.
 
 ${diskWords}`,
   examples: [
-    ["sudo provision lab insert-disk n001 disk2", "the same disk, as it was"],
-    ["sudo provision lab insert-disk n001 disk2 --blank", "a new one"],
+    ["sudo provision lab insert-disk n001 disk2", "reinsert the same disk with its contents"],
+    ["sudo provision lab insert-disk n001 disk2 --blank", "insert a blank replacement"],
   ],
 };
 
 function addInsertDisk(lab: Command, cli: CliContext): void {
   const command = define(lab, "insert-disk", insertText)
-    .argument("<machine>", "name of a machine (lab status)")
-    .argument("<disk>", "which of its disks")
-    .option("--blank", "a new disk; the old one's contents are lost")
+    .argument("<machine>", "machine name, as shown by lab status")
+    .argument("<disk>", "disk, such as disk1")
+    .option("--blank", "insert an empty disk; the contents of the old disk are lost")
     .addOption(labName());
   actOnLab<LabOptions & { blank?: boolean }>(
     command,
@@ -122,7 +126,7 @@ function addInsertDisk(lab: Command, cli: CliContext): void {
       const { labInsertDisk } = await import("../../../lab/disks.ts");
       const { name, blank } = run.options;
       const disk = await labInsertDisk(name, machine, word, blank === true);
-      run.terminal.out(`${machine}: ${disk.name} (${disk.serial}) is in`);
+      run.terminal.out(`${machine}: ${disk.name} (${disk.serial}) inserted`);
     },
   );
 }

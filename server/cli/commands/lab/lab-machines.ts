@@ -7,7 +7,7 @@ import { usageError } from "../../output/problem.ts";
 import type { CliContext } from "../../run.ts";
 import { addLabHardwareCommands } from "./lab-hardware.ts";
 
-/** The commands about one machine of a lab. */
+/** Adds the commands that act on one machine, or on the head, of a lab. */
 export function addLabMachineCommands(lab: Command, cli: CliContext): void {
   addConsole(lab, cli);
   addSsh(lab, cli);
@@ -18,18 +18,18 @@ export function addLabMachineCommands(lab: Command, cli: CliContext): void {
 }
 
 const consoleText: CommandText = {
-  summary: "join this terminal to a machine's serial console",
-  description: `Shows the last lines that the machine wrote to its serial port and joins this terminal to it, from the firmware on; once the system is up root has a shell there, in a lab only. Ctrl-] leaves; the machine goes on. One reader at a time; everything is also in /run/provision-lab/NAME.console.log.`,
-  examples: [["sudo provision lab console n001", "watch n001, type into it; Ctrl-] leaves"]],
+  summary: "attach to the serial console of a machine",
+  description: `Prints the most recent console output and attaches this terminal to the machine's serial console, which also shows the firmware. Once the node is up, the console has a root shell (in a lab only). Press Ctrl-] to detach; the machine keeps running. Only one terminal can be attached at a time. All output is also logged to /run/provision-lab/NAME.console.log.`,
+  examples: [["sudo provision lab console n001", "attach to n001; press Ctrl-] to detach"]],
 };
 
 function addConsole(lab: Command, cli: CliContext): void {
   const command = define(lab, "console", consoleText)
-    .argument("<machine>", "name of a machine (lab status)")
+    .argument("<machine>", "machine name, as shown by lab status")
     .addOption(labName());
   actOnLab<LabOptions>(command, consoleText, "other", cli, async (run, machine = "") => {
     const { labConsole } = await import("../../../lab/console.ts");
-    run.terminal.err(`${machine}'s console; Ctrl-] leaves`);
+    run.terminal.err(`attaching to the console of ${machine}; press Ctrl-] to detach`);
     const { stdin, stdout } = process;
     await labConsole(run.options.name, machine, { stdin, stdout }, cli.interrupt());
     run.terminal.err("");
@@ -37,23 +37,23 @@ function addConsole(lab: Command, cli: CliContext): void {
 }
 
 const sshText: CommandText = {
-  summary: "log in to a node of the lab as root, or run a command there",
-  description: `Runs ssh inside the lab's network with the lab's key. The node has to prove that it has the host key which the inventory made for it.`,
+  summary: "log in to a lab node as root, or run a command on it",
+  description: `Runs ssh in the lab's network namespace with the lab's SSH key. The node's host key is verified against the one in the inventory.`,
   examples: [
-    ["sudo provision lab ssh n001", "a shell"],
-    ["sudo provision lab ssh n001 -- findmnt /", "one command; its exit status is ours"],
+    ["sudo provision lab ssh n001", "open a shell on n001"],
+    ["sudo provision lab ssh n001 -- findmnt /", "run one command and return its exit status"],
   ],
   exitStatus: [
-    "0-254  that of the command on the node",
+    "0-254  exit status of the remote command",
     "255    ssh itself failed",
-    "1  no such lab or node",
+    "1  the lab or the node does not exist",
   ],
 };
 
 function addSsh(lab: Command, cli: CliContext): void {
   const command = define(lab, "ssh", sshText)
-    .argument("<node>", "name of a node")
-    .argument("[command...]", "what to run there; put -- before it")
+    .argument("<node>", "node name")
+    .argument("[command...]", "command to run on the node; put -- before it")
     .addOption(labName());
   actOnLab<LabOptions>(command, sshText, "other", cli, async (run, node = "", ...words) => {
     const { labSsh } = await import("../../../lab/ssh.ts");
@@ -62,17 +62,17 @@ function addSsh(lab: Command, cli: CliContext): void {
 }
 
 const powerText: CommandText = {
-  summary: "switch a machine of the lab on or off, or press its reset button",
-  description: `Works on the machine, not on the system that it runs: off is a power cut, reset is the button.`,
+  summary: "power a lab machine on or off, or reset it",
+  description: `Controls the power of the virtual machine without shutting down its operating system: off cuts the power, and reset is a hardware reset.`,
   examples: [
-    ["sudo provision lab power n001 off", "cut its power; the head finds it lost within 10 s"],
-    ["sudo provision lab power n001 on", "and it boots again"],
+    ["sudo provision lab power n001 off", "cut the power; the head marks the node as lost within 10 s"],
+    ["sudo provision lab power n001 on", "boot it again"],
   ],
 };
 
 function addPower(lab: Command, cli: CliContext): void {
   const command = define(lab, "power", powerText)
-    .argument("<machine>", "name of a machine (lab status)")
+    .argument("<machine>", "machine name, as shown by lab status")
     .argument("<action>", "on, off or reset")
     .addOption(labName());
   actOnLab<LabOptions>(command, powerText, "other", cli, async (run, machine = "", word = "") => {
@@ -85,46 +85,47 @@ function addPower(lab: Command, cli: CliContext): void {
 }
 
 const addText: CommandText = {
-  summary: "add one machine to the lab and switch it on",
-  description: `Puts one more machine into a lab that is up. It becomes a node of the same name, unless it is to be a stranger: then the head has to be told of it, as in a rack.`,
+  summary: "add a machine to the lab and power it on",
+  description: `Adds a virtual machine to a running lab and registers it as a node with the same name. With --unknown, the machine is not registered: the head discovers it when it boots, as it would a new physical machine.`,
   examples: [
-    ["sudo provision lab add", "one node more"],
-    ["sudo provision lab add x1 --stranger", "a machine that the head does not know; then:"],
-    ["provision add-node n009 --from-discovered", "make a node of it"],
+    ["sudo provision lab add", "add one node"],
+    ["sudo provision lab add x1 --unknown", "add a machine that is not in the inventory"],
+    ["provision add-node n009 --from-discovered", "register the discovered machine as node n009"],
   ],
 };
 
-type AddOptions = LabOptions & HardwareOptions & { firmware: Firmware; stranger?: boolean };
+type AddOptions = LabOptions & HardwareOptions & { firmware: Firmware; unknown?: boolean };
 
 function addAdd(lab: Command, cli: CliContext): void {
   const command = addHardwareFlags(define(lab, "add", addText))
-    .argument("[machine]", "its name (default: the next, such as n003)")
+    .argument("[machine]", "machine name (default: the next free name, such as n003)")
     .addOption(
       new Option("--firmware <kind>", "bios or uefi (default: bios)").choices(firmwares).default("bios"),
     )
-    .option("--stranger", "do not make it a node")
+    .option("--unknown", "do not register the machine as a node")
+    .addOption(new Option("--stranger", "alias of --unknown").implies({ unknown: true }))
     .addOption(labName());
   actOnLab<AddOptions>(command, addText, "other", cli, async (run, machine) => {
     const { labAdd } = await import("../../../lab/machines.ts");
-    const { name, firmware, stranger } = run.options;
+    const { name, firmware, unknown } = run.options;
     const wanted = {
       ...(machine === undefined ? {} : { name: machine }),
       hardware: wantedHardware(run.options, firmware),
-      register: stranger !== true,
+      register: unknown !== true,
     };
     const added = await labAdd(name, wanted, labContext(run).connectHead);
     run.terminal.out(
-      `${added.name} is on; its ${added.ports.length === 1 ? "port is" : "ports are"} ${added.ports.map(({ mac }) => mac).join(" ")}`,
+      `${added.name} is powered on; its MAC ${added.ports.length === 1 ? "address is" : "addresses are"} ${added.ports.map(({ mac }) => mac).join(" ")}`,
     );
   });
 }
 
 const headText: CommandText = {
-  summary: "kill the lab's head, or start it again",
-  description: `Kills the head as a crash would (SIGKILL), or starts it again and waits until it serves. Nodes keep their roots meanwhile, and what the head has acknowledged is not lost.`,
+  summary: "kill or restart the lab's head",
+  description: `Simulates a crash of the head. kill sends it SIGKILL; start starts it again and waits until it is ready. Nodes keep their root file systems while the head is down, and no change that the head has acknowledged is lost.`,
   examples: [
-    ["sudo provision lab head kill", "and: provision lab ssh n001 -- ls /usr/bin"],
-    ["sudo provision lab head start", "where it left off"],
+    ["sudo provision lab head kill", "crash the head; provision lab ssh n001 -- ls /usr/bin still works"],
+    ["sudo provision lab head start", "restart the head with its saved state"],
   ],
 };
 
@@ -136,6 +137,6 @@ function addHead(lab: Command, cli: CliContext): void {
     if (action === "kill") await labKillHead(name);
     else if (action === "start") await labStartHead(name, labContext(run));
     else throw usageError("action", `${action}: expected kill or start`);
-    run.terminal.out(action === "kill" ? "the head is dead" : "the head serves");
+    run.terminal.out(action === "kill" ? "the head was killed" : "the head is running");
   });
 }

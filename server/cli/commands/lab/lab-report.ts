@@ -13,8 +13,8 @@ type Report = {
 };
 
 /**
- * How far each node of a lab is, on standard error: on a terminal a table that is drawn over and over, elsewhere a line
- * whenever a node gets on.
+ * Reports the boot progress of each node on standard error: as a table that is redrawn on a terminal, otherwise as
+ * one line per state change.
  */
 export function createLabReport(terminal: Terminal): Report {
   const say = (line: string): void => terminal.err(line);
@@ -49,14 +49,14 @@ function plainProgress(terminal: Terminal): Report["progress"] {
   };
 }
 
-/** The lab as it stands. */
+/** Formats the output of `lab status`. */
 export function describeLab(status: LabStatus, terminal: Terminal): string {
   const { paint } = terminal;
   const head = status.head === "running" ? paint("green", "running") : paint("red", "stopped");
   return [
-    `head ${head}, namespace ${status.namespace}, files in ${status.directory}; machines run with ${status.accelerator.toUpperCase()} (${status.acceleratorReason})`,
+    `head ${head}, namespace ${status.namespace}, files in ${status.directory}; accelerator ${status.accelerator.toUpperCase()} (${status.acceleratorReason})`,
     renderTable(statusColumns, status.nodes, terminal),
-    paint("dim", "seconds are from power on to the step"),
+    paint("dim", "times are seconds from power-on to each boot step"),
     ...status.nodes
       .filter((node) => hasHardware(node))
       .map((node) => `${node.name}: ${describeHardware(node)}`),

@@ -22,11 +22,11 @@ import { addLabMachineCommands } from "./lab-machines.ts";
 export function addLab(program: Command, cli: CliContext): void {
   const lab = program
     .command("lab")
-    .summary("boot real machines without a rack: a head and QEMU machines in a network of their own")
+    .summary("run a virtual test cluster: a head and QEMU machines on an isolated network")
     .description(
-      `A lab is a network namespace on this machine with a head inside, and QEMU machines with real firmware that can boot from the network only. It serves to try Provision, an image or a change before the rack does.
+      `A lab is a virtual cluster on this machine: a network namespace with a head and QEMU machines that run real firmware and boot only from the network. Use it to try out Provision, an image or a configuration change before using real hardware.
 
-While this machine has no configuration of its own, every other command (list-nodes, why, add-node, events, ...) speaks to the head of the lab without a name. For any other lab: --config /run/provision-lab-NAME/provision.yaml.`,
+If this machine has no configuration file, all other commands (list-nodes, why, add-node, events, ...) connect to the head of the unnamed lab. For a named lab, pass --config /run/provision-lab-NAME/provision.yaml.`,
     )
     .usage("COMMAND [ARGUMENTS] [OPTIONS]")
     .helpCommand(false);
@@ -37,30 +37,30 @@ While this machine has no configuration of its own, every other command (list-no
 }
 
 const upText: CommandText = {
-  summary: "make a lab and wait until its nodes are up",
-  description: `Makes a network namespace with a bridge, runs the head inside, registers the nodes n001, n002, ... and switches their machines on. Waits until all are up, shows how far each is, and at the end how many seconds each step took. KVM is used where it really works, which is tried; otherwise QEMU emulates.
+  summary: "create a lab and wait until its nodes are up",
+  description: `Creates a network namespace with a bridge, starts a head in it, registers the nodes n001, n002, ... and powers on their virtual machines. Shows the boot progress until all nodes are up, then prints when each node reached each boot step. KVM is used if a test boot shows that it works; otherwise QEMU emulates the CPU.
 
-With a cluster file (provision export) the lab's head has that file's inventory, and its nodes have machines with the hardware that it describes: network ports (interfaces by card and port; a ZNYX card is four DEC 21143 behind a bridge), their MACs in the order of the ports, and SCSI disks (disks by count and size). The network is the one of the file's addresses. As many nodes get a machine as this machine's memory carries, some of every kind; which are left out is said.
+With a cluster file (see provision export), the lab uses the file's inventory and the subnet of its node addresses. Each machine gets the hardware that the file specifies: NICs (interfaces by card and port; a ZNYX card is four DEC 21143 NICs behind a PCI bridge), MAC addresses in NIC order, and SCSI disks (disks by count and size). If there is not enough memory for all nodes, machines are chosen evenly from each combination of groups, and the omitted nodes are listed.
 
-When it fails, and on Ctrl-C, everything is removed again: processes, namespace, interfaces, files. The lab lives on after this command; \`provision lab down\` removes it.`,
+The lab keeps running after this command exits; remove it with \`provision lab down\`. On failure or Ctrl-C, its processes, namespace, interfaces and files are removed.`,
   examples: [
     ["sudo provision lab up", "two nodes, one with BIOS, one with UEFI"],
     ["sudo provision lab up --nodes 4 --firmware uefi --memory 1024", "four UEFI nodes of 1 GiB"],
     [
       "sudo provision lab up --nodes 1 --firmware bios --onboard 2xe1000 --znyx 1 --disks 3x18GB",
-      "a machine with six ports and three SCSI disks",
+      "one machine with six NICs and three SCSI disks",
     ],
     [
       "sudo provision lab up vagrant/cabinet.yaml --nodes n001,n009",
-      "two nodes of a cluster file, with the ports and disks that it says",
+      "two nodes of a cluster file, with the NICs and disks that it specifies",
     ],
-    ["sudo provision lab up --keep", "and leave a lab that failed for a look"],
-    ["sudo provision lab up --name second --nodes 1", "another lab beside the first"],
+    ["sudo provision lab up --keep", "keep the lab for debugging if it fails to come up"],
+    ["sudo provision lab up --name second --nodes 1", "run a second lab alongside the first"],
   ],
   exitStatus: [
-    "0  every node is up (with --no-wait: every machine runs)",
-    "1  it could not be made, a node did not come up, or a lab is up already",
-    "2  wrong usage",
+    "0  every node is up (with --no-wait: every machine is powered on)",
+    "1  the lab could not be created or is already up, or a node did not come up",
+    "2  usage error",
   ],
 };
 
@@ -79,20 +79,20 @@ type UpOptions = LabOptions &
 
 function addUp(lab: Command, cli: CliContext): void {
   const command = addHardwareFlags(define(lab, "up", upText))
-    .argument("[file]", "cluster file whose nodes and hardware the lab is to have; - reads standard input")
+    .argument("[file]", "cluster file that specifies the nodes and their hardware; - reads standard input")
     .option(
       "--nodes <count>",
-      "how many machines (default: 2); of a file: how many, or which (default: as many as memory carries)",
+      "number of machines (default: 2); with a cluster file, a number or a node range (default: as many as fit in memory)",
     )
     .option(
       "--firmware <kinds>",
-      "bios, uefi, or a list: the machines take them in turn (default: bios,uefi; of a file: bios, and uefi for the loaders grub and shim)",
+      "bios, uefi, or a list that is assigned to the machines round-robin (default: bios,uefi; with a cluster file, uefi for nodes whose loader is grub or shim, otherwise bios)",
       firmwareList,
     )
     .option("--image <image>", "image that the nodes boot (default: debian-13)", "debian-13")
     .option(
       "--image-store <directory>",
-      "where it lies (default: this machine's, else /var/lib/provision/images)",
+      "image store (default: imageStore in this machine's configuration, otherwise /var/lib/provision/images)",
     )
     .addOption(
       new Option("--accelerator <kind>", "kvm, tcg (emulation), or auto (default: auto)")
@@ -102,16 +102,16 @@ function addUp(lab: Command, cli: CliContext): void {
     )
     .option(
       "--timeout <seconds>",
-      "how long nodes may take to come up (default: 600, and more for many machines on few processors)",
+      "time limit for all nodes to come up (default: 120 per machine divided by the number of CPUs, at least 600)",
       wholeNumber(1, 86_400),
     )
     .option(
       "--at-once <count>",
-      "how many boot at a time; the next is switched on when one is up (default: two for each processor)",
+      "number of machines that boot at the same time; the next is powered on when one is up (default: 2 per CPU)",
       wholeNumber(1, maxMachines),
     )
-    .option("--no-wait", "switch all on at once, and come back as soon as they run")
-    .option("--keep", "leave a lab that failed as it is; Ctrl-C removes it all the same")
+    .option("--no-wait", "power on all machines at once and exit without waiting for them to boot")
+    .option("--keep", "keep the lab if it fails to come up; Ctrl-C still removes it")
     .addOption(labName());
   actOnLab<UpOptions>(command, upText, "other", cli, async (run, file) => {
     cli.finishUnread();
@@ -146,7 +146,10 @@ async function plainLab(options: UpOptions): Promise<Wanted> {
   const { labAddresses } = await import("../../../lab/lab-subnet.ts");
   const { nodes = "2", firmware = firmwares } = options;
   if (!/^\d+$/.test(nodes) || Number(nodes) > maxMachines) {
-    throw usageError("--nodes", `${nodes}: without a file it takes a whole number from 0 to ${maxMachines}`);
+    throw usageError(
+      "--nodes",
+      `${nodes}: expected a whole number from 0 to ${maxMachines}; a node range requires a cluster file`,
+    );
   }
   const machines = Array.from({ length: Number(nodes) }, (_, at) =>
     plainMachine(at + 1, wantedHardware(options, firmwareOf(firmware, at))),
@@ -156,7 +159,8 @@ async function plainLab(options: UpOptions): Promise<Wanted> {
 
 async function labOfFile({ options, terminal }: Run<UpOptions>, file: string): Promise<Wanted> {
   for (const [option, flag] of Object.entries(describedFlags)) {
-    if (Object.hasOwn(options, option)) throw usageError(flag, "the file says what its machines have");
+    if (Object.hasOwn(options, option))
+      throw usageError(flag, "cannot be used with a cluster file, which specifies the hardware");
   }
   const { planClusterLab } = await import("./lab-cluster.ts");
   const { availableMiB } = await import("../../../lab/checks.ts");
@@ -181,21 +185,26 @@ function firmwareList(value: string): readonly Firmware[] {
   return value.split(",").map((item) => {
     const known = firmwares.find((firmware) => firmware === item.trim());
     if (known === undefined)
-      throw new InvalidArgumentError(`it takes ${firmwares.join(" and ")}, with commas.`);
+      throw new InvalidArgumentError(
+        `expected ${firmwares.join(" or ")}, or a comma-separated list of them.`,
+      );
     return known;
   });
 }
 
 const statusText: CommandText = {
-  summary: "say how each machine of the lab is",
-  description: `Prints the machines of the lab: firmware, state, and how many seconds after power on each step of the boot was reached.
+  summary: "show the state of each lab machine",
+  description: `Lists the lab's machines with their firmware, their state and the seconds from power-on to each boot step.
 
-STATE is the node's phase as in list-nodes; or off (its QEMU does not run), unregistered (in no node of the inventory), unwatched (the lab's head does not run).`,
+STATE is the node's phase, as in list-nodes, or one of: off (the machine is powered off), unregistered (the machine is not in the inventory), unwatched (the state is unknown because the lab's head is not running).`,
   examples: [
-    ["provision lab status", "as a table"],
-    ["provision lab status --json | jq -r '.nodes[] | \"\\(.name) \\(.secondsToUp)\"'", "seconds to up"],
+    ["provision lab status", "show a table of the machines"],
+    [
+      "provision lab status --json | jq -r '.nodes[] | \"\\(.name) \\(.secondsToUp)\"'",
+      "print the boot time of each machine",
+    ],
   ],
-  exitStatus: ["0  there is a lab, however it is", "1  there is none", "2  wrong usage"],
+  exitStatus: ["0  the lab exists, whatever its state", "1  the lab does not exist", "2  usage error"],
 };
 
 function addStatus(lab: Command, cli: CliContext): void {
@@ -209,11 +218,11 @@ function addStatus(lab: Command, cli: CliContext): void {
 }
 
 const downText: CommandText = {
-  summary: "remove the lab and every trace of it",
-  description: `Ends the lab's machines and its head, and removes its network namespace with all interfaces and its files. Works after a crash at any moment, and where there is no lab it does nothing. Images stay.`,
+  summary: "stop the lab and remove it completely",
+  description: `Stops the lab's machines and head, and removes its network namespace, interfaces and files. Also cleans up after a crash. Does nothing if the lab does not exist. Images are kept.`,
   examples: [
-    ["sudo provision lab down", "the lab without a name"],
-    ["sudo provision lab down --name second", "another one"],
+    ["sudo provision lab down", "remove the unnamed lab"],
+    ["sudo provision lab down --name second", "remove the lab named second"],
   ],
 };
 
@@ -222,6 +231,6 @@ function addDown(lab: Command, cli: CliContext): void {
   actOnLab<LabOptions>(command, downText, "other", cli, async (run: Run<LabOptions>) => {
     const { labDown } = await import("../../../lab/lab.ts");
     const removed = await labDown(run.options.name);
-    run.terminal.out(removed ? "the lab is gone" : "there is no lab");
+    run.terminal.out(removed ? "lab removed" : "no lab to remove");
   });
 }

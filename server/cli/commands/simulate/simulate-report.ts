@@ -18,8 +18,8 @@ export type SimulationDisplay = {
 const plainIntervalMs = 10_000;
 
 /**
- * Shows a simulation as it goes on: one machine's packets on standard output, many machines' progress on standard error. With
- * `json` nothing is said but on a terminal.
+ * Displays a running simulation: the packets of a single machine on standard output, or the progress of many on
+ * standard error. With `json`, progress is shown only on a terminal.
  */
 export function createSimulationDisplay(
   terminal: Terminal,
@@ -31,7 +31,7 @@ export function createSimulationDisplay(
   let shown = false;
   let plainAtMs = clock.nowMs();
   const tell = (phases: Readonly<Partial<Record<WalkPhase, number>>>, machines: number): void => {
-    const summary = `${outcomes - failed} up, ${failed} failed, of ${machines}`;
+    const summary = `${outcomes - failed} of ${machines} up, ${failed} failed`;
     const text = `${summary}   ${walkPhases.map((phase) => `${phase} ${phases[phase] ?? 0}`).join("  ")}`;
     if (terminal.progress !== undefined) {
       terminal.progress.show(text.slice(0, terminal.progress.width));
@@ -93,7 +93,7 @@ const columns: readonly Column<Phase>[] = [
   { title: "MAX", value: time(({ maxMs }) => maxMs), align: "right" },
 ];
 
-/** The report for people. */
+/** Formats the result of a simulation as text. */
 export function describeSimulation({ report, why }: Simulation, terminal: Terminal): string {
   const { paint } = terminal;
   const summary = `${report.up} of ${report.machines} ${report.machines === 1 ? "machine" : "machines"} up in ${formatDuration(report.durationMs)}`;
@@ -113,45 +113,45 @@ export function describeSimulation({ report, why }: Simulation, terminal: Termin
 
 function whyText({ summary, findings, tryNext }: NonNullable<Simulation["why"]>): string {
   return [
-    `the head says: ${summary}`,
+    `diagnosis from the head: ${summary}`,
     ...findings.map((finding) => `    ${finding}`),
     ...tryNext.map((next) => `    try: ${next}`),
   ].join("\n");
 }
 
 function fieldsOf(report: SimulationReport): (readonly [string, string])[] {
-  const { total, told, head } = report;
+  const { total, told: scriptWaits, head } = report;
   const fields: (readonly [string, string])[] = [
     [
-      "power on to up",
+      "power-on to up",
       `p50 ${formatMs(total.p50Ms)}, p99 ${formatMs(total.p99Ms)}, max ${formatMs(total.maxMs)}`,
     ],
     [
       "throughput",
       `${report.machinesPerSecond.toFixed(1)} machines/s, ${formatBytes(Math.round(report.bytesPerSecond))}/s`,
     ],
-    ["fetched", `${formatBytes(report.bytes)}; ${report.repeats} packets were sent again`],
+    ["downloaded", `${formatBytes(report.bytes)}; ${report.repeats} packets retransmitted`],
   ];
-  if (told.machines > 0) {
+  if (scriptWaits.machines > 0) {
     fields.push([
-      "told to wait",
-      `${told.machines} machines, p50 ${formatMs(told.p50Ms)}, max ${formatMs(told.maxMs)}`,
+      "boot script waits",
+      `${scriptWaits.machines} machines, p50 ${formatMs(scriptWaits.p50Ms)}, max ${formatMs(scriptWaits.maxMs)}`,
     ]);
   }
   if (head === undefined) return fields;
-  const missing = head.notOnRecord === "" ? "" : `; not of ${head.notOnRecord}`;
+  const missing = head.notOnRecord === "" ? "" : `; incomplete for ${head.notOnRecord}`;
   return [
     ...fields,
     [
-      "head's processor",
-      `${head.cpuMsPerMachine.toFixed(1)} ms a machine, ${formatDuration(head.cpuMs)} in all`,
+      "head CPU time",
+      `${head.cpuMsPerMachine.toFixed(1)} ms per machine, ${formatDuration(head.cpuMs)} in total`,
     ],
     [
-      "head's memory",
-      `${formatBytes(head.residentBeforeBytes)} before, ${formatBytes(head.residentPeakBytes)} at most: ${formatBytes(Math.round(head.residentBytesPerMachine))} a machine`,
+      "head memory",
+      `${formatBytes(head.residentBeforeBytes)} before, ${formatBytes(head.residentPeakBytes)} peak, ${formatBytes(Math.round(head.residentBytesPerMachine))} per machine`,
     ],
-    ["head's record", `every step of ${head.onRecord} ${head.onRecord === 1 ? "boot" : "boots"}${missing}`],
-    ["machines' process", `${formatDuration(report.walkerCpuMs)} of processor time`],
+    ["head event log", `complete for ${head.onRecord} ${head.onRecord === 1 ? "boot" : "boots"}${missing}`],
+    ["simulator CPU time", formatDuration(report.walkerCpuMs)],
   ];
 }
 

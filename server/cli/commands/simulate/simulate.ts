@@ -13,30 +13,33 @@ import type { Run, CliContext } from "../../run.ts";
 import { createSimulationDisplay, describeSimulation } from "./simulate-report.ts";
 
 const text: CommandText = {
-  summary: "walk machines through a boot by the real wire exchange, without the machines",
-  description: `Plays machines from the power button to the agent's first report: DHCP as real firmware asks, the boot loader by TFTP or HTTP, iPXE and its script, kernel, initrd, overlay, and what the initrd and the agent say to the head. Everything goes by real sockets.
+  summary: "simulate network boots with real protocol traffic and no hardware",
+  description: `Simulates machines from power-on to the agent's first report, over real sockets: the DHCP requests of real firmware, the boot loader download by TFTP or HTTP, iPXE and its boot script, the kernel, initrd and overlay downloads, and the reports of the initrd and the agent. NFS is not simulated, so no root file system is mounted.
 
-With one node, prints every packet and file that the node would get, and where it ends if it does not come up. With a range, 'all', or --nodes for machines that are made up, it is a boot storm, and prints what each phase took, what failed, and what it cost the head.
+For a single node, prints every packet and file that the node would receive and, if the boot fails, where it stops. For a range, 'all' or --nodes, runs a boot storm and prints the duration of each phase, the failures, and the head's CPU and memory use.
 
-Nothing is disturbed: the machines are walked against a twin, a second head in a network namespace of its own with a copy of the inventory, which is gone afterwards. With --interface they are walked against the head that answers there, from any machine on its network: those boots are in that head's timeline and leases. Roots are not mounted: NFS is not simulated.`,
+By default the running head is not affected. The machines boot from a sandbox head: a temporary second head with a copy of the inventory, in a separate network namespace. With --interface, they boot from the real head on that interface's network and appear in its events and leases; this works from any machine on that network. Requires root.`,
   examples: [
-    ["sudo provision simulate n001", "what n001 would get, packet by packet"],
-    ["sudo provision simulate n001 --firmware uefi", "and by UEFI PXE"],
-    ["sudo provision simulate --nodes 1000 --firmware bios,uefi,http", "a rack of a thousand, all at once"],
+    ["sudo provision simulate n001", "show the boot of n001 packet by packet"],
+    ["sudo provision simulate n001 --firmware uefi", "the same with UEFI PXE"],
+    ["sudo provision simulate --nodes 1000 --firmware bios,uefi,http", "boot 1,000 generated nodes at once"],
     [
       "sudo provision simulate 'n[001-100]' --arrival poisson:20",
-      "a hundred of the inventory, twenty a second",
+      "boot 100 nodes from the inventory, 20 per second on average",
     ],
     [
       "sudo provision simulate --nodes 1000 --no-files --json | jq .head",
-      "the head's cost besides file bytes",
+      "measure the head's CPU and memory use without file transfers",
     ],
-    ["sudo provision simulate --interface eth1 52:54:00:12:34:01", "against the head on that network"],
+    [
+      "sudo provision simulate --interface eth1 52:54:00:12:34:01",
+      "boot one MAC address from the real head on the network of eth1",
+    ],
   ],
   exitStatus: [
     "0  every machine came up",
-    "1  some did not, or the simulation could not be made",
-    "2  wrong usage",
+    "1  a machine did not come up, or the simulation could not be started",
+    "2  usage error",
   ],
 };
 
@@ -57,41 +60,52 @@ type Flags = {
 /** `provision simulate` */
 export function addSimulate(program: Command, context: CliContext): void {
   const command = define(program, "simulate", text)
-    .argument("[range]", "nodes of the inventory, or MAC addresses with commas: `provision help ranges`")
+    .argument("[range]", "node range (see `provision help ranges`) or comma-separated MAC addresses")
     .option(
       "--nodes <count>",
-      "so many machines that are made up, against an empty inventory",
+      "simulate this many generated nodes instead of nodes from the inventory",
       whole(1, 60_000),
     )
-    .option("--inventory", "every node of the inventory, as the range all")
+    .option("--inventory", "simulate every node in the inventory; same as the range all")
     .option(
       "--firmware <kinds>",
-      "bios, uefi, http, or a list that the machines take in turn (default: bios)",
+      "bios, uefi, http, or a list that is assigned to the machines round-robin (default: bios)",
       firmwareList,
       ["bios"],
     )
-    .option("--interface <name>", "walk against the head on this interface's network; leaves traces there")
+    .option(
+      "--interface <name>",
+      "boot from the real head on this interface's network, which records the events and leases",
+    )
     .option(
       "--arrival <when>",
-      "all (at once, the default), or poisson:RATE with so many machines a second",
+      "when machines power on: all (at once), or poisson:RATE (at random, RATE per second on average) (default: all)",
       arrival,
       { kind: "all" },
     )
-    .option("--concurrency <count>", "machines under way at once (default: all)", whole(1, 60_000))
+    .option(
+      "--concurrency <count>",
+      "maximum number of machines booting at the same time (default: all)",
+      whole(1, 60_000),
+    )
     .option(
       "--seed <number>",
-      "machines, arrivals and numbers are the same for the same seed (default: 1)",
+      "random seed; the same seed gives the same machines, power-on times and transaction IDs (default: 1)",
       whole(0, 2 ** 32 - 1),
       1,
     )
     .option(
       "--patience <seconds>",
-      "how long the head's scripts may make a machine wait (default: 300, and 20 for one node)",
+      "total time that boot scripts may make a machine wait before it counts as failed (default: 300, or 20 for a single node)",
       whole(0, 86_400),
     )
-    .option("--pace <factor>", "the firmware's own pauses, multiplied (default: 1; 0: none)", factor, 1)
-    .option("--no-files", "ask about loader, kernel and initrd, and fetch none of them")
-    .option("--file-size <size>", "with --nodes: kernel and initrd of this size together, as 48M", size);
+    .option("--pace <factor>", "multiplier for firmware delays; 0 disables them (default: 1)", factor, 1)
+    .option("--no-files", "request only the sizes of the loader, kernel and initrd, without downloading them")
+    .option(
+      "--file-size <size>",
+      "with --nodes, use a dummy kernel and initrd of this total size, such as 48M",
+      size,
+    );
   act<Flags>(command, text, "reads", context, async (run, range) => {
     context.finishUnread();
     const config = configOf(run);
@@ -112,18 +126,22 @@ function optionsOf(flags: Flags, range: string | undefined): SimulateOptions {
   if (ways.length !== 1) {
     throw usageError(
       "",
-      "it takes one of: a node or a range, --inventory, --nodes",
+      "specify exactly one of: a node or range, --inventory, --nodes",
       "provision help simulate",
     );
   }
   if (fileSize !== undefined && nodes === undefined) {
-    throw usageError("--file-size", "nodes of the inventory boot their own images", "add --nodes");
+    throw usageError(
+      "--file-size",
+      "requires --nodes, because nodes from the inventory boot their configured images",
+      "add --nodes",
+    );
   }
   const machines = machinesOf(flags, range);
   if (flags.interface !== undefined && machines.kind !== "ports") {
     throw usageError(
       "--interface",
-      "machines are named by their MAC addresses there: the nodes of that head are not known here",
+      "requires MAC addresses, because the inventory of the remote head is not available",
       "provision simulate --interface eth1 52:54:00:12:34:01",
     );
   }
@@ -193,21 +211,23 @@ function whole(least: number, most: number): (value: string) => number {
   return (value) => {
     const number = Number(value);
     if (/^\d+$/.test(value) && number >= least && number <= most) return number;
-    throw new InvalidArgumentError(`it takes a whole number from ${least} to ${most}.`);
+    throw new InvalidArgumentError(`expected a whole number from ${least} to ${most}.`);
   };
 }
 
 function factor(value: string): number {
   const number = Number(value);
   if (/^\d+(?:\.\d+)?$/.test(value) && number <= 100) return number;
-  throw new InvalidArgumentError("it takes a number from 0 to 100.");
+  throw new InvalidArgumentError("expected a number from 0 to 100.");
 }
 
 function firmwareList(value: string): readonly WalkFirmware[] {
   return value.split(",").map((item) => {
     const known = walkFirmwares.find((firmware) => firmware === item.trim());
     if (known !== undefined) return known;
-    throw new InvalidArgumentError(`it takes ${walkFirmwares.join(", ")}, with commas.`);
+    throw new InvalidArgumentError(
+      `expected one of ${walkFirmwares.join(", ")}, or a comma-separated list of them.`,
+    );
   });
 }
 
@@ -215,7 +235,7 @@ function arrival(value: string): WalkSpec["arrival"] {
   if (value === "all") return { kind: "all" };
   const rate = Number(/^poisson:(?<rate>\d+(?:\.\d+)?)$/.exec(value)?.groups?.["rate"]);
   if (rate > 0) return { kind: "poisson", perSecond: rate };
-  throw new InvalidArgumentError("it takes all, or poisson:RATE as in poisson:20.");
+  throw new InvalidArgumentError("expected all or poisson:RATE, such as poisson:20.");
 }
 
 function size(value: string): number {
@@ -223,5 +243,5 @@ function size(value: string): number {
   const scale = { "": 1, K: 2 ** 10, M: 2 ** 20, G: 2 ** 30 }[match?.["unit"] ?? ""] ?? 0;
   const bytes = Number(match?.["count"]) * scale;
   if (bytes >= 1024 && bytes <= 2 ** 34) return bytes;
-  throw new InvalidArgumentError("it takes a size such as 48M, from 1K to 16G.");
+  throw new InvalidArgumentError("expected a size from 1K to 16G, such as 48M.");
 }

@@ -181,7 +181,7 @@ test("ports exchange names that the kernel gave to others", (t) => {
     gone: { card: "znyx", port: 5 },
   };
   const said = describe(unpack(render({ interfaces })), "52:54:00:00:00:01");
-  assert.match(said, /this machine has no port gone \(card znyx 5\)/);
+  assert.match(said, /no NIC found for interface gone \(card znyx 5\)/);
   assert.deepEqual(
     done().filter((line) => line.startsWith("ip ")),
     ["ip link set dev eth0 name port4", "ip link set dev eth4 name eth0", "ip link set dev eth3 name wan"],
