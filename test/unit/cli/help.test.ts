@@ -174,7 +174,7 @@ describe("wrong usage", { concurrency: 2 }, () => {
     },
     { words: ["list-nodes", "--color", "pink"], stderr: /it takes auto, always, never\./ },
     { words: ["events", "--limit", "-3"], stderr: /it takes a number from 0 to 100000\./ },
-    { words: ["build-image", "debian-13", "--architecture", "vax"], stderr: /expected amd64 or arm64\./ },
+    { words: ["build-image", "debian-13", "--architecture", "vax"], stderr: /Expected amd64 or arm64\./ },
     { words: ["completion", "fish"], stderr: /^provision: there is no completion for fish\n/ },
   ];
   for (const { words, stderr: expected } of cases) {

@@ -176,7 +176,7 @@ describe("lab commands where there is no such lab", { concurrency: 2 }, () => {
 
   it("wrong values are told of before anything is made", async () => {
     for (const [words, message] of [
-      [["lab", "up", "--firmware", "bios,vax"], /expected bios or uefi/],
+      [["lab", "up", "--firmware", "bios,vax"], /Expected bios or uefi/],
       [["lab", "up", "--nodes", "101"], /--nodes: 101: expected a whole number from 0 to 100/],
       [["lab", "up", "rack.yaml", "--znyx", "1"], /--znyx: cannot be used with a cluster file/],
       [["lab", "up", "--disks", "3x1KB"], /up to 24 disks of at least 1 MiB/],

@@ -14,7 +14,7 @@ const wrong: readonly (readonly [string, RegExp])[] = [
   ["n001 --nodes 5", /one of: a node or range, --inventory, --nodes/],
   ["n001 --file-size 1M", /--file-size: requires --nodes/],
   ["--nodes 5 --interface eth0", /--interface: requires MAC addresses/],
-  ["--nodes 5 --firmware floppy", /expected one of bios, uefi, http/],
+  ["--nodes 5 --firmware floppy", /Expected one of bios, uefi, http/],
   ["--nodes 5 --arrival soon", /all or poisson:RATE/],
   ["--nodes 5 --pace fast", /a number from 0 to 100/],
   ["--nodes 5 --file-size 1T", /a size from 1K to 16G/],

@@ -5,7 +5,7 @@ import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "remove unused image versions",
-  description: `Removes unused versions from the image store. A version is kept if it has a tag, if the site configuration, a group or a node refers to it, if a node is running it, or if rollback-image would return to it. The newest untagged versions of each image are also kept (see --keep).`,
+  description: `Removes unused versions from the image store. A version is kept if it has a tag, if the configuration file, a group or a node refers to it, if a node is running it, or if rollback-image would return to it. The newest untagged versions of each image are also kept (see --keep).`,
   examples: [
     ["provision collect-images --dry-run", "list the versions that would be removed"],
     ["provision collect-images debian-13 --keep 0", "remove every unused version of debian-13"],
@@ -31,5 +31,5 @@ export function addCollectImages(program: Command, context: CliContext): void {
 
 function countOf(value: string): number {
   if (/^\d{1,4}$/.test(value)) return Number(value);
-  throw new InvalidArgumentError("expected a whole number from 0 to 9999.");
+  throw new InvalidArgumentError("Expected a whole number from 0 to 9999.");
 }

@@ -10,7 +10,7 @@ import { type Column, renderTable } from "../../output/table.ts";
 
 const text: CommandText = {
   summary: "list node images and their versions",
-  description: `Lists the image versions in the image store with their tags and users. USED BY shows whether the site configuration ("site"), groups (@NAME) or nodes refer to a version, and which nodes are running it. IN RAM is the size of the compressed root file system that a node with its root in RAM downloads.
+  description: `Lists the image versions in the image store with their tags and users. USED BY shows whether the configuration file ("site"), groups (@NAME) or nodes refer to a version, and which nodes are running it. IN RAM is the size of the compressed root file system that a node with its root in RAM downloads.
 
 An image is referred to as NAME (the version tagged "current"), NAME:TAG (the version with that tag) or NAME@VERSION (one fixed version, as listed here).`,
   examples: [

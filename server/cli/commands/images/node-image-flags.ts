@@ -35,13 +35,13 @@ export function addNodeImageFlags(command: Command): Command {
 function tagOf(value: string): string {
   if (isTagName(value)) return value;
   throw new InvalidArgumentError(
-    "expected lower-case letters, digits and hyphens, starting with a letter and not ending with a hyphen, such as canary.",
+    "Expected lower-case letters, digits and hyphens, starting with a letter and not ending with a hyphen, such as canary.",
   );
 }
 
 function architectureOf(value: string): ImageArchitecture {
   if (value === "amd64" || value === "arm64") return value;
-  throw new InvalidArgumentError("expected amd64 or arm64.");
+  throw new InvalidArgumentError("Expected amd64 or arm64.");
 }
 
 export type NodeImageSettings = {

@@ -65,7 +65,7 @@ export function wholeNumber(least: number, most: number): (value: string) => num
   return (value) => {
     const number = Number(value);
     if (/^\d+$/.test(value) && number >= least && number <= most) return number;
-    throw new InvalidArgumentError(`expected a whole number from ${least} to ${most}.`);
+    throw new InvalidArgumentError(`Expected a whole number from ${least} to ${most}.`);
   };
 }
 
@@ -73,7 +73,7 @@ function onboardPorts(value: string): readonly OnboardModel[] {
   const ports = parseOnboard(value, onboardModels);
   if (ports === undefined || ports.length > 9) {
     throw new InvalidArgumentError(
-      `expected a comma-separated list of up to 9 NICs, each ${onboardModels.join(" or ")}.`,
+      `Expected a comma-separated list of up to 9 NICs, each ${onboardModels.join(" or ")}.`,
     );
   }
   return ports;
@@ -83,7 +83,7 @@ function disks(value: string): readonly WantedDisk[] {
   const wanted = parseDisks(value);
   if (wanted === undefined || wanted.length > 24) {
     throw new InvalidArgumentError(
-      "expected a comma-separated list of up to 24 disks of at least 1 MiB, such as 18GB or 3x256MiB.",
+      "Expected a comma-separated list of up to 24 disks of at least 1 MiB, such as 18GB or 3x256MiB.",
     );
   }
   return wanted;

@@ -186,7 +186,7 @@ function firmwareList(value: string): readonly Firmware[] {
     const known = firmwares.find((firmware) => firmware === item.trim());
     if (known === undefined)
       throw new InvalidArgumentError(
-        `expected ${firmwares.join(" or ")}, or a comma-separated list of them.`,
+        `Expected ${firmwares.join(" or ")}, or a comma-separated list of them.`,
       );
     return known;
   });

@@ -211,14 +211,14 @@ function whole(least: number, most: number): (value: string) => number {
   return (value) => {
     const number = Number(value);
     if (/^\d+$/.test(value) && number >= least && number <= most) return number;
-    throw new InvalidArgumentError(`expected a whole number from ${least} to ${most}.`);
+    throw new InvalidArgumentError(`Expected a whole number from ${least} to ${most}.`);
   };
 }
 
 function factor(value: string): number {
   const number = Number(value);
   if (/^\d+(?:\.\d+)?$/.test(value) && number <= 100) return number;
-  throw new InvalidArgumentError("expected a number from 0 to 100.");
+  throw new InvalidArgumentError("Expected a number from 0 to 100.");
 }
 
 function firmwareList(value: string): readonly WalkFirmware[] {
@@ -226,7 +226,7 @@ function firmwareList(value: string): readonly WalkFirmware[] {
     const known = walkFirmwares.find((firmware) => firmware === item.trim());
     if (known !== undefined) return known;
     throw new InvalidArgumentError(
-      `expected one of ${walkFirmwares.join(", ")}, or a comma-separated list of them.`,
+      `Expected one of ${walkFirmwares.join(", ")}, or a comma-separated list of them.`,
     );
   });
 }
@@ -235,7 +235,7 @@ function arrival(value: string): WalkSpec["arrival"] {
   if (value === "all") return { kind: "all" };
   const rate = Number(/^poisson:(?<rate>\d+(?:\.\d+)?)$/.exec(value)?.groups?.["rate"]);
   if (rate > 0) return { kind: "poisson", perSecond: rate };
-  throw new InvalidArgumentError("expected all or poisson:RATE, such as poisson:20.");
+  throw new InvalidArgumentError("Expected all or poisson:RATE, such as poisson:20.");
 }
 
 function size(value: string): number {
@@ -243,5 +243,5 @@ function size(value: string): number {
   const scale = { "": 1, K: 2 ** 10, M: 2 ** 20, G: 2 ** 30 }[match?.["unit"] ?? ""] ?? 0;
   const bytes = Number(match?.["count"]) * scale;
   if (bytes >= 1024 && bytes <= 2 ** 34) return bytes;
-  throw new InvalidArgumentError("expected a size from 1K to 16G, such as 48M.");
+  throw new InvalidArgumentError("Expected a size from 1K to 16G, such as 48M.");
 }
