@@ -114,7 +114,7 @@ describe("simulate", () => {
     const pieces = written().split("\r\u001B[J");
     assert.deepEqual(
       pieces.map((piece) => piece.slice(0, 8)),
-      ["", "0 up, 0 ", "0 up, 0 ", ""],
+      ["", "0 of 2 u", "0 of 2 u", ""],
     );
   });
 });
