@@ -132,7 +132,7 @@ function nfsFaults(nfs: NfsServer): HeadFault[] {
   return [
     {
       stops: "root",
-      message: `the NFS server is ${state}${message === undefined ? "" : `: ${message}`}`,
+      message: `NFS is unavailable (state: ${state})${message === undefined ? "" : `: ${message}`}`,
       fix: "provision status",
     },
   ];
@@ -224,7 +224,7 @@ function dhcp6Part(core: Core, mac: Dhcp6ServerOptions["mac"], log: Log): Part {
   });
   const detail =
     ipv6 === undefined
-      ? `no IPv6 network; tells nodes on ${device} that there is no router`
+      ? `IPv6 is not configured; answering router solicitations on ${device} with "no router"`
       : endpoint(config, 547, ipv6.address);
   return { name: "dhcp6", ...server, status: () => ({ detail, counters: server.counters() }) };
 }
@@ -252,7 +252,8 @@ function proxyDhcpPart({ config, loaderFor, urls, directory, tracker }: Core, lo
     clock,
   });
   const detail =
-    endpoint(config, ports.bootServer) + (mode === "proxy" ? `, and port ${ports.dhcp}: no addresses` : "");
+    endpoint(config, ports.bootServer) +
+    (mode === "proxy" ? `, and port ${ports.dhcp} (boot information only, no addresses)` : "");
   return { name: "proxy-dhcp", ...server, status: () => ({ detail, counters: server.counters() }) };
 }
 
@@ -314,10 +315,14 @@ async function logInvalidInventory({ services }: Core, log: Log): Promise<void> 
   try {
     const faults = storedErrors(await services.cluster.check());
     for (const { place, message } of faults.slice(0, maxLoggedErrors).map(toErrorDetail)) {
-      log.warn({ place, message }, "the configuration does not fit what is set");
+      log.warn({ place, message }, "an inventory value is invalid under the current configuration");
     }
-    if (faults.length > maxLoggedErrors) log.warn({ faults: faults.length }, "all of them: provision doctor");
+    if (faults.length > maxLoggedErrors)
+      log.warn(
+        { faults: faults.length },
+        "more inventory values are invalid; run provision doctor to list them",
+      );
   } catch (error) {
-    log.error({ error: messageOf(error) }, "what is set could not be checked");
+    log.error({ error: messageOf(error) }, "cannot validate the inventory");
   }
 }

@@ -122,7 +122,7 @@ function createState(config: Config, database: Database, log: Log): State {
     nodeFiles: new NodeFiles(config, urls.base),
     history: new HistoryStore(database),
     credentials: new Credentials(new SecretStore(database), (error) =>
-      log.error({ error: messageOf(error) }, "the numbers of boots could not be written, trying again"),
+      log.error({ error: messageOf(error) }, "cannot save boot IDs; retrying"),
     ),
     wipeOrders: new WipeOrders(storageStore),
     storage: new StorageWatch({

@@ -6,9 +6,10 @@ import { loadConfig } from "./config/load.ts";
 import type { Log } from "./lib/log.ts";
 
 /**
- * The head as a process: starts it, waits for SIGTERM, SIGINT or SIGHUP, stops it in order. A second signal does not
- * hurry it: what is being written is finished. `proxy`: beside another DHCP server, whatever the configuration says.
- * @returns the exit status. @throws AppError when it cannot start
+ * Runs the head until SIGTERM, SIGINT or SIGHUP, then shuts it down cleanly. A second signal does not interrupt pending
+ * writes. `proxy` forces proxyDHCP mode, regardless of the configuration.
+ * @returns the exit status
+ * @throws AppError if the head cannot start
  */
 export async function serve(configFile: string, { proxy }: { proxy: boolean }): Promise<number> {
   const log: Log = pino(
@@ -33,7 +34,7 @@ export async function serve(configFile: string, { proxy }: { proxy: boolean }): 
     "the head serves",
   );
   const signal = await stopped.promise;
-  log.info({ signal }, "the head stops");
+  log.info({ signal }, "the head is shutting down");
   await head.stop();
   return 0;
 }

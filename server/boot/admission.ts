@@ -36,10 +36,9 @@ type Waiting = { askedMs: number; before: number };
 const lookMs = 250;
 
 /**
- * Who may load now, when a whole rack powers on: so many machines at a time, the others in the order in which they first
- * asked. A machine is a number of the caller's (its node). A place is kept by asking again and again, so a turn that is free is
- * taken by the first in line when it next asks; it waits for nobody longer than `placeMs`. What is kept is bounded by the
- * inventory: one entry for each machine.
+ * The boot queue. Limits how many machines download at once; the others wait in the order of their first request.
+ * Machines are identified by node ID, so the inventory bounds the queue. A machine holds its position by polling, and
+ * takes a free slot on its next request. It loses its position after `placeMs` without a request.
  */
 export class Admission {
   readonly #limits: AdmissionLimits;

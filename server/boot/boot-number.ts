@@ -22,7 +22,10 @@ export function isGenuine(key: KeyedDigest, nodeId: number, text: string): boole
   return found !== undefined && equal(found["seal"] ?? "", sealOf(key, nodeId, found["body"] ?? ""));
 }
 
-/** When a boot began; of two of one node the newer has the larger. -1 for what cannot be one: older than every boot. */
+/**
+ * Returns the timestamp in a boot ID; it increases with each boot of a node. Returns -1 for a malformed ID, so that it
+ * sorts before all valid ones.
+ */
 export function sequenceOf(text: string): number {
   const sequence = text.length === numberDigits ? Number.parseInt(text.slice(0, 12), 16) : -1;
   return Number.isNaN(sequence) ? -1 : sequence;

@@ -10,8 +10,8 @@ import type { Credentials } from "./credentials.ts";
 export type BootOfDeps = { directory: Directory; credentials: Credentials };
 
 /**
- * The node of a machine, in the boot with this number. @throws AppError "not-found" for a stranger and for the number of an
- * earlier boot: its script is out of date.
+ * Returns a machine's node and validates its boot ID.
+ * @throws AppError "not-found" for an unknown machine or the ID of an earlier boot
  */
 export function bootOf(
   { directory, credentials }: BootOfDeps,
@@ -20,43 +20,50 @@ export function bootOf(
 ): { subject: Subject; node: ClusterNode } {
   const { subject, node } = nodeOf({ directory }, machine);
   if (credentials.stateOfBoot(node, nonce) === "unknown") {
-    throw new AppError("not-found", "this boot has been overtaken by another: fetch the boot script again");
+    throw new AppError(
+      "not-found",
+      "this boot ID is unknown or was superseded by a newer boot; fetch the boot script again",
+    );
   }
   return { subject, node };
 }
 
-/** The node of a machine. @throws AppError "not-found" for a stranger */
+/** Returns a machine's node. @throws AppError "not-found" for an unknown machine */
 export function nodeOf(
   { directory }: Pick<BootOfDeps, "directory">,
   machine: BootIdentity,
 ): { subject: Subject; node: ClusterNode } {
   const node = nodeOfIdentity(machine, directory);
   if (node === undefined)
-    throw new AppError("not-found", `${machine.mac} is not in the inventory: add it as a node`);
+    throw new AppError("not-found", `${machine.mac} is not in the inventory; add it with provision add-node`);
   return { subject: subjectOf(machine.mac, node), node };
 }
 
 /**
- * The image version for which a boot's script was written, `name@version`: another's kernel would not fit this one's
- * initrd, nor its root. @throws AppError "not-found" when it has been taken out of the store meanwhile
+ * Returns the image version (`name@version`) that the boot script names. Kernel, initrd and root must all come from
+ * that version.
+ * @throws AppError "not-found" if it has since been removed from the store
  */
 export function imageOf(catalog: Pick<ImageCatalog, "find">, reference: string): ImageVersion {
   const image = catalog.find(reference);
   if (image !== undefined) return image;
   throw new AppError(
     "not-found",
-    `the image ${reference}, with which this boot began, is no longer in the store: the next boot script is for another`,
+    `image ${reference} was removed from the image store during this boot; the next boot script will use another version`,
   );
 }
 
-/** The node's own files in this boot. @throws AppError "forbidden" when their token has been spent. */
+/** Returns the node's overlay for this boot. @throws AppError "forbidden" if the boot token has been used */
 export async function overlayOf(
   deps: BootOfDeps & { overlay: (node: ClusterNode, token: string) => Promise<Rope> },
   node: ClusterNode,
   nonce: string,
 ): Promise<Rope> {
   if (deps.credentials.stateOfBoot(node, nonce) === "spent") {
-    throw new AppError("forbidden", "this boot's settings have been used: boot the machine again");
+    throw new AppError(
+      "forbidden",
+      "the overlay of this boot is no longer available because its boot token has been used; reboot the node",
+    );
   }
   return await deps.overlay(node, deps.credentials.tokenOf(node, nonce));
 }

@@ -17,6 +17,7 @@ export type BootPlan = {
 
 export type RootPlace = "nfs" | "ram";
 
+/** Resolves which image a node boots and where its root file system is. */
 export function planBoot(
   node: ClusterNode,
   directory: Directory,
@@ -30,11 +31,11 @@ export function planBoot(
   return { reference, from, root, ...(image === undefined ? {} : { image }) };
 }
 
-/** Why there is nothing to boot in a plan without an image. */
+/** Explains why a plan has no image. */
 export function lacking({ reference, root }: BootPlan): string {
   return root === "nfs"
-    ? `the image ${reference} is not in the store`
-    : `the image ${reference} is not in the store, or is of a time when images had no squashfs for a root in memory`;
+    ? `image ${reference} is not in the image store`
+    : `image ${reference} is not in the image store, or was built without the squashfs file that a root in RAM requires`;
 }
 
 export type KernelArgumentInput = {

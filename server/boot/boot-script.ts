@@ -14,7 +14,7 @@ export type Asker = { dialect: Dialect; via: Via; family: IpFamily };
 
 export const ipxeAsker: Asker = { dialect: "ipxe", via: "http", family: "ipv4" };
 
-/** What a loader that asks is to be told. */
+/** The response to a loader's request for its boot script. */
 export type ScriptResponse =
   | {
       kind: "boot";
@@ -54,7 +54,7 @@ function fileUrl(
   }
 }
 
-/** The variables of an answer's script; its template is `KIND.DIALECT`. */
+/** Returns the variables for a script template, which is named `KIND.DIALECT`. */
 export function scriptView(
   answer: ScriptResponse,
   { dialect, via }: Pick<Asker, "dialect" | "via">,

@@ -48,7 +48,10 @@ export type BootUrls = {
   tftpLoader: (machine: BootIdentity, file: string) => string;
 };
 
-/** Port 80 is left out: some firmware cannot read it in a URL. An IPv6 address stands in brackets (RFC 3986 section 3.2.2). */
+/**
+ * Returns the URL builders for one address of the head. Port 80 is omitted because some firmware cannot parse it. An
+ * IPv6 address is put in brackets (RFC 3986 section 3.2.2).
+ */
 export function bootUrls(address: string, port: number): BootUrls {
   const host = familyOf(address) === "ipv6" ? `[${address}]` : address;
   const base = port === 80 ? `http://${host}` : `http://${host}:${port}`;

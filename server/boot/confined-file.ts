@@ -3,7 +3,7 @@ import { type FileHandle, open, readlink } from "node:fs/promises";
 import { AppError, errnoOf } from "../lib/errors.ts";
 import { placesOfLoader } from "../model/arch.ts";
 
-/** A regular file below a root directory, open for reading. Whoever gets it closes it. */
+/** A regular file under a root directory, open for reading. The caller must close it. */
 export type ConfinedFile = {
   /** For streams (`handle.createReadStream`); `close` closes it too. */
   handle: FileHandle;
@@ -28,21 +28,21 @@ const O_PATH = 0o10000000;
  * a zero byte.
  */
 export function confinedSegments(requested: string): readonly string[] {
-  if (requested.includes("\0")) throw new AppError("forbidden", "a path with a zero byte");
+  if (requested.includes("\0")) throw new AppError("forbidden", "the path contains a NUL byte");
   const segments = requested.split(/[/\\]/).filter((segment) => segment !== "" && segment !== ".");
-  if (segments.includes("..")) throw new AppError("forbidden", "a path that leads upwards");
+  if (segments.includes("..")) throw new AppError("forbidden", 'the path contains ".."');
   return segments;
 }
 
 /**
- * Opens `requested` below `root`, which may itself be a link. Symbolic links are followed as long as they stay inside:
- * where the file really lies is asked of the descriptor that is read from, so that nothing can be exchanged between
- * the check and the read. Undefined: no such file. AppError "forbidden": outside the root, no regular file, or not
- * readable for this process.
+ * Opens `requested` under `root`, which may itself be a symbolic link. Links are followed if they stay inside the root.
+ * The real path is taken from the open descriptor, so the file cannot be swapped between check and read. Returns
+ * undefined if the file does not exist.
+ * @throws AppError "forbidden" if it is outside the root, not a regular file, or unreadable
  */
 export async function openConfined(root: string, requested: string): Promise<ConfinedFile | undefined> {
   const segments = confinedSegments(requested);
-  if (segments.length === 0) throw new AppError("forbidden", "a directory, not a file");
+  if (segments.length === 0) throw new AppError("forbidden", "the path is a directory, not a file");
   const base = await openPath(root, constants.O_DIRECTORY);
   if (base === undefined) return undefined;
   try {
@@ -76,13 +76,14 @@ async function requireInside(base: FileHandle, named: FileHandle): Promise<void>
   const realRoot = await readlink(descriptorPath(base));
   const realFile = await readlink(descriptorPath(named));
   const inside = realRoot === "/" ? "/" : `${realRoot}/`;
-  if (!realFile.startsWith(inside)) throw new AppError("forbidden", "a path that leads outside");
+  if (!realFile.startsWith(inside))
+    throw new AppError("forbidden", "the path leads outside the served directory");
 }
 
 /** The same file, checked to be one, for reading. */
 async function reopened(named: FileHandle): Promise<ConfinedFile | undefined> {
   const status = await named.stat({ bigint: true });
-  if (!status.isFile()) throw new AppError("forbidden", "no regular file");
+  if (!status.isFile()) throw new AppError("forbidden", "not a regular file");
   try {
     const handle = await open(descriptorPath(named), constants.O_RDONLY);
     return confinedFile(handle, status);
@@ -115,7 +116,7 @@ async function readExactly(handle: FileHandle, offset: number, length: number): 
   let filled = 0;
   while (filled < length) {
     const { bytesRead } = await handle.read(bytes, filled, length - filled, offset + filled);
-    if (bytesRead === 0) throw new AppError("unavailable", "the file became shorter while it was read");
+    if (bytesRead === 0) throw new AppError("unavailable", "the file was truncated while it was being read");
     filled += bytesRead;
   }
   return bytes;
@@ -130,7 +131,7 @@ function absentOrThrow(error: unknown): undefined {
     case "EACCES":
     case "EPERM":
     case "ELOOP":
-      throw new AppError("forbidden", "not readable for the server", { cause: error });
+      throw new AppError("forbidden", "the server is not permitted to read the file", { cause: error });
     case "EMFILE":
     case "ENFILE":
       throw new AppError("unavailable", "too many open files", { cause: error });

@@ -18,10 +18,11 @@ export type Proof = "boot-token" | "spent-token" | "credential" | "nothing";
 const saveAfterMs = 200;
 
 /**
- * Who is who. A boot has a number (boot-number.ts), and its token is made of that under the head's own key: neither need
- * be kept to be known again. The node spends the token once, on a credential that it made itself, and that is on the disk
- * before the node hears of it. The newest number of each node is in memory and written soon after; a head that dies before
- * learns it from the first request that shows it. Whatever was spent is spent, with every number before it.
+ * Authenticates nodes. Each boot has an ID (boot-number.ts) and a token derived from it with the head's key, so both
+ * can be verified without being stored. The node exchanges the token once for a credential that it generated; the
+ * exchange is on disk before the node gets the response. Each node's latest boot ID is saved shortly after it is
+ * issued; if the head crashes first, it recovers the ID from the next request that carries it. Using a token also
+ * invalidates all earlier ones.
  */
 export class Credentials {
   readonly #store: SecretStore;

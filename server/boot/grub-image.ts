@@ -18,15 +18,14 @@ const modules = (
 ).split(" ");
 
 /**
- * Runs before there is a language to loop in: asks beside the loader, where the machine's name is in the path, then at the
- * server's root; what is there never ends. A head that answers nothing for a minute is a reason to start anew.
+ * GRUB's embedded configuration, which cannot contain loops. It tries the loader's directory, whose path identifies the
+ * machine, and then the server root. Neither script returns. After a minute without a response it reboots.
  */
 const firstCommands = `${"source $cmdpath/grub.cfg\nsource (http,$net_default_server)/grub/grub.cfg\nsleep 5\n".repeat(12)}reboot\n`;
 
 /**
- * Makes a GRUB that can fetch by HTTP, for machines that were given it that way: the one of Debian 12 that is ready made
- * can not, and would end at its prompt. Where there is no GRUB on the head nothing is made, and that is told when it is
- * asked for.
+ * Builds GRUB images with HTTP support for UEFI HTTP Boot. Debian 12's prebuilt image lacks it and would stop at its
+ * prompt. If GRUB is not installed on the head, nothing is built, and requests for the image report it as missing.
  */
 export async function makeGrubImages(directory: string, log: Log): Promise<void> {
   mkdirSync(directory, { recursive: true });
@@ -45,7 +44,7 @@ export async function makeGrubImages(directory: string, log: Log): Promise<void>
       await execa("grub-mkimage", given, { stdin: "ignore", timeout: 30_000 });
       renameSync(part, target);
     } catch (error) {
-      log.warn({ error: messageOf(error) }, `${file} could not be made: UEFI HTTP Boot has no GRUB`);
+      log.warn({ error: messageOf(error) }, `cannot build ${file}; GRUB is unavailable for UEFI HTTP Boot`);
     }
   }
 }

@@ -24,8 +24,8 @@ const files: Readonly<Record<LoaderKind, readonly { file: string; debianPackage:
 };
 
 /**
- * What is wrong on the head's disk that would stop a node with this plan: looked at when somebody asks why, not before.
- * `loaderPlaces`: the directories from which loaders are served.
+ * Returns the missing or unreadable files on the head that would stop a node with this plan from booting. Runs only for
+ * `provision why`. `loaderPlaces` lists the directories from which loaders are served.
  */
 export function diskFaults(plan: BootPlan, loaderPlaces: readonly string[], loader: LoaderKind): HeadFault[] {
   const faults: HeadFault[] = [];

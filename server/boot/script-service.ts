@@ -44,7 +44,7 @@ const placeholder = "0123456789abcdef".repeat(2) + "00000000";
 /** Stands in a script that is only shown. */
 const previewNumber = "0".repeat(placeholder.length);
 
-/** Who boots what, whichever protocol asks. */
+/** Decides what each machine boots and renders its boot script, for both HTTP and TFTP. */
 export class BootScriptService {
   readonly #deps: BootScriptServiceDeps;
   readonly #scripts = new ScriptCache();
@@ -79,7 +79,7 @@ export class BootScriptService {
     return kernelArguments({ node, image, directory, siteArguments, rootArgument });
   }
 
-  /** Begins a boot of this machine, if it is its turn, and is its script. */
+  /** Starts a boot if a download slot is free. Returns the boot script, or a script that waits and retries. */
   beginBoot(asked: BootIdentity, asker: Asker = ipxeAsker): string {
     const { credentials, record, clock, admission, elapsedMs } = this.#deps;
     const node = this.#nodeOf(asked);
@@ -104,7 +104,7 @@ export class BootScriptService {
     return text;
   }
 
-  /** What a machine is told to do that cannot be served now for want of connections: wait, and ask again. Begins nothing. */
+  /** Returns a script that waits and retries, for use when the connection limit is reached. Does not start a boot. */
   putOff(asked: BootIdentity, asker: Asker): string {
     const { admission, elapsedMs } = this.#deps;
     const node = this.#nodeOf(asked);
@@ -122,7 +122,7 @@ export class BootScriptService {
     return this.#deps.templates.grub.render("main.grub", { head: urls.base, scriptPath });
   }
 
-  /** What this machine would be told. Begins nothing and takes no turn. */
+  /** Returns the script that this machine would receive, without starting a boot or taking a download slot. */
   peek(asked: BootIdentity, asker: Asker = ipxeAsker): string {
     const node = this.#nodeOf(asked);
     if (node === undefined) return this.#render({ kind: "wait", machine: asked }, asker);
@@ -135,8 +135,7 @@ export class BootScriptService {
   /** The script as this node would be given it. */
   preview(node: ClusterNode, asker: Asker): string {
     const [mac] = node.macs;
-    if (mac === undefined)
-      return `# ${node.name} has no MAC address, so no machine is given a script as it\n`;
+    if (mac === undefined) return `# ${node.name} has no MAC address, so its boot script cannot be shown\n`;
     return this.peek({ mac }, asker);
   }
 
@@ -159,7 +158,7 @@ export class BootScriptService {
     if (file === last) this.#deps.admission.done(node.id);
   }
 
-  /** Machines that load before this one may; undefined when it is not waiting for its turn. */
+  /** Returns the number of machines ahead of this node in the boot queue, or undefined if it is not queued. */
   placeOf(node: ClusterNode): number | undefined {
     return this.#deps.admission.placeOf(node.id, this.#deps.elapsedMs());
   }

@@ -32,21 +32,21 @@ export type TftpFilesDeps<File> = {
   /** Opens a file of an image, by its whole path. `onProgress` is to be called as its client takes it. */
   openImageFile: (path: string, onProgress: () => void) => Promise<File | undefined>;
   fromBytes: (bytes: Uint8Array | Rope) => File;
-  /** A node's own files, with its boot token among them. */
+  /** Builds a node's overlay, which contains its boot token. */
   overlay: (node: ClusterNode, token: string) => Promise<Rope>;
 };
 
 export type TftpFiles<File> = {
   /**
-   * What TFTP serves. A machine's own: `boot/MACHINE/` and what BootUrls says. What loaders ask for by themselves:
-   * GRUB's `grub.cfg`, in whatever directory and for whatever port. And the loader directories' own files, for machines
-   * whose DHCP server is another.
+   * Opens a TFTP path: a machine's files under `boot/MACHINE/` (see BootUrls), a loader configuration such as
+   * `grub.cfg` in any directory, or a file in a loader directory, for machines that use another DHCP server.
    */
   open: (path: string, family: IpFamily) => Promise<File | undefined>;
   /** Notes a whole transfer of a machine's own file. */
   fetched: (path: string, bytes: number, durationMs: number) => void;
 };
 
+/** Maps TFTP paths to boot scripts, loaders, image files and overlays. */
 export function createTftpFiles<File>(deps: TftpFilesDeps<File>): TftpFiles<File> {
   const files = new Files(deps);
   return {

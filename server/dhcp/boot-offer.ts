@@ -7,7 +7,7 @@ import { type DhcpPacket, fileBytes, noAddress } from "./packet.ts";
 import { piVendorOptions } from "./raspberry-pi.ts";
 import type { BootSite } from "./site.ts";
 
-/** What a client is told to boot. */
+/** The boot instructions for a client. */
 export type BootOffer =
   /** A running system, or a machine that is given an address only. */
   | { kind: "none" }

@@ -158,7 +158,7 @@ function realAddress(ip: Ipv4 | undefined): Ipv4 | undefined {
   return ip === noAddress ? undefined : ip;
 }
 
-/** What a stranger wrote goes into logs and listings: no control characters, no end of it. */
+/** Sanitizes untrusted text for logs and listings: replaces control characters and limits the length. */
 function printable(text: string | undefined): string | undefined {
   return text?.replaceAll(/[^ -~]/g, ".").slice(0, 128);
 }

@@ -33,7 +33,7 @@ export class ConflictCheck {
     this.#nowMs = nowMs;
   }
 
-  /** To be told of every exchange that begins. */
+  /** Counts a new exchange. Must be called for each one. */
   count(): void {
     const second = Math.floor(this.#nowMs() / 1000);
     if (second !== this.#second) {

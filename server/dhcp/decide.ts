@@ -54,7 +54,7 @@ const holdMs = 10_000;
 /** How long nobody gets an address that a client found in use. */
 const quarantineMs = 3_600_000;
 
-/** Decides one request; changes nothing that the next decision could tell, and never throws. */
+/** Decides how to respond to one request. Has no side effects and never throws. */
 export function decide(request: DhcpRequest, view: DhcpView, nowMs: number): Decision {
   const { site } = view;
   const found = linkOf(request, site.networks);
@@ -68,13 +68,17 @@ export function decide(request: DhcpRequest, view: DhcpView, nowMs: number): Dec
   const node = identity.kind === "node" ? identity.node : undefined;
   const context: Context = { request, view, nowMs, link, node };
   if (node === undefined && site.unknownMachines === "ignore") {
-    return refuse(context, "unknown-machine", "not in the inventory, and unknown machines are ignored");
+    return refuse(
+      context,
+      "unknown-machine",
+      "the machine is not in the inventory, and unknownMachines is set to ignore",
+    );
   }
   if (node !== undefined && networkOf(node.ip, link) === undefined) {
     return refuse(
       context,
       "foreign-network",
-      `${node.name} has the address ${node.ip}, but asks from ${linkText(link)}`,
+      `${node.name} has the address ${node.ip}, but its DHCP request came from subnet ${linkText(link)}`,
     );
   }
   switch (request.type) {
@@ -124,10 +128,10 @@ function discover(context: Context): Decision {
 /** Silence, but for a client that asks whether it may help itself (RFC 2563 section 2.3): an offer of nothing, and no. */
 function noneFree(context: Context): Decision {
   const { request, view, link } = context;
-  const pools = link.some((network) => network.pools.length > 0)
-    ? "no free address in the pool"
-    : "there is no pool";
-  const message = `${pools} of ${linkText(link)} for machines not in the inventory`;
+  const problem = link.some((network) => network.pools.length > 0)
+    ? `the DHCP pool of ${linkText(link)} has no free address`
+    : `no DHCP pool is configured for ${linkText(link)}`;
+  const message = `${problem}, so machines that are not in the inventory get no address`;
   if (!request.packet.options.has(option.autoConfigure.code))
     return refuse(context, "pool-exhausted", message);
   return {
@@ -157,7 +161,7 @@ function decideRequest(context: Context): Decision {
       return renewing || request.serverId !== undefined ? acknowledge(context, asked) : ignore("no-record");
     }
     case "taken": {
-      // Who chose our offer or has our address is told; who merely remembers one may mean another server's.
+      // A client that selected our offer or holds our address gets a NAK. Any other may mean another server's address.
       if (!view.site.authoritative && request.serverId === undefined && !knows(asked, context)) {
         return ignore("not-ours");
       }
@@ -175,9 +179,9 @@ function decideRequest(context: Context): Decision {
 
 /** Why a REQUEST is refused, for the NAK's message and thereby the client's log. */
 function refusalOf(asked: Ipv4, { link, node }: Context): string {
-  if (networkOf(asked, link) === undefined) return `${asked} is not in this network`;
+  if (networkOf(asked, link) === undefined) return `${asked} is not in this subnet`;
   if (node !== undefined) return `${node.name} has the address ${node.ip}`;
-  return `${asked} is not yours to use`;
+  return `${asked} is not available to this client`;
 }
 
 function acknowledge(context: Context, ip: Ipv4): Decision {
@@ -241,7 +245,12 @@ function decline(context: Context): Decision {
   const ip = request.requestedIp;
   if (ip === undefined) return ignore("no-address-asked");
   if (ownership(ip, context) !== "own") return ignore("not-holder");
-  const events = [refused(context, `${ip} is in use by another machine: ${request.mac} found it taken`)];
+  const events = [
+    refused(
+      context,
+      `${ip} is in use by another machine: ${request.mac} detected the conflict and declined the address`,
+    ),
+  ];
   if (node !== undefined) return { kind: "note", leases: [], events };
   return { kind: "note", leases: [quarantined(ip, request, nowMs)], events };
 }
@@ -262,8 +271,8 @@ type Finder = Pick<DhcpRequest, "mac" | "identity">;
 
 /** An address that was about to be offered is in use: `owner` answered by ARP, or somebody else did from afar. */
 export function foundTaken(ip: Ipv4, finder: Finder, owner: Mac | undefined, nowMs: number): Note {
-  const by = owner === undefined ? "" : `: ${owner} answers for it`;
-  const message = `${ip} of the pool is in use by a machine that was not given it${by}`;
+  const by = owner === undefined ? "" : `: ${owner} answered the ARP probe`;
+  const message = `pool address ${ip} is in use by a machine that has no lease for it${by}`;
   const event: BootEvent = { kind: "refused", mac: finder.mac, atMs: nowMs, step: "offered", message };
   return { kind: "note", leases: [quarantined(ip, finder, nowMs)], events: [event] };
 }
@@ -284,16 +293,18 @@ function inform(context: Context): Decision {
   };
 }
 
-/**
- * BOOTP has no leases: what it gives is for ever, so only nodes are given something. A pool would run dry of strangers
- * that never give anything back.
- */
+/** Answers BOOTP for nodes only. BOOTP addresses never expire, so unknown machines would exhaust the pool. */
 function bootp(context: Context): Decision {
   const { request, view, node } = context;
   const { sname } = request.packet;
   // RFC 951 section 7.3: the client may ask for a server by name.
   if (sname !== "" && sname !== view.site.address) return ignore("other-server");
-  if (node === undefined) return refuse(context, "unknown-machine", "asks by BOOTP, which only nodes may");
+  if (node === undefined)
+    return refuse(
+      context,
+      "unknown-machine",
+      "the machine uses BOOTP, which is served only to nodes in the inventory",
+    );
   const { packet, leftOut } = bootpReply(request, grantOf(node.ip, context), view.site.address);
   const events = [...offerEvents(context, node.ip), ...noRoomEvents(context, leftOut)];
   return { kind: "reply", type: "BOOTP", packet, to: destinationOf("ACK", request), leases: [], events };
@@ -303,7 +314,7 @@ function ignore(reason: IgnoreReason): Decision {
   return { kind: "ignore", reason, events: [] };
 }
 
-/** Ignored, and told once an attempt: a client that looks for an address repeats its DISCOVER only, and BOOTP has one message. */
+/** Ignores the request. Records an event only for DISCOVER and BOOTP, so that each attempt is reported once. */
 function refuse(context: Context, reason: IgnoreReason, message: string): Decision {
   const { type } = context.request;
   const events = type === "DISCOVER" || type === "BOOTP" ? [refused(context, message)] : [];

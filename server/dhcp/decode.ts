@@ -33,11 +33,15 @@ const fileAt = snameAt + snameBytes;
 export function decode(bytes: Uint8Array): DhcpPacket {
   // A client of BOOTP that has nothing to say may leave out its vendor field (klibc's ipconfig does).
   if (bytes.length < cookieAt) {
-    throw new DecodeError("truncated", bytes.length, `${cookieAt} bytes wanted, ${bytes.length} there`);
+    throw new DecodeError(
+      "truncated",
+      bytes.length,
+      `expected at least ${cookieAt} bytes, got ${bytes.length}`,
+    );
   }
   const hlen = bytes[2] ?? 0;
   if (hlen > chaddrBytes)
-    throw new DecodeError("bad-value", 2, `hardware address of ${hlen} bytes, 16 at most`);
+    throw new DecodeError("bad-value", 2, `the hardware address is ${hlen} bytes long; the maximum is 16`);
   const found: Found = { options: new Map(), pieces: undefined };
   // Without the cookie it is BOOTP of before RFC 1048: the rest is in a vendor's own format, which is nobody's business.
   if (u32(bytes, cookieAt) === magicCookie) readOptions(bytes, headerBytes, bytes.length, found);
@@ -79,7 +83,7 @@ function readOptions(bytes: Uint8Array, start: number, end: number, found: Found
     const valueAt = at + 2;
     const valueEnd = valueAt + (bytes[at + 1] ?? 0);
     if (valueAt > end || valueEnd > end) {
-      throw new DecodeError("truncated", at, `option ${code} runs past the end`);
+      throw new DecodeError("truncated", at, `option ${code} is truncated`);
     }
     keep(found, code, bytes.subarray(valueAt, valueEnd));
     at = valueEnd;
@@ -108,7 +112,7 @@ function readOverload({ options, pieces }: Found): number {
   if (value === undefined) return 0;
   const bits = value[0] ?? 0;
   if (pieces?.has(overloadCode) === true || value.length !== 1 || bits < 1 || bits > 3) {
-    throw new DecodeError("bad-value", cookieAt, "option 52 must be one byte, 1 to 3");
+    throw new DecodeError("bad-value", cookieAt, "option 52 must be one byte with a value from 1 to 3");
   }
   return bits;
 }

@@ -10,7 +10,7 @@ import { type DhcpRequest, firmwareOf } from "./client.ts";
 import { rowOf } from "./option-table.ts";
 import type { Context } from "./ownership.ts";
 
-/** Whose request is told of, and when it was made. */
+/** The request that an event is about, with its node and time. */
 export type EventSubject = { request: DhcpRequest; node: ClusterNode | undefined; nowMs: number };
 
 /** What was offered; `ip` is left out by a server that gives out none. */
@@ -60,16 +60,16 @@ function otherHolder({ request: { mac }, node, view, nowMs }: Context, ip: Ipv4)
 }
 
 /** That there is no loader for a machine's firmware, where that is so. */
-export function loaderRefusals(told: EventSubject, answer: BootOffer): BootEvent[] {
+export function loaderRefusals(subject: EventSubject, answer: BootOffer): BootEvent[] {
   if (answer.kind !== "no-loader") return [];
-  return [refused(told, `there is no loader for ${answer.architecture.name} firmware`)];
+  return [refused(subject, `no boot loader is available for ${answer.architecture.name} firmware`)];
 }
 
 /** Options that an administrator has set and a client of BOOTP has no room for. */
-export function noRoomEvents(told: EventSubject, codes: readonly number[]): BootEvent[] {
+export function noRoomEvents(subject: EventSubject, codes: readonly number[]): BootEvent[] {
   if (codes.length === 0) return [];
   const names = codes.map((code) => rowOf(code)?.name ?? `option ${code}`).join(", ");
-  return [refused(told, `its BOOTP request has no room for ${names}`)];
+  return [refused(subject, `the BOOTP reply is too small for these options, so they were omitted: ${names}`)];
 }
 
 export function refused({ request, node, nowMs }: EventSubject, message: string): BootEvent {

@@ -30,7 +30,7 @@ export const domainNames: ValueCodec<readonly string[]> = {
     const names = text.split(",").map((name) => name.trim().replace(/\.$/, ""));
     return names.every(isDomainName) ? names : undefined;
   },
-  form: "domain names with commas between",
+  form: "a comma-separated list of domain names",
 };
 
 /** `end`: where the next name begins, whatever compression pointed to. */
@@ -41,28 +41,28 @@ function readName(bytes: Uint8Array, start: number): { name: string; end: number
   let length = 0;
   for (;;) {
     const size = bytes[at];
-    if (size === undefined) throw new DecodeError("truncated", at, "a domain name is cut off");
+    if (size === undefined) throw new DecodeError("truncated", at, "a domain name is truncated");
     if (size === 0) return { name: labels.join("."), end: end ?? at + 1 };
     if (size >= 0xc0) {
       const target = (size & 0x3f) * 256 + (bytes[at + 1] ?? 0);
       // Only backwards (RFC 1035 section 4.1.4), or two pointers would lead to each other for ever.
-      if (target >= at) throw new DecodeError("bad-value", at, "a domain name points forwards");
+      if (target >= at)
+        throw new DecodeError("bad-value", at, "a domain name has a compression pointer that points forward");
       end ??= at + 2;
       at = target;
       length += 1;
     } else {
       if (size > labelBytes || at + 1 + size > bytes.length) {
-        throw new DecodeError("bad-value", at, `a label of ${size} bytes in a domain name`);
+        throw new DecodeError("bad-value", at, `a domain name has an invalid label length of ${size} bytes`);
       }
       const label = Buffer.from(bytes.subarray(at + 1, at + 1 + size)).toString("latin1");
-      // It would be two labels to whoever reads the name.
-      if (label.includes("."))
-        throw new DecodeError("bad-value", at, "a dot within a label of a domain name");
+      // In text form it would read as two labels.
+      if (label.includes(".")) throw new DecodeError("bad-value", at, "a domain name label contains a dot");
       labels.push(label);
       at += 1 + size;
       length += 1 + size;
     }
-    if (length > nameBytes) throw new DecodeError("too-long", at, "a domain name of over 255 bytes");
+    if (length > nameBytes) throw new DecodeError("too-long", at, "a domain name is longer than 255 bytes");
   }
 }
 

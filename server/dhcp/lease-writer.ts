@@ -13,7 +13,7 @@ export type LeaseStore = {
 /** More are dropped, not queued: the client asks again, and a late ACK helps nobody. */
 const maxWaiting = 4096;
 
-/** `done` is told whether the leases are on the disk; it must not throw. */
+/** `done` receives whether the leases were saved. It must not throw. */
 type Waiting = { leases: readonly Lease[]; done: (saved: boolean) => void };
 
 /**
@@ -81,7 +81,10 @@ export class LeaseWriter {
     try {
       await this.#store.saveLeases([...latest.values()], this.#table);
     } catch (error) {
-      this.#log.error({ err: error, leases: latest.size }, "leases could not be saved: not acknowledged");
+      this.#log.error(
+        { err: error, leases: latest.size },
+        "cannot save DHCP leases; the requests were not acknowledged",
+      );
       for (const lease of latest.values()) this.#takeBack(lease);
       return false;
     }

@@ -14,7 +14,10 @@ export type Settings = ReadonlyMap<number, Setting>;
 
 const nothing: Settings = new Map();
 
-/** What is set for this node, or for a machine that is none: the node before its groups in the order of its lineage, then the network, then the site. */
+/**
+ * Returns the configured options for a node or an unknown machine. Precedence: the node, its groups in inheritance
+ * order, the subnet, the site.
+ */
 export function settingsOf(
   node: ClusterNode | undefined,
   network: Network,
@@ -38,7 +41,7 @@ export function settingsOf(
   return settings ?? nothing;
 }
 
-/** Name servers, and domains in which short names are looked for: what a node is told by DHCP, for the files that tell it the same. */
+/** Returns the DNS servers and search domains that DHCP sends to a node, so that its resolv.conf can match. */
 export function resolverOf(
   node: ClusterNode,
   site: Pick<DhcpSite, "networks" | "options">,

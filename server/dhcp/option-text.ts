@@ -10,41 +10,42 @@ export type ReadOption = { option: DhcpOption } | { fault: string };
 
 /** Options that are not an administrator's to set, and why. */
 const owned: ReadonlyMap<number, string> = new Map([
-  [0, "is padding"],
-  [1, "follows from the subnet"],
-  [50, "is what a client asks with"],
-  [51, "is leaseSeconds of the network"],
-  [52, "says how the message is laid out"],
-  [53, "is the type of the message"],
-  [54, "is the head's own address"],
-  [55, "is what a client asks with"],
-  [56, "says why a request is refused"],
-  [57, "is what a client takes"],
-  [61, "is the client's own, and comes back as it sent it"],
-  [80, "would promise an address without asking for it, which the head does not do"],
-  [82, "is the relay's own, and comes back as it sent it"],
-  [97, "is the machine's own, and comes back as it sent it"],
-  [118, "is what a client or a relay asks with"],
-  [255, "is the end of the options"],
+  [0, "is reserved for padding"],
+  [1, "is derived from the subnet"],
+  [50, "is sent only by clients"],
+  [51, "comes from the network's leaseSeconds setting"],
+  [52, "controls the layout of the DHCP message"],
+  [53, "is the DHCP message type"],
+  [54, "is always the head's address"],
+  [55, "is sent only by clients"],
+  [56, "carries the reason for a DHCPNAK"],
+  [57, "is the client's own limit on the message size"],
+  [61, "is set by the client and echoed unchanged"],
+  [80, "enables the two-message exchange, which the head does not support"],
+  [82, "is set by the relay and echoed unchanged"],
+  [97, "is set by the firmware and echoed unchanged"],
+  [118, "is sent only by clients and relays"],
+  [255, "marks the end of the options"],
 ]);
 
 /** Reads `ntp-servers=10.0.1.1,10.0.1.2`, `42=10.0.1.1`, `224=hex:0a0b`. */
 export function readOptionText(text: string): ReadOption {
   const at = text.indexOf("=");
-  if (at < 1) return { fault: `${JSON.stringify(text)} is not NAME=VALUE, as in ntp-servers=10.0.1.1` };
+  if (at < 1)
+    return { fault: `expected NAME=VALUE, such as ntp-servers=10.0.1.1, got ${JSON.stringify(text)}` };
   return readOptionValue(text.slice(0, at).trim(), text.slice(at + 1).trim());
 }
 
 /**
- * Reads an option by its name or number. The value is written as the option's layout asks; `hex:`, `text:` and `ip:` before
- * it say the bytes themselves, and an option without a known layout needs one of them.
+ * Parses an option given by name or number. The value uses the option's own format, or gives the raw bytes with the
+ * prefix `hex:`, `text:` or `ip:`. An option with no known format requires a prefix.
  */
 export function readOptionValue(name: string, value: string): ReadOption {
   const code = codeOf(name);
   if (code === undefined) {
     const near = nearestName(name, optionNames());
     return {
-      fault: `there is no option ${name}${near === undefined ? "" : `, ${near} perhaps`}; any goes by its number`,
+      fault: `unknown DHCP option ${name}${near === undefined ? "" : ` (did you mean ${near}?)`}; an option can also be given by its number`,
     };
   }
   const row = rowOf(code);
@@ -52,7 +53,9 @@ export function readOptionValue(name: string, value: string): ReadOption {
   const bytes = owned.has(code) ? new Uint8Array() : bytesOf(value, row);
   if (bytes === undefined) {
     const form = row?.value.form === undefined ? "" : `${row.value.form}, or `;
-    return { fault: `${shown}: ${JSON.stringify(value)} is not ${form}hex:…, text:… or ip:…` };
+    return {
+      fault: `${shown}: invalid value ${JSON.stringify(value)}; expected ${form}a raw value (hex:…, text:… or ip:…)`,
+    };
   }
   const option = { code, value: bytes };
   const fault = optionError(option);
@@ -126,7 +129,8 @@ function bytesOf(text: string, row: OptionRow<unknown> | undefined): Uint8Array 
 }
 
 function misfitOf(bytes: Uint8Array, row: OptionRow<unknown> | undefined): string | undefined {
-  if (bytes.length > valueBytes) return `${bytes.length} bytes, ${valueBytes} at most`;
+  if (bytes.length > valueBytes)
+    return `the value is ${bytes.length} bytes long; the maximum is ${valueBytes}`;
   try {
     row?.value.decode(bytes);
     return undefined;

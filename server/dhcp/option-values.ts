@@ -34,7 +34,7 @@ export const messageType: ValueCodec<MessageType> = {
   decode: (bytes) => {
     const code = u8.decode(bytes);
     const name = messageTypeNames[code - 1];
-    if (name === undefined) throw new DecodeError("unsupported", 0, `message type ${code}`);
+    if (name === undefined) throw new DecodeError("unsupported", 0, `unknown message type ${code}`);
     return name;
   },
   encode: (value) => u8.encode(messageTypeNames.indexOf(value) + 1),
@@ -86,7 +86,7 @@ export const raw: ValueCodec<Uint8Array> = {
 export const clientIdentifier: ValueCodec<Uint8Array> = {
   ...raw,
   decode: (bytes) => {
-    if (bytes.length === 0) throw new DecodeError("bad-value", 0, "empty");
+    if (bytes.length === 0) throw new DecodeError("bad-value", 0, "the value is empty");
     return bytes;
   },
 };
@@ -95,7 +95,7 @@ export const clientIdentifier: ValueCodec<Uint8Array> = {
 export const machineUuid: ValueCodec<Uint8Array> = {
   ...raw,
   decode: (bytes) => {
-    if (bytes.length !== 17) throw new DecodeError("bad-value", 0, `${bytes.length} bytes instead of 17`);
+    if (bytes.length !== 17) throw new DecodeError("bad-value", 0, `expected 17 bytes, got ${bytes.length}`);
     return bytes;
   },
   print: (value) => {
@@ -109,7 +109,7 @@ export const networkInterface: ValueCodec<{ type: number; major: number; minor: 
   decode: (bytes) => {
     const [type, major, minor] = bytes;
     if (bytes.length !== 3 || type === undefined || major === undefined || minor === undefined) {
-      throw new DecodeError("bad-value", 0, `${bytes.length} bytes instead of 3`);
+      throw new DecodeError("bad-value", 0, `expected 3 bytes, got ${bytes.length}`);
     }
     return { type, major, minor };
   },
@@ -129,7 +129,7 @@ export const encapsulated: ValueCodec<ReadonlyMap<number, Uint8Array>> = {
       if (code === 255) break;
       const length = bytes[at];
       if (length === undefined || at + 1 + length > bytes.length) {
-        throw new DecodeError("truncated", at, `option ${code} within the option is cut off`);
+        throw new DecodeError("truncated", at, `suboption ${code} is truncated`);
       }
       found.set(code, bytes.subarray(at + 1, at + 1 + length));
       at += 1 + length;
@@ -147,7 +147,7 @@ export const encapsulated: ValueCodec<ReadonlyMap<number, Uint8Array>> = {
     }
     return found;
   },
-  form: "options within the option, as in 6=08 10=0a00",
+  form: "suboptions as CODE=HEX, such as 6=08 10=0a00",
 };
 
 /** Option 43 as PXE has it: with an end inside (PXE 2.1, table 2-1). */
@@ -184,7 +184,8 @@ export const routes: ValueCodec<readonly Route[]> = {
     let at = 0;
     while (at < bytes.length) {
       const bits = bytes[at] ?? 0;
-      if (bits > 32) throw new DecodeError("bad-value", at, `prefix of ${bits} bits`);
+      if (bits > 32)
+        throw new DecodeError("bad-value", at, `the prefix length is ${bits}; the maximum is 32`);
       const significant = Math.ceil(bits / 8);
       const base = new Uint8Array(4);
       base.set(bytes.subarray(at + 1, at + 1 + significant));
@@ -204,7 +205,7 @@ export const routes: ValueCodec<readonly Route[]> = {
     ),
   print: (value) => value.map((route) => `${route.base}/${route.bits} by ${route.router}`).join(", "),
   parse: (given) => allOf(given.split(",").map(parseRoute)),
-  form: "routes such as 10.9.0.0/16 by 10.0.1.254, with commas between",
+  form: "a comma-separated list of routes such as 10.9.0.0/16 via 10.0.1.254",
 };
 
 function parseRoute(given: string): Route | undefined {
@@ -230,7 +231,11 @@ function integer(width: 1 | 2 | 4): ValueCodec<number> {
   return {
     decode: (bytes) => {
       if (bytes.length !== width) {
-        throw new DecodeError("bad-value", 0, `${bytes.length} bytes instead of ${width}`);
+        throw new DecodeError(
+          "bad-value",
+          0,
+          `expected ${width} byte${width === 1 ? "" : "s"}, got ${bytes.length}`,
+        );
       }
       let value = 0;
       for (const byte of bytes) value = value * 256 + byte;
@@ -252,7 +257,11 @@ function list<T>(item: ValueCodec<T>, width: number): ValueCodec<readonly T[]> {
   return {
     decode: (bytes) => {
       if (bytes.length === 0 || bytes.length % width !== 0) {
-        throw new DecodeError("bad-value", 0, `${bytes.length} bytes are no list of ${width}-byte items`);
+        throw new DecodeError(
+          "bad-value",
+          0,
+          `expected one or more ${width}-byte items, got ${bytes.length} bytes`,
+        );
       }
       return Array.from({ length: bytes.length / width }, (_, at) =>
         item.decode(bytes.subarray(at * width, (at + 1) * width)),
@@ -261,6 +270,6 @@ function list<T>(item: ValueCodec<T>, width: number): ValueCodec<readonly T[]> {
     encode: (value) => Uint8Array.from(value.flatMap((entry) => [...item.encode(entry)])),
     print: (value) => value.map((entry) => item.print(entry)).join(", "),
     parse: (given) => allOf(given.split(",").map((entry) => item.parse?.(entry.trim()))),
-    form: `${item.form ?? "a value"}, or several with commas between`,
+    form: `${item.form ?? "a value"} (or several, comma-separated)`,
   };
 }

@@ -19,8 +19,8 @@ export type DhcpPreview = { client: DhcpClientKind; options: readonly PrintedOpt
 export type PrintedOption = { code?: number; name: string; value: string; from?: string };
 
 /**
- * What the node's firmware, its iPXE and its running system would each be given, in the order of booting. `firmware` is
- * an architecture's name (`bios`, `uefi-x64-http`). Options that only echo the client's own (61, 82, 97) are not in it.
+ * Returns the DHCP replies that the node's firmware, iPXE and operating system would receive, in boot order. `firmware`
+ * is an architecture name (`bios`, `uefi-x64-http`). Echoed options (61, 82, 97) are omitted.
  */
 export function previewOptions(
   node: ClusterNode,
@@ -37,7 +37,7 @@ export function previewOptions(
   return clients.map((client) => ({ client: client.kind, options: printedReply(node, view, client) }));
 }
 
-/** The same beside another DHCP server, which the running system asks alone. */
+/** Like `previewOptions`, for proxyDHCP mode. The operating system gets no reply from the head in that mode. */
 export function previewProxy(node: ClusterNode, site: BootSite, firmware: string): readonly DhcpPreview[] {
   const [mac] = node.macs;
   if (mac === undefined) return [];

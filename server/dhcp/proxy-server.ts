@@ -14,7 +14,7 @@ import { noAddress } from "./packet.ts";
 import { type ProxyDecision, decideBootServer, decideProxy, type ProxyView } from "./proxy.ts";
 import type { BootUrls } from "./site.ts";
 
-/** What the server needs of a UDP socket: DhcpSocket with the sender told. */
+/** The part of a UDP socket that the server uses. */
 export type ProxySocket = {
   on: ((event: "message", listener: (bytes: Uint8Array, from: Sender) => void) => unknown) &
     ((event: "error", listener: (error: Error) => void) => unknown);
@@ -37,7 +37,7 @@ export type ProxyServerOptions = {
   openSocket?: (place: DeviceAddress) => Promise<ProxySocket>;
 };
 
-/** What to boot, without addresses: PXE's port 4011, and in proxy mode port 67. It has no leases to lose. */
+/** Serves boot information without assigning addresses: on UDP port 4011 and, in proxy mode, on port 67. */
 export type ProxyServer = {
   start: () => Promise<void>;
   stop: () => Promise<void>;
@@ -98,7 +98,7 @@ class Server {
       address: anyAddress,
       port: config.ports[service],
     });
-    socket.on("error", (error) => log.error({ err: error }, "proxyDHCP socket"));
+    socket.on("error", (error) => log.error({ err: error }, "proxyDHCP socket error"));
     socket.on("message", (bytes, from) => this.#receive(service, socket, bytes, from));
     this.#sockets.push(socket);
   }
@@ -121,7 +121,7 @@ class Server {
     } catch (error) {
       if (error instanceof DecodeError) return this.#count(`dropped.malformed.${error.code}`);
       this.#count("dropped.defect");
-      this.#options.log.error({ err: error }, "a request for boot information could not be answered");
+      this.#options.log.error({ err: error }, "proxyDHCP: cannot process a request");
     }
   }
 
@@ -143,17 +143,22 @@ class Server {
   ): void {
     const { log, config } = this.#options;
     // The one thing that must never happen beside another DHCP server, whatever was decided.
-    if (packet.yiaddr !== noAddress) throw new Error(`a proxy's ${type} would give out ${packet.yiaddr}`);
+    if (packet.yiaddr !== noAddress)
+      throw new Error(`a proxyDHCP ${type} must not assign an address, but has ${packet.yiaddr}`);
     const { bytes, dropped } = encode(packet, replyLimit(maxMessageBytes));
     if (dropped.length > 0)
-      log.warn({ mac, options: dropped }, "proxyDHCP: options did not fit into the reply");
+      log.warn(
+        { mac, options: dropped },
+        "proxyDHCP: options were omitted because the reply would exceed the client's size limit",
+      );
     // With ports of one's own (tests) the client's is the one after DHCP's, as 68 follows 67.
     const ports = { server: config.ports.dhcp, client: config.ports.dhcp + 1 };
     const place = to === "sender" ? from : { address: to.address, port: ports[to.port] };
     log.debug({ mac, type, file: packet.file, to: place.address }, "proxyDHCP reply");
     socket.send(bytes, place.port, place.address, (error) => {
       this.#count(error === null ? `sent.${type}` : "send-failed");
-      if (error !== null) log.warn({ mac, to: place.address }, `proxyDHCP: ${messageOf(error)}`);
+      if (error !== null)
+        log.warn({ mac, to: place.address }, `proxyDHCP: cannot send a reply: ${messageOf(error)}`);
     });
   }
 

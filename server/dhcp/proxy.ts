@@ -55,14 +55,14 @@ export function decideProxy(request: DhcpRequest, view: ProxyView, nowMs: number
   if (identity.kind === "conflict") return ignore("conflict", conflictEvents(request.mac, identity, nowMs));
   const node = identity.kind === "node" ? identity.node : undefined;
   const { answer, packet: offer } = proxyOffer(request, client, node, view.site);
-  const told = { request, node, nowMs };
-  if (offer === undefined) return ignore("nothing-to-boot", loaderRefusals(told, answer));
+  const subject = { request, node, nowMs };
+  if (offer === undefined) return ignore("nothing-to-boot", loaderRefusals(subject, answer));
   return {
     kind: "reply",
     type: "OFFER",
     packet: offer,
     to: destinationOf("OFFER", request),
-    events: [offered(told, { answer })],
+    events: [offered(subject, { answer })],
   };
 }
 

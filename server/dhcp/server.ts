@@ -43,7 +43,7 @@ function openConflictCheck(options: RawSocketOptions): ConflictCheck | undefined
   if (config.dhcp.probe === "off") return undefined;
   return orWithout(
     log,
-    "addresses of pools are offered without looking whether they are in use",
+    "conflict detection is unavailable; pool addresses are offered without probing",
     () => new ConflictCheck(openProbe(config.interface), () => clock.nowMs()),
   );
 }
@@ -52,8 +52,10 @@ function openConflictCheck(options: RawSocketOptions): ConflictCheck | undefined
 function openReplyLink(options: RawSocketOptions): LinkSender | undefined {
   const { config, log, openLink = openLinkSender } = options;
   if (config.dhcp.broadcast === "always") return undefined;
-  return orWithout(log, "clients that have no address yet are answered by broadcast", () =>
-    openLink(config.interface, { address: ipv4ToNumber(config.address), port: config.ports.dhcp }),
+  return orWithout(
+    log,
+    "unicast replies are unavailable; replies to clients without an address are broadcast",
+    () => openLink(config.interface, { address: ipv4ToNumber(config.address), port: config.ports.dhcp }),
   );
 }
 
@@ -87,6 +89,7 @@ export type DhcpServer = {
   leases: () => readonly Lease[];
 };
 
+/** Creates the DHCPv4 server for one interface. A lease is on disk before it is acknowledged. */
 export function createDhcpServer(options: DhcpServerOptions): DhcpServer {
   const server = new Server(options);
   return {
@@ -152,12 +155,9 @@ class Server {
         onDatagram: (bytes) => this.#receive(bytes),
         onSendFault: (fault) => {
           this.#counters.add("send-failed");
-          log.warn(
-            { error: fault.name, to: ipv4FromNumber(fault.address) },
-            "a DHCP reply could not be sent",
-          );
+          log.warn({ error: fault.name, to: ipv4FromNumber(fault.address) }, "DHCP: cannot send a reply");
         },
-        onError: (error) => log.error({ err: error }, "DHCP socket"),
+        onError: (error) => log.error({ err: error }, "DHCP socket error"),
       },
       { restMs: betweenLooksMs },
     );
@@ -210,7 +210,7 @@ class Server {
     } catch (error) {
       if (error instanceof DecodeError) return this.#counters.add(droppedName(`malformed.${error.code}`));
       this.#counters.add("dropped.defect");
-      this.#options.log.error({ err: error }, "a DHCP request could not be answered");
+      this.#options.log.error({ err: error }, "DHCP: cannot process a request");
     }
   }
 
@@ -313,7 +313,10 @@ class Server {
   #encode({ mac, maxMessageBytes }: DhcpRequest, { packet }: Reply): Uint8Array {
     const { bytes, dropped } = encode(packet, replyLimit(maxMessageBytes), this.#reply);
     if (dropped.length > 0) {
-      this.#options.log.warn({ mac, options: dropped }, "DHCP: options did not fit into the reply");
+      this.#options.log.warn(
+        { mac, options: dropped },
+        "DHCP: options were omitted because the reply would exceed the client's size limit",
+      );
     }
     return bytes;
   }

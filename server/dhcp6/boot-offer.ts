@@ -6,7 +6,7 @@ import { vendorClassOption } from "./option-values.ts";
 import { type Option6, optionCodes } from "./packet.ts";
 import type { Site6 } from "./site.ts";
 
-/** What a client is told to boot. */
+/** The boot instructions for a client. */
 export type BootOffer6 =
   /** A running system, or a machine that is given an address only. */
   { kind: "none" } | { kind: "no-loader"; architecture: Architecture } | { kind: "url"; url: string };

@@ -73,9 +73,10 @@ export function readRequest6(packet: Packet6, source: Ipv6): Request6 {
   while (isRelay6(inner)) {
     const carried = find6(inner.options, optionCodes.relayMessage);
     if (carried === undefined || inner.type === "RELAY-REPL") {
-      throw new DecodeError("bad-value", 0, "a relay's message that carries no client's");
+      throw new DecodeError("bad-value", 0, "the relay message contains no client message");
     }
-    if (relays.length >= hopLimit) throw new DecodeError("too-long", 0, `more than ${hopLimit} relays`);
+    if (relays.length >= hopLimit)
+      throw new DecodeError("too-long", 0, `the message passed through more than ${hopLimit} relays`);
     relays.push(inner);
     peer = inner.peer;
     inner = decode6(carried);

@@ -12,7 +12,7 @@ export function decode6(bytes: Uint8Array): Packet6 {
   const reader = new ByteReader(bytes);
   const code = reader.u8();
   const type = typeNames.get(code);
-  if (type === undefined) throw new DecodeError("unsupported", 0, `message type ${code}`);
+  if (type === undefined) throw new DecodeError("unsupported", 0, `unknown message type ${code}`);
   if (type === "RELAY-FORW" || type === "RELAY-REPL") {
     const hops = reader.u8();
     const link = ipv6FromBytes(reader.bytes(16));

@@ -44,13 +44,13 @@ type Context = { request: Request6; view: View6; nowMs: number; node: ClusterNod
 /** The client takes the first answer with the highest preference without waiting for others (RFC 8415 section 18.2.1). */
 const highestPreference = 255;
 
-/** Decides one request; changes nothing, and never throws. */
+/** Decides how to respond to one request. Has no side effects and never throws. */
 export function decide6(request: Request6, view: View6, nowMs: number): Decision6 {
   const refused = unanswerable(request, view);
   if (refused !== undefined) return ignore(refused);
   const identity = identify(request, view, nowMs);
   if (identity.kind === "conflict") {
-    // Once an attempt, as offers are told.
+    // Report the conflict once per attempt, like an offer.
     const { type } = request.message;
     const begins = type === "SOLICIT" || type === "INFORMATION-REQUEST";
     return ignore("conflict", begins ? conflictEvents(request.mac, identity, nowMs) : []);
@@ -146,7 +146,7 @@ function granted(context: Context): Option6[] {
   const { view } = context;
   const ip = ownAddress(context);
   const none = (iaid: number): Option6 =>
-    refusedAssociation(iaid, statusCodes.noAddresses, "one address a port");
+    refusedAssociation(iaid, statusCodes.noAddresses, "only one address is assigned per interface");
   return [
     ...(first === undefined
       ? []
@@ -177,14 +177,14 @@ function confirmation({ request, view }: Context): Option6 {
   const asked = request.associations.flatMap(({ addresses }) => addresses);
   const onLink = asked.every((ip) => prefixOf(ip).base === view.site.prefix.base);
   return onLink
-    ? statusOption(statusCodes.success, "all of them are of this link")
-    : statusOption(statusCodes.notOnLink, "an address of another link");
+    ? statusOption(statusCodes.success, "all addresses are on-link")
+    : statusOption(statusCodes.notOnLink, "an address is not on-link");
 }
 
 /** RELEASE and DECLINE are answered, or the client repeats them (RFC 8415 sections 18.3.7 and 18.3.8). */
 function givenBack(context: Context): Decision6 {
   const { request } = context;
-  const options = [statusOption(statusCodes.success, "noted")];
+  const options = [statusOption(statusCodes.success, "success")];
   if (request.message.type === "RELEASE") return reply(context, "REPLY", options);
   const own = ownAddress(context);
   const declined = request.associations.flatMap(({ addresses }) => addresses.filter((ip) => ip === own));
@@ -216,7 +216,7 @@ function offered(context: Context): BootEvent[] {
     ...saidOf(request),
   };
   return answer.kind === "no-loader"
-    ? [event, ...refusal(context, `there is no loader for ${answer.architecture.name} firmware`)]
+    ? [event, ...refusal(context, `no boot loader is available for ${answer.architecture.name} firmware`)]
     : [event];
 }
 

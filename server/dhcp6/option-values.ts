@@ -27,7 +27,7 @@ export function linkLayerDuid(mac: Uint8Array): Uint8Array {
 
 /** Whatever can be read from it: EDK2 sends a UUID, iPXE a UUID or a MAC address, systemd a number of its own. */
 export function readDuid(duid: Uint8Array): DuidFacts {
-  if (duid.length < 3) throw new DecodeError("bad-value", 0, "a DUID of less than three bytes");
+  if (duid.length < 3) throw new DecodeError("bad-value", 0, "the DUID is shorter than 3 bytes");
   const reader = new ByteReader(duid);
   const type = reader.u16();
   if (type === duidTypes.uuid && reader.remaining === 16) return { uuid: reader.bytes(16) };

@@ -21,13 +21,13 @@ const forEver = 0xffffffff;
 export function decodeSolicitation(bytes: Uint8Array): { mac: Mac | undefined } {
   const reader = new ByteReader(bytes);
   const type = reader.u8();
-  if (type !== routerSolicitation) throw new DecodeError("unsupported", 0, `ICMPv6 type ${type}`);
+  if (type !== routerSolicitation) throw new DecodeError("unsupported", 0, `unexpected ICMPv6 type ${type}`);
   reader.bytes(7); // code, checksum (the kernel has looked at it), reserved
   let mac: Mac | undefined;
   while (reader.remaining > 0) {
     const option = reader.u8();
     const length = reader.u8() * 8;
-    if (length === 0) throw new DecodeError("bad-value", reader.offset, "an option without a length");
+    if (length === 0) throw new DecodeError("bad-value", reader.offset, "an option has length 0");
     const value = reader.bytes(length - 2);
     if (option === sourceLinkLayer && value.length === 6) mac = macFromBytes(value);
   }

@@ -21,7 +21,7 @@ export type Dhcp6ServerOptions = {
   device: string;
   /** The device's own; undefined: it is no Ethernet, and nothing is done. */
   mac: Mac | undefined;
-  /** Undefined: no IPv6 network of ours; only our own nodes that look for a router are told that there is none. */
+  /** Undefined if IPv6 is not configured. Router solicitations from known nodes then get a "no router" reply. */
   site: Omit<Site6, "duid"> | undefined;
   directory: Directory;
   record: RecordEvent;
@@ -48,7 +48,7 @@ const quarantineMs = 3_600_000;
 /** Somebody who declines in the name of made-up ports costs this many entries, no more. */
 const declinedLimit = 10_000;
 
-/** DHCPv6 and router discovery on one device. */
+/** Creates the DHCPv6 server and the router solicitation responder for one interface. */
 export function createDhcp6Server(options: Dhcp6ServerOptions): Dhcp6Server {
   const server = new Server(options);
   return {
@@ -85,7 +85,7 @@ class Server {
     if (site !== undefined) {
       const socket = await deviceUdpSocket({ device, address: "::" as Ipv6, port: serverPort });
       this.#socket = socket;
-      socket.on("error", (error) => log.error({ err: error }, "DHCPv6 socket"));
+      socket.on("error", (error) => log.error({ err: error }, "DHCPv6 socket error"));
       socket.on("message", (bytes, from) => this.#receive(bytes, from.address));
       socket.addMembership(allAgentsAndServers, `::%${device}`);
     }
@@ -169,7 +169,7 @@ class Server {
     this.#socket?.send(bytes, port, to, (error) => {
       if (error === null) return;
       this.#count("send-failed");
-      this.#options.log.warn({ to }, `DHCPv6: ${messageOf(error)}`);
+      this.#options.log.warn({ to }, `DHCPv6: cannot send a reply: ${messageOf(error)}`);
     });
   }
 
@@ -177,7 +177,7 @@ class Server {
   #fault(error: unknown, what: string): void {
     if (error instanceof DecodeError) return this.#count(`dropped.malformed.${error.code}`);
     this.#count("dropped.defect");
-    this.#options.log.error({ err: error }, `${what} could not be answered`);
+    this.#options.log.error({ err: error }, `cannot process ${what}`);
   }
 
   #count(name: string): void {

@@ -1,7 +1,7 @@
 import type { z } from "zod";
 import { AppError } from "../lib/errors.ts";
 
-/** The body as the schema has it. @throws AppError("invalid") with every fault and its key path. */
+/** Validates a request body. @throws AppError "invalid" with every validation error and its path */
 export function checked<T>(schema: z.ZodType<T>, body: unknown): T {
   const result = schema.safeParse(body);
   if (result.success) return result.data;

@@ -1,8 +1,8 @@
 import type { Server } from "node:http";
 import type { Socket } from "node:net";
 
-/** Beyond those that are served, so many more are told so; any further one is dropped by Node itself. */
-const toldConnections = 1024;
+/** Number of connections over the limit that still get a "retry later" response. Node drops any further ones. */
+const excessConnections = 1024;
 
 /** Bounds the connections of several servers together. */
 export class ConnectionGate {
@@ -19,7 +19,7 @@ export class ConnectionGate {
   }
 
   watch(server: Server): void {
-    server.maxConnections = this.#limit + toldConnections;
+    server.maxConnections = this.#limit + excessConnections;
     server.on("connection", (socket: Socket) => {
       this.#counters.connections += 1;
       if (this.#counters.connections > this.#limit) {

@@ -34,7 +34,7 @@ export type NodeFacing = {
   counters: () => PartStatus["counters"];
 };
 
-/** Everything that machines on the nodes' network may ask for over HTTP. */
+/** Creates the HTTP application for the nodes' network: boot files and the agent routes. */
 export function nodeFacing(parts: NodeFacingDeps, limits: NodeFacingLimits): NodeFacing {
   const gate = new ConnectionGate(limits.connections);
   const files = new FileCache(limits, () => parts.clock.nowMs());
@@ -78,11 +78,11 @@ function nodeApp(parts: NodeRouteDeps, isExcess: (request: IncomingMessage) => b
       return;
     }
     response.set({ "retry-after": "5", connection: "close" });
-    throw new AppError("unavailable", "too many connections: ask again in 5 seconds");
+    throw new AppError("unavailable", "too many connections; retry in 5 seconds");
   });
   app.use(nodeRoutes(parts));
   app.use((request) => {
-    throw new AppError("not-found", `there is no ${request.path}`);
+    throw new AppError("not-found", `${request.path} not found`);
   });
   app.use(problemHandler(parts.log));
   return app;

@@ -27,12 +27,12 @@ function handler(log: Log, send: (response: Response, error: AppError) => void):
       const stack = error instanceof Error ? error.stack : String(error);
       log.error({ error: stack, path: request.path }, "request failed");
     }
-    const told =
+    const reported =
       known ??
       new AppError("internal", `internal error: ${messageOf(error)}`, {
-        hint: "the head's log has the details",
+        hint: "see the head's log for details",
       });
-    send(response.status(httpStatusOf[told.code]), told);
+    send(response.status(httpStatusOf[reported.code]), reported);
   };
 }
 

@@ -35,8 +35,8 @@ const maxHeaderSize = 16 * 1024;
 const socketGroup = "provision";
 
 /**
- * Serves on each place. Several, since a socket bound to the nodes' interface does not hear the head itself: what comes
- * from there comes by `lo`.
+ * Serves `app` on each interface and address. A socket bound to the nodes' interface does not receive the head's own
+ * connections, which arrive on `lo`.
  */
 export function createDeviceHttpServer(
   places: readonly DeviceAddress[],
@@ -52,7 +52,7 @@ export function createDeviceHttpServer(
   );
 }
 
-/** A server that waits for nobody longer than `limits` say, and answers what is no HTTP in words. */
+/** Creates an HTTP server that enforces the timeouts in `limits` and answers malformed requests with a text error. */
 export function createBoundedServer(app: RequestListener, limits = defaultConnectionLimits): Server {
   const server = createServer(
     {
@@ -66,7 +66,7 @@ export function createBoundedServer(app: RequestListener, limits = defaultConnec
     app,
   );
   server.on("clientError", (error: NodeJS.ErrnoException, socket: Duplex) => {
-    const [status, text] = clientFaults[error.code ?? ""] ?? ["400 Bad Request", "this is no HTTP request"];
+    const [status, text] = clientFaults[error.code ?? ""] ?? ["400 Bad Request", "malformed HTTP request"];
     if (error.code === "ECONNRESET" || !socket.writable) {
       socket.destroy();
       return;
@@ -78,8 +78,8 @@ export function createBoundedServer(app: RequestListener, limits = defaultConnec
 }
 
 const clientFaults: Readonly<Record<string, readonly [string, string]>> = {
-  HPE_HEADER_OVERFLOW: ["431 Request Header Fields Too Large", "the request's head is longer than 16 KiB"],
-  ERR_HTTP_REQUEST_TIMEOUT: ["408 Request Timeout", "the request did not come to its end in time"],
+  HPE_HEADER_OVERFLOW: ["431 Request Header Fields Too Large", "the request headers exceed 16 KiB"],
+  ERR_HTTP_REQUEST_TIMEOUT: ["408 Request Timeout", "timed out waiting for the complete request"],
 };
 
 /** Serves on a local socket that only root, and the group `provision` where there is one, may open. */
@@ -142,11 +142,13 @@ async function removeDeadSocket(path: string): Promise<void> {
     probe.once("error", () => resolve(false));
   });
   if (alive)
-    throw new AppError("environment", `another head answers on ${path}`, { hint: "provision status" });
+    throw new AppError("environment", `another head is already listening on ${path}`, {
+      hint: "provision status",
+    });
   try {
     rmSync(path, { force: true });
   } catch (error) {
-    throw new AppError("environment", `cannot remove the old socket ${path}: ${messageOf(error)}`, {
+    throw new AppError("environment", `cannot remove the stale socket ${path}: ${messageOf(error)}`, {
       cause: error,
     });
   }

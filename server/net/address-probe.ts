@@ -15,8 +15,8 @@ import {
 } from "./linux.ts";
 
 /**
- * Asks whether anybody has an address: by ARP on the device's own wire (RFC 5227 section 2.1.1), by an ICMP echo where
- * routers lie between. Addresses are numbers (`ipv4FromNumber`).
+ * Probes whether an address is in use: with ARP on the local segment (RFC 5227 section 2.1.1), or with an ICMP echo
+ * across routers. Addresses are numbers (`ipv4FromNumber`).
  */
 export type AddressProbe = {
   /** Asks once; that nobody answers is seen by the answer not coming. A question that cannot be sent is none. */

@@ -7,9 +7,9 @@ import { type Libc, type PinnedBytes, sharedLibc } from "./libc.ts";
 import { SOL_SOCKET } from "./linux.ts";
 
 /**
- * A UDP port that takes and sends datagrams by the batch. Node's dgram makes one system call and several objects of each
- * datagram; here libuv only says that something has come, and libc takes it and sends the answers, many a call.
- * Addresses are numbers (address-numbers.ts). Tests put a wire in memory in its place.
+ * A UDP socket that receives and sends in batches. Node's dgram needs one system call and several objects per datagram;
+ * here libuv only signals readability, and libc transfers many datagrams per call. Addresses are numbers
+ * (address-numbers.ts). Tests substitute an in-memory implementation.
  */
 export type DatagramPort = {
   /** The port in use. */

@@ -96,7 +96,8 @@ export class DatagramSender {
 
   /** Queues a datagram, of which it makes a copy. */
   send(bytes: Uint8Array, address: number, port: number): void {
-    if (bytes.length > copyBytes) throw new RangeError(`a datagram of ${bytes.length} bytes`);
+    if (bytes.length > copyBytes)
+      throw new RangeError(`a datagram of ${bytes.length} bytes is too large to send`);
     if (!this.#makeRoom(bytes.length, 1)) return;
     const at = this.#copied;
     this.#copies.bytes.set(bytes, at);

@@ -18,9 +18,9 @@ import {
 } from "./linux.ts";
 
 /**
- * Sockets that belong to one network device (SO_BINDTODEVICE, socket(7)): what comes in by another interface is not
- * seen, and nothing goes out by another one, whatever the routes say. Node has no option for it, so libc makes the
- * socket, through node:ffi, and Node takes over the descriptor.
+ * The address of a socket that is bound to one interface (SO_BINDTODEVICE, socket(7)). It receives and sends only on
+ * that interface, regardless of routes. Node has no such option, so libc creates the socket through node:ffi, and Node
+ * takes over the descriptor.
  */
 export type DeviceAddress = {
   device: string;
@@ -162,9 +162,9 @@ function socketError(name: string, call: string, place: DeviceAddress): AppError
     const owner = ownerOfPort(place.port);
     return new AppError(
       "environment",
-      `port ${place.port} is taken${owner === undefined ? "" : ` by ${owner}`}`,
+      `port ${place.port} is already in use${owner === undefined ? "" : ` by ${owner}`}`,
       {
-        hint: `stop that process, or set another port in the configuration`,
+        hint: `stop the process that uses it, or set a different port in the configuration`,
       },
     );
   }
@@ -173,7 +173,8 @@ function socketError(name: string, call: string, place: DeviceAddress): AppError
       hint: "run as root, or grant CAP_NET_BIND_SERVICE and CAP_NET_RAW",
     });
   }
-  if (name === "ENODEV") return new AppError("environment", `there is no network interface ${place.device}`);
+  if (name === "ENODEV")
+    return new AppError("environment", `network interface ${place.device} does not exist`);
   if (name === "EADDRNOTAVAIL") {
     return new AppError("environment", `${place.address} is not an address of this machine`);
   }

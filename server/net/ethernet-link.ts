@@ -9,7 +9,7 @@ export type EthernetLink = { index: number; mac: Buffer };
 /** @throws AppError("environment") when there is no such device. */
 export function ethernetLink(device: string): EthernetLink {
   const mac = networkInterfaces()[device]?.[0]?.mac;
-  if (mac === undefined) throw new AppError("environment", `there is no network interface ${device}`);
+  if (mac === undefined) throw new AppError("environment", `network interface ${device} does not exist`);
   const index = Number(readFileSync(`/sys/class/net/${device}/ifindex`, "utf8"));
   return { index, mac: Buffer.from(mac.replaceAll(":", ""), "hex") };
 }

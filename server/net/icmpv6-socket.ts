@@ -50,7 +50,7 @@ export function openIcmpv6Socket({ device, type, group, onMessage }: Icmpv6Optio
     if (result >= 0) return;
     const name = errnoName(lastErrno(libc));
     if (fd >= 0) libc.close(fd);
-    throw new AppError("environment", `no ICMPv6 on ${device}: ${call}: ${name}`);
+    throw new AppError("environment", `cannot open an ICMPv6 socket on ${device}: ${call}: ${name}`);
   };
   check(fd, "socket");
   const set = (level: number, option: number, value: Buffer, call: string): void =>

@@ -36,7 +36,7 @@ export class KernelSender {
   }
 }
 
-/** Asked anew for each call: a closed socket has none, and its descriptor may be another connection's at once. */
+/** Must be looked up for every call: a closed socket has no handle, and its descriptor may be reused immediately. */
 function handleOf(socket: Socket): { fd?: number; writeQueueSize?: number } | undefined {
   return (
     (socket as Socket & { _handle?: { fd?: number; writeQueueSize?: number } | null })._handle ?? undefined

@@ -2,9 +2,9 @@ import { dlopen, getInt32, getRawPointer } from "node:ffi";
 import { getSystemErrorMap } from "node:util";
 
 /**
- * The few calls of libc that Node does not offer, through node:ffi. Memory that is named by a pointer inside another
- * structure is out of V8's sight: its Buffer must be held by whoever made the pointer for as long as libc may use it, and
- * must never be transferred or resized, or libc writes into what has become somebody else's memory.
+ * Loads the libc calls that Node does not offer, through node:ffi. V8 cannot see pointers stored inside structures. The
+ * code that creates such a pointer must hold its Buffer for as long as libc may use it, and must never transfer or
+ * resize it; otherwise libc writes into reused memory.
  */
 function openLibc() {
   return dlopen("libc.so.6", {
@@ -50,7 +50,7 @@ export function errnoName(errno: number): string {
   return getSystemErrorMap().get(-errno)?.[0] ?? `errno ${errno}`;
 }
 
-/** Memory that libc may be told of by its address, which never changes. */
+/** Memory with a fixed address that can be passed to libc. */
 export type PinnedBytes = { readonly bytes: Buffer; readonly pointer: number };
 
 export function pinnedBytes(length: number): PinnedBytes {

@@ -6,8 +6,8 @@ import { type Libc, errnoName, lastErrno, sharedLibc } from "./libc.ts";
 import { AF_PACKET, MSG_DONTWAIT, SOCK_CLOEXEC, SOCK_DGRAM, SOCK_NONBLOCK } from "./linux.ts";
 
 /**
- * Sends UDP datagrams to a machine on the device's own wire by its Ethernet address: for one that has been given an address
- * and does not answer ARP for it yet. Addresses are numbers (`ipv4FromNumber`).
+ * Sends UDP datagrams to a MAC address on the local segment, for clients that do not yet answer ARP for their new
+ * address. Addresses are numbers (`ipv4FromNumber`).
  */
 export type LinkSender = {
   /** At once. False: the kernel would not (the device is gone or down, its queue is full). */
@@ -44,7 +44,7 @@ class Sender implements LinkSender {
     if (this.#fd < 0) {
       throw new AppError(
         "environment",
-        `no packet socket on ${device}: ${errnoName(lastErrno(this.#libc))}`,
+        `cannot open a packet socket on ${device}: ${errnoName(lastErrno(this.#libc))}`,
         {
           hint: "run as root, or grant CAP_NET_RAW",
         },

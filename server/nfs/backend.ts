@@ -7,7 +7,7 @@ import type { Command } from "./process-table.ts";
 export type NfsBackend = {
   name: BackendName;
   command: Command;
-  /** Stands for everything the server is configured with: a running one with another digest is started anew. */
+  /** Hash of the server's configuration. A running server with a different digest is restarted. */
   digest: string;
   /** Where to read why it died. */
   logFile: string;

@@ -122,12 +122,12 @@ async function startedChild(
   const ended = running.then((result) => {
     if (result.exitCode !== undefined) return `exit status ${result.exitCode}`;
     if (result.signal !== undefined) return `killed by ${result.signal}`;
-    return result.shortMessage ?? "it did not start";
+    return result.shortMessage ?? "the process did not start";
   });
   const identity = running.pid === undefined ? undefined : identityOf(running.pid);
   if (identity === undefined) {
-    throw new AppError("environment", `${command.file} could not be started: ${await ended}`, {
-      hint: `look into ${logFile}`,
+    throw new AppError("environment", `cannot start ${command.file}: ${await ended}`, {
+      hint: `see ${logFile}`,
     });
   }
   return {
@@ -140,7 +140,7 @@ async function startedChild(
 function adoptedChild(identity: ProcessIdentity, endTimeoutMs: number): Child {
   const watch = async (): Promise<string> => {
     while (isAlive(identity)) await sleep(pollMs, undefined, { ref: false });
-    return "it ended (started by an earlier head, so its exit status is not known)";
+    return "exit status unknown because a previous head process started it";
   };
   return { pid: identity.pid, adopted: true, ended: watch(), end: () => endProcess(identity, endTimeoutMs) };
 }

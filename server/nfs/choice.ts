@@ -21,14 +21,14 @@ export type ServersFound = {
   };
 };
 
-/** Which server to use. `auto`: the kernel's where it is really there, else Ganesha. */
+/** Selects the NFS server. `auto` prefers the kernel server if it is usable, and otherwise Ganesha. */
 export function chooseBackend(wanted: "auto" | BackendName, found: ServersFound): BackendName {
   const kernel = kernelObstacle(found.kernel);
   const ganesha = ganeshaObstacle(found.ganesha);
   if (wanted !== "ganesha" && kernel === undefined) return "kernel";
   if (wanted !== "kernel" && ganesha === undefined) return "ganesha";
   const obstacles = [
-    ...(wanted === "ganesha" || kernel === undefined ? [] : [`the kernel's: ${kernel.message}`]),
+    ...(wanted === "ganesha" || kernel === undefined ? [] : [`kernel NFS server: ${kernel.message}`]),
     ...(wanted === "kernel" || ganesha === undefined ? [] : [`NFS-Ganesha: ${ganesha.message}`]),
   ];
   const hint = wanted === "kernel" ? kernel?.hint : ganesha?.hint;
@@ -41,7 +41,7 @@ type Obstacle = { message: string; hint: string };
 function kernelObstacle(kernel: ServersFound["kernel"]): Obstacle | undefined {
   const useGanesha = 'set nfs.backend to "ganesha"';
   if (kernel.namespaced) {
-    return { message: "it does not serve this network namespace", hint: useGanesha };
+    return { message: "it cannot serve the network namespace that the head runs in", hint: useGanesha };
   }
   if (!kernel.module) return { message: "this kernel has no nfsd module", hint: useGanesha };
   if (kernel.missing.length > 0) {
@@ -55,7 +55,7 @@ function kernelObstacle(kernel: ServersFound["kernel"]): Obstacle | undefined {
 
 function ganeshaObstacle(ganesha: ServersFound["ganesha"]): Obstacle | undefined {
   const hint = "apt-get install nfs-ganesha nfs-ganesha-vfs";
-  if (ganesha.program === undefined) return { message: "ganesha.nfsd not installed", hint };
+  if (ganesha.program === undefined) return { message: "ganesha.nfsd is not installed", hint };
   if (!ganesha.vfs) return { message: "its VFS module is not installed", hint };
   return undefined;
 }

@@ -34,7 +34,7 @@ export type Mount = { source: string; options: string };
 /** The user and group that a squashed root becomes: `nobody` and `nogroup` of Debian. */
 export const nobodyId = 65534;
 
-/** NFS's own port; any other must be told to the client. */
+/** The default NFS port. Any other port must be given in the mount options. */
 const standardPort = 2049;
 
 /** As much of the head's configuration as exports are made of. */
@@ -43,11 +43,11 @@ export type ExportConfig = Pick<
   "address" | "imageStore" | "sharedDirectory" | "stateDirectory" | "ports"
 > & { networks: readonly { subnet: Subnet }[] };
 
-/** The exports that a head's configuration asks for. Throws when they would be unsafe or cannot be written down. */
+/** Returns the exports for a configuration. Throws if a directory is unsafe to export or its path is invalid. */
 export function exportsOf(config: ExportConfig): NfsExports {
   const faults = exportFaults(config);
   if (faults.length > 0) {
-    throw new AppError("invalid", "these directories cannot be exported by NFS", { faults });
+    throw new AppError("invalid", "the configured directories cannot be exported over NFS", { faults });
   }
   return {
     address: config.address,
@@ -71,14 +71,14 @@ export function exportFaults(
   if (overlap(imageStore, sharedDirectory)) {
     faults.push({
       path: ["sharedDirectory"],
-      message: `${sharedDirectory} and the image store ${imageStore} contain one another: nodes could write into images`,
+      message: `${sharedDirectory} and the image store ${imageStore} overlap, so nodes could write to images`,
     });
   }
   for (const place of ["imageStore", "sharedDirectory"] as const) {
     if (isWithin(config[place], stateDirectory)) {
       faults.push({
         path: [place],
-        message: `${config[place]} contains the state directory ${stateDirectory}: nodes could read its secrets`,
+        message: `${config[place]} contains the state directory ${stateDirectory}, so nodes could read the secrets in it`,
       });
     }
   }
@@ -113,9 +113,9 @@ function mountOf(exports: NfsExports, path: string, options: string): Mount {
 /** The path goes onto kernel command lines, into Ganesha's configuration and into exportfs arguments unquoted. */
 function pathFault(path: string): string | undefined {
   if (!path.startsWith("/")) return `${path} is not an absolute path`;
-  if (withoutSlash(path) === "") return "the whole file system of the head is not to be exported";
+  if (withoutSlash(path) === "") return "the head's root directory must not be exported";
   if (!/^[A-Za-z0-9/._+@-]+$/.test(path)) {
-    return `${path} may only have letters, digits and ._+@- in its names: it goes onto kernel command lines`;
+    return `${path} may contain only letters, digits and /._+@- because it is used on kernel command lines`;
   }
   if (/\/\/|\/\.{1,2}(?:\/|$)/.test(path)) return `${path} has an empty, "." or ".." component`;
   return undefined;

@@ -58,9 +58,9 @@ function portError(
   cause: unknown,
 ): AppError {
   if (errno === "EADDRINUSE") {
-    const owner = ownerOfPort(place.port) ?? "no process that can be seen: perhaps the kernel's NFS server";
-    return new AppError("environment", `NFS port ${place.port} is taken by ${owner}`, {
-      hint: "stop that server, or set another ports.nfs in the configuration",
+    const owner = ownerOfPort(place.port) ?? "an unidentified process, possibly the kernel NFS server";
+    return new AppError("environment", `NFS port ${place.port} is already in use by ${owner}`, {
+      hint: "stop that server, or set ports.nfs to a different port in the configuration",
       cause,
     });
   }

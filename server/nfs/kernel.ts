@@ -8,8 +8,8 @@ import { controlDirectory, kernelPlan } from "./kernel-plan.ts";
 import type { Command } from "./process-table.ts";
 
 /**
- * Without it whoever says `exportfs -r`, or restarts the machine's own NFS service, would take our exports away, and with
- * them the roots of running nodes: what is exported and in no file is dropped then.
+ * `exportfs -r` and a restart of the system's NFS service drop every export that is not listed in a file. Without this
+ * file, running nodes would lose their root file systems.
  */
 export const exportsFile = "/etc/exports.d/provision.exports";
 
@@ -43,7 +43,7 @@ export function kernelBackend(options: {
         return;
       }
       if (readOrEmpty(marker) === mark) return;
-      // A head before this one was killed, and its configuration was another: address and port are told to new threads only.
+      // A previous head with a different configuration was killed. Only new threads pick up the address and port.
       await must(plan.stopThreads);
     }
     await must(plan.startThreads);
@@ -83,7 +83,7 @@ async function runOrThrow(run: Run, command: Command): Promise<void> {
   const line = [command.file, ...command.args].join(" ");
   const detail = output.trim() === "" ? `exit status ${exitCode}` : output.trim();
   throw new AppError("environment", `"${line}" failed: ${detail}`, {
-    hint: 'set nfs.backend to "ganesha" to do without the kernel\'s NFS server',
+    hint: 'set nfs.backend to "ganesha" to use NFS-Ganesha instead of the kernel NFS server',
   });
 }
 
@@ -99,10 +99,10 @@ export function kernelListensOn(port: number, control = controlDirectory): boole
   return new RegExp(`^tcp.* ${port}$`, "m").test(listeners);
 }
 
-/** A server that was running before us listens where it was told to, not where our configuration says. */
+/** A server that was already running has its own port setting, which may differ from `ports.nfs`. */
 function checkForeignPort(control: string, port: number): void {
   if (kernelListensOn(port, control)) return;
-  throw new AppError("conflict", `the kernel's NFS server is running already, but not on port ${port}`, {
+  throw new AppError("conflict", `the kernel NFS server is already running, but not on port ${port}`, {
     hint: 'set ports.nfs to its port, stop it ("systemctl stop nfs-server"), or set nfs.backend to "ganesha"',
   });
 }

@@ -75,7 +75,7 @@ function exchange(place: Place, call: Uint8Array, localPort: number | undefined)
       port: place.port,
       ...(localPort === undefined ? {} : { localPort, localAddress: place.address }),
     });
-    const timer = setTimeout(() => fail(new Error(`no answer within ${timeoutMs / 1000} s`)), timeoutMs);
+    const timer = setTimeout(() => fail(new Error(`no response within ${timeoutMs / 1000} s`)), timeoutMs);
     const fail = (error: Error): void => {
       clearTimeout(timer);
       socket.destroy();
@@ -84,7 +84,7 @@ function exchange(place: Place, call: Uint8Array, localPort: number | undefined)
     let received = Buffer.alloc(0);
     socket.on("connect", () => socket.write(call));
     socket.on("error", fail);
-    socket.on("close", () => fail(new Error("the connection was closed without an answer")));
+    socket.on("close", () => fail(new Error("the connection was closed without a response")));
     socket.on("data", (chunk: Buffer) => {
       received = Buffer.concat([received, chunk]);
       try {

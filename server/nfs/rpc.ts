@@ -54,8 +54,10 @@ export function replyBytes(received: Uint8Array): number | undefined {
   if (received.length < markBytes) return undefined;
   const mark = new ByteReader(received).u32();
   const length = mark & ~lastFragment;
-  if ((mark & lastFragment) === 0) throw new DecodeError("unsupported", 0, "a reply in several fragments");
-  if (length > longestReplyBytes) throw new DecodeError("too-long", 0, `a reply of ${length} bytes`);
+  if ((mark & lastFragment) === 0)
+    throw new DecodeError("unsupported", 0, "fragmented RPC replies are not supported");
+  if (length > longestReplyBytes)
+    throw new DecodeError("too-long", 0, `the RPC reply is too long: ${length} bytes`);
   return length + markBytes;
 }
 
@@ -93,7 +95,7 @@ const statusNames: ReadonlyMap<number, string> = new Map([
   [13, "access denied"],
   [20, "not a directory"],
   [70, "stale file handle"],
-  [10006, "server fault"],
+  [10006, "internal server error"],
   [10008, "server busy"],
   [10013, "server in its grace period"],
   [10016, "wrong security flavour"],
@@ -124,14 +126,19 @@ function acceptedBody(bytes: Uint8Array, xid: number): ByteReader {
   reader.u32(); // record mark
   const answered = reader.u32();
   if (answered !== xid)
-    throw new DecodeError("bad-value", markBytes, `answer to call ${answered}, not ${xid}`);
-  if (reader.u32() !== 1) throw new DecodeError("bad-value", reader.offset, "no reply");
+    throw new DecodeError(
+      "bad-value",
+      markBytes,
+      `expected a reply to call ${xid}, got one to call ${answered}`,
+    );
+  if (reader.u32() !== 1)
+    throw new DecodeError("bad-value", reader.offset, "the message is not an RPC reply");
   if (reader.u32() !== 0) throw new DecodeError("unsupported", reader.offset, "the server denied the call");
   reader.u32(); // verifier flavour
   skipOpaque(reader);
   const accepted = reader.u32();
   if (accepted === 1 || accepted === 2) {
-    throw new DecodeError("unsupported", reader.offset, "what listens there is no NFSv4 server");
+    throw new DecodeError("unsupported", reader.offset, "the service on this port is not an NFSv4 server");
   }
   if (accepted !== 0)
     throw new DecodeError("unsupported", reader.offset, `the call failed: status ${accepted}`);

@@ -48,7 +48,7 @@ export type NfsServerOptions = {
   exportsFile?: string;
 };
 
-/** The NFS server as one part of the head. Throws when the configured directories are not fit to be exported. */
+/** Creates the head's NFS component. Throws if the configured directories cannot be exported. */
 export function createNfsServer(options: NfsServerOptions): NfsServer {
   const { config, log, clock, exportsFile: listed = exportsFile } = options;
   const exports = exportsOf(config);
@@ -64,7 +64,7 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
     start: async () => {
       const { backend: wanted } = config.nfs;
       if (wanted === "none") {
-        // Whoever runs the server now says what it exports; a head before this one had it in a file, which outlives a power cut.
+        // The administrator now manages the exports. Remove the exports file that a previous head may have left behind.
         if (children.left() === "kernel") rmSync(listed, { force: true });
         return;
       }
@@ -101,7 +101,7 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
 
 function notStarted(wanted: Config["nfs"]["backend"]): SupervisorStatus {
   return wanted === "none"
-    ? { state: "running", restarts: 0, message: "not run by the head, as nfs.backend says" }
+    ? { state: "running", restarts: 0, message: "not managed by the head (nfs.backend is none)" }
     : { state: "stopped", restarts: 0 };
 }
 
@@ -128,7 +128,7 @@ function prepareDirectories(exports: NfsExports): void {
     const real = realpathSync(directory);
     if (real !== directory) {
       throw new AppError("environment", `${directory} is reached through a symbolic link`, {
-        hint: `write ${real} into the configuration: NFS clients see real paths`,
+        hint: `use ${real} in the configuration; NFS exports require the real path`,
       });
     }
   }
@@ -139,7 +139,7 @@ function makeDirectory(directory: string, mode: number): void {
     mkdirSync(directory, { recursive: true, mode: 0o755 });
     chmodSync(directory, mode);
   } catch (error) {
-    throw new AppError("environment", `cannot make ${directory}: ${messageOf(error)}`, { cause: error });
+    throw new AppError("environment", `cannot create ${directory}: ${messageOf(error)}`, { cause: error });
   }
 }
 
@@ -166,6 +166,6 @@ const sleep: Sleep = async (ms, signal) => {
   try {
     await delay(ms, undefined, { signal });
   } catch {
-    // Aborted: whoever waits looks at the signal itself.
+    // Aborted. The caller checks the signal itself.
   }
 };

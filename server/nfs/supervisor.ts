@@ -49,7 +49,7 @@ const exportsEvery = 5;
 /** Deaths remembered; more than the restart policy counts. */
 const longestHistory = 20;
 
-/** Keeps one NFS server alive. */
+/** Runs one NFS server, checks its health, and restarts it when it dies or hangs. */
 export class Supervisor {
   readonly #options: SupervisorOptions;
   readonly #stopping = new AbortController();
@@ -119,12 +119,17 @@ export class Supervisor {
     const { pid } = found.child;
     const same = found.backend === backend.name && found.digest === backend.digest;
     if (same && (await this.#answersSoon(found.child))) {
-      log.info({ pid, backend: backend.name }, "the NFS server of the head before goes on");
+      log.info({ pid, backend: backend.name }, "adopted the NFS server of a previous head process");
       this.#child = found.child;
       this.#status = { state: "running", pid, restarts: 0 };
       return true;
     }
-    log.warn({ pid }, same ? "the NFS server does not answer" : "the NFS server's configuration has changed");
+    log.warn(
+      { pid },
+      same
+        ? "the running NFS server is not responding; restarting it"
+        : "the NFS configuration has changed; restarting the NFS server",
+    );
     await found.child.end();
     children.forget();
     return false;
@@ -169,7 +174,7 @@ export class Supervisor {
       return messageOf(error);
     }
     const child = this.#child;
-    if (child === undefined) return "it did not start";
+    if (child === undefined) return "the process did not start";
     const description = await this.#watch(child);
     if (!this.#stopped()) this.#child = undefined;
     return description;
@@ -188,7 +193,10 @@ export class Supervisor {
       if (answer.ok) await this.#answered(child, answers++);
       const over = this.#patienceOver(answer, missed, clock.nowMs() - startedAtMs);
       if (over !== undefined) {
-        this.#options.log.warn({ pid: child.pid, reason: over }, "NFS server is ended because it hangs");
+        this.#options.log.warn(
+          { pid: child.pid, reason: over },
+          "stopping the NFS server because it is not responding",
+        );
         await child.end();
         return over;
       }
@@ -203,9 +211,9 @@ export class Supervisor {
     if (this.#status.state === "starting") {
       return ranMs < startLimitMs
         ? undefined
-        : `no answer ${startLimitMs / 1000} s after its start: ${answer.message}`;
+        : `not responding ${startLimitMs / 1000} s after it started: ${answer.message}`;
     }
-    return missed < missedLimit ? undefined : `it does not answer any more: ${answer.message}`;
+    return missed < missedLimit ? undefined : `stopped responding: ${answer.message}`;
   }
 
   async #answered(child: Child, answers: number): Promise<void> {
@@ -220,12 +228,12 @@ export class Supervisor {
   async #checkExports(): Promise<void> {
     let problem = await this.#firstNotServed();
     if (problem !== undefined && !this.#stopped()) {
-      this.#options.log.warn({ problem }, "the NFS server does not serve all that it should");
+      this.#options.log.warn({ problem }, "an NFS export is unavailable; trying to restore it");
       try {
         await this.#options.backend.repair();
         problem = await this.#firstNotServed();
       } catch (error) {
-        problem = `${problem}, and it could not be put back: ${messageOf(error)}`;
+        problem = `${problem}; restoring the export failed: ${messageOf(error)}`;
       }
     }
     const { message: _before, ...rest } = this.#status;
@@ -235,7 +243,7 @@ export class Supervisor {
   async #firstNotServed(): Promise<string | undefined> {
     for (const path of this.#options.paths) {
       const answer = await this.#options.probe.serves(path);
-      if (!answer.ok) return `${path} is not served: ${answer.message}`;
+      if (!answer.ok) return `export ${path} is unavailable: ${answer.message}`;
     }
     return undefined;
   }
@@ -245,15 +253,15 @@ export class Supervisor {
     this.#ranMs = [...this.#ranMs, ranMs].slice(-longestHistory);
     const decision = decideRestart(this.#ranMs);
     const { pid: _gone, ...rest } = this.#status;
-    const wait = `started again in ${decision.afterMs / 1000} s`;
+    const wait = `restarting in ${decision.afterMs / 1000} s`;
     const failed = decision.kind === "give-up";
     this.#status = {
       ...rest,
       state: failed ? "failed" : "backing-off",
       lastExit: { atMs: clock.nowMs(), description },
       message: failed
-        ? `the NFS server died ${decision.deaths} times in a row within ${steadyMs / 1000} s of its start ` +
-          `(last: ${description}); look into ${backend.logFile}; ${wait}`
+        ? `the NFS server died ${decision.deaths} times in a row within ${steadyMs / 1000} s of starting ` +
+          `(last: ${description}); see ${backend.logFile}; ${wait}`
         : `the NFS server died (${description}); ${wait}`,
     };
     const fields = { ranMs, deaths: decision.deaths, afterMs: decision.afterMs, logFile: backend.logFile };

@@ -8,8 +8,8 @@ export type Bundles = Readonly<Record<keyof typeof agentEntryPoints, Uint8Array>
 export type NodePrograms = Omit<Bundles, "head"> & { readonly mexec?: Uint8Array };
 
 /**
- * Each as one file that Node 26 runs as it is. Made when the head starts, so the nodes' agents always speak the
- * head's own protocol. Legible, because a node's administrator may want to read what runs there.
+ * Bundles each agent program into one file for Node 26. The head builds them itself, so agents always match its
+ * protocol. They are not minified, so that administrators can read what runs on a node.
  */
 export async function bundlePrograms(): Promise<Bundles> {
   try {
@@ -28,7 +28,7 @@ export async function bundlePrograms(): Promise<Bundles> {
     });
     const contentOf = (name: string): Uint8Array => {
       const file = outputFiles.find(({ path }) => path.endsWith(`/${name}.js`));
-      if (file === undefined) throw new Error(`esbuild made no file of ${name}`);
+      if (file === undefined) throw new Error(`esbuild produced no output for ${name}`);
       return file.contents;
     };
     const [agent, storage, mon] = [contentOf("agent"), contentOf("storage"), contentOf("mon")];

@@ -6,8 +6,8 @@ import type { NodeView } from "./view.ts";
 type Kept = { run: unknown; nodes: readonly ClusterNode[]; head: string; content: Uint8Array };
 
 /**
- * What every node gets alike: files that name all of them. With 10,000 nodes such a file takes longer to make than all else
- * of a boot, so it is kept until the inventory or its template is another.
+ * Caches the files that list all nodes and are the same on each. With 10,000 nodes, rendering one takes longer than the
+ * rest of a boot, so it is reused until the inventory or its template changes.
  */
 export class ClusterFiles {
   readonly #kept = new Map<string, Kept>();
@@ -36,9 +36,9 @@ export class ClusterFiles {
 function faultsOf(nodes: readonly ClusterNode[]): ValidationError[] {
   const faults: ValidationError[] = [];
   for (const { name, sshPublicKey } of nodes) {
-    if (!isNodeName(name)) faults.push({ path: ["nodes"], message: `no host name: ${name}` });
+    if (!isNodeName(name)) faults.push({ path: ["nodes"], message: `invalid host name: ${name}` });
     if (!isPublicKey(sshPublicKey))
-      faults.push({ path: [name, "sshPublicKey"], message: "no OpenSSH public key" });
+      faults.push({ path: [name, "sshPublicKey"], message: "not a valid OpenSSH Ed25519 public key" });
   }
   return faults;
 }

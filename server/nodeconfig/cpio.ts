@@ -36,7 +36,7 @@ function withParents(entries: readonly CpioEntry[]): readonly CpioEntry[] {
   const listed = new Map<string, CpioEntry>();
   for (const entry of entries) {
     checkPath(entry.path);
-    if (listed.has(entry.path)) throw new AppError("invalid", `twice in one archive: ${entry.path}`);
+    if (listed.has(entry.path)) throw new AppError("invalid", `duplicate path in the archive: ${entry.path}`);
     listed.set(entry.path, entry);
   }
   const ordered = new Map<string, CpioEntry>();
@@ -51,7 +51,7 @@ function withParents(entries: readonly CpioEntry[]): readonly CpioEntry[] {
   for (const { path } of ordered.values()) {
     const parent = ordered.get(path.slice(0, path.lastIndexOf("/")));
     if (parent && parent.kind !== "directory") {
-      throw new AppError("invalid", `${path} lies in ${parent.path}, which is no directory`);
+      throw new AppError("invalid", `${path} is inside ${parent.path}, which is not a directory`);
     }
   }
   return [...ordered.values()];
@@ -62,7 +62,7 @@ function checkPath(path: string): void {
   const [first, ...parts] = path.split("/");
   const wrong = parts.length === 0 || parts.some((part) => part === "" || part === "." || part === "..");
   if (first !== "" || wrong || path.includes("\0")) {
-    throw new AppError("invalid", `no path for an archive: ${JSON.stringify(path)}`);
+    throw new AppError("invalid", `invalid path for an archive: ${JSON.stringify(path)}`);
   }
 }
 

@@ -10,7 +10,7 @@ type OwnView = Pick<NodeView, "node" | "head" | "domain" | "dns" | "shared" | "n
   settings: Omit<EffectiveSettings, "files">;
 };
 
-/** The files that the administrator has set for a node. @throws AppError("invalid") with the template's file and line */
+/** Renders the custom files configured for a node. @throws AppError "invalid" with the template's file and line */
 export function ownFiles(
   settings: EffectiveSettings,
   view: NodeView,
@@ -33,7 +33,7 @@ export function ownFiles(
       ];
 }
 
-/** What of a node's files cannot be made, by the path of each. */
+/** Returns the rendering errors of a node's custom files, by path. */
 export function ownFileFaults(
   settings: EffectiveSettings,
   view: NodeView,
@@ -70,8 +70,8 @@ function ownView({ files: _files, ...settings }: EffectiveSettings, view: NodeVi
 function textOf({ template, content }: NodeFile, view: OwnView, templates: Templates | undefined): string {
   if (template === undefined) return content ?? "";
   if (templates !== undefined) return templates.render(template, view);
-  throw new AppError("invalid", `there is no directory of templates for ${template}`, {
-    hint: "templates: /etc/provision/templates in the head's configuration",
+  throw new AppError("invalid", `cannot render template ${template}: no template directory is configured`, {
+    hint: `add "templates: /etc/provision/templates" to the head's configuration`,
   });
 }
 

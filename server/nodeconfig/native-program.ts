@@ -10,8 +10,9 @@ import { nativeSources } from "../paths.ts";
 const options = ["-std=c11", "-O2", "-Wall", "-Wextra", "-static", "-s"];
 
 /**
- * Compiles agent/native (mexec and its names) for machines of this one's architecture, and returns the file. Kept in `directory` under the digest of its
- * sources, so this takes time after a change only; what an older release left there is removed. Throws AppError `environment`.
+ * Compiles agent/native (mexec and its aliases) for this machine's architecture and returns the path. The result is
+ * cached in `directory` by the hash of its sources; older builds are removed.
+ * @throws AppError "environment"
  */
 export async function nativeProgram(directory: string): Promise<string> {
   const names = (await readdir(nativeSources)).filter((name) => /\.[ch]$/.test(name)).sort();

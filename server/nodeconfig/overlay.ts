@@ -46,7 +46,7 @@ const directoryModes: readonly { path: string; mode: number }[] = [
   { path: `${rootInArchive}/root/.ssh`, mode: 0o700 },
 ];
 
-/** Every file of one node, made anew from the inventory but for those that all nodes get alike. */
+/** Renders all files of a node's overlay. Only the files that are the same on every node are cached. */
 export function overlayFiles(
   templates: Templates,
   input: OverlayInput,
@@ -103,7 +103,7 @@ export function overlayFiles(
         ]),
   ];
   const own = ownFiles(input.settings, view, input.ownTemplates);
-  // The administrator's word goes before ours, and what is off stays off whoever describes it.
+  // Later entries win: custom files override generated ones, and a masked service overrides both.
   const all = [...made, ...own, ...serviceLinks(input.settings.services ?? {})];
   return [...new Map(all.map((file) => [`${file.place} ${file.path}`, file])).values()];
 }
@@ -148,7 +148,7 @@ function command(path: string, program: string): OverlayFile {
   return { ...publicFile(path, Buffer.from(script)), mode: 0o755 };
 }
 
-/** The files as a further initrd: the kernel unpacks it over the image's own. */
+/** Packs the files as an additional initrd, which the kernel unpacks over the image's initrd. */
 export function overlayArchive(files: readonly OverlayFile[]): Rope {
   const entries: CpioEntry[] = files.map(({ place, path: name, mode, content, link }) => {
     const path = place === "root" ? rootInArchive + name : name;

@@ -2,8 +2,8 @@ import type { ArrayWanted, FileSystemWanted, StorageConfig, WipeOrder } from "..
 import type { EffectiveSettings } from "../model/settings/settings.ts";
 
 /**
- * What a node is told of its disks; undefined where there is nothing to be done with them. What is described by halves is left out: nothing is
- * made of a guess.
+ * Returns the storage configuration for a node's agent, or undefined if there is nothing to do. Incomplete arrays and
+ * file systems are omitted rather than completed by guessing.
  */
 export function storageConfig(
   { disks = {}, arrays = {}, filesystems = {} }: EffectiveSettings,

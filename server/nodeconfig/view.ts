@@ -61,11 +61,11 @@ export type NodeView = {
 /** Where nodes have the cluster's common work space. */
 const sharedTarget = "/shared";
 
-/** The view of one node. Refuses, with every fault, what would make a file say something else than it should. */
+/** Returns the template variables of a node. Throws with every value that would corrupt a generated file. */
 export function nodeView(input: OverlayInput, clusterFaults: readonly ValidationError[]): NodeView {
   const faults = [...inputFaults(input), ...clusterFaults];
   if (faults.length > 0) {
-    throw new AppError("invalid", `the files of ${JSON.stringify(input.node.name)} cannot be made`, {
+    throw new AppError("invalid", `cannot generate the overlay of node ${JSON.stringify(input.node.name)}`, {
       faults,
     });
   }
@@ -102,17 +102,25 @@ function inputFaults(input: OverlayInput): readonly ValidationError[] {
     if (!holds) faults.push({ path: [place], message });
   };
   const { node, head, sharedMount } = input;
-  want(/^[0-9a-f]{32}$/.test(node.machineId), `${node.name}.machineId`, "not 32 hexadecimal digits");
-  want(isLine(input.token) && input.token !== "", "token", "not one line of text");
-  want(/^http:\/\/[^\s/]+$/.test(head.url), "head.url", `not http://HOST:PORT: ${head.url}`);
-  want(isNodeName(head.name), "head.name", `no host name: ${head.name}`);
-  want(head.domain === "" || isDomain(head.domain), "head.domain", `no domain name: ${head.domain}`);
-  want(/^\S+:\/\S*$/.test(sharedMount.source), "sharedMount.source", `not HOST:/PATH: ${sharedMount.source}`);
-  want(/^\S+$/.test(sharedMount.options), "sharedMount.options", "not a list of mount options");
+  want(/^[0-9a-f]{32}$/.test(node.machineId), `${node.name}.machineId`, "must be 32 hexadecimal digits");
+  want(isLine(input.token) && input.token !== "", "token", "must be a single line of text");
+  want(/^http:\/\/[^\s/]+$/.test(head.url), "head.url", `expected http://HOST:PORT, got ${head.url}`);
+  want(isNodeName(head.name), "head.name", `invalid host name: ${head.name}`);
+  want(head.domain === "" || isDomain(head.domain), "head.domain", `invalid domain name: ${head.domain}`);
+  want(
+    /^\S+:\/\S*$/.test(sharedMount.source),
+    "sharedMount.source",
+    `expected HOST:/PATH, got ${sharedMount.source}`,
+  );
+  want(
+    /^\S+$/.test(sharedMount.options),
+    "sharedMount.options",
+    "must be a comma-separated list of mount options without spaces",
+  );
   for (const [index, key] of input.authorizedKeys.entries()) {
-    want(isLine(key), `authorizedKeys.${index}`, "not one line of text");
+    want(isLine(key), `authorizedKeys.${index}`, "must be a single line of text");
   }
-  want(isNodeName(node.name), "node.name", `no host name: ${node.name}`);
+  want(isNodeName(node.name), "node.name", `invalid host name: ${node.name}`);
   return faults;
 }
 

@@ -68,7 +68,7 @@ export class DiagnoseService {
       headRuns: running !== undefined,
       nowMs: systemClock.nowMs(),
     });
-    const standing = node === undefined ? undefined : deps.storage.standingOf(node.id);
+    const standing = node === undefined ? undefined : deps.storage.stateOf(node.id);
     if (standing === undefined) return answer;
     return { ...answer, findings: [...answer.findings, ...storageFindings(standing)] };
   }

@@ -71,7 +71,7 @@ export class StatusService {
 function storageCounts({ directory, storage }: Deps): Record<string, number> {
   const counts: Record<string, number> = {};
   for (const node of directory.nodes()) {
-    const standing = storage.standingOf(node.id);
+    const standing = storage.stateOf(node.id);
     if (standing === undefined) continue;
     const word = storageWord(standing).split(" ", 1)[0] ?? "";
     counts[word] = (counts[word] ?? 0) + 1;

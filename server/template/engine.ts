@@ -19,18 +19,16 @@ type Run = (view: object) => string;
 type Compiled = { version: string; run: Run };
 
 /**
- * A template is compiled when first used and again when its file has changed. Strict: a variable that the view has not
- * is a fault, never an empty place in the output; in `{{#if}}` and `{{#each}}` too, so a view says `null` or `false`
- * where there may be nothing. Nothing is escaped, as none of this is HTML: a template quotes with a helper (quoting.ts).
- *
- * `shownAs` is what faults call the directory.
+ * Loads the templates of a directory. Each is compiled on first use and again when its file changes. An undefined
+ * variable is an error, also in `{{#if}}` and `{{#each}}`, so views use `null` or `false` for absent values. Nothing is
+ * escaped; templates quote with the helpers in quoting.ts. `shownAs` is the directory name in error messages.
  */
 export function createTemplates(directory: string, shownAs = directory): Templates {
   const cache = new Map<string, Compiled>();
   const compiled = (name: string): Run => {
     // No part begins with a dot, so none leads out of the directory.
     if (!/^[a-z0-9_][\w.@+-]*(?:\/[a-z0-9_][\w.@+-]*)*$/i.test(name))
-      throw new AppError("invalid", `${name} is no template's name`);
+      throw new AppError("invalid", `invalid template name: ${name}`);
     const file = join(directory, `${name}.hbs`);
     const place = join(shownAs, `${name}.hbs`);
     const version = versionOf(file, place);

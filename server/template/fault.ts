@@ -9,7 +9,7 @@ import { AppError, messageOf } from "../lib/errors.ts";
  */
 export function templateFault(error: unknown, place: string): AppError {
   const { line, message } = readMessage(messageOf(error));
-  return new AppError("invalid", `the template ${place} cannot be rendered`, {
+  return new AppError("invalid", `cannot render the template ${place}`, {
     faults: [{ source: line === undefined ? place : `${place}:${line}`, path: [], message }],
     cause: error,
   });
@@ -18,15 +18,15 @@ export function templateFault(error: unknown, place: string): AppError {
 function readMessage(text: string): { line?: number; message: string } {
   const parse = /^Parse error on line (\d+):\n(?<source>[^\n]*)/.exec(text);
   if (parse) {
-    return { line: Number(parse[1]), message: `no well-formed Handlebars near: ${parse.groups?.["source"]}` };
+    return { line: Number(parse[1]), message: `Handlebars syntax error near: ${parse.groups?.["source"]}` };
   }
   const located = /^(?<what>.*) - (?<line>\d+):\d+$/s.exec(text);
   const what = located?.groups?.["what"] ?? text;
   const missing = /^"(?<name>.*)" not defined in /s.exec(what);
   const unknownHelper = /used the unknown helper (?<name>.*)$/.exec(what);
   let message = what;
-  if (missing) message = `there is no variable "${missing.groups?.["name"]}" here`;
-  if (unknownHelper) message = `there is no helper "${unknownHelper.groups?.["name"]}"`;
+  if (missing) message = `undefined variable "${missing.groups?.["name"]}"`;
+  if (unknownHelper) message = `unknown helper "${unknownHelper.groups?.["name"]}"`;
   const line = located?.groups?.["line"];
   return line === undefined ? { message } : { line: Number(line), message };
 }

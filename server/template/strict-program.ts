@@ -20,7 +20,7 @@ export function text(value: unknown, options: { loc: hbs.AST.SourceLocation }): 
   if (typeof value === "string" || typeof value === "number" || typeof value === "boolean")
     return String(value);
   const kind = value === null ? "null" : Array.isArray(value) ? "a list" : typeof value;
-  throw refusal(options, `text is wanted here, and this is ${kind}`);
+  throw refusal(options, `expected a string, number or boolean, got ${kind}`);
 }
 
 class StrictVisitor extends Handlebars.Visitor {
@@ -37,12 +37,13 @@ class StrictVisitor extends Handlebars.Visitor {
   }
 
   override Program(program: hbs.AST.Program): void {
-    if (program.blockParams?.length) throw refusal(program, "`as |name|` is not for these templates");
+    if (program.blockParams?.length)
+      throw refusal(program, "block parameters (`as |name|`) are not supported");
     super.Program(program);
   }
 
   override PartialStatement(partial: hbs.AST.PartialStatement): void {
-    throw refusal(partial, "there are no partials: `{{> …}}`");
+    throw refusal(partial, "partials (`{{> …}}`) are not supported");
   }
 }
 

@@ -79,7 +79,7 @@ export class ChunkCache {
     try {
       kept.bytes = await reading;
     } catch {
-      this.#forget(key, kept); // whoever asked is told, too, and the next one reads anew
+      this.#forget(key, kept); // the caller gets the error too, and the next request reads the chunk again
     }
   }
 
@@ -110,6 +110,6 @@ export class ChunkCache {
 }
 
 function wholeOf(bytes: Uint8Array, length: number): PinnedBytes {
-  if (bytes.length !== length) throw new Error("the file became shorter while it was sent");
+  if (bytes.length !== length) throw new Error("the file was truncated during the transfer");
   return pinned(bytes);
 }

@@ -33,7 +33,7 @@ export function decode(bytes: Uint8Array): TftpPacket {
     case opcodes.oack:
       return { kind: "oack", options: readOptions(bytes, reader) };
     default:
-      throw new DecodeError("unsupported", 0, `opcode ${opcode}`);
+      throw new DecodeError("unsupported", 0, `unknown opcode ${opcode}`);
   }
 }
 
@@ -55,7 +55,7 @@ function readOptions(bytes: Uint8Array, reader: ByteReader): TftpOption[] {
     if (bytes.subarray(reader.offset).every((byte) => byte === 0)) break;
     const at = reader.offset;
     const name = readText(bytes, reader);
-    if (name === "") throw new DecodeError("bad-value", at, "an option without a name");
+    if (name === "") throw new DecodeError("bad-value", at, "an option has an empty name");
     options.push({ name, value: readText(bytes, reader) });
   }
   return options;
@@ -65,13 +65,13 @@ function readOptions(bytes: Uint8Array, reader: ByteReader): TftpOption[] {
 function readText(bytes: Uint8Array, reader: ByteReader): string {
   const from = reader.offset;
   const end = bytes.indexOf(0, from);
-  if (end < 0) throw new DecodeError("truncated", from, "text without its closing zero byte");
+  if (end < 0) throw new DecodeError("truncated", from, "a string has no terminating NUL byte");
   const text = reader.bytes(end - from);
   reader.u8();
   try {
     return strictUtf8.decode(text);
   } catch {
-    throw new DecodeError("bad-value", from, "text that is not UTF-8");
+    throw new DecodeError("bad-value", from, "a string is not valid UTF-8");
   }
 }
 
@@ -120,6 +120,6 @@ function writeOptions(writer: ByteWriter, options: readonly TftpOption[]): void 
 }
 
 function writeText(writer: ByteWriter, text: string): void {
-  if (text.includes("\0")) throw new RangeError("a zero byte would end the text");
+  if (text.includes("\0")) throw new RangeError("a TFTP string must not contain a NUL byte");
   writer.bytes(encoder.encode(text)).u8(0);
 }

@@ -35,7 +35,7 @@ export async function openRequested(request: ReadRequest, peer: Ip, open: OpenFi
 async function asNetascii(file: ServedFile): Promise<RequestedFile> {
   try {
     if (file.sizeBytes > netasciiLimitBytes) {
-      return refused(errorCodes.notDefined, "too large for netascii, ask for octet");
+      return refused(errorCodes.notDefined, "the file is too large for netascii mode; use octet mode");
     }
     const text = file.sizeBytes === 0 ? new Uint8Array(0) : await file.read(0, file.sizeBytes);
     return { kind: "opened", file: fileInMemory(toNetascii(text)) };
@@ -54,6 +54,6 @@ function refusalOf(error: unknown): RequestedFile {
     if (error.code === "forbidden") return refused(errorCodes.accessViolation, error.message);
     if (error.code === "unavailable") return { kind: "later", message: error.message };
   }
-  // A template with a fault, a disk that fails: the text may help whoever stands before the machine.
+  // For example a broken template or a disk error. The message may help an administrator at the node's console.
   return { kind: "refused", code: errorCodes.notDefined, message: messageOf(error), defect: true };
 }

@@ -71,7 +71,7 @@ const stopLimitMs = 900;
 /** How exact the transfers' timers are. */
 const timerTurnMs = 5;
 
-/** TFTP on one device and address, read-only (RFC 1350, 2347, 2348, 2349, 7440). */
+/** Creates a read-only TFTP server on one interface and address (RFC 1350, 2347, 2348, 2349, 7440). */
 export function createTftpServer(options: TftpServerOptions): TftpServer {
   const server = new Server(options);
   return {
@@ -170,8 +170,7 @@ class Server {
     };
     return {
       onDatagram,
-      onSendFault: ({ name, address }) =>
-        onError(`${name}: nothing sent to ${this.#numbers.textOf(address)}`),
+      onSendFault: ({ name, address }) => onError(`cannot send to ${this.#numbers.textOf(address)}: ${name}`),
       onError: (error) => onError(error.message),
     };
   }

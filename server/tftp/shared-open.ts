@@ -7,9 +7,9 @@ const sharedMs = 200;
 type Shared = { opening: Promise<ServedFile | undefined>; untilMs: number; users: number };
 
 /**
- * Opens a file once for all who ask for it within a moment, as a rack does that powers on: finding and checking a path
- * takes a dozen system calls in other threads, more than sending the first hundred blocks. Who asks has the file that
- * was there at most 200 ms ago. For paths that mean the same to everybody; `onProgress` is each client's own.
+ * Shares one open file among all requests for a path within 200 ms, as when a rack powers on. Resolving and checking a
+ * path costs more than sending the first hundred blocks. Use it only for paths that are the same for every client;
+ * `onProgress` is per client.
  */
 export function shareOpens(
   open: (path: string) => Promise<ServedFile | undefined>,

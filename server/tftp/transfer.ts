@@ -133,7 +133,7 @@ export function step(state: Transfer, event: TransferEvent): TransferStep {
     case "unreadable":
       return end(state, "failed", event.message, { code: errorCodes.notDefined, message: event.message });
     case "server-stops": {
-      const message = "the server stops";
+      const message = "the server is shutting down";
       return end(state, "failed", message, { code: errorCodes.notDefined, message });
     }
     default:
@@ -231,7 +231,7 @@ function onWake(state: Sending | Offering, nowMs: number): TransferStep {
   if (state.repeats >= patience.repeats) {
     return giveUp(
       state,
-      isLastFlight(state) ? "the last block was never acknowledged" : "the client fell silent",
+      isLastFlight(state) ? "the last block was never acknowledged" : "the client stopped responding",
     );
   }
   const repeats = state.repeats + 1;

@@ -61,7 +61,7 @@ type Entry = {
   session: TransferSession | undefined;
 };
 
-/** A client that asks for the same again after so long a silence has begun anew; sooner, its request was doubled. */
+/** A repeated request after this much silence starts a new transfer. An earlier one is a duplicate. */
 const restartSilenceMs = 1000;
 
 /** All transfers under way, by the client's address and port. */
@@ -211,7 +211,7 @@ export class Transfers {
       this.#queue.remove(entry.peer.address, entry);
       this.#entries.delete(entry.key);
     } else if (entry.session === undefined) this.#release(entry);
-    else entry.session.clientLeft("the client asked for something else");
+    else entry.session.clientLeft("the client started another request");
   }
 
   #ended(entry: Entry, end: SessionEnd): void {
@@ -252,7 +252,7 @@ export class Transfers {
     return true;
   }
 
-  /** Gives the place that became free to whoever waits for it. */
+  /** Starts the next queued request in the slot that became free. */
   #beginNext(): void {
     if (this.#stopped) return;
     const mayBegin = (client: Ip): boolean => this.#admission.mayEnter(client);
@@ -264,7 +264,7 @@ export class Transfers {
 
   #close(file: ServedFile): void {
     const closing = file.close().catch((error: unknown) => {
-      this.#options.log.warn({}, `tftp: a file could not be closed: ${messageOf(error)}`);
+      this.#options.log.warn({}, `tftp: cannot close a file: ${messageOf(error)}`);
     });
     this.#closing.add(closing);
     void closing.finally(() => this.#closing.delete(closing));

@@ -1,10 +1,10 @@
 import type { BondReport } from "../../common/contract.ts";
 import type { BondChange } from "../model/boot-event.ts";
 
-/** What is to be told of a node's bonds. */
+/** A change of a bond that is recorded as an event. */
 export type BondNews = { bond: string; change: BondChange; message: string };
 
-/** The difference between two reports. `before` undefined: nothing is known yet, then only what is bad is news. */
+/** Compares two bond reports. For the first report (`before` is undefined), returns only problems. */
 export function bondChanges(
   before: readonly BondReport[] | undefined,
   after: readonly BondReport[],
@@ -30,14 +30,14 @@ function linkNews(before: BondReport | undefined, bond: BondReport): BondNews[] 
   const news = down.filter((port) => !wasDown.includes(port));
   if (news.length > 0) return [{ bond: bond.name, change: "degraded", message: bondTrouble(bond) ?? "" }];
   if (wasDown.length > 0 && down.length === 0)
-    return [{ bond: bond.name, change: "recovered", message: "all ports have a link again" }];
+    return [{ bond: bond.name, change: "recovered", message: "all member NICs have link again" }];
   return [];
 }
 
-/** What is wrong with a node's links, a sentence each; empty: nothing. */
+/** Returns one message for each missing NIC and each degraded bond. */
 export function linkTroubles(bonds: readonly BondReport[], missingPorts: readonly string[]): string[] {
   return [
-    ...missingPorts.map((port) => `port ${port}: described, and the machine has no such port`),
+    ...missingPorts.map((port) => `interface ${port}: configured, but the node has no matching NIC`),
     ...bonds.flatMap((bond) => {
       const trouble = bondTrouble(bond);
       return trouble === undefined ? [] : `bond ${bond.name}: ${trouble}`;
@@ -45,11 +45,11 @@ export function linkTroubles(bonds: readonly BondReport[], missingPorts: readonl
   ];
 }
 
-/** What is wrong with a bond, in words; undefined: nothing. */
+/** Describes what is wrong with a bond, or returns undefined if it is healthy. */
 export function bondTrouble(bond: BondReport): string | undefined {
   const down = downPorts(bond);
-  if (down.length === 0) return bond.up ? undefined : "has no port";
-  if (down.length === bond.ports.length) return "no port has a link";
+  if (down.length === 0) return bond.up ? undefined : "has no member NICs";
+  if (down.length === bond.ports.length) return "no member NIC has link";
   return `no link on ${down.join(", ")}`;
 }
 

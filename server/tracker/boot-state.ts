@@ -40,23 +40,25 @@ export function newBootState(phaseSinceMs: number): BootState {
 }
 
 /** Where an event takes a machine. */
-export function stepOf(standing: BootState, event: BootEvent): Step {
-  const begins = beginsBoot(standing.phase, event);
+export function stepOf(state: BootState, event: BootEvent): Step {
+  const begins = beginsBoot(state.phase, event);
   const ownPhase = event.kind === "offered" && event.client === "system";
-  const phase = ownPhase ? standing.phase : nextPhase(begins ? "new" : standing.phase, event.kind);
-  const phaseSinceMs = phase === standing.phase && !begins ? standing.phaseSinceMs : event.atMs;
+  const phase = ownPhase ? state.phase : nextPhase(begins ? "new" : state.phase, event.kind);
+  const phaseSinceMs = phase === state.phase && !begins ? state.phaseSinceMs : event.atMs;
   return { begins, phase, phaseSinceMs };
 }
 
-/** False when the boot has its number of events: a node that comes and goes for months adds none, though each is told. */
+/**
+ * Returns whether to store the event. Once a boot has its maximum of events, `lost` and `returned` are only published.
+ */
 export function isKept({ events }: BootState, { kind }: BootEvent): boolean {
   return events <= eventsOfBoot || (kind !== "lost" && kind !== "returned");
 }
 
 /** False when the machine has caused more than any does: the event is then as if it had not been. */
-export function isWithinRate(standing: BootState, event: BootEvent, step: Step): boolean {
+export function isWithinRate(state: BootState, event: BootEvent, step: Step): boolean {
   if (event.kind === "lost" || event.kind === "returned") return true; // the head's own word, after seconds of silence
-  if (standing.events >= eventsOfBoot && step.phase === standing.phase && !step.begins) return false;
-  if (ownWords.has(event.kind)) return (standing.said ??= new Allowance(eventRate)).take(event.atMs);
-  return (standing.seen ??= new Allowance(eventRate)).take(event.atMs);
+  if (state.events >= eventsOfBoot && step.phase === state.phase && !step.begins) return false;
+  if (ownWords.has(event.kind)) return (state.said ??= new Allowance(eventRate)).take(event.atMs);
+  return (state.seen ??= new Allowance(eventRate)).take(event.atMs);
 }

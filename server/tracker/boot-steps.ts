@@ -4,18 +4,18 @@ import { type BootStep, bootSteps, type Phase, stepIndex } from "../model/phase.
 import { textOf } from "./event-text.ts";
 
 const waitingTexts: Readonly<Record<BootStep, string>> = {
-  offered: "asks for an address",
-  loader: "fetches a boot loader",
+  offered: "requests an address via DHCP",
+  loader: "fetches the boot loader",
   script: "fetches its boot script",
   kernel: "fetches the kernel",
   initrd: "fetches the initrd",
-  overlay: "fetches its own settings",
-  starting: "kernel starts, initrd brings up the network",
-  root: "mounts its root",
-  up: "starts its system and its agent",
+  overlay: "fetches its overlay (node-specific files)",
+  starting: "starts the kernel; the initrd brings up the network",
+  root: "mounts the root file system",
+  up: "starts the operating system and the agent",
 };
 
-/** The events that belong to the last try: a boot script fetched anew starts the downloads over. */
+/** Returns the latest event of a step. A node that fetches its boot script again repeats the downloads. */
 export function lastEventOf(events: readonly BootEvent[], step: BootStep): BootEvent | undefined {
   return events.findLast(
     (event) => event.kind === step && !(event.kind === "offered" && event.client === "system"),

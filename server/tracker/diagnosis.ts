@@ -5,9 +5,9 @@ import type { HeadFault } from "../model/head-fault.ts";
 import type { ClusterNode, DiscoveredMachine } from "../model/node.ts";
 import { type Phase, stepIndex } from "../model/phase.ts";
 import { lastEventOf, stepsOf } from "./boot-steps.ts";
-import { textOf, turnText } from "./event-text.ts";
+import { networkFallbackText, queueText, textOf } from "./event-text.ts";
 
-/** All that `provision why` looks at. */
+/** The input of `provision why`. */
 export type Case = {
   subject: string;
   node?: ClusterNode;
@@ -43,7 +43,7 @@ const patienceMs: Readonly<Record<string, number>> = {
 
 type Verdict = { summary: string; findings: string[]; tryNext: string[]; stuck: boolean };
 
-/** Says in words what the last boot did, where it stands or where it stopped, and what to try. */
+/** Explains how far the last boot got, why it stopped, and what to try next. */
 export function diagnose(given: Case): WhyResponse {
   const verdict = verdictOn(given);
   const faults =
@@ -64,14 +64,14 @@ function otherAddress({ node, events }: Case): string[] {
   if (node === undefined || taken?.kind !== "offered" || taken.ip === undefined) return [];
   if (taken.ip === node.ip) return [];
   return [
-    `the DHCP server ${taken.server} gave it ${taken.ip}, and the inventory has ${node.ip}: reserve ${node.ip} for ${taken.mac} there, or set-node ${node.name} --ip ${taken.ip}`,
+    `DHCP server ${taken.server} assigned ${taken.ip}, but the inventory has ${node.ip}: reserve ${node.ip} for ${taken.mac} on that server, or run: provision set-node ${node.name} --ip ${taken.ip}`,
   ];
 }
 
 function verdictOn(given: Case): Verdict {
   if (!given.headRuns) {
     return {
-      summary: `no head runs, so ${given.subject} cannot boot`,
+      summary: `the head is not running, so ${given.subject} cannot boot`,
       findings: [],
       tryNext: ["provision serve"],
       stuck: true,
@@ -88,9 +88,9 @@ function verdictOn(given: Case): Verdict {
     }
     case "down": {
       return {
-        summary: `${given.subject} shut down in order ${ago(given.phaseSinceMs, given)}`,
+        summary: `${given.subject} shut down cleanly ${ago(given.phaseSinceMs, given)}`,
         findings: [],
-        tryNext: ["switch it on: it boots by itself"],
+        tryNext: ["power on the node; it boots automatically"],
         stuck: false,
       };
     }
@@ -103,14 +103,10 @@ function verdictOn(given: Case): Verdict {
   }
 }
 
-/** What the initrd says when the described network came to nothing (images/…/96provision/network-fallback.sh). */
+/** Returns the initrd's report that it fell back to the boot NIC, if there is one. */
 function networkFallback({ events }: Case): string[] {
-  const told = events.find(
-    (event) => event.kind === "starting" && event.message?.startsWith("the described network ") === true,
-  );
-  return told?.kind === "starting" && told.message !== undefined
-    ? [told.message.replace(/; network up on .*/, "")]
-    : [];
+  const messages = events.flatMap((event) => (event.kind === "starting" ? (event.message ?? []) : []));
+  return messages.flatMap((message) => networkFallbackText(message) ?? []).slice(0, 1);
 }
 
 function unknownMachine(given: Case): Verdict {
@@ -118,10 +114,10 @@ function unknownMachine(given: Case): Verdict {
   const add = `provision add-node NAME --from-discovered ${subject}`;
   if (machine === undefined) {
     return {
-      summary: `${subject} is not in the inventory and has never asked this head for a boot`,
+      summary: `${subject} is not in the inventory, and the head has never received a boot request from it`,
       findings: [],
       tryNext: [
-        "check its cable, its switch port's VLAN and that network boot is on in its firmware",
+        "check the cable, the VLAN of the switch port, and that network boot is enabled in the firmware",
         "provision list-discovered",
         `provision add-node NAME --mac ${subject}`,
       ],
@@ -129,11 +125,11 @@ function unknownMachine(given: Case): Verdict {
     };
   }
   const waits = given.events.some((event) => event.kind === "script");
-  const got = machine.ip === undefined ? "" : `, got ${machine.ip}`;
+  const got = machine.ip === undefined ? "" : ` and was offered ${machine.ip}`;
   return {
-    summary: `${subject} is not in the inventory: it asked for a boot ${ago(machine.lastSeenMs, given)}${got}${waits ? " and waits in its loader" : ""}`,
-    findings: [`its firmware is ${machine.firmware ?? "of a kind it did not tell"}`],
-    tryNext: [waits ? `${add}    (it goes on booting by itself)` : add],
+    summary: `${subject} is not in the inventory: it sent a boot request ${ago(machine.lastSeenMs, given)}${got}${waits ? "; it is waiting in its boot loader" : ""}`,
+    findings: [`firmware type: ${machine.firmware ?? "not reported"}`],
+    tryNext: [waits ? `${add}    (the boot then continues automatically)` : add],
     stuck: true,
   };
 }
@@ -141,22 +137,22 @@ function unknownMachine(given: Case): Verdict {
 function neverSeen(given: Case): Verdict {
   const macs = given.node?.macs ?? [];
   const tryNext = [
-    "switch it on; check its cable, its switch port's VLAN and that network boot is on in its firmware",
+    "power on the node; check the cable, the VLAN of the switch port, and that network boot is enabled in the firmware",
   ];
   const findings: string[] = [];
   const { uuid, clientIds, relayPort } = given.node ?? {};
   if (macs.length === 0 && uuid === undefined && clientIds === undefined && relayPort === undefined) {
-    findings.push(`${given.subject} has no MAC address, so nothing can be recognised as it`);
+    findings.push(`${given.subject} has no MAC address in the inventory, so the head cannot identify it`);
     tryNext.unshift(`provision set-node ${given.subject} --mac MAC`);
   }
   for (const machine of given.unknownMachines.slice(-3)) {
-    findings.push(
-      `a machine that is nobody's asked for a boot ${ago(machine.lastSeenMs, given)}: ${machine.mac}`,
+    findings.push(`unknown machine ${machine.mac} sent a boot request ${ago(machine.lastSeenMs, given)}`);
+    tryNext.push(
+      `if ${machine.mac} is ${given.subject}: provision set-node ${given.subject} --add-mac ${machine.mac}`,
     );
-    tryNext.push(`if that is ${given.subject}: provision set-node ${given.subject} --add-mac ${machine.mac}`);
   }
   return {
-    summary: `${given.subject} has never asked this head for an address`,
+    summary: `the head has never received a DHCP request from ${given.subject}`,
     findings,
     tryNext,
     stuck: true,
@@ -167,24 +163,26 @@ function isUp(given: Case): Verdict {
   const started = given.events[0]?.atMs ?? given.phaseSinceMs;
   const up = lastEventOf(given.events, "up")?.atMs ?? given.phaseSinceMs;
   const heard =
-    given.lastHeartbeatMs === undefined ? "" : `; last heard ${ago(given.lastHeartbeatMs, given)}`;
+    given.lastHeartbeatMs === undefined ? "" : `; last heartbeat ${ago(given.lastHeartbeatMs, given)}`;
   const losses = given.events.filter((event) => event.kind === "lost").length;
   // A machine that was taken for it and refused: it is up all the same, and somebody should know.
   const refused = given.events.findLast((event) => event.kind === "refused" && event.step === "offered");
   const troubles = given.linkTroubles ?? [];
   return {
-    summary: `${given.subject} is up: it booted in ${formatRoundedDuration(up - started)}, ${ago(up, given)}${heard}`,
+    summary: `${given.subject} is up: it booted ${ago(up, given)} in ${formatRoundedDuration(up - started)}${heard}`,
     findings: [
       ...(losses === 0
         ? []
-        : [`it was silent for a while ${losses} time${losses === 1 ? "" : "s"} since it booted`]),
+        : [
+            `the head has lost contact with the node ${losses} time${losses === 1 ? "" : "s"} since it booted`,
+          ]),
       ...(refused?.kind === "refused" && refused.atMs > up
-        ? [`an address was refused ${ago(refused.atMs, given)}: ${refused.message}`]
+        ? [`DHCP reported a problem ${ago(refused.atMs, given)}: ${refused.message}`]
         : []),
       ...troubles,
       ...networkFallback(given),
     ],
-    tryNext: troubles.length === 0 ? [] : ["check these ports, their cables and their switch"],
+    tryNext: troubles.length === 0 ? [] : ["check these NICs, their cables and their switch ports"],
     stuck: false,
   };
 }
@@ -192,12 +190,12 @@ function isUp(given: Case): Verdict {
 function isLost(given: Case): Verdict {
   const heard = given.lastHeartbeatMs ?? given.phaseSinceMs;
   return {
-    summary: `${given.subject} was up and has been silent since ${ago(heard, given)}: powered off, crashed, or cut off from the network`,
-    findings: ["it did not say that it was shutting down"],
+    summary: `${given.subject} was up, but its last heartbeat was ${ago(heard, given)}: it is powered off, has crashed, or is disconnected from the network`,
+    findings: ["the node did not report a shutdown"],
     tryNext: [
-      "look at its power and its console",
+      "check the node's power and console",
       `ping ${given.node?.ip ?? ""}`,
-      "switch it on again: it boots by itself",
+      "power the node on again; it boots automatically",
     ],
     stuck: true,
   };
@@ -205,14 +203,14 @@ function isLost(given: Case): Verdict {
 
 function hasFailed(given: Case): Verdict {
   const failed = given.events.findLast((event) => event.kind === "failed");
-  const message = failed === undefined ? "it did not say why" : textOf(failed).replace(/^failed: /, "");
+  const message = failed === undefined ? "no reason reported" : textOf(failed).replace(/^failed: /, "");
   const [fault] = given.headFaults;
   return {
-    summary: `${given.subject} could not mount its root ${ago(given.phaseSinceMs, given)}: ${fault?.message ?? message.split("\n")[0]}`,
-    findings: [...(fault === undefined ? [] : [fault.message]), `the node says: ${message}`],
+    summary: `${given.subject} failed to mount its root file system ${ago(given.phaseSinceMs, given)}: ${fault?.message ?? message.split("\n")[0]}`,
+    findings: [...(fault === undefined ? [] : [fault.message]), `the node reported: ${message}`],
     tryNext: [
       ...(fault === undefined ? ["provision status"] : [fault.fix]),
-      "it tries again by itself within a minute",
+      "wait: the node retries automatically within a minute",
     ],
     stuck: true,
   };
@@ -234,17 +232,17 @@ function isBooting(given: Case): Verdict {
     const fault = given.headFaults[0];
     return {
       summary: `${given.subject} cannot boot: ${refused.message}`,
-      findings: [`it was refused at the step "${refused.step}" ${ago(refused.atMs, given)}`],
-      tryNext: [fault?.fix ?? "provision doctor", "the node asks again by itself"],
+      findings: [`the head could not serve boot step "${refused.step}" ${ago(refused.atMs, given)}`],
+      tryNext: [fault?.fix ?? "provision doctor", "once that is fixed, wait: the node retries automatically"],
       stuck: true,
     };
   }
   if (given.before !== undefined) {
     return {
-      summary: `${given.subject} is ${turnText(given.before)}`,
+      summary: `${given.subject} is ${queueText(given.before)}`,
       findings: [],
       tryNext: [
-        "it asks again by itself; `boot.concurrent` in the configuration says how many load at a time",
+        "wait: the node retries automatically; `boot.concurrent` in the configuration sets how many nodes download at the same time",
       ],
       stuck: false,
     };
@@ -258,10 +256,10 @@ function isBooting(given: Case): Verdict {
       stuck: false,
     };
   }
-  const likely = likelyCause(given.phase, given.headFaults[0], given.node?.ip ?? "NODE");
+  const likely = likelyCause(given);
   return {
-    summary: `${given.subject} stopped after the step "${given.phase}", ${ago(lastMs, given)}: ${likely.cause}`,
-    findings: last === undefined ? [] : [`the last that was seen of it: ${textOf(last)}`],
+    summary: `${given.subject} stalled after boot step "${given.phase}", ${ago(lastMs, given)}: ${likely.cause}`,
+    findings: last === undefined ? [] : [`last event: ${textOf(last)}`],
     tryNext: likely.tryNext,
     stuck: true,
   };
@@ -272,31 +270,29 @@ function ago(atMs: number, given: Case): string {
 }
 
 /** What usually stops a boot after each step. */
-function likelyCause(
-  phase: Phase,
-  fault: HeadFault | undefined,
-  ip: string,
-): { cause: string; tryNext: string[] } {
+function likelyCause({ subject, node, phase, headFaults }: Case): { cause: string; tryNext: string[] } {
+  const [fault] = headFaults;
   if (fault !== undefined) return { cause: fault.message, tryNext: [fault.fix] };
-  const console = "look at its console";
+  const console = "check the node's console";
   switch (phase) {
     case "offered": {
       return {
         cause:
-          "it was offered an address and did not take the loader: another DHCP server, a firewall on UDP 69, or it was switched off",
+          "it was offered an address but did not download the boot loader. Likely causes: another DHCP server answered, a firewall blocks TFTP (UDP port 69), or the node was powered off",
         tryNext: [
           "provision events --follow",
           console,
-          "dhcp.broadcast: always    (in the configuration, for firmware that misses answers to its own address)",
+          "set dhcp.broadcast to always in the configuration    (for firmware that ignores unicast DHCP replies)",
         ],
       };
     }
     case "loader": {
       return {
-        cause: "its loader did not start: Secure Boot refuses an unsigned one, or it was switched off",
+        cause:
+          "the boot loader did not start. Likely causes: Secure Boot rejected the unsigned loader, or the node was powered off",
         tryNext: [
-          "provision set-node NODE --loader shim    (signed, for Secure Boot)",
-          "or switch Secure Boot off in its firmware",
+          `provision set-node ${subject} --loader shim    (a signed loader for Secure Boot)`,
+          "or disable Secure Boot in the node's firmware",
           console,
         ],
       };
@@ -306,27 +302,27 @@ function likelyCause(
     case "initrd": {
       return {
         cause:
-          "its loader stopped in the middle of the downloads: too little memory, a cable, or it was switched off",
+          "the boot loader did not finish its downloads. Likely causes: too little memory, a faulty cable, or the node was powered off",
         tryNext: [console],
       };
     }
     case "overlay": {
       return {
         cause:
-          "its kernel was loaded and its initrd was not heard: the kernel panicked, or has no driver for the network card",
-        tryNext: [console, "provision render NODE    (kernel arguments)"],
+          "the kernel was downloaded, but the initrd never contacted the head. Likely causes: a kernel panic, or no driver for the NIC",
+        tryNext: [console, `provision render ${subject}    (shows the kernel arguments)`],
       };
     }
     case "starting": {
       return {
-        cause: "its initrd runs and its root was not mounted",
-        tryNext: ["provision status    (the NFS server)", console],
+        cause: "the initrd started but has not mounted the root file system",
+        tryNext: ["provision status    (shows the state of the NFS server)", console],
       };
     }
     default: {
       return {
-        cause: "its root is mounted and its agent was not heard",
-        tryNext: [`ssh root@${ip} journalctl -u provision-agent`, console],
+        cause: "the root file system is mounted, but the agent has not contacted the head",
+        tryNext: [`ssh root@${node?.ip ?? subject} journalctl -u provision-agent`, console],
       };
     }
   }

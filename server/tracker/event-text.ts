@@ -2,7 +2,7 @@ import { formatBytes } from "../../common/sizes.ts";
 import { assertNever } from "../lib/assert.ts";
 import type { BootEvent, Transfer } from "../model/boot-event.ts";
 
-/** One line for people on what happened, without when and to whom. */
+/** Describes an event in one line, without its time or its node. */
 export function textOf(event: BootEvent): string {
   switch (event.kind) {
     case "offered": {
@@ -11,37 +11,41 @@ export function textOf(event: BootEvent): string {
         ipxe: `iPXE (${event.firmware})`,
         system: "the running system",
       }[event.client];
-      if (event.server !== undefined) return `${who} takes ${event.ip} of the DHCP server ${event.server}`;
-      const address = [event.ip, event.network].filter((each) => each !== undefined).join(" of ");
+      if (event.server !== undefined) return `${who} accepted ${event.ip} from DHCP server ${event.server}`;
+      const address = [event.ip, event.network].filter((each) => each !== undefined).join(" in ");
       const given = [address, event.bootFile ?? ""].filter((each) => each !== "").join(" and ") || "nothing";
       const also =
-        event.heldBy === undefined ? "" : `: ${event.mac} asks, and ${event.heldBy} has that address`;
+        event.heldBy === undefined
+          ? ""
+          : `; the request came from ${event.mac}, but the address is leased to ${event.heldBy}`;
       return `${who} was offered ${given}${also}`;
     }
     case "loader": {
-      return `fetched the loader ${transferText(event)}`;
+      return `fetched the loader ${event.file} ${transferText(event)}`;
     }
     case "script": {
       return event.known
         ? `fetched its boot script, ${event.bytes} bytes`
-        : "is not in the inventory: was told to wait";
+        : "is not in the inventory; received a script that waits until it is added";
     }
     case "waiting": {
-      return turnText(event.before);
+      return queueText(event.before);
     }
     case "kernel":
-    case "initrd":
+    case "initrd": {
+      return `fetched the ${event.kind} of ${event.file} ${transferText(event)}`;
+    }
     case "overlay": {
-      return `fetched the ${event.kind} ${transferText(event)}`;
+      return `fetched its overlay ${transferText(event)}`;
     }
     case "image": {
-      return `fetched its root ${transferText(event)}`;
+      return `fetched the root file system of ${event.file} ${transferText(event)}`;
     }
     case "starting": {
-      return `initrd runs${uptimeText(event.uptimeSeconds)}${event.message === undefined ? "" : `: ${event.message}`}`;
+      return `initrd is running${uptimeText(event.uptimeSeconds)}${event.message === undefined ? "" : `: ${initrdMessage(event.message)}`}`;
     }
     case "root": {
-      return `root is mounted${uptimeText(event.uptimeSeconds)}`;
+      return `root file system is mounted${uptimeText(event.uptimeSeconds)}`;
     }
     case "up": {
       return `is up${uptimeText(event.uptimeSeconds)}`;
@@ -56,16 +60,16 @@ export function textOf(event: BootEvent): string {
       return event.message;
     }
     case "lost": {
-      return `lost: silent for ${(event.silentMs / 1000).toFixed(1)} s`;
+      return `lost: no heartbeat for ${(event.silentMs / 1000).toFixed(1)} s`;
     }
     case "returned": {
-      return "is heard again";
+      return "is sending heartbeats again";
     }
     case "bond": {
       return `bond ${event.bond}: ${event.message}`;
     }
     case "refused": {
-      return `was refused (${event.step}): ${event.message}`;
+      return `request refused (${event.step}): ${event.message}`;
     }
     default: {
       return assertNever(event);
@@ -73,15 +77,30 @@ export function textOf(event: BootEvent): string {
   }
 }
 
-/** `waiting for its turn: 12 before it` */
-export function turnText(before: number): string {
-  return `waiting for its turn: ${before} before it`;
+/** Describes a node's position in the boot queue. */
+export function queueText(before: number): string {
+  return `waiting in the boot queue (nodes ahead: ${before})`;
 }
 
-function transferText({ file, bytes, durationMs, via }: Transfer): string {
-  return `${file} by ${via.toUpperCase()}, ${formatBytes(bytes)} in ${(durationMs / 1000).toFixed(1)} s`;
+/** The initrd's report of a network fallback (images/…/96provision/network-fallback.sh). Built images keep this form. */
+const fallbackReport =
+  /^the described network \((?<link>[^)]*)\).*? (?<seconds>\d+) s\b.*?(?=; network up on |$)/;
+
+/** Explains the network fallback that an initrd message reports, or returns undefined if it reports none. */
+export function networkFallbackText(message: string): string | undefined {
+  const found = fallbackReport.exec(message)?.groups;
+  if (found === undefined) return undefined;
+  return `the root file system was not reachable over ${found["link"]} within ${found["seconds"]} s, so this boot ignores the network settings and uses only the boot NIC`;
+}
+
+function initrdMessage(message: string): string {
+  return message.replace(fallbackReport, (report) => networkFallbackText(report) ?? report);
+}
+
+function transferText({ bytes, durationMs, via }: Transfer): string {
+  return `via ${via.toUpperCase()}, ${formatBytes(bytes)} in ${(durationMs / 1000).toFixed(1)} s`;
 }
 
 function uptimeText(seconds: number | undefined): string {
-  return seconds === undefined ? "" : `, ${seconds.toFixed(0)} s after its kernel started`;
+  return seconds === undefined ? "" : `, ${seconds.toFixed(0)} s after kernel start`;
 }

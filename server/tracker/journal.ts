@@ -18,7 +18,7 @@ const rowsOfCommit = 500;
 /** Bound on what waits while the disk is full. */
 const queueLimit = 100_000;
 
-/** What the tracker has yet to write. Nothing is lost while the disk refuses, up to a bound. */
+/** The tracker's write queue. Failed writes are retried, and up to `queueLimit` events are retained meanwhile. */
 export class Journal {
   readonly #deps: JournalDeps;
   #events: WrittenEvent[] = [];
@@ -70,7 +70,7 @@ export class Journal {
       } catch (error) {
         this.#putBack(batch);
         const fields = { error: messageOf(error), events: this.#events.length };
-        this.#deps.log.error(fields, "boot events could not be written, trying again");
+        this.#deps.log.error(fields, "cannot save boot events; retrying");
         return;
       }
     }

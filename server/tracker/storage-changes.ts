@@ -1,14 +1,14 @@
 import type { ArrayReport, StorageRefusal } from "../../common/contract.ts";
 import type { StorageChange } from "../model/boot-event.ts";
 
-type BootState = {
+type ReportedStorage = {
   arrays: readonly ArrayReport[];
   refusals: readonly StorageRefusal[];
   unmounted: readonly string[];
 };
 
-/** What is worth a line in the record between two reports of one node. */
-export function storageChanges(before: BootState | undefined, after: BootState): StorageChange[] {
+/** Compares two storage reports of a node and returns the changes to record as events. */
+export function storageChanges(before: ReportedStorage | undefined, after: ReportedStorage): StorageChange[] {
   const arrays = after.arrays.flatMap((array) =>
     arrayChanges(
       before?.arrays.find(({ name }) => name === array.name),
@@ -30,12 +30,12 @@ function refusalText({ subject, reason }: StorageRefusal): string {
 function arrayChanges(before: ArrayReport | undefined, array: ArrayReport): StorageChange[] {
   const changes: StorageChange[] = [];
   if (array.created && before?.created !== true) {
-    const message = `array ${array.name} was made: level ${array.level} on ${array.devices} disks`;
+    const message = `array ${array.name} was created: RAID ${array.level} on ${array.devices} disks`;
     changes.push({ change: "created", message });
   }
   if (before?.state === array.state) return changes;
   const wasWhole = before === undefined || isWhole(before);
-  const disks = `${array.working} of ${array.devices} disks`;
+  const disks = `${array.working} of ${array.devices} disks working`;
   switch (array.state) {
     case "degraded": {
       changes.push({ change: "degraded", message: `array ${array.name} is degraded: ${disks}` });
@@ -51,7 +51,7 @@ function arrayChanges(before: ArrayReport | undefined, array: ArrayReport): Stor
     }
     case "absent": {
       if (before !== undefined && before.state !== "absent")
-        changes.push({ change: "failed", message: `array ${array.name} does not run any more` });
+        changes.push({ change: "failed", message: `array ${array.name} is no longer running` });
       break;
     }
     case "clean":
@@ -59,7 +59,7 @@ function arrayChanges(before: ArrayReport | undefined, array: ArrayReport): Stor
     case "checking":
     case "reshaping": {
       if (!wasWhole && before.state !== "absent" && isWhole(array))
-        changes.push({ change: "rebuilt", message: `array ${array.name} is whole again: ${disks}` });
+        changes.push({ change: "rebuilt", message: `array ${array.name} is healthy again: ${disks}` });
       break;
     }
   }

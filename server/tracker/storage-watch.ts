@@ -24,14 +24,14 @@ export type StorageState = {
   arrays: readonly ArrayReport[];
   refusals: readonly StorageRefusal[];
   unmounted: readonly string[];
-  /** Of all that is told besides the arrays. */
+  /** Hash of the report without its arrays. */
   digest: string;
 };
 
-/** How the disks of all nodes are, and what changes is recorded. */
+/** Tracks the storage state of all nodes and records changes as events. */
 export class StorageWatch {
   readonly #deps: StorageWatchDeps;
-  readonly #standings = new Map<number, StorageState>();
+  readonly #states = new Map<number, StorageState>();
 
   constructor(deps: StorageWatchDeps) {
     this.#deps = deps;
@@ -39,15 +39,15 @@ export class StorageWatch {
 
   async load(): Promise<void> {
     for (const [nodeId, report] of await this.#deps.store.reports())
-      this.#standings.set(nodeId, standingOf(report));
+      this.#states.set(nodeId, summarize(report));
   }
 
-  /** What a node says of its disks. */
+  /** Processes a node's storage report. */
   heard(node: ClusterNode, report: StorageReport): void {
     const { store, record, subjectOf, clock, log } = this.#deps;
-    const before = this.#standings.get(node.id);
-    const after = standingOf(report);
-    this.#standings.set(node.id, after);
+    const before = this.#states.get(node.id);
+    const after = summarize(report);
+    this.#states.set(node.id, after);
     const subject = subjectOf(node);
     if (subject !== undefined) {
       const atMs = clock.nowMs();
@@ -57,28 +57,25 @@ export class StorageWatch {
     // Progress is in memory alone.
     if (before !== undefined && JSON.stringify(settled(before)) === JSON.stringify(settled(after))) return;
     store.saveReport(node.id, report).catch((error: unknown) => {
-      log.error(
-        { node: node.name, error: messageOf(error) },
-        "what a node says of its disks could not be written",
-      );
-      this.#standings.delete(node.id); // the next report is written again
+      log.error({ node: node.name, error: messageOf(error) }, "cannot save the node's storage report");
+      this.#states.delete(node.id); // the next report is written again
     });
   }
 
-  standingOf(nodeId: number): StorageState | undefined {
-    return this.#standings.get(nodeId);
+  stateOf(nodeId: number): StorageState | undefined {
+    return this.#states.get(nodeId);
   }
 
-  /** All that was last heard. */
+  /** Returns the node's latest complete report. */
   async reportOf(nodeId: number): Promise<StorageReport | undefined> {
-    const standing = this.#standings.get(nodeId);
-    if (standing === undefined) return undefined;
+    const state = this.#states.get(nodeId);
+    if (state === undefined) return undefined;
     const report = await this.#deps.store.reportOf(nodeId);
-    return report === undefined ? undefined : { ...report, arrays: standing.arrays };
+    return report === undefined ? undefined : { ...report, arrays: state.arrays };
   }
 }
 
-function standingOf({ arrays, ...rest }: StorageReport): StorageState {
+function summarize({ arrays, ...rest }: StorageReport): StorageState {
   return {
     arrays,
     refusals: rest.refusals,

@@ -82,13 +82,15 @@ const lostAtOnce = 1000;
 /** Nodes that were removed are looked for this seldom. */
 const sweepEveryMs = 600_000;
 
-/** What is happening to each machine: the only writer of phases. `record` never waits; writing follows in batches. */
+/**
+ * Tracks the boot phase of every machine; nothing else sets phases. `record` never blocks: events are saved in batches.
+ */
 export class Tracker {
   readonly #deps: TrackerDeps;
   readonly #bus = new Bus<RecordedEvent>();
   readonly #nodes = new Map<number, NodeBootState>();
   /** By port: a machine that is not in the inventory has no other name. */
-  readonly #strangers: UnknownMachines;
+  readonly #unknownMachines: UnknownMachines;
   /** The nodes that are up. */
   readonly #heard = new HeardOrder();
   readonly #journal: Journal;
@@ -99,11 +101,11 @@ export class Tracker {
 
   constructor(deps: TrackerDeps) {
     this.#deps = deps;
-    this.#strangers = new UnknownMachines(deps.unknownMachineLimits);
+    this.#unknownMachines = new UnknownMachines(deps.unknownMachineLimits);
     this.#journal = new Journal({
       save: (batch) => deps.store.save(batch),
       state: (nodeId) => this.#stateOf(nodeId),
-      machine: (mac) => this.#strangers.get(mac)?.machine,
+      machine: (mac) => this.#unknownMachines.get(mac)?.machine,
       log: deps.log,
     });
   }
@@ -115,19 +117,19 @@ export class Tracker {
     this.#bootId = loaded.lastBootId;
     this.#sequence = loaded.lastSequence;
     for (const { machine, boot } of loaded.discovered) {
-      const standing = { ...newBootState(boot?.startedAtMs ?? machine.firstSeenMs), boot, machine };
-      if (boot !== undefined) standing.phase = "offered";
-      this.#remember(standing);
+      const bootState = { ...newBootState(boot?.startedAtMs ?? machine.firstSeenMs), boot, machine };
+      if (boot !== undefined) bootState.phase = "offered";
+      this.#remember(bootState);
     }
     for (const { state, boot } of loaded.states) {
       const { nodeId, phase, phaseSinceMs, lastHeartbeatMs } = state;
-      const standing = {
+      const bootState = {
         ...newNodeBootState(phaseSinceMs),
         phase,
         boot,
         lastHeartbeatMs,
       };
-      this.#nodes.set(nodeId, standing);
+      this.#nodes.set(nodeId, bootState);
       if (phase === "up") this.#heard.hear(nodeId, nowMs);
     }
   }
@@ -145,7 +147,7 @@ export class Tracker {
     await this.flush();
   }
 
-  /** Takes in what a server saw. */
+  /** Records an event that one of the servers observed. */
   record = (event: BootEvent): void => {
     const { directory } = this.#deps;
     const node = event.nodeId === undefined ? directory.byMac(event.mac) : directory.byId(event.nodeId);
@@ -153,27 +155,27 @@ export class Tracker {
     else this.#recordNode(event, node);
   };
 
-  /** A node's own word that it lives, with its load. */
+  /** Processes a node's periodic report. */
   heartbeat(node: ClusterNode, report: NodeReport): void {
     const nowMs = this.#deps.clock.nowMs();
     const subject = this.subjectOf(node);
-    const standing = this.#standingOf(node);
-    if (subject !== undefined && standing.phase === "lost") {
+    const bootState = this.#bootStateOf(node);
+    if (subject !== undefined && bootState.phase === "lost") {
       this.record({ kind: "returned", ...subject, atMs: nowMs });
-    } else if (subject !== undefined && standing.phase !== "up" && standing.phase !== "down") {
+    } else if (subject !== undefined && bootState.phase !== "up" && bootState.phase !== "down") {
       this.record({ kind: "up", ...subject, atMs: nowMs, uptimeSeconds: report.uptimeSeconds });
     }
-    if (nowMs - (standing.lastHeartbeatMs ?? 0) > heartbeatWriteMs) this.#journal.state(node.id);
+    if (nowMs - (bootState.lastHeartbeatMs ?? 0) > heartbeatWriteMs) this.#journal.state(node.id);
     if (report.hardware !== undefined) this.#journal.hardware(node.id, report.hardware);
-    standing.lastHeartbeatMs = nowMs;
-    standing.load = report.load;
-    standing.missingPorts = report.missingPorts ?? [];
-    standing.jobs = report.jobs === undefined ? {} : { jobs: report.jobs };
-    if (standing.phase === "up") this.#heard.hear(node.id, nowMs);
+    bootState.lastHeartbeatMs = nowMs;
+    bootState.load = report.load;
+    bootState.missingPorts = report.missingPorts ?? [];
+    bootState.jobs = report.jobs === undefined ? {} : { jobs: report.jobs };
+    if (bootState.phase === "up") this.#heard.hear(node.id, nowMs);
     if (subject === undefined) return;
-    for (const change of bondChanges(standing.bonds, report.bonds ?? []))
+    for (const change of bondChanges(bootState.bonds, report.bonds ?? []))
       this.record({ kind: "bond", ...subject, atMs: nowMs, ...change });
-    standing.bonds = report.bonds;
+    bootState.bonds = report.bonds;
   }
 
   /** Declares nodes lost that were up and have been silent for too long. @returns true when there may be more. */
@@ -200,14 +202,14 @@ export class Tracker {
 
   /** Its bonds, while it is up. */
   bondsOf(node: ClusterNode): readonly BondReport[] {
-    const standing = this.#nodes.get(node.id);
-    return standing?.phase === "up" ? (standing.bonds ?? []) : [];
+    const bootState = this.#nodes.get(node.id);
+    return bootState?.phase === "up" ? (bootState.bonds ?? []) : [];
   }
 
   /** The ports of its description that it has not, while it is up. */
   missingPortsOf(node: ClusterNode): readonly string[] {
-    const standing = this.#nodes.get(node.id);
-    return standing?.phase === "up" ? standing.missingPorts : [];
+    const bootState = this.#nodes.get(node.id);
+    return bootState?.phase === "up" ? bootState.missingPorts : [];
   }
 
   /** What it said of its jobs in its last report, if that was since `forgetJobs`. */
@@ -217,7 +219,7 @@ export class Tracker {
 
   /** Other rules are in force: what it said before is no answer to them. */
   forgetJobs(node: ClusterNode): void {
-    this.#standingOf(node).jobs = undefined;
+    this.#bootStateOf(node).jobs = undefined;
   }
 
   /** What nodes last reported to be made of, by their numbers. Kept in the database: it is only shown. */
@@ -229,7 +231,7 @@ export class Tracker {
   /** The last boot of a node, or of a machine that is none's. */
   lastBootOf(subject: ClusterNode | Mac): Boot | undefined {
     return typeof subject === "string"
-      ? this.#strangers.get(subject)?.boot
+      ? this.#unknownMachines.get(subject)?.boot
       : this.#nodes.get(subject.id)?.boot;
   }
 
@@ -245,19 +247,21 @@ export class Tracker {
   }
 
   phaseOfMachine(mac: Mac): Phase {
-    return this.#strangers.get(mac)?.phase ?? "new";
+    return this.#unknownMachines.get(mac)?.phase ?? "new";
   }
 
-  /** Machines that asked for a boot and are in no node's ports, in the order first seen. */
-  /** The node that a machine which waits in its loader has become since, by what it said of itself by DHCP. */
+  /**
+   * Returns the node that a waiting machine has since been added as, matched by the identifiers in its DHCP request.
+   */
   nodeSeenAt(mac: Mac): ClusterNode | undefined {
-    const machine = this.#strangers.get(mac)?.machine;
+    const machine = this.#unknownMachines.get(mac)?.machine;
     return machine === undefined ? undefined : nodeOfSeen(machine, this.#deps.directory);
   }
 
+  /** Returns the machines that sent a boot request and are not in the inventory, in the order first seen. */
   discovered(): DiscoveredMachine[] {
     const { directory } = this.#deps;
-    return [...this.#strangers.values()]
+    return [...this.#unknownMachines.values()]
       .map(({ machine }) => machine)
       .filter((machine) => nodeOfSeen(machine, directory) === undefined)
       .sort((one, other) => one.firstSeenMs - other.firstSeenMs);
@@ -278,67 +282,67 @@ export class Tracker {
   }
 
   #recordNode(event: BootEvent, node: ClusterNode): void {
-    const standing = this.#standingOf(node);
-    const step = stepOf(standing, event);
+    const bootState = this.#bootStateOf(node);
+    const step = stepOf(bootState, event);
     // A running system that renews its address.
-    if (!step.begins && standing.boot === undefined && event.kind === "offered") return;
-    if (!isWithinRate(standing, event, step)) return;
-    this.#advance(standing, event, step, node.id);
+    if (!step.begins && bootState.boot === undefined && event.kind === "offered") return;
+    if (!isWithinRate(bootState, event, step)) return;
+    this.#advance(bootState, event, step, node.id);
     if (step.begins) {
-      standing.bonds = undefined;
-      standing.missingPorts = [];
+      bootState.bonds = undefined;
+      bootState.missingPorts = [];
     }
-    if (standing.phase !== "up") this.#heard.forget(node.id);
+    if (bootState.phase !== "up") this.#heard.forget(node.id);
     else if (!this.#heard.has(node.id)) this.#heard.hear(node.id, this.#deps.clock.nowMs());
     this.#journal.state(node.id);
   }
 
   #recordUnknownMachine(event: BootEvent): void {
-    const known = this.#strangers.get(event.mac);
-    const standing = known ?? newBootState(event.atMs);
-    const step = stepOf(standing, event);
-    if (!step.begins && standing.boot === undefined) return;
-    if (known === undefined && !this.#strangers.admits(event.atMs)) return;
-    if (!isWithinRate(standing, event, step)) return;
-    this.#advance(standing, event, step, undefined);
-    this.#remember(Object.assign(standing, { machine: machineSeen(known?.machine, event) }));
+    const known = this.#unknownMachines.get(event.mac);
+    const bootState = known ?? newBootState(event.atMs);
+    const step = stepOf(bootState, event);
+    if (!step.begins && bootState.boot === undefined) return;
+    if (known === undefined && !this.#unknownMachines.admits(event.atMs)) return;
+    if (!isWithinRate(bootState, event, step)) return;
+    this.#advance(bootState, event, step, undefined);
+    this.#remember(Object.assign(bootState, { machine: machineSeen(known?.machine, event) }));
     this.#journal.machine(event.mac);
   }
 
-  #advance(standing: BootState, event: BootEvent, step: Step, nodeId: number | undefined): void {
+  #advance(bootState: BootState, event: BootEvent, step: Step, nodeId: number | undefined): void {
     let begun: Boot | undefined;
-    if (step.begins || standing.boot === undefined) {
+    if (step.begins || bootState.boot === undefined) {
       this.#bootId += 1;
       begun = { id: this.#bootId, mac: event.mac, startedAtMs: event.atMs, nodeId };
-      standing.boot = begun;
-      standing.events = 0;
+      bootState.boot = begun;
+      bootState.events = 0;
     }
-    standing.phase = step.phase;
-    standing.phaseSinceMs = step.phaseSinceMs;
-    standing.events += 1;
+    bootState.phase = step.phase;
+    bootState.phaseSinceMs = step.phaseSinceMs;
+    bootState.events += 1;
     this.#sequence += 1;
-    const recorded = { sequence: this.#sequence, bootId: standing.boot?.id ?? 0, nodeId, event, begun };
-    if (isKept(standing, event)) this.#journal.event(recorded);
+    const recorded = { sequence: this.#sequence, bootId: bootState.boot?.id ?? 0, nodeId, event, begun };
+    if (isKept(bootState, event)) this.#journal.event(recorded);
     this.#bus.publish(recorded);
   }
 
-  #remember(stranger: UnknownMachine): void {
-    for (const mac of this.#strangers.seen(stranger)) this.#journal.forget(mac);
+  #remember(entry: UnknownMachine): void {
+    for (const mac of this.#unknownMachines.seen(entry)) this.#journal.forget(mac);
   }
 
-  #standingOf(node: ClusterNode): NodeBootState {
-    let standing = this.#nodes.get(node.id);
-    if (standing === undefined) {
-      standing = newNodeBootState(node.addedAtMs);
-      this.#nodes.set(node.id, standing);
+  #bootStateOf(node: ClusterNode): NodeBootState {
+    let bootState = this.#nodes.get(node.id);
+    if (bootState === undefined) {
+      bootState = newNodeBootState(node.addedAtMs);
+      this.#nodes.set(node.id, bootState);
     }
-    return standing;
+    return bootState;
   }
 
   #stateOf(nodeId: number): NodeState | undefined {
-    const standing = this.#nodes.get(nodeId);
-    if (standing === undefined) return undefined;
-    const { phase, phaseSinceMs, boot, lastHeartbeatMs } = standing;
+    const bootState = this.#nodes.get(nodeId);
+    if (bootState === undefined) return undefined;
+    const { phase, phaseSinceMs, boot, lastHeartbeatMs } = bootState;
     return { nodeId, phase, phaseSinceMs, bootId: boot?.id, lastHeartbeatMs };
   }
 

@@ -18,7 +18,7 @@ export type UnknownMachineLimits = {
 /** As many racks as one head serves may show up at once; made-up addresses then need minutes to push a real machine out. */
 const defaultLimits: UnknownMachineLimits = { most: 10_000, newcomers: { burst: 10_000, perSecond: 50 } };
 
-/** The strangers, bounded: of too many, the one that was silent for longest is forgotten. */
+/** The machines that are not in the inventory. When the table is full, the least recently seen one is dropped. */
 export class UnknownMachines {
   readonly #limits: UnknownMachineLimits;
   readonly #newcomers: Allowance;
@@ -44,10 +44,10 @@ export class UnknownMachines {
   }
 
   /** Adds one, or notes that it was seen again. @returns those that were forgotten for it. */
-  seen(stranger: UnknownMachine): Mac[] {
-    const { mac } = stranger.machine;
+  seen(entry: UnknownMachine): Mac[] {
+    const { mac } = entry.machine;
     this.#byMac.delete(mac);
-    this.#byMac.set(mac, stranger);
+    this.#byMac.set(mac, entry);
     const forgotten: Mac[] = [];
     for (const oldest of this.#byMac.keys()) {
       if (this.#byMac.size <= this.#limits.most) break;

@@ -34,6 +34,7 @@ const extensionIds = { keyUsage: "2.5.29.15", subjectAltName: "2.5.29.17", basic
 /** keyCertSign; digitalSignature. RFC 5280, section 4.2.1.3: the bits from the left, unused ones told. */
 const keyUsages = { authority: bits(Buffer.from([0x04]), 2), member: bits(Buffer.from([0x80]), 7) };
 
+/** Generates the key and the self-signed certificate of the cluster's certificate authority. */
 export function makeAuthority(): Authority {
   const { privateKey, publicKey } = generateKeyPairSync("ec", { namedCurve: "prime256v1" });
   const certificate = signed(issuerName, publicKey, privateKey, [
@@ -45,7 +46,7 @@ export function makeAuthority(): Authority {
 
 export type CertifiedHolder = { id: number; name: string; boot: number };
 
-/** For a member's own key (SPKI, PEM, on the curve P-256). PEM. The holder is read by agent/peers/verify.ts. */
+/** Returns a PEM certificate for a member's public key (SPKI, PEM, P-256). agent/peers/verify.ts parses the holder. */
 export function certify(
   { id, name, boot }: CertifiedHolder,
   publicKey: string,

@@ -46,7 +46,7 @@ type Known = {
   staleAtMs: number;
 };
 
-/** Who is a member, by which keys, and by which certificates. */
+/** Maintains the cluster's member list, its gossip keys and the members' certificates. */
 export class Registry {
   readonly #deps: RegistryDeps;
   readonly #bindings = new Map<number, MemberBinding>();
@@ -70,8 +70,9 @@ export class Registry {
   }
 
   /**
-   * A node's certificate for the key that it made in this boot. One credential is good for one key: whoever repeats the request gets the
-   * same, whoever brings another key to the same credential, nothing. The head is certified so too, as member 0. Undefined: refused.
+   * Issues a certificate for the key that a node generated in this boot. A credential is bound to one key: repeating
+   * the request succeeds, but a different key is rejected. The head is certified as member 0. Returns undefined if
+   * rejected.
    */
   async certify(
     node: Holder,

@@ -111,7 +111,7 @@ test(
 
     const { events } = await json<EventsResponse>("events", "n001", "--limit", "200");
     const fetched = events.find(({ kind }) => kind === "image");
-    assert.match(fetched?.text ?? "", new RegExp(`fetched its root debian-13@${stable} by HTTP`));
+    assert.match(fetched?.text ?? "", new RegExp(`root file system of debian-13@${stable} via HTTP`));
     const kinds = events.map(({ kind }) => kind);
     assert.ok(
       kinds.indexOf("starting") < kinds.indexOf("image") && kinds.indexOf("image") < kinds.indexOf("root"),

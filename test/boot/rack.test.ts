@@ -305,7 +305,7 @@ test("why says of a healthy node that it is up, with every step of its boot", as
   for (const { name, firmware } of nodes) {
     const answer = await json<WhyResponse>("why", name);
     assert.equal(answer.phase, "up");
-    assert.match(answer.summary, new RegExp(`^${name} is up: it booted in .* ago; last heard`));
+    assert.match(answer.summary, new RegExp(`^${name} is up: it booted .* ago in .*; last heartbeat`));
     // A BIOS machine's card has iPXE in its ROM and needs no other loader.
     const steps = answer.steps.filter(({ step }) => step !== "loader" || firmware === "uefi");
     for (const step of steps) assert.equal(step.state, "done", `${name}: ${step.step}`);
@@ -325,7 +325,7 @@ longTest(
       async () => {
         // Not found until the machine has sent its first packet.
         const said = await why(mac).catch(() => undefined);
-        return /waits in its loader/.test(said?.summary ?? "") ? said : undefined;
+        return /waiting in its boot loader/.test(said?.summary ?? "") ? said : undefined;
       },
       () => story(mac),
     );
@@ -424,7 +424,7 @@ test("a node whose power is cut is lost, and why says what that may be", async (
   const lost = events.findLast(({ kind }) => kind === "lost");
   assert.ok(lost !== undefined);
   t.diagnostic(`lost ${((lost.atMs - cutAtMs) / 1000).toFixed(1)} s after the power was cut`);
-  assert.match((await why("n002")).summary, /silent since .*powered off/);
+  assert.match((await why("n002")).summary, /last heartbeat was .*powered off/);
   assert.equal((await status()).nodes.find(({ name }) => name === "n002")?.state, "off");
   await waitForState("n001", ["n002"], 60, "dead");
 });

@@ -52,7 +52,7 @@ it(
           ["bootp", "10.77.0.11", "255.255.255.0", "n001", "10.77.0.1", "10.77.0.1:/srv/one", "one/kernel"],
         );
         const { stdout } = await head.provision("why", "n001");
-        assert.match(stdout, /its BOOTP request has no room for ntp-servers/);
+        assert.match(stdout, /BOOTP reply is too small .*: ntp-servers/);
       } finally {
         await head.stop();
       }

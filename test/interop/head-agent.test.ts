@@ -190,9 +190,9 @@ describe("a stranger asks the head for a certificate or the members", { timeout:
 
   it("without a credential, or for a node that there is not", async () => {
     await refusedBy("b", undefined);
-    await logged(/refused: no credential/);
+    await logged(/rejected a request without a credential/);
     assert.equal((await ask("b", "/node/n777/members", secret)).status, 403);
-    await logged(/"id":"n777".*refused: no such node/);
+    await logged(/"id":"n777".*rejected a request for an unknown node/);
   });
 
   it("with another node's credential", async () => {
@@ -200,14 +200,14 @@ describe("a stranger asks the head for a certificate or the members", { timeout:
     assert.equal((await ask("b", "/node/n002/members", secret)).status, 403);
     const { status } = await ask("b", "/node/n002/certificate", secret, { publicKey });
     assert.equal(status, 403);
-    await logged(/"node":"n002".*refused: a credential that is not this boot's/);
+    await logged(/"node":"n002".*rejected a credential that does not match/);
   });
 
   it("with one that has been certified already, for a key of its own; the same key brings the same certificate", async () => {
     const own = freshKey().publicKey.export({ type: "spki", format: "pem" });
     const stolen = await ask("b", "/node/n001/certificate", secret, { publicKey: own });
     assert.equal(stolen.status, 403);
-    await logged(/"node":"n001".*refused: another key for a credential that has one/);
+    await logged(/"node":"n001".*rejected a certificate request/);
     const replayed = await ask("b", "/node/n001/certificate", secret, { publicKey });
     const { certificate } = JSON.parse(replayed.text) as CertificateResponse;
     assert.equal(
@@ -220,7 +220,7 @@ describe("a stranger asks the head for a certificate or the members", { timeout:
     const before = secret;
     await bootNode();
     await refusedBy("b", before);
-    await logged(/"node":"n001".*refused: a credential that is not this boot's/);
+    await logged(/"node":"n001".*rejected a credential that does not match/);
     assert.equal((await ask("a", "/node/n001/members", secret)).status, 200);
   });
 });

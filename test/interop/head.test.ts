@@ -67,7 +67,7 @@ test("a machine added while the head runs is served by the next packet, by DHCP 
   assert.equal(await askForAddress(rack, "a"), "10.77.0.11");
   const url = `http://10.77.0.1:8080/boot/${rack.client("a").mac.replaceAll(":", "-")}/script.ipxe`;
   const { stdout } = await rack.exec(rack.client("b"), ["curl", "-sS", "-m", "60", url]);
-  assert.match(stdout, /n001 boots debian-13, which/);
+  assert.match(stdout, /n001 needs image debian-13, which/);
 });
 
 test("curl gets loaders whole and by ranges, and a resumed download is the same file", async (t) => {
@@ -212,7 +212,7 @@ test("a port that is taken: the head does not start, and names who has it", asyn
   await once(holder.stdout ?? createServer(), "data");
   await assert.rejects(head.start(), (error) => {
     assert.ok(error instanceof Error);
-    assert.match(error.message, /port 8080 is taken by node\S* \(process \d+\)/);
+    assert.match(error.message, /port 8080 is already in use by node\S* \(process \d+\)/);
     assert.match(error.message, /try: /);
     return true;
   });
@@ -356,9 +356,7 @@ test("a full disk: no ACK is sent for a lease that cannot be written, and there 
     });
   await inside(`dd if=/dev/zero of=${state}/filler bs=4k 2>/dev/null`);
   assert.equal(await askForAddress(rack, "a", 3), "", said);
-  await until("the head logs the failed write", () =>
-    /full|SQLITE_FULL|disk|not saved|could not be/i.test(said),
-  );
+  await until("the head logs the failed write", () => /full|SQLITE_FULL|disk|cannot save/i.test(said));
   await inside(`rm ${state}/filler`);
   assert.notEqual(await askForAddress(rack, "a"), "");
   child.kill("SIGTERM");
@@ -380,5 +378,5 @@ test("what happened is told as it happens, and is there after a restart", async 
   const after = JSON.parse((await head.provision("events", "--json")).stdout) as EventsResponse;
   assert.deepEqual(after.events, before.events);
   const why = await head.provision("why", "52:54:00:77:00:42");
-  assert.match(why.stdout, /is not in the inventory: it asked for a boot .* waits in its loader/);
+  assert.match(why.stdout, /is not in the inventory: it sent a boot request .* waiting in its boot loader/);
 });

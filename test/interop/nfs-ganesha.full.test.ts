@@ -14,6 +14,6 @@ it("the supervisor ends an NFS-Ganesha that hangs, and starts it again", async (
     return now.state === "running" && now.pid !== before ? now : undefined;
   });
   assert.equal(alive(before), false);
-  assert.match(status.lastExit?.description ?? "", /does not answer any more: no answer within 5 s/);
+  assert.match(status.lastExit?.description ?? "", /stopped responding: no response within 5 s/);
   assert.equal(await client("nfs-cat", url(`${root}/secret`)), "of root");
 });

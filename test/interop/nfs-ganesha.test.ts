@@ -105,7 +105,7 @@ describe("NFS-Ganesha under the supervisor", { timeout: 180_000 }, () => {
       const now = await head.status();
       return now.state === "running" && now.pid !== before ? now : undefined;
     });
-    assert.match(status.lastExit?.description ?? "", /started by an earlier head/);
+    assert.match(status.lastExit?.description ?? "", /a previous head process started it/);
   });
 
   it("starts anew when the configuration has changed meanwhile", async () => {
@@ -122,7 +122,7 @@ describe("NFS-Ganesha under the supervisor", { timeout: 180_000 }, () => {
       checks.map((check) => check.ok),
       [false, false],
     );
-    assert.match((await head.status()).message ?? "", /is not served/);
+    assert.match((await head.status()).message ?? "", /export \S+ is unavailable/);
   });
 
   it("leaves nothing behind when it is stopped in order", async () => {
@@ -143,7 +143,7 @@ describe("NFS-Ganesha under the supervisor", { timeout: 180_000 }, () => {
     const failed = await head.answer<{ error: string; hint: string }>();
     other.kill("SIGKILL");
     await other;
-    assert.match(failed.error, /^NFS port 2049 is taken by \S+ \(process \d+\)$/);
+    assert.match(failed.error, /^NFS port 2049 is already in use by \S+ \(process \d+\)$/);
     assert.match(failed.hint, /ports\.nfs/);
   });
 });

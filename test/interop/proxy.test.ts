@@ -126,11 +126,11 @@ describe("beside dnsmasq", () => {
     const texts = events.map(({ text }) => text);
     assert.ok(texts.includes(`firmware (uefi-x64) was offered ${result.bootFile}`), texts.join("\n"));
     assert.ok(
-      texts.includes(`firmware (uefi-x64) takes 10.77.0.111 of the DHCP server ${foreign}`),
+      texts.includes(`firmware (uefi-x64) accepted 10.77.0.111 from DHCP server ${foreign}`),
       texts.join("\n"),
     );
     const why = JSON.parse((await provision("why", "n001", "--json")).stdout) as WhyResponse;
-    assert.match(why.findings.join("\n"), /gave it 10\.77\.0\.111, and the inventory has 10\.77\.0\.11:/);
+    assert.match(why.findings.join("\n"), /assigned 10\.77\.0\.111, but the inventory has 10\.77\.0\.11:/);
   });
 
   it("UEFI HTTP Boot: the loader's URL in the offer", async () => {

@@ -35,14 +35,14 @@ export type NodeRouteDeps = {
   log: Log;
 };
 
-/** What nodes say of themselves (common/contract.ts). Every request proves who sent it. */
+/** Returns the routes on which nodes report to the head (common/contract.ts). Every request is authenticated. */
 export function nodeRoutes(deps: NodeRouteDeps): Router {
   const router = Router({ caseSensitive: true });
   const body = json({ limit: "256kb" });
 
   router.post("/node/:id/phase", body, (request, response) => {
     const { node, proof } = senderOf(deps, request);
-    if (proof === "nothing") throw refusal(deps, node, "its phase report proves nothing");
+    if (proof === "nothing") throw refusal(deps, node, "a phase report with an invalid token or credential");
     const report = checked(phaseReportSchema, request.body);
     const subject = deps.tracker.subjectOf(node);
     if (subject !== undefined) deps.tracker.record(eventOf(report, subject, deps.clock.nowMs()));
@@ -55,14 +55,15 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
     // Before it has a credential, by which it would hear of the order again.
     if (proof === "boot-token") await deps.jobRules.booted(node.id);
     if (!(await deps.credentials.exchange(node, bearer, credentialDigest))) {
-      throw refusal(deps, node, "a boot token that is wrong or has been used");
+      throw refusal(deps, node, "a boot token that is invalid or already used");
     }
     response.status(204).end();
   });
 
   router.post("/node/:id/report", body, async (request, response) => {
     const { node, proof } = senderOf(deps, request);
-    if (proof !== "credential") throw refusal(deps, node, "a credential that is not this boot's");
+    if (proof !== "credential")
+      throw refusal(deps, node, "a credential that does not match the node's current boot");
     const report = checked(nodeReportSchema, request.body);
     deps.tracker.heartbeat(node, report);
     if (report.storage !== undefined) deps.storage.heard(node, report.storage);
@@ -75,18 +76,25 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
 
   router.post("/node/:id/certificate", body, async (request, response) => {
     const { node, proof, bearer } = senderOf(deps, request);
-    if (proof !== "credential") throw refusal(deps, node, "a credential that is not this boot's");
+    if (proof !== "credential")
+      throw refusal(deps, node, "a credential that does not match the node's current boot");
     const { publicKey } = checked(certificateRequestSchema, request.body);
     const credentialDigest = createHash("sha256").update(bearer).digest("hex");
     const asked = { credentialDigest, publicKey, nowMs: deps.clock.nowMs() };
     const certified = await deps.registry.certify(node, asked);
-    if (certified === undefined) throw refusal(deps, node, "another key for a credential that has one");
+    if (certified === undefined)
+      throw refusal(
+        deps,
+        node,
+        "a certificate request with an invalid key, or with a second key for the same credential",
+      );
     response.json(certified);
   });
 
   router.get("/node/:id/members", async (request, response) => {
     const { node, proof } = senderOf(deps, request);
-    if (proof !== "credential") throw refusal(deps, node, "a credential that is not this boot's");
+    if (proof !== "credential")
+      throw refusal(deps, node, "a credential that does not match the node's current boot");
     response.json(await deps.registry.membership(deps.clock.nowMs()));
   });
 
@@ -95,10 +103,15 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
     const ofThisBoot = proof === "boot-token" || proof === "spent-token";
     const asked = checked(wipeRequestSchema, request.body);
     const order = ofThisBoot ? await deps.wipeOrders.spend(node.id, { ...asked, token: bearer }) : undefined;
-    if (order === undefined) throw refusal(deps, node, "a wipe order that is not this boot's, or is spent");
+    if (order === undefined)
+      throw refusal(
+        deps,
+        node,
+        "a wipe request that is already used or does not belong to the node's current boot",
+      );
     const subject = deps.tracker.subjectOf(node);
     const names = order.disks.map(({ serial, path }) => serial ?? path ?? "?").join(", ");
-    const message = `begins to wipe ${names}; the order is spent`;
+    const message = `started wiping ${names}; the wipe request is now used and will not be repeated`;
     if (subject !== undefined)
       deps.tracker.record({
         kind: "storage",
@@ -112,8 +125,8 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
   return router;
 }
 
-/** So much of what a stranger wrote gets into the log. */
-const idTold = 64;
+/** Maximum number of characters of an untrusted value in the log. */
+const maxLoggedLength = 64;
 
 function senderOf(
   deps: NodeRouteDeps,
@@ -126,10 +139,19 @@ function senderOf(
     (node) => node !== undefined,
   );
   const [first] = nodes;
-  // One answer for both: a stranger does not learn which nodes there are.
+  // Both cases get the same response, so an unauthenticated client cannot discover which nodes exist.
   if (first === undefined || bearer === undefined) {
-    const asked = { id: id.slice(0, idTold), path: request.path.slice(-idTold), ip: request.ip };
-    deps.log.warn(asked, first === undefined ? "refused: no such node" : "refused: no credential");
+    const asked = {
+      id: id.slice(0, maxLoggedLength),
+      path: request.path.slice(-maxLoggedLength),
+      ip: request.ip,
+    };
+    deps.log.warn(
+      asked,
+      first === undefined
+        ? "rejected a request for an unknown node"
+        : "rejected a request without a credential",
+    );
     throw new AppError("forbidden", "not a member of this cluster");
   }
   const senders = nodes.map((node) => ({ node, bearer, proof: deps.credentials.prove(node, bearer) }));
@@ -137,7 +159,7 @@ function senderOf(
 }
 
 function refusal(deps: NodeRouteDeps, node: ClusterNode, what: string): AppError {
-  deps.log.warn({ node: node.name }, `refused: ${what}`);
+  deps.log.warn({ node: node.name }, `rejected ${what}`);
   const subject = deps.tracker.subjectOf(node);
   if (subject !== undefined) {
     deps.tracker.record({
@@ -145,7 +167,7 @@ function refusal(deps: NodeRouteDeps, node: ClusterNode, what: string): AppError
       ...subject,
       atMs: deps.clock.nowMs(),
       step: "credential",
-      message: `somebody sent ${what}`,
+      message: `a client claiming to be this node sent ${what}`,
     });
   }
   return new AppError("forbidden", "not a member of this cluster");
@@ -155,7 +177,7 @@ function eventOf(report: PhaseReport, subject: Subject, atMs: number): BootEvent
   const { phase, message, uptimeSeconds } = report;
   const uptime = uptimeSeconds === undefined ? {} : { uptimeSeconds };
   if (phase === "failed")
-    return { kind: "failed", ...subject, atMs, message: message ?? "for a reason it did not tell" };
+    return { kind: "failed", ...subject, atMs, message: message ?? "no reason reported" };
   if (phase === "stopping") return { kind: "stopping", ...subject, atMs };
   if (phase === "starting")
     return { kind: "starting", ...subject, atMs, ...uptime, ...(message === undefined ? {} : { message }) };

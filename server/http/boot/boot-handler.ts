@@ -36,11 +36,11 @@ export type BootHandlerDeps = {
   transfers: Transfers;
   /** True for a connection beyond those that are served. */
   isExcess: (request: IncomingMessage) => boolean;
-  /** A node's own files, with its boot token among them. */
+  /** Builds a node's overlay, which contains its boot token. */
   overlay: (node: ClusterNode, token: string) => Promise<Rope>;
 };
 
-/** Takes a request below `/boot/`; false: it is another's. */
+/** Handles a boot request. Returns false if the path belongs to another handler. */
 export type BootHandler = (request: IncomingMessage, response: ServerResponse) => boolean;
 
 type Step = "loader" | "kernel" | "initrd" | "overlay" | "image";
@@ -49,8 +49,8 @@ type Step = "loader" | "kernel" | "initrd" | "overlay" | "image";
 type Exchange = { request: IncomingMessage; response: ServerResponse };
 
 /**
- * What firmware and loaders fetch, beside express, whose layers cost more than the answers. A machine's identity is in the
- * path, never taken from its address:
+ * Serves the files that firmware and loaders fetch. It bypasses Express, which would cost more than the responses do.
+ * A machine is identified by the path, never by its address:
  *
  *     /boot/MACHINE/loader/FILE             a boot loader, for UEFI HTTP Boot
  *     /boot/MACHINE/script.{ipxe,grub}      begins a boot
@@ -78,16 +78,11 @@ function answer(deps: BootHandlerDeps, exchange: Exchange, target: BootTarget): 
   const { request, response } = exchange;
   const { method } = request;
   if (method !== "GET" && method !== "HEAD") {
-    sendText(response, 405, "only GET and HEAD are answered here\n", [
-      "allow",
-      "GET, HEAD",
-      "connection",
-      "close",
-    ]);
+    sendText(response, 405, "only GET and HEAD are allowed\n", ["allow", "GET, HEAD", "connection", "close"]);
     return undefined;
   }
   if (hasBody(request)) {
-    sendText(response, 413, "a request here has no body: leave it out\n", ["connection", "close"]);
+    sendText(response, 413, "the request must not have a body\n", ["connection", "close"]);
     return undefined;
   }
   if (deps.isExcess(request)) {
@@ -113,10 +108,13 @@ function answer(deps: BootHandlerDeps, exchange: Exchange, target: BootTarget): 
       return sendImageFile(deps, exchange, target);
     }
     case "malformed": {
-      throw new AppError("invalid", `${request.url} is no path: "%" is followed by two hexadecimal digits`);
+      throw new AppError(
+        "invalid",
+        `invalid path ${request.url}: "%" must be followed by two hexadecimal digits`,
+      );
     }
     default: {
-      throw new AppError("not-found", `there is no ${request.url}`);
+      throw new AppError("not-found", `${request.url} not found`);
     }
   }
 }
@@ -137,7 +135,10 @@ function sendScript(
   });
 }
 
-/** A loader that is turned away by an error falls to a shell: one that asks for its script is told to wait instead. */
+/**
+ * Handles a request over the connection limit. An error would drop a loader to its shell, so a script request gets a
+ * script that waits and retries.
+ */
 function putOff(deps: BootHandlerDeps, { request, response }: Exchange, target: BootTarget): void {
   if (target.kind === "script") {
     sendText(response, 200, deps.desk.putOff(machineOf(target.machine), askerOf(request, target.dialect)), [
@@ -147,7 +148,7 @@ function putOff(deps: BootHandlerDeps, { request, response }: Exchange, target: 
     return;
   }
   const headers = ["retry-after", "5", "connection", "close"];
-  sendText(response, 503, "too many connections: ask again in 5 seconds\n", headers);
+  sendText(response, 503, "too many connections; retry in 5 seconds\n", headers);
 }
 
 async function sendLoader(
@@ -158,7 +159,7 @@ async function sendLoader(
   const { file } = target;
   const machine = machineOf(target.machine);
   const subject = subjectOf(machine.mac, nodeOfIdentity(machine, deps.directory));
-  if (!loaderFiles().includes(file)) throw new AppError("not-found", `there is no loader ${file}`);
+  if (!loaderFiles().includes(file)) throw new AppError("not-found", `unknown boot loader ${file}`);
   const sending = sendingOf(deps, subject, "loader", file);
   const opened = await openLoader(deps, file).catch((error: unknown) => {
     throw missing(deps, subject, "loader", `the boot loader ${file} ${faultOf(error)}`);

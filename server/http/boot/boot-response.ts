@@ -72,13 +72,13 @@ export function sendFile(
     response.writeHead(304, validators);
     response.end();
   } else if (selection.status === 416) {
-    const said = `the file has ${file.sizeBytes} bytes: ask for a range inside it\n`;
+    const said = `the requested range is outside the file, which has ${file.sizeBytes} bytes\n`;
     sendText(response, 416, said, ["Content-Range", `bytes */${file.sizeBytes}`]);
   } else {
     sendText(
       response,
       412,
-      "the file is another version than the one asked for: fetch it whole\n",
+      "the file has changed since the requested version; download it again in full\n",
       validators,
     );
   }

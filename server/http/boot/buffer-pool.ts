@@ -1,4 +1,4 @@
-/** Buffers of one size, so many at a time; whoever finds none waits in line. */
+/** A bounded pool of equal-sized buffers. Callers wait in order when it is empty. */
 export class BufferPool {
   readonly #bufferBytes: number;
   readonly #limit: number;

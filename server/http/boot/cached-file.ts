@@ -34,7 +34,9 @@ export class CachedFile {
     this.kernel = descriptor === undefined ? undefined : { descriptor, readyBytes: () => this.#readyBytes() };
   }
 
-  /** Reads it all, and closes the handle. Never rejects: whoever takes from it is told. @returns whether it is whole. */
+  /**
+   * Reads the whole file, closes the handle, and returns whether that succeeded. Never rejects: `take` reports errors.
+   */
   async fill(handle: FileHandle): Promise<boolean> {
     try {
       await this.#content.fill(handle, (bytes) => {

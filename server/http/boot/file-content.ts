@@ -4,7 +4,7 @@ import { type Chunk, memoryChunk, readFully, sliceBytes } from "./open-file.ts";
 
 /** Where a file's bytes are kept while they are in memory. */
 export type FileContent = {
-  /** Reads all of it from the disk; `onRead` is told how many bytes are there so far. */
+  /** Reads the whole file from disk, calling `onRead` with the number of bytes read so far. */
   fill: (handle: FileHandle, onRead: (bytes: number) => void) => Promise<void>;
   /** Of what has been read. */
   chunk: (offset: number, length: number) => Chunk;

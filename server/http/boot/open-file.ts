@@ -15,7 +15,7 @@ export type Chunk = { bytes: Uint8Array; release: () => void };
  */
 export type KernelSource = { descriptor: number; readyBytes: () => number };
 
-/** A file that is being sent. Whoever opened it closes it. */
+/** A file that is being sent. The caller that opened it must close it. */
 export type OpenFile = Representation & {
   /**
    * Bytes from `offset`, at least one and at most `length`, which ends inside the file; at once when they are in memory.
@@ -39,7 +39,7 @@ export async function openRegular(path: string): Promise<{ handle: FileHandle; i
   const handle = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
   try {
     const stat = await handle.stat({ bigint: true });
-    if (!stat.isFile()) throw new AppError("forbidden", "no regular file");
+    if (!stat.isFile()) throw new AppError("forbidden", "not a regular file");
     return { handle, identity: identityOf(stat) };
   } catch (error) {
     await handle.close();
@@ -68,7 +68,7 @@ export async function requireUnchanged(handle: FileHandle, { stat }: FileIdentit
   const same = now.size === stat.size && now.mtimeNs === stat.mtimeNs;
   // A file that is replaced by rename(2) loses a link, which changes its inode and not its content.
   if (same && (now.ctimeNs === stat.ctimeNs || now.nlink !== stat.nlink)) return;
-  throw new AppError("unavailable", "the file changed while it was read");
+  throw new AppError("unavailable", "the file changed while it was being read");
 }
 
 /** Reads exactly `length` bytes into `buffer`. */
@@ -85,7 +85,7 @@ export async function readFully(
       at.length - filled,
       at.position + filled,
     );
-    if (bytesRead === 0) throw new AppError("unavailable", "the file became shorter while it was read");
+    if (bytesRead === 0) throw new AppError("unavailable", "the file was truncated while it was being read");
     filled += bytesRead;
   }
 }

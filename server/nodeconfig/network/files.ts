@@ -17,8 +17,8 @@ export type PlacedFile = { place: "root" | "initrd"; path: string; mode: number;
 const plan = "/provision/network";
 
 /**
- * All files of a node's network; none where nothing is described: such a node has the port that booted, and that alone.
- * systemd-networkd's are there in any case, for what carries the root.
+ * Renders a node's network configuration. Returns no files if none is configured; the node then uses only its boot NIC.
+ * The systemd-networkd files are always included, because the initrd needs them to reach the root file system.
  */
 export function networkFiles(
   templates: Templates,

@@ -239,7 +239,7 @@ test("the arrays are made, and a disk that is somebody else's is as it was", asy
   assert.equal(sha256(file(4)), foreign);
   const made = await changes();
   assert.ok(
-    made.some((line) => line.startsWith("created array safe was made: level 5 on 3 disks")),
+    made.some((line) => line.startsWith("created array safe was created: RAID 5 on 3 disks")),
     made.join("\n"),
   );
   assert.equal(await on("n001", "stat -c %a /scratch"), "1777");
@@ -428,7 +428,7 @@ longTest(
     assert.equal(await on("n001", "sha256sum /scratch/file /data/file"), sums);
     assert.equal(node.toBeWiped, undefined);
     assert.equal((await changes()).filter((line) => line.startsWith("wipe-begun")).length, 1);
-    assert.match((await provision("why", "n001")).stdout, /port zn4: described, and the machine has no such/);
+    assert.match((await provision("why", "n001")).stdout, /interface zn4: .* no matching NIC/);
     assert.match((await provision("show-node", "n001")).stdout, /missing ports +zn4/);
   },
 );
@@ -508,9 +508,9 @@ longTest(
       'vlans.v9={"parent":"bond0","id":9,"addresses":["dhcp"]}',
     ]);
     const boot = await reached("root", 300);
-    const word = boot.findLast((event) => event.kind === "starting" && /described network/.test(event.text));
+    const word = boot.findLast((event) => event.kind === "starting" && /only the boot NIC/.test(event.text));
     t.diagnostic(word?.text ?? "");
-    assert.match(word?.text ?? "", /\(v9\) could not reach the root .* network up on lan0/);
+    assert.match(word?.text ?? "", /not reachable over v9 .* network up on lan0/);
   },
 );
 

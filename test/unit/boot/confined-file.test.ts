@@ -126,7 +126,7 @@ test("reads anywhere; a file that became shorter fails", async () => {
   assert.equal(Buffer.from(await file.read(3, 4)).toString(), "3456");
   assert.ok(file.modifiedAtMs > 0);
   truncateSync(join(root, "long"), 4);
-  await assert.rejects(file.read(3, 4), /shorter/);
+  await assert.rejects(file.read(3, 4), /truncated/);
   await file.close();
 });
 

@@ -47,7 +47,7 @@ test("a GRUB that was fetched by HTTP fetches all the rest so, and is told to wa
       { mac: rack.node.macs[0] ?? ("" as never) },
       { dialect: "grub", via: "http", family: "ipv4" },
     ),
-    /waits for its turn[^]*\nsleep \d/,
+    /waiting in the boot queue[^]*\nsleep \d/,
   );
   const before = await text(`/boot/${mac}/script.grub`);
   const peeked = await fetch(`${rack.base}/boot/${mac}/script.grub`, { method: "HEAD" });
@@ -93,7 +93,7 @@ test("kernel and initrd by TFTP are of the image version of the script, and that
   const again = /linux \(tftp,[\d.]+\)(\S+)/.exec((await open(`/boot/${mac}/script.grub`)) ?? "")?.[1] ?? "";
   assert.match(again, /\/20260102-00000000\/kernel$/);
   images.set("debian-13", image);
-  await assert.rejects(open(again), /debian-13@20260102-00000000, with which this boot began, is no longer/);
+  await assert.rejects(open(again), /debian-13@20260102-00000000 was removed from the image store/);
   const refused = events.at(-1);
   assert.ok(refused?.kind === "refused" && refused.step === "kernel" && /20260102/.test(refused.message));
 });

@@ -88,7 +88,7 @@ test("an image without a squashfs is not booted into memory, and the reason is t
   const node = rack.directory.byName("n1");
   assert.ok(node);
   const [fault] = diskFaults(rack.desk.planOf(node), [], "ipxe");
-  assert.match(fault?.message ?? "", /no squashfs for a root in memory/);
+  assert.match(fault?.message ?? "", /without the squashfs file/);
   const other = await (await fetch(`${rack.base}/boot/52-54-00-00-00-02/script.ipxe`)).text();
   assert.match(rootOf(other) ?? "", /^nfs4:/, "by NFS it boots");
 });

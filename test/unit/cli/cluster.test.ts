@@ -219,7 +219,7 @@ describe("without a head", () => {
     assert.equal(refused.status, 2);
     assert.match(
       refused.stderr,
-      /c\.yaml:3:\d+: groups\.compute\.settings\.files\.\/etc\/motd: .*motd\.hbs:2: there is no variable "colour" here \(n\[1-40\]\)/,
+      /c\.yaml:3:\d+: groups\.compute\.settings\.files\.\/etc\/motd: .*motd\.hbs:2: undefined variable "colour" \(n\[1-40\]\)/,
     );
 
     writeFileSync(template, "{{node.name}} of {{settings.root}}\n");

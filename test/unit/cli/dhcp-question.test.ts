@@ -72,7 +72,10 @@ describe("the question whether another DHCP server is there", { concurrency: 4 }
   });
   it("has no answer where it could not be asked", async (context) => {
     const port = await wire(context, () => []);
-    await assert.rejects(ask(port, await client(context, false)), /^AppError: port \d+ is taken by /);
+    await assert.rejects(
+      ask(port, await client(context, false)),
+      /^AppError: port \d+ is already in use by /,
+    );
     const tooLong = { ...dhcpQuestion(mac, 7), discover: new Uint8Array(70_000) };
     await assert.rejects(ask(port, 0, tooLong), /^AppError: nothing can be sent by lo: .*EMSGSIZE/);
   });

@@ -176,10 +176,10 @@ networks:
     faults.map((fault) => `${fault.place} ${fault.message}`),
     [
       'head.yaml:4: pool "10.0.1.300-10.0.1.310" is not a range of addresses such as 10.0.1.200-10.0.1.250',
-      "head.yaml:6: options.ntp-server there is no option ntp-server, ntp-servers perhaps; any goes by its number",
-      "head.yaml:7: options.lease-time lease-time cannot be set: it is leaseSeconds of the network",
-      'head.yaml:11: networks.0.options.interface-mtu interface-mtu: "big" is not a number from 0 to 65535, or hex:…, text:… or ip:…',
-      "head.yaml:12: networks.0.options.300 there is no option 300; any goes by its number",
+      "head.yaml:6: options.ntp-server unknown DHCP option ntp-server (did you mean ntp-servers?); an option can also be given by its number",
+      "head.yaml:7: options.lease-time lease-time cannot be set: it comes from the network's leaseSeconds setting",
+      'head.yaml:11: networks.0.options.interface-mtu interface-mtu: invalid value "big"; expected a number from 0 to 65535, or a raw value (hex:…, text:… or ip:…)',
+      "head.yaml:12: networks.0.options.300 unknown DHCP option 300; an option can also be given by its number",
     ],
   );
 });

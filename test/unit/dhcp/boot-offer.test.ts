@@ -108,7 +108,7 @@ test("an architecture we have no loader for gets an address, and its want of a l
   for (const code of [43, 60, 66, 67]) assert.equal(outcome.wire?.options.has(code), false);
   assert.deepEqual(
     outcome.events.map((event) => (event.kind === "refused" ? event.message : event.kind)),
-    ["offered", "there is no loader for uefi-ia32 firmware"],
+    ["offered", "no boot loader is available for uefi-ia32 firmware"],
   );
 });
 

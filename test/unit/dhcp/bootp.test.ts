@@ -99,7 +99,10 @@ test("in the room of 1985 the most urgent goes first; what is set and finds no r
   assert.equal(encode(outcome.packet).bytes.length, 300);
   assert.deepEqual(
     outcome.events.map((event) => (event.kind === "refused" ? event.message : event.kind)),
-    ["offered", "its BOOTP request has no room for ntp-servers, option 224"],
+    [
+      "offered",
+      "the BOOTP reply is too small for these options, so they were omitted: ntp-servers, option 224",
+    ],
   );
   const roomy = sceneWithNode(site).send(roomyRequest(anna));
   assert.ok(roomy.kind === "reply");
@@ -142,7 +145,7 @@ test("strangers are given nothing, and that is told", () => {
   assert.equal(brief(outcome), "ignore unknown-machine");
   assert.deepEqual(
     outcome.events.map((event) => event.kind === "refused" && event.message),
-    ["asks by BOOTP, which only nodes may"],
+    ["the machine uses BOOTP, which is served only to nodes in the inventory"],
   );
 });
 

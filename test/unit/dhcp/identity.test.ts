@@ -144,7 +144,7 @@ test("where another port has the node's address, the offer's event names both", 
   assert.equal(textAt(0, controller), "the running system was offered 10.77.0.11");
   scene.join(controller);
   assert.equal(textAt(10, controller), "the running system was offered 10.77.0.11");
-  const both = `the running system was offered 10.77.0.11: ${stranger.mac} asks, and ${controller.mac} has that address`;
+  const both = `the running system was offered 10.77.0.11; the request came from ${stranger.mac}, but the address is leased to ${controller.mac}`;
   assert.equal(textAt(20, { ...stranger, ...relayed }), both);
   assert.equal(textAt(4000, { ...stranger, ...relayed }), "the running system was offered 10.77.0.11");
 });

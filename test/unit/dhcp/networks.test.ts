@@ -124,7 +124,7 @@ test("a shared wire: the pool of the relay's network first, then the other's, an
   assert.equal(brief(out), "ignore pool-exhausted");
   assert.match(
     JSON.stringify(out.events),
-    /no free address in the pool of 10\.77\.3\.0\/24 and 10\.77\.2\.0\/24/,
+    /pool of 10\.77\.3\.0\/24 and 10\.77\.2\.0\/24 has no free address/,
   );
   assert.equal(brief(scene.at(1).send(renew(carl, "10.77.2.200"))), "ACK 10.77.2.200");
   const again = scene.at(2).send(ask("DISCOVER", { ...carl, ...at3 }));
@@ -145,7 +145,7 @@ test("where there is no pool only nodes are given addresses, and the reason is t
   assert.equal(scene.join({ ...anna, ...relay5 }), "10.77.5.5");
   const refused = scene.send(ask("DISCOVER", { ...bert, ...relay5 }));
   assert.equal(brief(refused), "ignore pool-exhausted");
-  assert.match(JSON.stringify(refused.events), /there is no pool of 10\.77\.5\.0\/24/);
+  assert.match(JSON.stringify(refused.events), /no DHCP pool is configured for 10\.77\.5\.0\/24/);
 });
 
 test("a node's address may be of any network of its wire, and is not given on another", () => {
@@ -158,7 +158,7 @@ test("a node's address may be of any network of its wire, and is not given on an
   assert.equal(brief(elsewhere), "ignore foreign-network");
   assert.match(
     JSON.stringify(elsewhere.events),
-    /n001 has the address 10\.77\.3\.5, but asks from 10\.77\.0\.0\/24 and 10\.77\.1\.0\/24/,
+    /n001 has the address 10\.77\.3\.5, but its DHCP request came from subnet 10\.77\.0\.0\/24 and 10\.77\.1\.0\/24/,
   );
 });
 
@@ -176,7 +176,7 @@ test("a machine that has moved is refused its old address and finds one of its n
   assert.equal(scene.join({ ...anna, ...relay2 }), "10.77.2.200");
   const nak = scene.send(initReboot({ ...anna, ...relay5 }, "10.77.2.200"));
   assert.equal(brief(nak), "NAK");
-  assert.equal(read(nak.wire, option.message), "10.77.2.200 is not in this network");
+  assert.equal(read(nak.wire, option.message), "10.77.2.200 is not in this subnet");
   assert.deepEqual(nak.kind === "reply" ? nak.to : undefined, { address: "10.77.5.254", port: "server" });
   assert.equal(brief(scene.send(initReboot(anna, "10.77.2.200"))), "NAK");
   assert.equal(scene.join(anna), "10.77.0.200");

@@ -34,23 +34,23 @@ for (const [text, hex] of [
 }
 
 for (const [text, message] of [
-  ["ntp-servers", /is not NAME=VALUE/],
-  ["=1", /is not NAME=VALUE/],
-  ["ntp-server=10.0.1.1", /no option ntp-server, ntp-servers perhaps/],
-  ["256=hex:00", /no option 256/],
-  ["ntp-servers=10.0.1", /not an IPv4 address, or several with commas between, or hex/],
-  ["ntp-servers=", /not an IPv4 address/],
+  ["ntp-servers", /expected NAME=VALUE/],
+  ["=1", /expected NAME=VALUE/],
+  ["ntp-server=10.0.1.1", /unknown DHCP option ntp-server \(did you mean ntp-servers\?\)/],
+  ["256=hex:00", /unknown DHCP option 256/],
+  ["ntp-servers=10.0.1", /expected an IPv4 address \(or several, comma-separated\), or a raw value/],
+  ["ntp-servers=", /expected an IPv4 address/],
   ["interface-mtu=65536", /a number from 0 to 65535/],
-  ["interface-mtu=hex:01", /1 bytes instead of 2/],
+  ["interface-mtu=hex:01", /expected 2 bytes, got 1/],
   ["ip-forwarding=maybe", /yes or no/],
   ["classless-routes=10.9.1.0/16 by 10.0.1.1", /routes such as/],
   ["classless-routes=10.9.0.0/33 by 10.0.1.1", /routes such as/],
   ["domain-search=under_-.lan", /domain names/],
   ["root-path=a\nb", /control characters/],
-  ["224=abc", /option 224: "abc" is not hex:…, text:… or ip:…$/],
-  ["224=hex:0", /is not hex/],
-  ["224=ip:10.0.0.256", /is not hex/],
-  ["subnet-mask=255.0.0.0", /subnet-mask cannot be set: it follows from the subnet/],
+  ["224=abc", /option 224: invalid value "abc"; expected a raw value \(hex:…, text:… or ip:…\)$/],
+  ["224=hex:0", /expected a raw value/],
+  ["224=ip:10.0.0.256", /expected a raw value/],
+  ["subnet-mask=255.0.0.0", /subnet-mask cannot be set: it is derived from the subnet/],
 ] as const) {
   test(`refused: ${JSON.stringify(text)}`, () => assert.match(bytesOf(text), message));
 }
@@ -77,7 +77,7 @@ test("an option as it is shown is read back as the same bytes, whatever they are
         // Only what could not have been set in the first place.
         assert.match(
           read.fault,
-          /cannot be set|bytes instead of|no list of|label|points|cut off|prefix|message type|bytes, 1024/,
+          /cannot be set|bytes?, got|-byte items|label|points|truncated|prefix|message type|maximum is 1024/,
           shown,
         );
         return;

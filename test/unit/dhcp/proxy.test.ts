@@ -163,7 +163,7 @@ test("firmware without a loader is told nothing, and the want of it is", () => {
   assert.equal(said(outcome), "ignore nothing-to-boot");
   assert.deepEqual(
     outcome.events.map((event) => event.kind === "refused" && event.message),
-    ["there is no loader for uefi-ia32 firmware"],
+    ["no boot loader is available for uefi-ia32 firmware"],
   );
 });
 

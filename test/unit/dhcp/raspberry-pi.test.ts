@@ -55,6 +55,6 @@ test("with addresses of ours: an address, the head's own in siaddr and 66, and t
   const without = new Scene().send(ask("DISCOVER", { mac: maker, options }));
   assert.deepEqual(
     without.events.map((event) => (event.kind === "refused" ? event.message : event.kind)),
-    ["offered", "there is no loader for raspberry-pi firmware"],
+    ["offered", "no boot loader is available for raspberry-pi firmware"],
   );
 });

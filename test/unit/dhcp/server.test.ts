@@ -268,7 +268,9 @@ test("without the right to packet sockets, all are answered by broadcast, and th
   wire.receive(ask("DISCOVER", bert));
   await settled();
   assert.deepEqual(types(wire), ["OFFER", "OFFER"]);
-  assert.deepEqual(warnings, ["DHCP: clients that have no address yet are answered by broadcast"]);
+  assert.deepEqual(warnings, [
+    "DHCP: unicast replies are unavailable; replies to clients without an address are broadcast",
+  ]);
 });
 
 test("no ACK before its lease is durable", async () => {
@@ -326,7 +328,7 @@ test("disk full: no ACK, an error in the log, the address free again, and the he
   await settled();
   await store.fail();
   assert.deepEqual(types(wire), []);
-  assert.deepEqual(errors, ["leases could not be saved: not acknowledged"]);
+  assert.deepEqual(errors, ["cannot save DHCP leases; the requests were not acknowledged"]);
   assert.equal(server.counters()["dropped.not-saved"], 1);
   assert.deepEqual(server.leases(), []);
   wire.receive(select(bert, "10.77.0.200"));
@@ -576,7 +578,7 @@ test("an address that somebody has typed in by hand is never offered, and told",
   assert.deepEqual(
     events.map((event) => (event.kind === "refused" ? event.message : event.kind)),
     [
-      "10.77.0.200 of the pool is in use by a machine that was not given it: 52:54:00:00:00:99 answers for it",
+      "pool address 10.77.0.200 is in use by a machine that has no lease for it: 52:54:00:00:00:99 answered the ARP probe",
     ],
   );
   assert.equal(store.disk.get("10.77.0.200")?.state, "declined");

@@ -318,7 +318,7 @@ test("DECLINE: a pool address rests for an hour, is told about, and its client g
       mac: anna.mac,
       atMs: 1000,
       step: "offered",
-      message: `10.77.0.200 is in use by another machine: ${anna.mac} found it taken`,
+      message: `10.77.0.200 is in use by another machine: ${anna.mac} detected the conflict and declined the address`,
     },
   ]);
   assert.equal(scene.at(2).join(anna), "10.77.0.201");

@@ -34,7 +34,7 @@ describe("what doctor finds out", () => {
       ["dhcp", undefined],
       ["proxy-dhcp", undefined],
       ["tftp", undefined],
-      ["http", `port ${port} is taken by it (process ${process.pid})`],
+      ["http", `port ${port} is already in use by it (process ${process.pid})`],
       ["nfs", undefined],
     ]);
   });

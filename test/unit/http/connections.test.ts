@@ -85,7 +85,7 @@ test("requests sent in one go are answered in turn, each with its exact length",
       [200, kernelBytes.length],
       [200, 0],
       [200, 6],
-      [404, "there is no /boot/nothing\n".length],
+      [404, "/boot/nothing not found\n".length],
       [200, kernelBytes.length],
     ],
   );
@@ -129,30 +129,25 @@ test("far more requests in one go than any loader sends: the connection ends, no
 });
 
 for (const [what, bytes, status, says] of [
-  ["noise", "\x16\x03\x01\x02\x00\r\n\r\n", 400, /no HTTP request/],
-  [
-    "a head that does not end",
-    `GET ${script} HTTP/1.1\r\nx: ${"x".repeat(20_000)}`,
-    431,
-    /longer than 16 KiB/,
-  ],
+  ["noise", "\x16\x03\x01\x02\x00\r\n\r\n", 400, /malformed HTTP/],
+  ["a head that does not end", `GET ${script} HTTP/1.1\r\nx: ${"x".repeat(20_000)}`, 431, /exceed 16 KiB/],
   ["another method", `POST ${script} HTTP/1.1\r\ncontent-length: 0\r\n${closing}`, 405, /only GET and HEAD/],
   ["DELETE", `DELETE ${script} HTTP/1.1\r\n${closing}`, 405, /only GET and HEAD/],
-  ["a body", `GET ${script} HTTP/1.1\r\ncontent-length: 4\r\n${closing}body`, 413, /no body/],
+  ["a body", `GET ${script} HTTP/1.1\r\ncontent-length: 4\r\n${closing}body`, 413, /not have a body/],
   [
     "a chunked body",
     `GET ${script} HTTP/1.1\r\ntransfer-encoding: chunked\r\n${closing}0\r\n\r\n`,
     413,
-    /no body/,
+    /not have a body/,
   ],
   [
     "lengths that clash",
     `GET ${script} HTTP/1.1\r\ncontent-length: 0\r\ncontent-length: 1\r\n${closing}`,
     400,
-    /no HTTP/,
+    /malformed HTTP/,
   ],
   ["a percent sign alone", `GET /boot/%zz/script.ipxe HTTP/1.1\r\n${closing}`, 400, /hexadecimal/],
-  ["nothing that is there", `GET /boot/52-54-00-00-00-01/x HTTP/1.1\r\n${closing}`, 404, /there is no/],
+  ["nothing that is there", `GET /boot/52-54-00-00-00-01/x HTTP/1.1\r\n${closing}`, 404, /not found/],
 ] as const) {
   test(`refused in words: ${what}`, async (t) => {
     const { say } = await rackFor(t);

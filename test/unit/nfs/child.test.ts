@@ -77,7 +77,7 @@ describe("the server's process", () => {
       { pid: child.pid, adopted: true, digest: "digest", backend: "ganesha" },
     );
     await found?.child.end();
-    assert.match((await found?.child.ended) ?? "", /started by an earlier head/);
+    assert.match((await found?.child.ended) ?? "", /a previous head process started it/);
     assert.equal(find(), undefined);
     forget();
   });
@@ -122,7 +122,10 @@ describe("the server's process", () => {
 
   it("does not start from a program that is not there", async () => {
     const { start } = host();
-    await assert.rejects(start(server({ file: "/nowhere/server", args: [] })), /could not be started/);
+    await assert.rejects(
+      start(server({ file: "/nowhere/server", args: [] })),
+      /cannot start \/nowhere\/server/,
+    );
   });
 
   it("is killed when it does not end as asked", async () => {

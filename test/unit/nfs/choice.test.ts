@@ -40,7 +40,7 @@ describe("choice of the NFS server", () => {
 
   it("names the package when there is neither", () => {
     const error = refusal("auto", { ...noKernel, ganesha: { vfs: false } });
-    assert.match(error.message, /no nfsd module.*ganesha\.nfsd not installed/);
+    assert.match(error.message, /no nfsd module.*ganesha\.nfsd is not installed/);
     assert.equal(error.hint, "apt-get install nfs-ganesha nfs-ganesha-vfs");
   });
 

@@ -53,13 +53,13 @@ describe("probe", () => {
 
   it("says that the server is silent", async () => {
     const port = await serverThat(() => undefined);
-    assert.deepEqual(await probeOf(port, 20).alive(), { ok: false, message: "no answer within 0.02 s" });
+    assert.deepEqual(await probeOf(port, 20).alive(), { ok: false, message: "no response within 0.02 s" });
   });
 
   it("says that the server closed the connection", async () => {
     const port = await serverThat((socket) => socket.end());
     const answer = await probeOf(port).alive();
-    assert.deepEqual(answer, { ok: false, message: "the connection was closed without an answer" });
+    assert.deepEqual(answer, { ok: false, message: "the connection was closed without a response" });
   });
 
   it("is not fooled by another protocol", async () => {

@@ -57,11 +57,11 @@ describe("replies", () => {
     const denied = hex("80000014 00000007 00000001 00000001 00000001 00000005");
     assert.throws(() => decodeNullReply(denied, 7), /denied/);
     const otherProgram = hex("80000018 00000007 00000001 00000000 00000000 00000000 00000001");
-    assert.throws(() => decodeNullReply(otherProgram, 7), /no NFSv4 server/);
+    assert.throws(() => decodeNullReply(otherProgram, 7), /not an NFSv4 server/);
     const busy = hex("80000018 00000007 00000001 00000000 00000000 00000000 00000005");
     assert.throws(() => decodeNullReply(busy, 7), /status 5/);
     const call = hex("80000018 00000007 00000000 00000000 00000000 00000000 00000000");
-    assert.throws(() => decodeNullReply(call, 7), /no reply/);
+    assert.throws(() => decodeNullReply(call, 7), /not an RPC reply/);
   });
 
   it("are complete when as long as their mark says", () => {

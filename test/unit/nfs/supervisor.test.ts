@@ -145,7 +145,7 @@ describe("supervisor", () => {
     await bench.kill("killed by SIGSEGV");
     assert.equal(bench.status.state, "backing-off");
     assert.equal(bench.status.pid, undefined);
-    assert.match(bench.status.message ?? "", /died \(killed by SIGSEGV\); started again in 0\.25 s/);
+    assert.match(bench.status.message ?? "", /died \(killed by SIGSEGV\); restarting in 0\.25 s/);
     await bench.advance(250);
     assert.deepEqual(bench.status, {
       state: "running",
@@ -187,18 +187,18 @@ describe("supervisor", () => {
     }
     await bench.advance(60_000);
     await bench.kill();
-    assert.match(bench.status.message ?? "", /started again in 0\.25 s/);
+    assert.match(bench.status.message ?? "", /restarting in 0\.25 s/);
   });
 
   it("ends a server that has stopped answering, and starts it again", async () => {
     const bench = new Bench();
     await bench.start();
-    bench.answer = { ok: false, message: "no answer within 5 s" };
+    bench.answer = { ok: false, message: "no response within 5 s" };
     await bench.advance(6000);
     assert.deepEqual(bench.log, ["start 100"]);
     await bench.advance(3000);
     assert.deepEqual(bench.log, ["start 100", "end 100"]);
-    assert.match(bench.status.lastExit?.description ?? "", /does not answer any more: no answer within 5 s/);
+    assert.match(bench.status.lastExit?.description ?? "", /stopped responding: no response within 5 s/);
     bench.answer = { ok: true };
     await bench.advance(500);
     assert.equal(bench.status.state, "running");
@@ -220,7 +220,10 @@ describe("supervisor", () => {
     bench.answer = { ok: false, message: "ECONNREFUSED" };
     await bench.start();
     assert.deepEqual(bench.log, ["start 100", "end 100"]);
-    assert.match(bench.status.lastExit?.description ?? "", /no answer 30 s after its start: ECONNREFUSED/);
+    assert.match(
+      bench.status.lastExit?.description ?? "",
+      /not responding 30 s after it started: ECONNREFUSED/,
+    );
   });
 
   it("refuses to start where the first preparation fails, and leaves nothing behind", async () => {
@@ -344,9 +347,9 @@ describe("supervisor and exports", () => {
     bench.served.set("/shared", { ok: false, message: "no such directory" });
     await bench.advance(15_000);
     assert.equal(bench.status.state, "running");
-    assert.equal(bench.status.message, "/shared is not served: no such directory");
+    assert.equal(bench.status.message, "export /shared is unavailable: no such directory");
     await bench.advance(3000);
-    assert.equal(bench.status.message, "/shared is not served: no such directory");
+    assert.equal(bench.status.message, "export /shared is unavailable: no such directory");
     bench.served.clear();
     await bench.advance(15_000);
     assert.equal(bench.status.message, undefined);

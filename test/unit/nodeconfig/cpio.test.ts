@@ -156,9 +156,12 @@ describe("newc archive", () => {
     ]) {
       assert.throws(() => newcArchive([file(path)]), AppError, JSON.stringify(path));
     }
-    assert.throws(() => newcArchive([file("/a"), file("/a")]), /twice in one archive: \/a/);
-    assert.throws(() => newcArchive([file("/a"), file("/a/b")]), /\/a\/b lies in \/a, which is no directory/);
-    assert.throws(() => newcArchive([file("/a/b"), file("/a")]), /no directory/);
+    assert.throws(() => newcArchive([file("/a"), file("/a")]), /duplicate path in the archive: \/a/);
+    assert.throws(
+      () => newcArchive([file("/a"), file("/a/b")]),
+      /\/a\/b is inside \/a, which is not a directory/,
+    );
+    assert.throws(() => newcArchive([file("/a/b"), file("/a")]), /not a directory/);
   });
 });
 

@@ -79,9 +79,9 @@ test("a template sees nothing that is secret, and none comes from outside its di
       name,
     );
   for (const name of ["../token", "/etc/passwd", "..", "a/../token", ".token", "a\0b"])
-    assert.throws(rendering(name), /is no template's name/, JSON.stringify(name));
+    assert.throws(rendering(name), /invalid template name/, JSON.stringify(name));
   assert.throws(
     () => ownFiles({ files: { "/a": { template: "token" } } }, view, undefined),
-    /there is no directory of templates/,
+    /no template directory is configured/,
   );
 });

@@ -247,9 +247,7 @@ describe("files of a node", () => {
     writeFileSync(join(scratch, "boot.env.hbs"), "A=1\nB={{shell tokken}}\n");
     assert.throws(() => overlayFiles(createTemplates(scratch, "templates/node"), inputOf()), {
       code: "invalid",
-      faults: [
-        { source: "templates/node/boot.env.hbs:2", path: [], message: 'there is no variable "tokken" here' },
-      ],
+      faults: [{ source: "templates/node/boot.env.hbs:2", path: [], message: 'undefined variable "tokken"' }],
     });
   });
 });

@@ -25,7 +25,7 @@ function faultOf(source: string, view: object = {}): string {
   } catch (error) {
     assert.ok(error instanceof AppError, String(error));
     assert.equal(error.code, "invalid");
-    assert.equal(error.message, `the template templates/x/${name}.hbs cannot be rendered`);
+    assert.equal(error.message, `cannot render the template templates/x/${name}.hbs`);
     assert.equal(error.faults.length, 1);
     const { place, message } = toErrorDetail(error.faults[0] ?? assert.fail());
     assert.ok(place.startsWith(`templates/x/${name}.hbs`), place);
@@ -44,36 +44,36 @@ describe("template engine", () => {
   });
 
   it("names file, line and variable of what is missing, wherever it is used", () => {
-    assert.equal(faultOf("a\nb {{host}}\n"), ':2 there is no variable "host" here');
-    assert.equal(faultOf("\n\n{{node.name}}", { node: {} }), ':3 there is no variable "name" here');
-    assert.equal(faultOf("{{node.name}}"), ':1 there is no variable "name" here');
-    assert.equal(faultOf("\n{{#if dns}}x{{/if}}"), ':2 there is no variable "dns" here');
-    assert.equal(faultOf("\n{{#each nodes}}x{{/each}}"), ':2 there is no variable "nodes" here');
-    assert.equal(
-      faultOf("{{#each l}}\n{{x}}{{/each}}", { l: [{ y: 1 }] }),
-      ':2 there is no variable "x" here',
-    );
-    assert.equal(faultOf("{{shell token}}"), ':1 there is no variable "token" here');
-    assert.equal(faultOf("{{@root.p}}"), ':1 there is no variable "p" here');
+    assert.equal(faultOf("a\nb {{host}}\n"), ':2 undefined variable "host"');
+    assert.equal(faultOf("\n\n{{node.name}}", { node: {} }), ':3 undefined variable "name"');
+    assert.equal(faultOf("{{node.name}}"), ':1 undefined variable "name"');
+    assert.equal(faultOf("\n{{#if dns}}x{{/if}}"), ':2 undefined variable "dns"');
+    assert.equal(faultOf("\n{{#each nodes}}x{{/each}}"), ':2 undefined variable "nodes"');
+    assert.equal(faultOf("{{#each l}}\n{{x}}{{/each}}", { l: [{ y: 1 }] }), ':2 undefined variable "x"');
+    assert.equal(faultOf("{{shell token}}"), ':1 undefined variable "token"');
+    assert.equal(faultOf("{{@root.p}}"), ':1 undefined variable "p"');
   });
 
   it("prints text and numbers as they are, side by side, and nothing else", () => {
     assert.equal(render("{{a}}{{b}}{{c}}", { a: 1, b: 2, c: true }), "12true");
-    assert.equal(faultOf("\n{{x}}", { x: null }), ":2 text is wanted here, and this is null");
-    assert.equal(faultOf("\n{{x}}", { x: undefined }), ":2 text is wanted here, and this is undefined");
+    assert.equal(faultOf("\n{{x}}", { x: null }), ":2 expected a string, number or boolean, got null");
+    assert.equal(
+      faultOf("\n{{x}}", { x: undefined }),
+      ":2 expected a string, number or boolean, got undefined",
+    );
     assert.equal(
       faultOf("{{#each x}}\n{{this}}{{/each}}", { x: [{}] }),
-      ":2 text is wanted here, and this is object",
+      ":2 expected a string, number or boolean, got object",
     );
-    assert.equal(faultOf("{{x}}", { x: ["a"] }), ":1 text is wanted here, and this is a list");
+    assert.equal(faultOf("{{x}}", { x: ["a"] }), ":1 expected a string, number or boolean, got a list");
   });
 
   it("names file and line of a text that is no template", () => {
-    assert.equal(faultOf("a\n\n{{{\n"), ":3 no well-formed Handlebars near: a{{{");
+    assert.equal(faultOf("a\n\n{{{\n"), ":3 Handlebars syntax error near: a{{{");
     assert.match(faultOf("\n{{#if x}}{{/each}}", { x: 1 }), /^:2 if doesn't match each$/);
-    assert.equal(faultOf("\n{{upper x}}", { x: 1 }), ':2 there is no helper "upper"');
-    assert.match(faultOf("\n{{> other}}"), /^:2 there are no partials/);
-    assert.match(faultOf("\n{{#each x as |y|}}{{y}}{{/each}}", { x: [] }), /^:2 `as \|name\|`/);
+    assert.equal(faultOf("\n{{upper x}}", { x: 1 }), ':2 unknown helper "upper"');
+    assert.match(faultOf("\n{{> other}}"), /^:2 partials .* are not supported/);
+    assert.match(faultOf("\n{{#each x as |y|}}{{y}}{{/each}}", { x: [] }), /^:2 block parameters/);
   });
 
   it("takes a changed file into use, and keeps a compiled one otherwise", () => {
@@ -105,7 +105,7 @@ describe("template engine", () => {
       "a\0b",
       ".hidden",
     ]) {
-      assert.throws(() => templates.render(name, {}), /is no template's name/, JSON.stringify(name));
+      assert.throws(() => templates.render(name, {}), /invalid template name/, JSON.stringify(name));
     }
     assert.throws(() => templates.render("absent", {}), {
       code: "environment",

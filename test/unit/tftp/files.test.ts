@@ -109,9 +109,9 @@ test("a read that fails is told, and tried again the next time", async () => {
 
 test("a file that became shorter is never sent as if it were whole", async () => {
   const short = { ...fileInMemory(numbered(100)), sizeBytes: 200 };
-  assert.throws(() => new BlockSource(short, 512, cacheOf()).chunkOf(1), /shorter/);
+  assert.throws(() => new BlockSource(short, 512, cacheOf()).chunkOf(1), /truncated/);
   const later = { ...onDisk(numbered(100)), sizeBytes: 200 };
-  await assert.rejects(async () => new BlockSource(later, 512, cacheOf()).chunkOf(1), /shorter/);
+  await assert.rejects(async () => new BlockSource(later, 512, cacheOf()).chunkOf(1), /truncated/);
 });
 
 test("many clients of one file cost one read of it, whatever their block size", async () => {

@@ -358,7 +358,10 @@ test("a client that falls silent is given up, with the blocks counted that it ha
   await client.next();
   client.ack(1);
   const fetch = await fetched();
-  assert.deepEqual([fetch.outcome, fetch.bytes, fetch.message], ["failed", 512, "the client fell silent"]);
+  assert.deepEqual(
+    [fetch.outcome, fetch.bytes, fetch.message],
+    ["failed", 512, "the client stopped responding"],
+  );
   assert.equal(server.counters().repeats >= 4, true);
   assert.equal(closed(), 1);
 });
@@ -438,7 +441,7 @@ test("a port that is taken and a device that is none are said", async (t) => {
   const second = createTftpServer({ ...plainOptions, port: server.port() });
   await assert.rejects(
     second.start(),
-    (error) => error instanceof AppError && /is taken by/.test(error.message),
+    (error) => error instanceof AppError && /is already in use by/.test(error.message),
   );
   const nowhere = createTftpServer({ ...plainOptions, device: "none0" });
   await assert.rejects(nowhere.start(), (error) => error instanceof AppError && /none0/.test(error.message));

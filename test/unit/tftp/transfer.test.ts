@@ -284,7 +284,7 @@ test("a client that vanishes is given up after a bounded number of repeats", () 
     transfer.sleep();
     if (transfer.sent[0] === "2") repeats += 1;
   }
-  transfer.expect("error 0").expectEnd("failed", 512, /silent/);
+  transfer.expect("error 0").expectEnd("failed", 512, /stopped responding/);
   assert.equal(repeats, 11);
   // 0.05 + 0.1 + … + 3.2 s, then 5 s each.
   assert.ok(transfer.nowMs > 20_000 && transfer.nowMs < 35_000, `${transfer.nowMs} ms`);
@@ -338,7 +338,10 @@ test("a file that cannot be read, and a server that stops, are told to the clien
     .expect("error 0")
     .expectEnd("failed", 0, /disk trouble/);
   const stops: TransferEvent = { kind: "server-stops" };
-  new Transcript({ sizeBytes: 5000 }).feed(stops).expect("error 0").expectEnd("failed", 0, /stops/);
+  new Transcript({ sizeBytes: 5000 })
+    .feed(stops)
+    .expect("error 0")
+    .expectEnd("failed", 0, /shutting down/);
 });
 
 test("packets that make no sense here change nothing, and an ended transfer stays ended", () => {

@@ -31,7 +31,7 @@ test("a lost link is told once, with the failover that it causes, and its return
     "degraded: no link on zn1, zn2",
   ]);
   assert.deepEqual(news(bond("zn3", ["zn1", "zn2"], 2), bond("zn3", ["zn2"], 2)), []);
-  assert.deepEqual(news(cut, bond("zn2", [], 1)), ["recovered: all ports have a link again"]);
+  assert.deepEqual(news(cut, bond("zn2", [], 1)), ["recovered: all member NICs have link again"]);
 });
 
 test("there and back between two reports is a failover, too", () => {
@@ -42,26 +42,26 @@ test("a failover by way of no port at all is one, once it has come to a port", (
   // With ARP monitoring the ports that wait hear nothing either when the active one is cut: the driver finds them one by one.
   const none = bond(undefined, ["zn1", "zn2", "zn3"], 0);
   assert.deepEqual(news(none, bond("zn2", ["zn1"], 1)), ["failover: failed over to zn2"]);
-  assert.deepEqual(news(none, bond("zn1", [], 0)), ["recovered: all ports have a link again"]);
+  assert.deepEqual(news(none, bond("zn1", [], 0)), ["recovered: all member NICs have link again"]);
 });
 
 test("of the first report only what is bad is news", () => {
   assert.deepEqual(news(undefined, bond("zn1")), []);
   assert.deepEqual(news(undefined, bond("zn1", ["zn3"])), ["degraded: no link on zn3"]);
   assert.deepEqual(news(bond("zn1"), bond(undefined, ["zn1", "zn2", "zn3"])), [
-    "degraded: no port has a link",
+    "degraded: no member NIC has link",
   ]);
 });
 
 test("what is wrong with a node's links: ports that are not there, bonds that are not whole", () => {
   assert.deepEqual(linkTroubles([bond("zn1")], []), []);
   assert.deepEqual(linkTroubles([bond("zn1", ["zn3"])], ["zn4"]), [
-    "port zn4: described, and the machine has no such port",
+    "interface zn4: configured, but the node has no matching NIC",
     "bond bond0: no link on zn3",
   ]);
 });
 
 test("a bond is in trouble while a port has no link or it has no port", () => {
   assert.equal(bondTrouble(bond("zn1")), undefined);
-  assert.equal(bondTrouble({ ...bond("zn1"), ports: [], up: false }), "has no port");
+  assert.equal(bondTrouble({ ...bond("zn1"), ports: [], up: false }), "has no member NICs");
 });

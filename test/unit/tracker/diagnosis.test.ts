@@ -59,7 +59,7 @@ function caseOf(phase: Phase, events: BootEvent[], silentMs: number, change: Par
 test("a healthy node: how long it took, when it was heard, every step with its bytes", () => {
   const events = timeline(9);
   const answer = diagnose(caseOf("up", events, 5000, { lastHeartbeatMs: 84_000 }));
-  assert.match(answer.summary, /^n1 is up: it booted in 80 s, 5\.0 s ago; last heard 1\.0 s ago$/);
+  assert.match(answer.summary, /^n1 is up: it booted 5\.0 s ago in 80 s; last heartbeat 1\.0 s ago$/);
   assert.deepEqual(
     answer.steps.map((step) => step.state),
     Array.from({ length: 9 }, () => "done"),
@@ -73,7 +73,7 @@ test("a node under way is booting, not stuck", () => {
   const answer = diagnose(caseOf("kernel", timeline(4), 3000));
   assert.match(
     answer.summary,
-    /^n1 is booting: fetched the kernel k by HTTP, 11\.4 MiB in 0\.9 s, 3\.0 s ago \(step 4 of 9\)$/,
+    /^n1 is booting: fetched the kernel of k via HTTP, 11\.4 MiB in 0\.9 s, 3\.0 s ago \(step 4 of 9\)$/,
   );
   assert.deepEqual(
     answer.steps.slice(4, 6).map((step) => step.state),
@@ -82,18 +82,19 @@ test("a node under way is booting, not stuck", () => {
 });
 
 for (const [count, phase, expected] of [
-  [1, "offered", /another DHCP server, a firewall on UDP 69/],
+  [1, "offered", /another DHCP server answered, a firewall blocks TFTP/],
   [2, "loader", /Secure Boot/],
-  [4, "kernel", /in the middle of the downloads/],
-  [6, "overlay", /kernel panicked, or has no driver/],
-  [7, "starting", /root was not mounted/],
-  [8, "root", /agent was not heard/],
+  [4, "kernel", /did not finish its downloads/],
+  [6, "overlay", /kernel panic, or no driver/],
+  [7, "starting", /has not mounted the root/],
+  [8, "root", /agent has not contacted the head/],
 ] as const) {
   test(`stopped after the step "${phase}": says so and what usually does it`, () => {
     const answer = diagnose(caseOf(phase, timeline(count), 600_000));
-    assert.match(answer.summary, new RegExp(`^n1 stopped after the step "${phase}", 10 min ago`));
+    assert.match(answer.summary, new RegExp(`^n1 stalled after boot step "${phase}", 10 min ago`));
     assert.match(answer.summary, expected);
     assert.ok(answer.tryNext.length > 0);
+    assert.doesNotMatch(answer.tryNext.join("\n"), /\bNODE\b/, "commands name the node");
     assert.equal(answer.steps[count]?.state, "failed");
   });
 }
@@ -104,20 +105,20 @@ test("a machine that nobody knows and that waits: how to make it a node", () => 
   const answer = diagnose(rest);
   assert.match(
     answer.summary,
-    /not in the inventory: it asked for a boot 2\.0 s ago, got 10\.0\.1\.200 and waits in its loader/,
+    /not in the inventory: it sent a boot request 2\.0 s ago and was offered 10\.0\.1\.200; it is waiting/,
   );
   assert.match(answer.tryNext[0] ?? "", /^provision add-node NAME --from-discovered 52:54:00:00:00:01/);
 });
 
 test("a MAC that was never seen", () => {
   const { node: _, ...rest } = caseOf("new", [], 0, { subject: mac });
-  assert.match(diagnose(rest).summary, /never asked this head/);
+  assert.match(diagnose(rest).summary, /never received a boot request/);
 });
 
 test("a node never seen to boot: unknown machines that may be it", () => {
   const machine = { mac: "52:54:00:00:00:99" as Mac, firstSeenMs: 0, lastSeenMs: 0 };
   const answer = diagnose(caseOf("new", [], 60_000, { unknownMachines: [machine] }));
-  assert.match(answer.summary, /n1 has never asked this head for an address/);
+  assert.match(answer.summary, /never received a DHCP request from n1/);
   assert.ok(answer.tryNext.some((line) => line.includes("set-node n1 --add-mac 52:54:00:00:00:99")));
 });
 
@@ -157,7 +158,7 @@ test("a root that could not be mounted: the head's fault before the node's words
     fix: "provision status",
   } as const;
   const answer = diagnose(caseOf("failed", timeline(7, failed), 3000, { headFaults: [fault] }));
-  assert.match(answer.summary, /could not mount its root 3\.0 s ago: the NFS server is failed/);
+  assert.match(answer.summary, /failed to mount its root file system 3\.0 s ago: the NFS server is failed/);
   assert.ok(answer.findings.some((finding) => finding.includes("mount.nfs4: Connection refused")));
   assert.equal(answer.steps.find((step) => step.step === "root")?.state, "failed");
   const without = diagnose(caseOf("failed", timeline(7, failed), 3000));
@@ -168,15 +169,18 @@ test("powered off and shut down are told apart", () => {
   const lost = diagnose(
     caseOf("lost", timeline(9, { kind: "lost", silentMs: 9000 }), 30_000, { lastHeartbeatMs: 81_000 }),
   );
-  assert.match(lost.summary, /silent since 39 s ago: powered off, crashed, or cut off/);
+  assert.match(
+    lost.summary,
+    /last heartbeat was 39 s ago: it is powered off, has crashed, or is disconnected/,
+  );
   const down = diagnose(caseOf("down", timeline(9, { kind: "stopping" }), 30_000));
-  assert.match(down.summary, /shut down in order 30 s ago/);
+  assert.match(down.summary, /shut down cleanly 30 s ago/);
   assert.deepEqual(down.findings, []);
 });
 
 test("without a head nothing boots", () => {
   const answer = diagnose(caseOf("up", timeline(9), 0, { headRuns: false }));
-  assert.match(answer.summary, /no head runs/);
+  assert.match(answer.summary, /the head is not running/);
   assert.deepEqual(answer.tryNext, ["provision serve"]);
 });
 
@@ -197,7 +201,7 @@ test("beside another DHCP server: an address that is not the inventory's is told
     server: "10.0.1.254",
   });
   const advice =
-    /10\.0\.1\.254 gave it 10\.0\.1\.57, and the inventory has 10\.0\.1\.11: reserve .* --ip 10\.0\.1\.57/;
+    /10\.0\.1\.254 assigned 10\.0\.1\.57, but the inventory has 10\.0\.1\.11: reserve .* --ip 10\.0\.1\.57/;
   for (const phase of ["up", "overlay"] as const) {
     const { findings } = diagnose(caseOf(phase, timeline(6, taken("10.0.1.57")), 1000));
     assert.match(findings.join("\n"), advice, phase);
@@ -212,7 +216,7 @@ test("a machine that was taken for two nodes is told of, whether the node boots 
   assert.equal(diagnose(caseOf("new", timeline(0, refused), 1000)).summary, `n1 cannot boot: ${message}`);
   const up = diagnose(caseOf("up", timeline(9, refused), 1000));
   assert.match(up.summary, /is up/);
-  assert.deepEqual(up.findings, [`an address was refused 1.0 s ago: ${message}`]);
+  assert.deepEqual(up.findings, [`DHCP reported a problem 1.0 s ago: ${message}`]);
 });
 
 test("a node that is up with a cable too few, or by its boot port alone, is told of", () => {
@@ -220,7 +224,11 @@ test("a node that is up with a cable too few, or by its boot port alone, is told
     "the described network (bond0) did not lead to the root within 90 s: this boot goes on by the port that booted alone; network up on lan2";
   const events = timeline(9, { kind: "starting", message });
   const up = diagnose(caseOf("up", events, 1000, { linkTroubles: ["bond bond1: no link on zn2"] }));
-  assert.deepEqual(up.findings, ["bond bond1: no link on zn2", message.replace("; network up on lan2", "")]);
-  assert.deepEqual(up.tryNext, ["check these ports, their cables and their switch"]);
+  const fallback =
+    "the root file system was not reachable over bond0 within 90 s, so this boot ignores the network settings and uses only the boot NIC";
+  assert.deepEqual(up.findings, ["bond bond1: no link on zn2", fallback]);
+  const step = up.steps.find(({ step: name }) => name === "starting");
+  assert.equal(step?.text, `initrd is running: ${fallback}; network up on lan2`);
+  assert.deepEqual(up.tryNext, ["check these NICs, their cables and their switch ports"]);
   assert.deepEqual(diagnose(caseOf("up", timeline(9), 1000, { linkTroubles: [] })).tryNext, []);
 });

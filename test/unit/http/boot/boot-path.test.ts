@@ -164,7 +164,7 @@ test("an image version that is gone in the middle of a boot: the loader is told,
   rack.images.set("debian-13", { ...rack.image, version: "20260102-00000000" });
   const refused = await fetch(initrd);
   assert.equal(refused.status, 404);
-  const said = "the image debian-13@20260101-00000000, with which this boot began, is no longer in the store";
+  const said = "image debian-13@20260101-00000000 was removed from the image store";
   assert.ok((await refused.text()).startsWith(said));
   await rack.tracker.flush();
   const events = (await rack.store.newestEvents(10)).map(({ event }) => event);
@@ -180,7 +180,7 @@ test("an image version that is gone in the middle of a boot: the loader is told,
     nowMs: events.at(-1)?.atMs ?? 0,
   });
   assert.ok(answer.summary.startsWith(`n1 cannot boot: ${said}`), answer.summary);
-  assert.deepEqual(answer.findings.slice(0, 1), ['it was refused at the step "initrd" 0.0 s ago']);
+  assert.deepEqual(answer.findings.slice(0, 1), ['the head could not serve boot step "initrd" 0.0 s ago']);
   assert.equal((await fetch((await beginBoot(rack)).initrd)).status, 200);
 });
 
@@ -205,7 +205,7 @@ test("a node whose image is not there waits for it, and the timeline says so", a
       ({ event }) =>
         event.kind === "refused" &&
         event.step === "script" &&
-        /debian-13 is not in the store/.test(event.message),
+        /debian-13 is not in the image store/.test(event.message),
     ),
   );
 });
@@ -240,7 +240,7 @@ test("when as many load as may, the next waits in its loader, is told so, and go
     assert.equal(status, 200);
     assert.match(
       text,
-      /^#!ipxe\n[^]*n2 waits for its turn[^]*: 0 before it\n:again\nsleep \d+\nchain --replace \S+00-02\/script\.ipxe \|\| goto again\n$/,
+      /^#!ipxe\n[^]*n2 is waiting in the boot queue[^]*nodes ahead: 0\n:again\nsleep \d+\nchain --replace \S+00-02\/script\.ipxe \|\| goto again\n$/,
     );
   }
   assert.equal(rack.desk.placeOf(n2), 0);

@@ -177,6 +177,6 @@ test("what is no regular file is refused at once, and an empty one is empty", as
   const { cache, file, directory } = scene(t);
   execFileSync("mkfifo", [join(directory, "fifo")]);
   for (const path of [directory, join(directory, "fifo")])
-    await assert.rejects(cache.open(path), /no regular file/);
+    await assert.rejects(cache.open(path), { code: "forbidden" });
   assert.equal(await textOf(await cache.open(file("empty", ""))), "");
 });

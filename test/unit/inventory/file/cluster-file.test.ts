@@ -92,7 +92,7 @@ const told = [
   "c.yaml:4:13: groups.Compute.image: expected text; put it in quotes if it looks like a number",
   "c.yaml:6:5: groups.gpu.loader: expected ipxe, grub, shim, pxelinux",
   "c.yaml:7:5: groups.gpu.kernelArgument: there is no such key: groups, image, loader, kernelArguments, options, settings there are",
-  "c.yaml:8:15: groups.gpu.options.ntp-server: there is no option ntp-server, ntp-servers perhaps; any goes by its number",
+  "c.yaml:8:15: groups.gpu.options.ntp-server: unknown DHCP option ntp-server (did you mean ntp-servers?); an option can also be given by its number",
   "c.yaml:8:51: groups.gpu.options.ntp-servers: is set twice, by name and by number",
   "c.yaml:11:17: groups.gpu.settings.bonds.bond0.mode: expected balance-rr, active-backup, balance-xor, broadcast, 802.3ad, balance-tlb, balance-alb",
   `c.yaml:14:12: nodes.n[1-3].macs.0: "52:54:00:00:00:0g" is not a MAC address such as 52:54:00:12:34:56`,
