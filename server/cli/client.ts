@@ -13,7 +13,7 @@ type HttpRequest = { method: Method; path: string; body?: object };
 /** A head that says nothing for so long has hung; adding thousands of nodes takes it seconds. */
 const silenceMs = 120_000;
 
-/** Whom the history names: the user, and the command that changes something. */
+/** The user and command that the history records for a change. */
 export type Author = { user?: string; command?: string };
 
 /**
@@ -57,7 +57,7 @@ export class HeadClient {
       return JSON.parse(answer) as RouteResponse<Key>;
     } catch (error) {
       if (!timeout.aborted || this.#signal.aborted) throw error;
-      throw new AppError("unavailable", `the head did not answer within ${silenceMs / 1000} s`, {
+      throw new AppError("unavailable", `the head did not respond within ${silenceMs / 1000} s`, {
         cause: error,
       });
     }
@@ -83,7 +83,7 @@ export class HeadClient {
   }
 }
 
-/** True when a head listens on the socket. @throws AppError("forbidden") when it may not be asked. */
+/** Returns true if a head is listening on the socket. @throws AppError("forbidden") if this user may not connect. */
 export function headListens(socket: string): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const connection = connect(socket);
@@ -104,7 +104,10 @@ function headerText(text: string): string {
 }
 
 function headGone(cause: unknown): AppError {
-  return new AppError("unavailable", "the head has just stopped", { hint: "provision status", cause });
+  return new AppError("unavailable", "lost the connection to the head; it may have stopped", {
+    hint: "provision status",
+    cause,
+  });
 }
 
 /** Fills the path parameters from the request. The other fields become the query of a GET, or else the body. */
@@ -154,7 +157,7 @@ function problemOf(response: http.IncomingMessage, body: string): AppError {
   if (answer?.message === undefined || code === undefined || !Object.hasOwn(exitStatusOf, code)) {
     return new AppError(
       "internal",
-      `the head answered with status ${response.statusCode}: ${body.slice(0, 200)}`,
+      `unexpected response from the head (HTTP ${response.statusCode}): ${body.slice(0, 200)}`,
     );
   }
   const faults =

@@ -1,22 +1,19 @@
 import { existsSync } from "node:fs";
 import { defaultConfigFile } from "../config/load.ts";
 
-/** A lab that runs leaves its head's configuration here. */
+/** Directory in which a running lab stores the configuration of its head. */
 export const labDirectory = "/run/provision-lab";
 
 export type ConfigChoice = { file: string; lab: boolean };
 
-/**
- * Which configuration a command is about: the flag's, the environment's, the system's, or, where the system has none,
- * that of the lab that runs.
- */
+/** Chooses the configuration file, in this order: --config, PROVISION_CONFIG, the system's file, the file of a running lab. */
 export function chooseConfigFile(
   flag: string | undefined,
   environment: string | undefined,
   exists: (file: string) => boolean = existsSync,
 ): ConfigChoice {
-  const told = flag ?? (environment === "" ? undefined : environment);
-  if (told !== undefined) return { file: told, lab: false };
+  const explicit = flag ?? (environment === "" ? undefined : environment);
+  if (explicit !== undefined) return { file: explicit, lab: false };
   const lab = `${labDirectory}/provision.yaml`;
   if (!exists(defaultConfigFile) && exists(lab)) return { file: lab, lab: true };
   return { file: defaultConfigFile, lab: false };

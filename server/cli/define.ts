@@ -2,7 +2,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { Run, type SharedOptions, type CliContext } from "./run.ts";
 import { type ColorChoice, colorChoices } from "./output/terminal.ts";
 
-/** What a command's help says, besides its arguments and flags. */
+/** The help text of a command, apart from its arguments and options. */
 export type CommandText = {
   /** One line of `provision --help`. */
   summary: string;
@@ -21,24 +21,24 @@ const generalOptions = "General options:";
 
 const usualExitStatus: Readonly<Record<CommandKind, readonly string[]>> = {
   reads: [
-    "0  all right",
-    "1  failed, or something named was not found",
-    "2  wrong usage, or a malformed value",
+    "0  success",
+    "1  failure, or the requested object was not found",
+    "2  usage error or invalid value",
   ],
   changes: [
-    "0  all done",
-    "1  failed, for some or all of what was named",
-    "2  wrong usage or an invalid value; nothing was changed",
+    "0  success",
+    "1  failure, for some or all of the targets",
+    "2  usage error or invalid value; nothing was changed",
   ],
-  other: ["0  all right", "1  failed", "2  wrong usage, or a malformed value"],
+  other: ["0  success", "1  failure", "2  usage error or invalid value"],
 };
 
-/** A command below `parent`; its flags are added to what comes back, then `act` completes it. */
+/** Creates a subcommand of `parent`. Add its options to the result, then call `act`. */
 export function define(parent: Command, nameAndArguments: string, text: CommandText): Command {
   return parent.command(nameAndArguments).summary(text.summary).description(text.description);
 }
 
-/** Adds the shared flags and the end of the help, and what the command does. A handler may return its exit status. */
+/** Adds the shared options, the examples, the exit statuses and the handler. The handler may return an exit status. */
 export function act<Options extends object>(
   command: Command,
   text: CommandText,
@@ -48,7 +48,7 @@ export function act<Options extends object>(
 ): void {
   if (kind === "changes") {
     command.addOption(
-      new Option("-n, --dry-run", "check everything and say what would change; change nothing"),
+      new Option("-n, --dry-run", "validate and show what would change, without changing anything"),
     );
   }
   addGeneralOptions(command, kind !== "other");
@@ -62,20 +62,20 @@ export function act<Options extends object>(
   });
 }
 
-/** Flags that every command has, and `provision` itself. */
+/** Adds the options that `provision` and all its commands have. */
 export function addGeneralOptions(command: Command, json: boolean): void {
   if (json)
-    command.addOption(general("--json", "print the answer as JSON, times in milliseconds since 1970"));
+    command.addOption(general("--json", "print JSON; timestamps are milliseconds since the Unix epoch"));
   command.addOption(
     general(
       "--config <file>",
-      "the head's configuration (default: $PROVISION_CONFIG, else /etc/provision/provision.yaml, else that of a lab that runs)",
+      "configuration file (default: $PROVISION_CONFIG, then /etc/provision/provision.yaml, then the file of a running lab)",
     ),
   );
   command.addOption(
     general(
       "--color <when>",
-      "colour the output: auto (the default; only on a terminal, and not where NO_COLOR is set), always or never",
+      "when to use color: auto, always or never (default: auto, on a terminal unless NO_COLOR is set)",
     ).argParser(colorChoice),
   );
   command.addHelpOption(general("-h, --help", "print this help"));
@@ -83,7 +83,7 @@ export function addGeneralOptions(command: Command, json: boolean): void {
 
 function colorChoice(value: string): ColorChoice {
   const choice = colorChoices.find((each) => each === value);
-  if (choice === undefined) throw new InvalidArgumentError(`it takes ${colorChoices.join(", ")}.`);
+  if (choice === undefined) throw new InvalidArgumentError(`Expected one of: ${colorChoices.join(", ")}.`);
   return choice;
 }
 
@@ -100,12 +100,12 @@ function endOfHelp(text: CommandText, kind: CommandKind): string {
   return `\nExamples:\n${examples.join("\n")}\n\nExit status:\n${status.join("\n")}\n`;
 }
 
-/** For flags that may be given several times, and several values with commas each time. */
+/** Parses a repeatable option whose value is a comma-separated list. */
 export function collectList(value: string, before: readonly string[] | undefined): readonly string[] {
   return [...(before ?? []), ...value.split(",").map((item) => item.trim())];
 }
 
-/** For flags that may be given several times, whose values may hold commas. */
+/** Parses a repeatable option whose value may contain commas. */
 export function collect(value: string, before: readonly string[] | undefined): readonly string[] {
   return [...(before ?? []), value];
 }

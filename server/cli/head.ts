@@ -3,8 +3,8 @@ import type { Log } from "../lib/log.ts";
 import { type Author, HeadClient, headListens } from "./client.ts";
 
 /**
- * Runs `ask` against the running head, or, where none runs, against the same API opened on the store in this process.
- * Never both: the store is locked by whoever has it open.
+ * Calls `ask` with a client for the running head. If no head is running, opens the database in this process and serves the same
+ * API from it. Only one process can have the database open.
  */
 export async function withHead<T>(
   config: Config,

@@ -3,65 +3,73 @@ import { type Shape, settingsShape } from "../model/settings/shape.ts";
 
 /** `provision help ranges`, and a part of `provision --help`. */
 export const rangesHelp = `Node ranges:
-  Every command that takes nodes takes a RANGE, in the manner of ClusterShell and xCAT:
+  Commands that act on several nodes take a range. The syntax follows ClusterShell and xCAT:
 
     n001                  one node
-    n[001-100,205]        numbers and runs of numbers; a leading zero keeps the width
-    n[1-9/2]              every second: n1, n3, n5, n7, n9
-    r[1-2]n[1-4]          several brackets: every combination, r1n1 to r2n4
-    n001,n005,login       a comma adds
-    @compute              the nodes of the group compute
-    all   or   @*         every node
-    all,!n[005-006]       an item that begins with ! is taken away, wherever it stands
-    @compute!n005         the first without the second (binds tighter than the comma)
-    @compute&@gpu         nodes that are in both (binds tighter than the comma)
+    n[001-100,205]        n001 to n100, and n205; leading zeros set the width
+    n[1-9/2]              a step of 2: n1, n3, n5, n7, n9
+    r[1-2]n[1-4]          every combination, r1n1 to r2n4
+    n001,n005,login       union: all three nodes
+    @compute              the nodes in the group compute
+    all   or   @*         all nodes
+    all,!n[005-006]       exclusion: an item that starts with ! is removed from the whole list
+    @compute!n005         difference: @compute without n005 (binds tighter than the comma)
+    @compute&@gpu         intersection: nodes in both groups (binds tighter than the comma)
 
-  Put a range in single quotes: shells have their own meaning for [ ] ! & and *.
-  A node or group that does not exist is an error, and nothing is done. A range may not begin by taking away:
-  all but n005 is 'all,!n005'. Names in answers are folded the same way, and can be pasted back.`;
+  Put ranges in single quotes, because the shell interprets [ ] ! & and *.
+  If a node or group does not exist, the command fails and changes nothing. A range cannot start with an
+  exclusion: write 'all,!n005', not '!n005'. Output uses the same syntax, so you can paste it into a command.`;
 
 /** `provision help options` */
 export const optionsHelp = `DHCP options:
-  --option NAME=VALUE of add-node, set-node, add-group and set-group, and \`options:\` in the configuration, for all nodes
-  or those of a network. Any option goes by its number, the usual ones by name too:
+  Set an option for a node or group with --option NAME=VALUE (add-node, set-node, add-group, set-group).
+  Set it for one network or for all nodes with \`options:\` in the configuration file.
+  NAME is an option number or one of these names:
 
 ${settableNames()}
 
-  What is set nearer to a node wins: the node itself, its groups (the first that has it), its network, the site.
-  Values are written as the option needs them, several with commas between:
+  Precedence, highest first: the node, its groups in order, its network, the global configuration ("site").
+  The format of a value depends on the option. Separate multiple values with commas:
 
-    ntp-servers=10.0.1.1,10.0.1.2            addresses
+    ntp-servers=10.0.1.1,10.0.1.2            IP addresses
     interface-mtu=9000                       a number
     tzdb-timezone=Europe/Vienna              text
     domain-search=rack1.lan,cluster.lan      domain names
     classless-routes=10.9.0.0/16 by 10.0.1.254,10.8.0.0/16 by 10.0.1.253
-                                             routes; the network's own router is added by itself
+                                             NETWORK by GATEWAY; the default route is added automatically
     224=text:rack 7   225=ip:10.0.1.1   226=hex:0a0b0c
-                                             the bytes themselves, for options that have no name
+                                             raw values, for options without a name
 
-  What belongs to the protocol (lease times, message types, identifiers) cannot be set. \`provision render NODE\` shows
-  all that a node is sent, and where each value comes from.`;
+  Options that the protocol itself manages (lease times, message types, identifiers) cannot be set.
+  \`provision render NODE\` shows every option that a node receives and where its value is set.`;
 
 /** `provision help settings` */
 export const settingsHelp = `Settings of nodes and groups:
-  --setting PATH=VALUE and --unset PATH of add-node, set-node, add-group and set-group say what a node is to be: its network, disks, files
-  and services. The places there are, NAME being a name of yours:
+  Settings configure the network, disks, files and services of a node. Set one with --setting PATH=VALUE
+  (add-node, set-node, add-group, set-group) and remove one with --unset PATH (set-node, set-group).
+  These are the paths. NAME is a name that you choose, or a path for filesystems and files, or a systemd
+  unit for services:
 
 ${settingPlaces()}
 
-    bonds.bond0.ports=eth0,eth1                        lists with commas
-    bonds.bond0.pairs=eth0+eth2,eth1+eth3              pairs of ports, each to a different switch
-    bonds.bond0.options.arp_interval=100               options as the kernel's bonding driver names them
-    vlans.bond0.100.id=100                             names may have dots
-    interfaces.eth0.routes=10.9.0.0/16 via 10.2.0.254 metric 5
-    filesystems./scratch.on=array:scratch              or disk:NAME
-    files./etc/motd.content=@motd.txt                  what is in a file of this machine
-    bonds.bond0=null                                   takes away what a group sets
-    interfaces.eth0={"card":"znyx","port":1}           all of a thing at once, as JSON
+  Examples:
 
-  What is nearer to a node wins, value by value: the node itself, then its groups in their order, each before the groups that it inherits
-  from. \`provision show-node NODE --origins\` shows every value that holds and who says so. A change is checked as a whole, for every
-  node that it touches, before anything is changed.`;
+    bonds.bond0.ports=eth0,eth1                        separate list items with commas
+    bonds.bond0.pairs=eth0+eth2,eth1+eth3              pairs of NICs, each connected to a different switch
+    bonds.bond0.options.arp_interval=100               an option of the Linux bonding driver
+    vlans.bond0.100.id=100                             a name can contain dots (here: bond0.100)
+    interfaces.eth0.routes=10.9.0.0/16 via 10.2.0.254 metric 5
+                                                       a static route
+    disks.data.bus=sata                                select all SATA disks and call them "data"
+    arrays.scratch.disks=data                          build the RAID array "scratch" from those disks
+    filesystems./scratch.on=array:scratch              mount the array at /scratch; disk:NAME uses one disk
+    files./etc/motd.content=@motd.txt                  read the content from the local file motd.txt
+    bonds.bond0=null                                   remove an entry inherited from a group
+    interfaces.eth0={"card":"znyx","port":1}           set a whole entry as JSON
+
+  Each value is inherited separately. Precedence, highest first: the node, then its groups in order, each
+  group before its parent groups. \`provision show-node NODE --origins\` shows every effective value and where
+  it is set. A change is validated for every affected node before anything is saved.`;
 
 /** `bonds.NAME.{ports,mode,…}` */
 function settingPlaces(): string {
@@ -87,41 +95,41 @@ function settableNames(): string {
   return lines.join("\n");
 }
 
-/** Topics of `provision help` that are no commands. */
+/** Topics of `provision help` that are not commands. */
 export const helpTopics: ReadonlyMap<string, string> = new Map([
   ["ranges", rangesHelp],
   ["options", optionsHelp],
   ["settings", settingsHelp],
 ]);
 
-/** The end of `provision --help`: enough to do everything. */
+/** The closing sections of `provision --help`. */
 export const quickStartHelp = `Quick start:
-  Try it without a rack: two machines in QEMU, in a network of their own, removed by the last line.
+  Without hardware: boot two QEMU machines on an isolated network. The last command removes them.
     sudo provision build-image debian-13
     sudo provision lab up --nodes 2 --firmware bios,uefi
     provision list-nodes
     sudo provision lab ssh n001 -- uname -a
     sudo provision lab down
 
-  A rack: one interface of this machine (here eth1, with the address 10.0.1.1/24) goes to the nodes' switch.
+  With hardware: connect one interface of this machine (here eth1, 10.0.1.1/24) to the nodes' switch.
     sudo provision init --interface eth1 --pool 10.0.1.200-10.0.1.250
     sudo provision build-image debian-13
     sudo provision doctor
-    sudo provision serve                                  (runs until Ctrl-C; use another terminal from here)
+    sudo provision serve                      (runs until Ctrl-C; continue in another terminal)
     provision add-node 'n[001-014]' --mac 52:54:00:00:00:01+ --ip 10.0.1.11+ --group compute
-    provision list-discovered                             (machines that asked and are not in the inventory)
+    provision list-discovered                 (machines that tried to boot and are not in the inventory)
     provision add-node n015 --from-discovered
     provision list-nodes
-    provision why n001                                    (what its last boot did, and what to try)
+    provision why n001                        (how far its last boot got, and what to try)
     provision events --follow
 
 Exit status:
-  0      all right
-  1      failed, or failed for some of what was named
-  2      wrong usage or an invalid value; nothing was changed
+  0      success
+  1      failure, for some or all of the targets
+  2      usage error or invalid value; nothing was changed
   130    interrupted by Ctrl-C
 
 Environment:
-  PROVISION_CONFIG  the head's configuration, as --config
-  NO_COLOR          no colour, as --color never
-  PROVISION_DEBUG   1: errors with their stack, and what the parts log`;
+  PROVISION_CONFIG  path of the configuration file, like --config
+  NO_COLOR          disables color, like --color never
+  PROVISION_DEBUG   set to 1 to print stack traces and debug logs`;

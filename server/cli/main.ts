@@ -53,7 +53,8 @@ function usageHint(error: CommanderError, words: readonly string[]): string {
   const command = words.find((word) => !word.startsWith("-"));
   if (command === undefined || error.code === "commander.unknownCommand") return "provision --help";
   // A shell that finds files named like nodes puts their names in the place of an unquoted range.
-  const quotes = error.code === "commander.excessArguments" ? "single quotes around a range, or " : "";
+  const quotes =
+    error.code === "commander.excessArguments" ? "put the node range in single quotes, or see " : "";
   return `${quotes}provision help ${command}`;
 }
 

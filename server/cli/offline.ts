@@ -10,12 +10,12 @@ import type { Config } from "../config/config.ts";
 import { AppError, errnoOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 
-/** The head's API on the store itself, for as long as no head runs. */
+/** The head's API, served by the CLI process while no head is running. */
 export type Offline = { socket: string; close: () => Promise<void> };
 
 /**
- * Opens the store in this process, alone, and serves the same API on a socket that only this user can reach, so that
- * every command is one path of code. @throws AppError("unavailable") when another process has the store.
+ * Opens the database exclusively and serves the head's API on a socket that only this user can reach, so that commands use the
+ * same code with and without a head. @throws AppError("unavailable") if another process has the database open.
  */
 export async function openOffline(config: Config, log: Log): Promise<Offline> {
   checkMayWrite(config.stateDirectory);
@@ -53,9 +53,9 @@ function checkMayWrite(stateDirectory: string): void {
     if (errnoOf(error) === "ENOENT") return; // made when the store is opened, by who may
     throw new AppError(
       "forbidden",
-      `no head is running, and only root may work on its store in ${stateDirectory}`,
+      `no head is running, and you do not have permission to open its database in ${stateDirectory}`,
       {
-        hint: "sudo, or start the head: sudo provision serve",
+        hint: "run the command with sudo, or start the head: sudo provision serve",
         cause: error,
       },
     );

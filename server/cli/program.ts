@@ -52,7 +52,7 @@ import type { CliContext } from "./run.ts";
 type AddCommand = (program: Command, context: CliContext) => void;
 
 const commandGroups: readonly { heading: string; commands: readonly AddCommand[] }[] = [
-  { heading: "Set up:", commands: [addInit, addDoctor, addServe, addStatus] },
+  { heading: "Setup:", commands: [addInit, addDoctor, addServe, addStatus] },
   {
     heading: "Nodes:",
     commands: [
@@ -71,11 +71,11 @@ const commandGroups: readonly { heading: string; commands: readonly AddCommand[]
     ],
   },
   {
-    heading: "Others' jobs on nodes:",
+    heading: "Remote jobs:",
     commands: [addDrain, addUndrain, addBlock, addUnblock, addLimit],
   },
   {
-    heading: "The whole cluster:",
+    heading: "Cluster file and history:",
     commands: [addExport, addPlan, addApply, addHistory, addRollback, addImport],
   },
   {
@@ -92,18 +92,18 @@ const commandGroups: readonly { heading: string; commands: readonly AddCommand[]
     ],
   },
   {
-    heading: "Look:",
+    heading: "Monitoring and troubleshooting:",
     commands: [addWhy, addEvents, addMon, addRender, addListDiscovered, addListLeases],
   },
-  { heading: "Try:", commands: [addSimulate, addLab] },
+  { heading: "Testing without hardware:", commands: [addSimulate, addLab] },
   { heading: "Help:", commands: [addHelp, addCompletion] },
 ];
 
-/** The whole command line. Errors of usage are thrown (CommanderError), never printed or exited on. */
+/** Builds the command tree. Usage errors are thrown as CommanderError; they are not printed and do not exit the process. */
 export function createProgram(context: CliContext): Command {
   const { stdout, stderr } = context.streams;
   const program = new Command("provision")
-    .description("Turns a rack of machines without disks into one computer, from one head node.")
+    .description("Boots diskless machines from one head node and runs them as a single cluster.")
     .usage("COMMAND [ARGUMENTS] [OPTIONS]")
     .version(provisionVersion, "--version", "print the version")
     .enablePositionalOptions()

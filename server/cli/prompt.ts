@@ -1,6 +1,6 @@
 import { createInterface } from "node:readline/promises";
 
-/** A question that only "y" or "yes" answers with yes. */
+/** Prompts the user. Returns true only for "y" or "yes". */
 export async function ask(text: string): Promise<boolean> {
   const question = createInterface({ input: process.stdin, output: process.stdout });
   try {

@@ -7,18 +7,18 @@ import { chooseConfigFile, labDirectory } from "./config-file.ts";
 import { withHead } from "./head.ts";
 import { type ColorChoice, createTerminal, type Streams, type Terminal } from "./output/terminal.ts";
 
-/** What the process gives a command; only main.ts takes it from the process. */
+/** The process resources that a command uses. Only main.ts reads them from `process`. */
 export type CliContext = {
   streams: Streams;
   env: Readonly<Record<string, string | undefined>>;
-  /** Aborted by Ctrl-C. Asking for it takes Ctrl-C over: whoever does so has to end soon after. */
+  /** Returns a signal that Ctrl-C aborts. Calling it takes over Ctrl-C, so the caller must exit soon after the abort. */
   interrupt: () => AbortSignal;
-  /** Called by what has more to do than to answer: it goes on to its end, and tells how that was, though nobody reads on. */
+  /** Makes the command run to completion and set its exit status even if its output is closed. For commands with side effects. */
   finishUnread: () => void;
   setExitStatus: (status: number) => void;
 };
 
-/** Flags that commands share; which of them a command has is said in `define.ts`. */
+/** Options that commands share. `define.ts` decides which of them a command has. */
 export type SharedOptions = { config?: string; color?: ColorChoice; json?: boolean; dryRun?: boolean };
 
 /** One run of one command. */
@@ -37,7 +37,7 @@ export class Run<Options = object> {
     this.terminal = createTerminal(context.streams, options.color ?? "auto", noColor);
   }
 
-  /** The configuration's file; says so where it is a lab's. */
+  /** Returns the path of the configuration file. Prints a notice if it belongs to a lab. */
   configFile(): string {
     if (this.#configFile === undefined) {
       const { file, lab } = chooseConfigFile(this.options.config, this.context.env["PROVISION_CONFIG"]);
@@ -51,14 +51,14 @@ export class Run<Options = object> {
     return loadConfig(this.configFile());
   }
 
-  /** Asks the running head, or the store where no head runs. */
+  /** Calls the running head, or opens the database directly if no head is running. */
   head<T>(ask: (head: HeadClient) => Promise<T>): Promise<T> {
     const config = this.config();
     const author = { user: userOf(this.context.env), command: this.#command };
     return withHead(config, { signal: this.context.interrupt(), log: this.log(), author }, ask);
   }
 
-  /** Warnings and errors of parts that a command uses go to standard error, everything only for debugging. */
+  /** Returns a log that writes warnings and errors to standard error, and all levels with PROVISION_DEBUG=1. */
   log(): Log {
     const write = (level: string) => (fields: object, message: string) => {
       const facts = Object.keys(fields).length === 0 ? "" : ` ${JSON.stringify(fields)}`;

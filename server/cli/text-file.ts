@@ -11,7 +11,7 @@ export function readTextFile(file: string): string {
   }
 }
 
-/** All of the text or none: what was there before stays until the new one is on the disk. @throws AppError */
+/** Writes a file atomically: the old content stays until the new content is on disk. @throws AppError */
 export function writeTextFile(file: string, text: string, mode: number): void {
   const draft = `${file}.${process.pid}.new`;
   try {

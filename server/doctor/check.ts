@@ -1,11 +1,11 @@
-/** What one look at the machine found. */
+/** The result of one check. */
 export type Check = {
-  /** What was looked at, in a word or two. */
+  /** Short name of the check. */
   name: string;
-  /** `warn`: the head runs, but something will be missed; `fail`: it does not, or nodes do not boot. */
+  /** `warn`: the head can run, but something is missing. `fail`: the head cannot run, or nodes cannot boot. */
   state: "ok" | "warn" | "fail";
   detail: string;
-  /** What to do, a command line where there is one. */
+  /** Suggested fix; a command line if possible. */
   fix?: string;
 };
 

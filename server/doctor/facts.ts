@@ -8,7 +8,7 @@ import { deviceTcpListener, deviceUdpSocket } from "../net/device-socket.ts";
 import type { HeadFacts, PortFact } from "./head-checks.ts";
 import type { MachineFacts } from "./machine-checks.ts";
 
-/** The machine as it is. `searchPath`: directories of programs, with colons. */
+/** Collects the input of `machineChecks`. `searchPath` is a colon-separated list of directories, like PATH. */
 export function readMachineFacts(searchPath: string): MachineFacts {
   return {
     nodeVersion: process.versions.node,
@@ -17,7 +17,7 @@ export function readMachineFacts(searchPath: string): MachineFacts {
   };
 }
 
-/** What the head will meet; ports are taken for a moment, as the head would take them. */
+/** Collects the input of `headChecks`. Tests each port by binding it briefly, in the same way as the head. */
 export async function readHeadFacts(
   config: Config,
   others: Pick<HeadFacts, "nfs" | "store" | "otherServers">,

@@ -7,10 +7,10 @@ import type { ImageVersion } from "../model/image.ts";
 import { type Check, fail, ok, warn } from "./check.ts";
 import type { DhcpSearch } from "./other-servers.ts";
 
-/** A port that the head listens on. `problem`: what kept us from taking it just now. */
+/** A TCP or UDP port that the head listens on. `problem` is set if it could not be bound. */
 export type PortFact = { service: string; port: number; problem?: AppError };
 
-/** What is known of the machine in the light of a configuration. */
+/** Facts about the machine that depend on the configuration. */
 export type HeadFacts = {
   network: MachineNetwork;
   /** Which NFS server would be used, or why none. `hasPort`: it is the machine's own, and has its port without the head. */
@@ -33,6 +33,7 @@ const gibi = 1024 ** 3;
 const storeBytes = 4 * gibi;
 const stateBytes = gibi / 4;
 
+/** Checks that the head can run with this configuration and that nodes can boot from it. */
 export function headChecks(config: Config, facts: HeadFacts): readonly Check[] {
   return [
     ok("configuration", config.file),
@@ -55,7 +56,7 @@ function interfaceCheck(config: Config, { network }: HeadFacts): Check {
   const flags = network.flags[device] ?? [];
   if (!flags.includes("UP")) return fail("interface", `${device} is down`, `ip link set ${device} up`);
   if (!flags.includes("NO-CARRIER")) return ok("interface", `${device} is up and has ${address}`);
-  return warn("interface", `${device} has ${address}, but no link`, "look at its cable, and at the switch");
+  return warn("interface", `${device} has ${address}, but no link`, "check the cable and the switch port");
 }
 
 const debianPackage = "apt-get install ipxe";
@@ -66,7 +67,7 @@ const loaders = [
     file: "ipxe-arm64.efi",
     firmware: "UEFI arm64",
     state: warn,
-    fix: `${debianPackage} (of Debian 13 or newer)`,
+    fix: `${debianPackage} (Debian 13 or newer)`,
   },
 ] as const;
 
@@ -103,7 +104,11 @@ function loaderChecks(config: Config, { fileExists, store }: HeadFacts): readonl
     );
     if (missing.length === 0) return [];
     return [
-      fail(name, `${missing.join(" and ")} is missing: machines with ${firmware} firmware cannot boot`, fix),
+      fail(
+        name,
+        `${missing.join(" and ")} ${missing.length === 1 ? "is" : "are"} missing: machines with ${firmware} firmware cannot boot`,
+        fix,
+      ),
     ];
   });
   return [...others, ...ipxeChecks(config, fileExists)];
@@ -119,9 +124,9 @@ function ipxeChecks(config: Config, fileExists: HeadFacts["fileExists"]): readon
 }
 
 const nfsNames: Readonly<Record<string, string>> = {
-  kernel: "the kernel's",
+  kernel: "Linux kernel NFS server",
   ganesha: "NFS-Ganesha",
-  none: "your own, as nfs.backend says",
+  none: "not managed by Provision (nfs.backend: none)",
 };
 
 function nfsCheck({ nfs }: HeadFacts): Check {
@@ -137,19 +142,19 @@ function portChecks(config: Config, { ports, nfs, store }: HeadFacts): readonly 
   const head = "status" in store && store.status.running ? store.status : undefined;
   return ports.map(({ service, port, problem }) => {
     const name = `port ${port}`;
-    if (problem === undefined) return ok(name, `free, for ${service}`);
+    if (problem === undefined) return ok(name, `available for ${service}`);
     const part = head?.parts.find((candidate) => candidate.name === service);
-    if (part?.state === "running") return ok(name, `held by the head for ${service}`);
+    if (part?.state === "running") return ok(name, `in use by the head for ${service}`);
     if (service === "nfs" && "backend" in nfs && nfs.hasPort === true) {
-      return ok(name, "held by the NFS server that the head uses");
+      return ok(name, "in use by the head's NFS server");
     }
     if (problem.message.startsWith("not allowed")) {
-      return warn(name, `not looked at: ${problem.message}`, "sudo provision doctor");
+      return warn(name, `not checked: ${problem.message}`, "sudo provision doctor");
     }
     return fail(
       name,
       problem.message,
-      problem.hint ?? `stop what holds it, or change ports in ${config.file}`,
+      problem.hint ?? `stop the process that uses the port, or change "ports" in ${config.file}`,
     );
   });
 }
@@ -158,31 +163,37 @@ function otherServersCheck(config: Config, { otherServers }: HeadFacts): readonl
   if (otherServers === undefined) return [];
   const name = "other DHCP servers";
   if ("problem" in otherServers) {
-    const detail = `none could be asked on ${config.interface}: ${otherServers.problem.message}`;
-    return [warn(name, detail, "mend that, then: sudo provision doctor --probe")];
+    const detail = `cannot probe on ${config.interface}: ${otherServers.problem.message}`;
+    return [warn(name, detail, "fix this problem, then run: sudo provision doctor --probe")];
   }
   const { servers } = otherServers;
   if (config.dhcp.mode === "proxy") return [addressGiverCheck(name, config.interface, servers)];
-  if (servers.length === 0) return [ok(name, `none has answered on ${config.interface}`)];
-  const detail = `${servers.join(", ")} gives out addresses on ${config.interface} too: nodes may take its answer`;
-  return [fail(name, detail, `switch it off, or give the nodes a network of their own`)];
+  if (servers.length === 0) return [ok(name, `none found on ${config.interface}`)];
+  const detail = `another DHCP server (${servers.join(", ")}) assigns addresses on ${config.interface}; nodes may accept its offers instead of the head's`;
+  return [
+    fail(
+      name,
+      detail,
+      "disable the other server, move the nodes to a separate network, or set dhcp.mode: proxy",
+    ),
+  ];
 }
 
 /** Beside another server, that one is needed: without it no machine gets an address. */
 function addressGiverCheck(name: string, device: string, servers: readonly string[]): Check {
-  if (servers.length > 0) return ok(name, `${servers.join(", ")} gives out addresses on ${device}`);
-  const detail = `none has answered on ${device}, and the head gives out no addresses (dhcp.mode proxy)`;
-  return warn(name, detail, "start it, or set dhcp.mode: server and a pool");
+  if (servers.length > 0) return ok(name, `addresses on ${device} are assigned by ${servers.join(", ")}`);
+  const detail = `none found on ${device}, and the head assigns no addresses (dhcp.mode: proxy)`;
+  return warn(name, detail, "start the other DHCP server, or set dhcp.mode: server and configure a pool");
 }
 
 function spaceCheck(name: string, directory: string, needed: number, { freeBytes }: HeadFacts): Check {
   const free = freeBytes(directory);
   if (free === undefined)
-    return warn(name, `the free space of ${directory} is unknown`, `ls -ld ${directory}`);
+    return warn(name, `cannot determine the free space in ${directory}`, `ls -ld ${directory}`);
   const amount = (bytes: number): string => `${(bytes / gibi).toFixed(1)} GiB`;
   if (free >= needed) return ok(name, `${amount(free)} free in ${directory}`);
-  const detail = `only ${amount(free)} free in ${directory}; ${amount(needed)} are wanted`;
-  return warn(name, detail, `make room, or choose another directory`);
+  const detail = `only ${amount(free)} free in ${directory}; at least ${amount(needed)} is recommended`;
+  return warn(name, detail, "free up disk space, or configure another directory");
 }
 
 function storeChecks(config: Config, { store }: HeadFacts): readonly Check[] {
@@ -192,8 +203,8 @@ function storeChecks(config: Config, { store }: HeadFacts): readonly Check[] {
   }
   const { status, images, faults } = store;
   const database = status.running
-    ? ok("database", `open in the head, process ${status.pid}`)
-    : ok("database", `sound, in ${config.stateDirectory}`);
+    ? ok("database", `in use by the head, process ${status.pid}`)
+    : ok("database", `opened successfully in ${config.stateDirectory}`);
   const idle = status.parts.filter(({ state }) => state !== "running");
   return [
     database,
@@ -208,18 +219,20 @@ function storeChecks(config: Config, { store }: HeadFacts): readonly Check[] {
   ];
 }
 
-/** Faults that are told of one configuration: they mostly have one cause. */
+/** Maximum number of errors listed; a long list usually has a single cause. */
 const mostFaults = 20;
 
 function settingsCheck(config: Config, faults: readonly ErrorDetail[]): Check {
   const name = "settings";
-  if (faults.length === 0) return ok(name, "what is set for nodes and groups fits the configuration");
+  if (faults.length === 0) return ok(name, "node and group settings are consistent with the configuration");
   const lines = faults.slice(0, mostFaults).map(({ place, message }) => `${place}: ${message}`);
   const more = faults.length > mostFaults ? [`and ${faults.length - mostFaults} more`] : [];
-  const detail = ["what is set for nodes and groups does not fit the configuration:", ...lines, ...more].join(
-    "\n",
+  const detail = ["node and group settings conflict with the configuration:", ...lines, ...more].join("\n");
+  return fail(
+    name,
+    detail,
+    `correct these settings with set-node or set-group --setting, or edit ${config.file}`,
   );
-  return fail(name, detail, `mend what is named (set-node, set-group --setting), or ${config.file}`);
 }
 
 function imageCheck(wanted: string, images: readonly ImageVersion[]): Check {
@@ -232,7 +245,7 @@ function imageCheck(wanted: string, images: readonly ImageVersion[]): Check {
   return found === undefined
     ? fail(
         "image",
-        `${wanted} has not been built: nodes cannot boot it`,
+        `the default image ${wanted} has not been built, so nodes cannot boot it`,
         `provision build-image ${wanted.split(/[@:]/)[0]}`,
       )
     : ok("image", `${found.name}@${found.version}`);

@@ -3,13 +3,13 @@ import { AppError, messageOf } from "../lib/errors.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import { deviceUdpSocket } from "../net/device-socket.ts";
 
-/** How to ask for an address, and who offered one; undefined: that was no offer for us. */
+/** A DHCPDISCOVER packet, and a function that returns the server address of a matching offer or undefined for other packets. */
 export type DhcpQuestion = {
   discover: Uint8Array;
   serverOf: (bytes: Uint8Array) => Ipv4 | undefined;
 };
 
-/** Who answered, or why nobody could be asked. */
+/** The DHCP servers that responded, or the error that prevented the probe. */
 export type DhcpSearch = { servers: readonly Ipv4[] } | { problem: AppError };
 
 export type QuestionPlace = {
@@ -20,8 +20,8 @@ export type QuestionPlace = {
 };
 
 /**
- * Every server that offers an address on this wire within some seconds. The offers are not taken up.
- * @throws AppError when nobody could be asked.
+ * Sends a DHCPDISCOVER and returns the servers that make an offer. No offer is accepted.
+ * @throws AppError if the probe cannot be sent.
  */
 export async function otherDhcpServers(
   { device, clientPort, server }: QuestionPlace,
@@ -40,7 +40,8 @@ export async function otherDhcpServers(
     new Promise((resolve, reject) => {
       socket.send(discover, server.port, server.address, (error) => {
         if (error === null) resolve();
-        else reject(new AppError("environment", `nothing can be sent by ${device}: ${messageOf(error)}`));
+        else
+          reject(new AppError("environment", `cannot send a DHCP probe on ${device}: ${messageOf(error)}`));
       });
     });
   try {

@@ -268,7 +268,7 @@ longTest(
     );
     await eventually("the job runs", 60, async () => existsSync(join(paths.shared, "begun")) || undefined);
     const early = await provision("reboot", "n001", "--timeout", "12");
-    assert.match(early.stderr, /^not back yet: n001 1 job left$/m);
+    assert.match(early.stderr, /^reboot not finished: n001 \(1 job left\)$/m);
     await assert.rejects(asUser("n002", "mexec -n n001 true"), /drain/);
     const rebooted = provision("reboot", "n001", "--timeout", "300");
     await on("n001", "touch /tmp/enough");

@@ -6,8 +6,8 @@ import type { Run } from "../run.ts";
 const maxLines = 50;
 
 /**
- * Prints what was changed, or would be: a line a change, then the names, folded. What failed goes to standard error,
- * once for each reason, and makes the exit status 1.
+ * Prints one line per change, then the changed names as a range. Prints failures to standard error, grouped by reason.
+ * @returns the exit status: 1 if anything failed
  */
 export function reportChange(
   run: Run,

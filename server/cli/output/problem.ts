@@ -3,7 +3,7 @@ import { AppError, errnoOf, exitStatusOf, messageOf, toErrorDetail } from "../..
 /** Exit status after Ctrl-C: 128 and the signal's number, as shells have it. */
 export const interruptedStatus = 130;
 
-/** What is printed about an error: its message, each fault on a line, what to do. */
+/** Formats an error for the terminal: the message, one line per validation error, then the hint. */
 export function describeError(error: unknown): string {
   if (!(error instanceof AppError)) return `provision: ${messageOf(error)}`;
   const faults = error.faults.map(toErrorDetail).map(({ place, message }) => {
@@ -20,13 +20,13 @@ export function exitStatusOfError(error: unknown): number {
   return error instanceof AppError ? exitStatusOf[error.code] : 1;
 }
 
-/** A wrong use of the command line; `place` is the flag or argument, or empty. */
+/** Creates a usage error. `place` is the option or argument at fault, or empty. */
 export function usageError(place: string, message: string, hint?: string): AppError {
   const options = hint === undefined ? {} : { hint };
   return new AppError("invalid", place === "" ? message : `${place}: ${message}`, options);
 }
 
-/** What a failed connection to the head's socket means; undefined: that no head is there. */
+/** Explains a failed connection to the head's socket. Returns undefined if the cause is that no head is running. */
 export function socketProblem(error: unknown, socket: string): AppError | undefined {
   switch (errnoOf(error)) {
     case "ENOENT":
@@ -37,9 +37,9 @@ export function socketProblem(error: unknown, socket: string): AppError | undefi
     case "EPERM": {
       return new AppError(
         "forbidden",
-        `only root and members of the group provision may talk to the head (${socket})`,
+        `permission denied on ${socket}: only root and members of the group "provision" can connect to the head`,
         {
-          hint: `sudo, or join the group: sudo usermod -aG provision "$USER" (then log in again)`,
+          hint: `run the command with sudo, or join the group: sudo usermod -aG provision "$USER" (then log in again)`,
           cause: error,
         },
       );

@@ -8,8 +8,8 @@ type Progress = { phase: string; percent: number };
 const plainIntervalMs = 30_000;
 
 /**
- * How far a long task is, on standard error: one line that is written over on a terminal; elsewhere a line for each
- * phase, and some in between. `tick` is called now and then, for the seconds to go on.
+ * Reports the progress of a long task on standard error. On a terminal it redraws one line; otherwise it prints a line for each
+ * phase and one every 30 s. Call `tick` periodically to update the elapsed time.
  */
 export function createProgressReport(
   terminal: Pick<Terminal, "err" | "progress">,

@@ -3,7 +3,7 @@ import { shapeAt } from "../../model/settings/path.ts";
 import { settingText } from "../../model/settings/text.ts";
 import type { Settings } from "../../model/settings/settings.ts";
 
-/** What a node or group sets itself, a line each, as `--setting` takes it: `bonds.bond0.mode=active-backup`. */
+/** Formats the settings of a node or group, one per line, in the syntax of `--setting`: `bonds.bond0.mode=active-backup`. */
 export function settingLines(settings: Settings | undefined): string {
   return [...ownSettings(settings)]
     .map(([place, { path, value }]) => {
@@ -13,7 +13,7 @@ export function settingLines(settings: Settings | undefined): string {
     .join("\n");
 }
 
-/** Files of several lines are told by their first one. */
+/** Shortens multi-line text to its first line and its length. */
 export function oneLine(text: string): string {
   const [first = "", ...rest] = text.split("\n");
   const isWhole = rest.join("").trim() === "";

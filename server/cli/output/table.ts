@@ -12,7 +12,7 @@ export type Column<Row> = {
 
 const gap = "  ";
 
-/** Aligned columns under a line of titles; cut to the terminal's width, and never cut where there is no terminal. */
+/** Renders aligned columns under a header. Columns are truncated to the terminal's width, and only on a terminal. */
 export function renderTable<Row>(
   columns: readonly Column<Row>[],
   rows: readonly Row[],
@@ -40,7 +40,7 @@ export function renderTable<Row>(
   return [header, ...lines].map((line) => line.join(gap)).join("\n");
 }
 
-/** Names and values beside each other, for the one thing that a command shows; values may have several lines. */
+/** Renders a list of names and values. A value can have several lines. */
 export function renderFields(
   fields: readonly (readonly [string, string])[],
   paint: Terminal["paint"],

@@ -5,7 +5,7 @@ export type Style = "bold" | "dim" | "red" | "green" | "yellow" | "cyan";
 export const colorChoices = ["auto", "always", "never"] as const;
 export type ColorChoice = (typeof colorChoices)[number];
 
-/** Where a command's answer goes. */
+/** The output streams of a command. */
 export type Terminal = {
   /** Writes lines to standard output. */
   out: (text: string) => void;
@@ -18,7 +18,7 @@ export type Terminal = {
   progress: { show: (text: string) => void; width: number } | undefined;
   /** Width that tables are cut to; undefined where standard output is no terminal. */
   columns: number | undefined;
-  /** True when somebody is there to answer a question. */
+  /** True if the command can prompt the user. */
   interactive: boolean;
   paint: (style: Style, text: string) => string;
 };
@@ -26,7 +26,7 @@ export type Terminal = {
 type Output = { isTTY?: boolean; columns?: number; write: (text: string) => unknown };
 export type Streams = { stdin: { isTTY?: boolean }; stdout: Output; stderr: Output };
 
-/** Colour is for people: only on a terminal, unless asked for, and never where NO_COLOR is set (no-color.org). */
+/** Creates a Terminal. With `auto`, color is used only on a terminal and only if NO_COLOR is unset (no-color.org). */
 export function createTerminal(streams: Streams, choice: ColorChoice, noColor: boolean): Terminal {
   const { stdin, stdout, stderr } = streams;
   const colored = choice === "always" || (choice === "auto" && stdout.isTTY === true && !noColor);

@@ -224,7 +224,7 @@ test("a node with disks comes up as the cluster file describes it", { timeout: 4
     new RegExp(`BOOTIF=01-${withDisks.macs[3]?.replaceAll(":", "-")}`),
   );
   // All sixteen are in the inventory as the file has them.
-  assert.match((await provision("plan", description)).stdout, /^no difference$/m);
+  assert.match((await provision("plan", description)).stdout, /^no changes$/m);
   assert.equal((await json<NodesResponse>("list-nodes")).nodes.length, 16);
 });
 
@@ -429,7 +429,7 @@ longTest(
     assert.equal(node.toBeWiped, undefined);
     assert.equal((await changes()).filter((line) => line.startsWith("wipe-begun")).length, 1);
     assert.match((await provision("why", "n001")).stdout, /interface zn4: .* no matching NIC/);
-    assert.match((await provision("show-node", "n001")).stdout, /missing ports +zn4/);
+    assert.match((await provision("show-node", "n001")).stdout, /missing interfaces +zn4/);
   },
 );
 

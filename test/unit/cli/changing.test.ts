@@ -359,7 +359,10 @@ describe("changing commands", { concurrency: 2 }, () => {
       ["set-group", "compute", "--dry-run"],
     ]) {
       const { status, stderr } = await provision([...words, "--config", head.config]);
-      assert.equal(stderr, `provision: nothing to change was given\ntry: provision help ${words[0]}\n`);
+      assert.equal(
+        stderr,
+        `provision: nothing to change: specify at least one option\ntry: provision help ${words[0]}\n`,
+      );
       assert.equal(status, 2);
     }
     assert.deepEqual(head.requests, []);
@@ -367,7 +370,7 @@ describe("changing commands", { concurrency: 2 }, () => {
 
   it("--from-discovered does not swallow the range", async () => {
     const { status, stderr } = await provision(["add-node", "--from-discovered", "n1"]);
-    assert.match(stderr, /it takes MAC addresses; write the range before it/);
+    assert.match(stderr, /Expected MAC addresses\. Put the node names before this option/);
     assert.equal(status, 2);
   });
 });
@@ -427,7 +430,7 @@ describe("refusals of the head", { concurrency: 2 }, () => {
   it("an answer that is none of ours is a failure, without a stack", async (context) => {
     const head = await fakeHead(context, { "GET /api/nodes": problem(502, { surprise: true }) });
     const { status, stderr } = await provision(["list-nodes", "--config", head.config]);
-    assert.equal(stderr, 'provision: the head answered with status 502: {"surprise":true}\n');
+    assert.equal(stderr, 'provision: unexpected response from the head (HTTP 502): {"surprise":true}\n');
     assert.equal(status, 1);
   });
 

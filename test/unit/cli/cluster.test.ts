@@ -62,11 +62,11 @@ const shown = `~ group compute
 + n[1-2]
     ip: 10.9.0.11 to 10.9.0.12
     image: a
-~ n3, until now n30
+~ n3 (renamed from n30)
     settings.files./etc/motd.content: (3 characters) -> c
 nodes: 2 added, 1 changed, 0 removed; groups: 0 added, 1 changed, 0 removed
-to be rebooted: n3 (name, kernelArguments)
-at its next boot: n4 (kernelArguments)
+reboot required: n3 (name, kernelArguments)
+takes effect at next boot: n4 (kernelArguments)
 `;
 
 describe("provision plan", () => {
@@ -104,10 +104,7 @@ describe("provision apply", () => {
       "POST /api/cluster/apply": { ...plan, applied: true, number: 7 },
     });
     const { status, stdout } = await provision(["apply", head.config, "--config", head.config]);
-    assert.deepEqual(
-      [status, stdout],
-      [0, `${shown}applied as change 7; back again: provision rollback 6\n`],
-    );
+    assert.deepEqual([status, stdout], [0, `${shown}applied as change 7; to undo: provision rollback 6\n`]);
     assert.match(JSON.stringify(head.requests[1]?.body), new RegExp(plan.hash));
   });
 
@@ -132,8 +129,8 @@ describe("provision apply", () => {
     });
     const refused = await provision(["apply", head.config, "--config", head.config]);
     assert.equal(refused.status, 2);
-    assert.match(refused.stdout, /^- n9$[^]*^would be removed and is up: n9$/m);
-    assert.match(refused.stderr, /--yes: is needed: 1 is not in what is to be, and would be removed/);
+    assert.match(refused.stdout, /^- n9$[^]*^up, so removal requires --force: n9$/m);
+    assert.match(refused.stderr, /--yes: required because this change removes 1 node or group/);
     assert.equal(head.requests.length, 1);
     const done = await provision([
       "apply",
@@ -162,10 +159,7 @@ describe("provision rollback and history", () => {
   it("rollback shows what would change before it goes back", async (t) => {
     const head = await fakeHead(t, { "POST /api/rollback": { ...plan, applied: true, number: 8 } });
     const { status, stdout } = await provision(["rollback", "3", "--config", head.config]);
-    assert.deepEqual(
-      [status, stdout],
-      [0, `${shown}applied as change 8; back again: provision rollback 7\n`],
-    );
+    assert.deepEqual([status, stdout], [0, `${shown}applied as change 8; to undo: provision rollback 7\n`]);
     assert.deepEqual(
       head.requests.map(({ body }) => body),
       [
@@ -189,7 +183,7 @@ describe("provision rollback and history", () => {
     const list = await provision(["history", "--config", head.config]);
     assert.match(
       list.stdout,
-      /^NUMBER +WHEN +WHO +COMMAND +WHAT\n +2 +2026-11-22 12:00:00 +ada +apply +added n1\n$/,
+      /^NUMBER +TIME +USER +COMMAND +SUMMARY\n +2 +2026-11-22 12:00:00 +ada +apply +added n1\n$/,
     );
     const one = await provision(["history", "2", "--config", head.config]);
     assert.match(one.stdout, /^change 2, .*, ada, apply: added n1\n {2}n1: added\n$/);
@@ -233,10 +227,10 @@ describe("without a head", () => {
     assert.equal((await runHere("export", exported, "--secrets")).status, 0);
     assert.equal(statSync(exported).mode & 0o777, 0o600);
     assert.match(readFileSync(exported, "utf8"), /BEGIN OPENSSH PRIVATE KEY/);
-    assert.match((await runHere("plan", exported)).stdout, /^no difference$/m);
+    assert.match((await runHere("plan", exported)).stdout, /^no changes$/m);
     assert.equal((await runHere("rollback", "0", "--yes")).status, 0);
     assert.equal((await runHere("rollback", "1")).status, 0);
-    assert.match((await runHere("plan", exported)).stdout, /^no difference$/m);
+    assert.match((await runHere("plan", exported)).stdout, /^no changes$/m);
   });
 
   it("killed at any moment, an apply has changed all or nothing", async (t) => {

@@ -119,7 +119,7 @@ describe("where no head runs", { concurrency: 2 }, () => {
     mkdirSync(join(head.directory, "state"), { mode: 0o500 });
     const options = { confined: true };
     const { status, stderr } = await provision(["list-nodes", "--config", head.config], options);
-    assert.match(stderr, /^provision: no head is running, and only root may work on its store/);
+    assert.match(stderr, /^provision: no head is running, and you do not have permission/);
     assert.equal(status, 1);
     assert.deepEqual(readdirSync(join(head.directory, "state")), []);
   });
@@ -131,8 +131,8 @@ describe("a running head", { concurrency: 2 }, () => {
     chmodSync(head.socket, 0o000);
     const options = { confined: true };
     const { status, stderr } = await provision(["list-nodes", "--config", head.config], options);
-    assert.match(stderr, /^provision: only root and members of the group provision may talk to the head/);
-    assert.match(stderr, /^try: sudo, or join the group/m);
+    assert.match(stderr, /^provision: permission denied on \S+: only root and members of the group/);
+    assert.match(stderr, /^try: run the command with sudo, or join the group/m);
     assert.equal(status, 1);
     assert.deepEqual(head.requests, []);
   });
@@ -145,7 +145,7 @@ describe("a running head", { concurrency: 2 }, () => {
     };
     const head = await fakeHead(context, { "GET /api/nodes": cut });
     const { status, stderr } = await provision(["list-nodes", "--config", head.config]);
-    assert.match(stderr, /^provision: the head has just stopped\ntry: provision status\n$/);
+    assert.match(stderr, /^provision: lost the connection to the head.*\ntry: provision status\n$/);
     assert.equal(status, 1);
   });
 

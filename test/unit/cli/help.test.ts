@@ -127,10 +127,10 @@ describe("help", { concurrency: 2 }, () => {
     assert.equal(status, 0);
     assert.equal(stderr, "");
     for (const heading of [
-      "Set up:",
+      "Setup:",
       "Nodes:",
       "Images:",
-      "Look:",
+      "Monitoring and troubleshooting:",
       "Node ranges:",
       "Quick start:",
       "Exit status:",
@@ -149,7 +149,10 @@ describe("help", { concurrency: 2 }, () => {
 
   it("of something that is not there", async () => {
     const { status, stderr } = await provision(["help", "ad-node"]);
-    assert.equal(stderr, "provision: there is no command or topic ad-node\ntry: provision help add-node\n");
+    assert.equal(
+      stderr,
+      'provision: unknown command or help topic "ad-node"\ntry: provision help add-node\n',
+    );
     assert.equal(status, 2);
   });
 });
@@ -170,12 +173,12 @@ describe("wrong usage", { concurrency: 2 }, () => {
     {
       words: ["list-nodes", "n1", "n2"],
       stderr:
-        /^provision: too many arguments.*\ntry: single quotes around a range, or provision help list-nodes\n$/,
+        /^provision: too many arguments.*\ntry: put the node range in single quotes, or see provision help list-nodes\n$/,
     },
-    { words: ["list-nodes", "--color", "pink"], stderr: /it takes auto, always, never\./ },
-    { words: ["events", "--limit", "-3"], stderr: /it takes a number from 0 to 100000\./ },
+    { words: ["list-nodes", "--color", "pink"], stderr: /Expected one of: auto, always, never\./ },
+    { words: ["events", "--limit", "-3"], stderr: /Expected a number from 0 to 100000\./ },
     { words: ["build-image", "debian-13", "--architecture", "vax"], stderr: /Expected amd64 or arm64\./ },
-    { words: ["completion", "fish"], stderr: /^provision: there is no completion for fish\n/ },
+    { words: ["completion", "fish"], stderr: /^provision: unsupported shell "fish"/ },
   ];
   for (const { words, stderr: expected } of cases) {
     it(`provision ${words.join(" ")}`, async () => {

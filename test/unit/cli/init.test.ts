@@ -151,7 +151,7 @@ describe("provision init", { concurrency: 2 }, () => {
 
     writeFileSync(file, `${readFileSync(file, "utf8")}# mine\n`);
     const again = await provision(words);
-    assert.match(again.stderr, /^provision: .* exists\ntry: --force overwrites it/);
+    assert.match(again.stderr, /^provision: .* exists\ntry: --force to overwrite it/);
     assert.equal(again.status, 1);
     assert.match(readFileSync(file, "utf8"), /# mine/);
     const head = await openDatabase(config.stateDirectory);
@@ -190,7 +190,7 @@ describe("provision init", { concurrency: 2 }, () => {
     const { status, stderr } = await provision(words, { confined: true });
     assert.match(
       stderr,
-      /^provision: --pool: is needed, or --proxy: .* on lo: not allowed to open 0\.0\.0\.0:68/,
+      /^provision: --pool: required unless --proxy is given: .* on lo: not allowed to open 0\.0\.0\.0:68/,
     );
     assert.equal(status, 2);
     assert.ok(!existsSync(file));
@@ -230,7 +230,7 @@ describe("provision init", { concurrency: 2 }, () => {
     const { file, flags } = place(context);
     const network = ["--address", "10.0.1.1", "--subnet", "10.0.1.0/24"];
     const { status, stderr } = await provision(["init", "--interface", "nope0", ...network, ...flags]);
-    assert.match(stderr, /^provision: --interface: there is no nope0; this machine has /);
+    assert.match(stderr, /^provision: --interface: nope0 does not exist; active interfaces /);
     assert.equal(status, 2);
     assert.ok(!existsSync(file));
   });
@@ -238,7 +238,7 @@ describe("provision init", { concurrency: 2 }, () => {
   it("without a terminal it does not guess the interface", async (context) => {
     const { file, flags } = place(context);
     const { status, stderr } = await provision(["init", ...flags]);
-    assert.match(stderr, /^provision: --interface: is needed: which network/);
+    assert.match(stderr, /^provision: --interface: required: specify the network interface/);
     assert.equal(status, 2);
     assert.ok(!existsSync(file));
   });

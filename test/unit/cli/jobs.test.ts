@@ -15,7 +15,7 @@ const changed: ChangeResponse = {
 const drained = { atMs: 1, by: "root", evicts: false };
 
 /** Jobs left on n001 and n002; undefined: no word yet. */
-function standings(...left: readonly (number | undefined)[]): JobStatusResponse {
+function statuses(...left: readonly (number | undefined)[]): JobStatusResponse {
   return {
     running: true,
     nodes: left.map((guests, index) => ({
@@ -43,7 +43,7 @@ async function draining(context: TestContext, answers: readonly JobStatusRespons
 
 describe("drain", () => {
   it("waits until the last job has ended, and says how many are left", async (context) => {
-    const head = await draining(context, [standings(undefined, 2), standings(1, 2), standings(0, 0)]);
+    const head = await draining(context, [statuses(undefined, 2), statuses(1, 2), statuses(0, 0)]);
     const { status, stdout, stderr } = await provision(["drain", "n[1-2]", "--config", head.config]);
     assert.equal(stderr, "2 jobs left on n[001-002]\n3 jobs left on n[001-002]\n");
     assert.equal(stdout, "n001: drained\nn002: drained\ndraining: n[001-002]\ndrained: n[001-002]\n");
@@ -53,34 +53,34 @@ describe("drain", () => {
   });
 
   it("does not wait for longer than it may", async (context) => {
-    const head = await draining(context, [standings(0, 5)]);
+    const head = await draining(context, [statuses(0, 5)]);
     const words = ["drain", "n[1-2]", "--timeout", "0", "--config", head.config];
     const { status, stderr } = await provision(words);
-    assert.equal(stderr, "5 jobs left on n002; they go on draining\ntry: provision drain 'n002' --now\n");
+    assert.equal(stderr, "5 jobs left on n002; draining continues\ntry: provision drain 'n002' --now\n");
     assert.equal(status, 1);
   });
 
   it("Ctrl-C leaves the nodes draining, and says so", async (context) => {
-    const head = await draining(context, [standings(3, 0)]);
+    const head = await draining(context, [statuses(3, 0)]);
     const { status, stderr } = await provision(["drain", "n[1-2]", "--config", head.config], {
       interruptAt: "3 jobs left",
     });
-    assert.match(stderr, /go on draining; to take it back: provision undrain 'n\[1-2\]'\n.*interrupted/s);
+    assert.match(stderr, /continue to drain; to undo: provision undrain 'n\[1-2\]'\n.*interrupted/s);
     assert.equal(status, 130);
     assert.equal(head.requests.filter(({ method }) => method === "POST").length, 1);
   });
 
   it("without a head nobody can be told", async (context) => {
-    const head = await draining(context, [{ ...standings(1, 0), running: false }]);
+    const head = await draining(context, [{ ...statuses(1, 0), running: false }]);
     const { status, stderr } = await provision(["drain", "n[1-2]", "--config", head.config]);
-    assert.match(stderr, /^provision: no head is running: nodes are told to drain when one does/);
+    assert.match(stderr, /^provision: no head is running; n\[001-002\] will start to drain/);
     assert.equal(status, 1);
   });
 
   it("as JSON: what was changed, and how the nodes stand", async (context) => {
-    const head = await draining(context, [standings(0, 0)]);
+    const head = await draining(context, [statuses(0, 0)]);
     const { stdout } = await provision(["drain", "n[1-2]", "--json", "--config", head.config]);
-    assert.deepEqual(JSON.parse(stdout), { ...changed, ...standings(0, 0) });
+    assert.deepEqual(JSON.parse(stdout), { ...changed, ...statuses(0, 0) });
   });
 });
 
@@ -108,7 +108,7 @@ describe("reboot", () => {
       rack(back, back),
     ];
     const { status, stdout, stderr, orders } = await reboot(context, steps, "--now");
-    assert.equal(stderr, "n001 2 jobs left, n002 no word yet\nn001 root\n");
+    assert.equal(stderr, "n001 (2 jobs left), n002 (no report yet)\nn001 (phase root)\n");
     assert.match(stdout, /^rebooted: n\[001-002\]$/m);
     assert.deepEqual(orders, [{ range: "n[1-2]", change: { kind: "reboot", now: true }, dryRun: false }]);
     assert.equal(status, 0);
@@ -122,14 +122,14 @@ describe("reboot", () => {
       "0",
       "--json",
     );
-    assert.equal(stderr, "not back yet: n001 2 jobs left\ntry: provision reboot 'n001' --now\n");
+    assert.equal(stderr, "reboot not finished: n001 (2 jobs left)\ntry: provision reboot 'n001' --now\n");
     assert.deepEqual(JSON.parse(stdout), { ...changed, ...rack(working, back), rebooted: ["n002"] });
     assert.equal(status, 1);
   });
 
   it("an order that somebody took back is no reboot", async (context) => {
     const { status, stderr } = await reboot(context, [rack({}, {}), rack({}, back)]);
-    assert.equal(stderr, "not rebooted, the order was taken back: n001\n");
+    assert.equal(stderr, "not rebooted because the reboot was cancelled: n001\n");
     assert.equal(status, 1);
   });
 
@@ -177,7 +177,10 @@ describe("others' jobs on nodes", () => {
   it("a limit that is none is a wrong usage, and nothing is asked", async (context) => {
     const head = await fakeHead(context, {});
     const { status, stderr } = await provision(["limit", "n1", "many", "--config", head.config]);
-    assert.equal(stderr, 'provision: jobs: "many" is not 0 to 1023, or none\ntry: provision help limit\n');
+    assert.equal(
+      stderr,
+      'provision: jobs: expected a number from 0 to 1023 or "none", found "many"\ntry: provision help limit\n',
+    );
     assert.equal(status, 2);
     assert.deepEqual(head.requests, []);
   });

@@ -71,15 +71,15 @@ const cases: readonly { words: string[]; json: unknown; text: readonly (string |
       /^name +n001$/m,
       /^phase +up, since 1 h ago \(\d{4}-/m,
       /^added +.*\(2026-11-22 12:00:00\)$/m,
-      /^ports +52:54:00:00:00:01\n +52:54:00:00:01:01$/m,
+      /^mac addresses +52:54:00:00:00:01\n +52:54:00:00:01:01$/m,
       /^image +debian-13@20261122-3f9a1c04 \(site\)\nloader +grub \(group compute\)$/m,
-      /^jobs +2 jobs of others; 4 of others at most$/m,
+      /^jobs +2 remote jobs running; limit: 4 remote jobs$/m,
       /^uuid +0a0b0c0d-0000-0000-0000-000000000001\nclient identifiers +01:52:54:00:00:00:01\nswitch port +sw1\/ge-0\/0\/1$/m,
       /^dhcp options +ntp-servers=10\.9\.0\.1, 10\.9\.0\.9$/m,
       /^processor +Test CPU, 2400 MHz; 1 socket, 2 cores, 4 threads$/m,
-      /^network ports +ens3 .*virtio_net  link up 1000 Mbit\/s  0000:00:03\.0  1af4:1000\n +ens4 .*no link  port 2 of its card$/m,
+      /^network interfaces +ens3 .*virtio_net  link up 1000 Mbit\/s  0000:00:03\.0  1af4:1000\n +ens4 .*no link  card port 2$/m,
       /^disks +vda  16\.8 GiB  rotational  SCSI disk/m,
-      /^load +0\.50 0\.25 0\.13 over 1, 5, 15 min; 2 runnable; processors 42 % busy$/m,
+      /^load +0\.50 0\.25 0\.13 over 1, 5, 15 min; 2 runnable; CPU 42 % busy$/m,
       "ssh-ed25519 AAAAC3Nz n001",
     ],
   },
@@ -108,7 +108,7 @@ const cases: readonly { words: string[]; json: unknown; text: readonly (string |
     words: ["show-node", "n001", "--origins"],
     json: answers["GET /api/origins"],
     text: [
-      /^n001\nPLACE +VALUE +FROM$/m,
+      /^n001\nPATH +VALUE +FROM$/m,
       /^bonds\.bond0\.mode +802\.3ad +group compute > rack1$/m,
       /^files\.\/etc\/motd\.content +a … \(3 characters\) +node$/m,
     ],
@@ -142,7 +142,7 @@ const cases: readonly { words: string[]; json: unknown; text: readonly (string |
       /^n001 stopped after its kernel was sent, 40 s ago\n\nSTEP /,
       /^kernel +done +2026-11-22 12:00:04 +\+4\.2 +12\.0 MiB +1\.5 s +vmlinuz by http$/m,
       /^initrd +missing +- +- +- +- +never asked for$/m,
-      "Found out:\n  the initrd /images/initrd is missing",
+      "Findings:\n  the initrd /images/initrd is missing",
       "Try:\n  provision build-image debian-13 --force",
     ],
   },
@@ -164,7 +164,7 @@ const cases: readonly { words: string[]; json: unknown; text: readonly (string |
     json: status,
     text: [
       /^head +running, process 4711, started \d+/m,
-      /^serves +eth9, 10\.9\.0\.1 in 10\.9\.0\.0\/24, pool 10\.9\.0\.200-10\.9\.0\.250\nand +10\.9\.2\.0\/24 on rack2, pool 10\.9\.2\.200-10\.9\.2\.250$/m,
+      /^network +eth9, 10\.9\.0\.1 in 10\.9\.0\.0\/24, pool 10\.9\.0\.200-10\.9\.0\.250\nother network +10\.9\.2\.0\/24 on rack2, pool 10\.9\.2\.200-10\.9\.2\.250$/m,
       /^nodes +1 up, 1 new$/m,
       /^dhcp +running +port 67 on eth9 +offers 3, ignored 1$/m,
     ],
@@ -223,8 +223,8 @@ describe("reading commands", { concurrency: 2 }, () => {
     for (const [command, message] of [
       ["list-nodes", "no nodes yet; try: provision add-node"],
       ["list-groups", "no groups yet; try: provision add-group"],
-      ["list-leases", "no address has been handed out yet"],
-      ["list-discovered", "no unknown machine has been seen"],
+      ["list-leases", "no DHCP leases yet"],
+      ["list-discovered", "no unknown machines discovered"],
       ["list-images", "no images found; try: sudo provision build-image"],
     ] as const) {
       const { status, stdout, stderr } = await provisionInProcess([command, "--config", head.config]);
@@ -246,7 +246,7 @@ describe("reading commands", { concurrency: 2 }, () => {
     const stopped = await fakeHead(context, { "GET /api/status": { ...status, running: false } });
     const second = await provision(["status", "--config", stopped.config]);
     assert.match(second.stdout, /^head +no head is running/m);
-    assert.doesNotMatch(second.stdout, /PART/);
+    assert.doesNotMatch(second.stdout, /SERVICE/);
     assert.equal(second.status, 1);
   });
 

@@ -193,7 +193,7 @@ describe("doctor on a head", () => {
     assert.deepEqual(find(checks, "port 67"), {
       name: "port 67",
       state: "ok",
-      detail: "held by the head for dhcp",
+      detail: "in use by the head for dhcp",
     });
     assert.equal(find(checks, "head").state, "ok");
   });
@@ -211,7 +211,7 @@ describe("doctor on a head", () => {
   it("little space, or none that is known", () => {
     const little = find(head({ freeBytes: () => 1024 ** 3 }), "image store space");
     assert.equal(little.state, "warn");
-    assert.match(little.detail, /only 1\.0 GiB free in \/var\/lib\/provision\/images; 4\.0 GiB are wanted/);
+    assert.match(little.detail, /only 1\.0 GiB free in \/var\/lib\/provision\/images; at least 4\.0 GiB/);
     assert.equal(find(head({ freeBytes: () => undefined }), "state space").state, "warn");
   });
   it("another DHCP server is needed where the head gives out no addresses", () => {
@@ -220,7 +220,7 @@ describe("doctor on a head", () => {
       find(headChecks(beside, { ...sound, otherServers: { servers } }), "other DHCP servers");
     assert.equal(check([other]).state, "ok");
     assert.equal(check([]).state, "warn");
-    assert.match(check([]).detail, /gives out no addresses/);
+    assert.match(check([]).detail, /assigns no addresses/);
   });
 
   it("other DHCP servers, when they were asked for", () => {
@@ -228,12 +228,9 @@ describe("doctor on a head", () => {
     const check = (otherServers: DhcpSearch): Check => find(head({ otherServers }), "other DHCP servers");
     assert.equal(check({ servers: [] }).state, "ok");
     assert.equal(check({ servers: [other] }).state, "fail");
-    assert.match(check({ servers: [other] }).detail, /^10\.0\.1\.254 gives out addresses on eth1 too/);
+    assert.match(check({ servers: [other] }).detail, /\(10\.0\.1\.254\) assigns addresses on eth1/);
     const unasked = check({ problem: new AppError("environment", "port 68 is taken") });
-    assert.deepEqual(
-      [unasked.state, unasked.detail],
-      ["warn", "none could be asked on eth1: port 68 is taken"],
-    );
+    assert.deepEqual([unasked.state, unasked.detail], ["warn", "cannot probe on eth1: port 68 is taken"]);
   });
   it("a database that is not sound", () => {
     const problem = new AppError("environment", "the database is malformed", { hint: "restore a backup" });

@@ -5,27 +5,31 @@ import type { CliContext } from "../../run.ts";
 import { readTextFile } from "../../text-file.ts";
 
 const text: CommandText = {
-  summary: "make the inventory what a cluster file says",
-  description: `Shows what provision plan shows, and makes it so: all of it at once, on the disk before it is acknowledged, or nothing. Interrupted at any moment the inventory is as before or as in the file.
+  summary: "update the inventory to match a cluster file",
+  description: `Shows the same differences as provision plan, then applies them. The change is atomic and is saved to disk before it is acknowledged: if the command is interrupted, the inventory is either unchanged or fully updated.
 
-The file is the whole inventory, so what it does not name is removed: apply asks first, or wants --yes. Nodes that are up are not removed without --force. A head that runs serves the new values from the same moment; provision rollback goes back.`,
+The file describes the whole inventory, so nodes and groups that are not in it are removed. Removal needs confirmation or --yes, and removing nodes that are up also needs --force. A running head serves the new values immediately. Use provision rollback to undo the change.`,
   examples: [
-    ["provision apply cluster.yaml", "look, confirm, done"],
+    ["provision apply cluster.yaml", "show the changes and apply them"],
     [
       "provision apply cluster.yaml --plan 3f9a1c04d2b7e865 --yes",
-      "only if nothing has changed since that plan",
+      "apply only if the file and the inventory are unchanged since provision plan printed this hash",
     ],
-    ["provision apply cluster.yaml --dry-run", "the same as provision plan"],
+    ["provision export | sed s/quiet/debug/ | provision apply -", "edit the inventory in a pipeline"],
+    ["provision apply cluster.yaml --dry-run", "only show the changes, like provision plan"],
   ],
 };
 
 /** `provision apply` */
 export function addApply(program: Command, context: CliContext): void {
   const command = define(program, "apply", text)
-    .argument("<file>", "cluster file; - reads standard input")
-    .option("--plan <hash>", "refuse if the inventory or the file is another than that plan was made of")
-    .option("--yes", "remove what the file does not name, without a question")
-    .option("--force", "remove nodes that are up, too");
+    .argument("<file>", "cluster file, or - for standard input")
+    .option(
+      "--plan <hash>",
+      "fail if the inventory or the file has changed since provision plan printed this hash",
+    )
+    .option("--yes", "remove nodes and groups that are not in the file without asking")
+    .option("--force", "also remove nodes that are up");
   act<CarryOutFlags>(command, text, "changes", context, async (run, file = "") => {
     const request = { text: readTextFile(file), file };
     await carryOut(

@@ -7,7 +7,7 @@ import type { Run } from "../../run.ts";
 
 export type CarryOutFlags = { plan?: string; yes?: boolean; force?: boolean };
 
-/** Plans, shows, asks where something would go, and carries out that very plan. */
+/** Computes and prints a plan, asks for confirmation if it removes anything, then applies exactly that plan. */
 export async function carryOut(
   run: Run<CarryOutFlags>,
   plan: (head: HeadClient) => Promise<PlanResponse>,
@@ -27,19 +27,19 @@ export async function carryOut(
     const done = await apply(head, { plan: run.options.plan ?? planned.hash, ...(force ? { force } : {}) });
     if (json) run.json(done);
     else if (done.number !== undefined)
-      run.terminal.out(`applied as change ${done.number}; back again: provision rollback ${done.number - 1}`);
+      run.terminal.out(`applied as change ${done.number}; to undo: provision rollback ${done.number - 1}`);
   });
 }
 
 async function confirm(run: Run<CarryOutFlags>, { nodes, groups }: PlanResponse): Promise<void> {
   const going = [...nodes, ...groups].filter(({ change }) => change === "removed").length;
   if (going === 0 || run.options.yes === true) return;
-  const what = `${going} ${going === 1 ? "is" : "are"} not in what is to be, and would be removed`;
+  const what = `this change removes ${going} ${going === 1 ? "node or group" : "nodes or groups"}`;
   if (run.terminal.interactive && run.options.json !== true) {
-    if (await isYes(`${what}. Go on? [y/N] `, run.context.interrupt())) return;
-    throw usageError("", "nothing was changed");
+    if (await isYes(`Warning: ${what}. Continue? [y/N] `, run.context.interrupt())) return;
+    throw usageError("", "cancelled; nothing was changed");
   }
-  throw usageError("--yes", `is needed: ${what}`);
+  throw usageError("--yes", `required because ${what}`);
 }
 
 async function isYes(text: string, signal: AbortSignal): Promise<boolean> {

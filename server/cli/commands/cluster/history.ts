@@ -6,20 +6,20 @@ import type { CliContext } from "../../run.ts";
 import { renderTable } from "../../output/table.ts";
 
 const text: CommandText = {
-  summary: "list the changes of the inventory",
-  description: `Lists the changes of the inventory, the newest first: when, by whom, by which command, and what. The newest 1000 are kept, and at most 64 MiB of them. provision rollback goes back to the state after any of them.`,
+  summary: "list changes to the inventory",
+  description: `Lists changes to the inventory, newest first, with the time, user, command and a summary. The history holds the last 1000 changes, up to 64 MiB. provision rollback restores the state after any of them.`,
   examples: [
-    ["provision history", "the newest 20"],
-    ["provision history 42", "all that is known of one change"],
-    ["provision history --limit 1000 --json", "every one, as JSON"],
+    ["provision history", "list the last 20 changes"],
+    ["provision history 42", "show the details of change 42"],
+    ["provision history --limit 1000 --json", "print the whole history as JSON"],
   ],
 };
 
 /** `provision history` */
 export function addHistory(program: Command, context: CliContext): void {
   const command = define(program, "history", text)
-    .argument("[number]", "show this change alone")
-    .option("--limit <changes>", "how many to list (default: 20)", atLeastOne);
+    .argument("[number]", "show the details of this change")
+    .option("--limit <changes>", "maximum number of changes to list (default: 20)", atLeastOne);
   act<{ limit?: number }>(command, text, "reads", context, async (run, number?: string) => {
     const limit = number === undefined ? (run.options.limit ?? 20) : 100_000;
     const { changes } = await run.head((head) => head.call("GET /api/history", { limit }));
@@ -28,7 +28,7 @@ export function addHistory(program: Command, context: CliContext): void {
     if (run.options.json === true) run.json({ changes: some });
     else if (some.length === 0)
       run.terminal.err(
-        number === undefined ? "nothing has been changed yet" : `there is no change ${number}`,
+        number === undefined ? "no changes recorded yet" : `change ${number} is not in the history`,
       );
     else if (number === undefined) run.terminal.out(renderTable(columns, some, run.terminal));
     else for (const change of some) for (const line of detail(change)) run.terminal.out(line);
@@ -42,10 +42,10 @@ const columns = [
     value: (change: HistoryEntryResponse) => String(change.number),
     align: "right" as const,
   },
-  { title: "WHEN", value: (change: HistoryEntryResponse) => formatTime(change.atMs) },
-  { title: "WHO", value: (change: HistoryEntryResponse) => change.user },
+  { title: "TIME", value: (change: HistoryEntryResponse) => formatTime(change.atMs) },
+  { title: "USER", value: (change: HistoryEntryResponse) => change.user },
   { title: "COMMAND", value: (change: HistoryEntryResponse) => change.command },
-  { title: "WHAT", value: (change: HistoryEntryResponse) => change.summary, least: 20 },
+  { title: "SUMMARY", value: (change: HistoryEntryResponse) => change.summary, least: 20 },
 ];
 
 function detail({ number, atMs, user, command, summary, lines }: HistoryEntryResponse): string[] {
@@ -57,5 +57,5 @@ function detail({ number, atMs, user, command, summary, lines }: HistoryEntryRes
 
 function atLeastOne(value: string): number {
   if (/^[1-9]\d{0,4}$/.test(value)) return Number(value);
-  throw new InvalidArgumentError("it takes a number, 1 at least.");
+  throw new InvalidArgumentError("Expected a number from 1 to 99999.");
 }

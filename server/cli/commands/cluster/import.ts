@@ -20,38 +20,43 @@ const importers = {
 type Kind = keyof typeof importers;
 
 const text: CommandText = {
-  summary: "make a cluster file of another program's file",
-  description: `Reads the machines of another program's file and prints a cluster file (provision help plan), or writes it to --output. Nothing is changed: look at it, mend it, then plan and apply it.
+  summary: "convert a Warewulf, dnsmasq, ISC dhcpd or CSV file to a cluster file",
+  description: `Reads host definitions from another tool and prints them as a cluster file (see provision help plan), or writes them to --output. The inventory is not changed: review the result, then run provision plan and provision apply. The formats are:
 
-warewulf: nodes.conf of Warewulf 4. dnsmasq: dhcp-host lines, of a configuration or of a dhcp-hostsfile. isc: the host blocks of ISC dhcpd's dhcpd.conf, wherever they stand. csv: a table whose first line names the columns: name, mac (several with blanks between, or mac2, mac3, …), ip, groups, image, loader, uuid, client id, relay port, kernel arguments, option.
+    warewulf  nodes.conf of Warewulf 4
+    dnsmasq   dhcp-host lines of a configuration file, or a dhcp-hostsfile
+    isc       host blocks of an ISC dhcpd.conf, at any nesting level
+    csv       a table with a header line
 
-What is not taken over is named on standard error, each with its line and the reason.`,
+The CSV columns are: name, mac, ip, groups, image, loader, uuid, client id, relay port, kernel arguments, option. For several MAC addresses, separate them with spaces or add the columns mac2, mac3 and so on.
+
+Anything that cannot be imported is listed on standard error with its line number and the reason.`,
   examples: [
     [
       "provision import --from warewulf /etc/warewulf/nodes.conf --output cluster.yaml",
-      "then: provision plan cluster.yaml",
+      "convert a Warewulf inventory; then run provision plan cluster.yaml",
     ],
-    ["provision import --from dnsmasq /etc/dnsmasq.conf", "print it"],
-    ["provision import --from csv rack1.csv --strict", "fail if anything was not taken over"],
+    ["provision import --from dnsmasq /etc/dnsmasq.conf", "print the converted file"],
+    ["provision import --from csv rack1.csv --strict", "fail if anything cannot be imported"],
   ],
   exitStatus: [
-    "0  all right, even if something was not taken over",
-    "1  failed; with --strict also if anything was not taken over",
-    "2  wrong usage, or the file cannot be read",
+    "0  success, even if some entries were not imported",
+    "1  failure; with --strict, also if any entry was not imported",
+    "2  usage error, or the file cannot be parsed",
   ],
 };
 
 /** `provision import` */
 export function addImport(program: Command, context: CliContext): void {
   const command = define(program, "import", text)
-    .argument("<file>", "the other program's file; - reads standard input")
+    .argument("<file>", "file to convert, or - for standard input")
     .addOption(
-      new Option("--from <format>", "what the file is: warewulf, dnsmasq, isc or csv")
+      new Option("--from <format>", "format of the file: warewulf, dnsmasq, isc or csv")
         .choices(Object.keys(importers))
         .makeOptionMandatory(),
     )
-    .option("--output <file>", "write the cluster file there instead of printing it")
-    .option("--strict", "fail, and write nothing, if anything was not taken over");
+    .option("--output <file>", "write the cluster file to this path instead of standard output")
+    .option("--strict", "fail without writing output if anything cannot be imported");
   act<{ from: Kind; output?: string; strict?: boolean }>(
     command,
     text,
@@ -66,14 +71,14 @@ export function addImport(program: Command, context: CliContext): void {
       if (json) run.json({ cluster, leftOut });
       else {
         for (const { line, what, why } of leftOut)
-          run.terminal.err(`${shownAs}:${line}: not taken over: ${what}: ${why}`);
+          run.terminal.err(`${shownAs}:${line}: not imported: ${what}: ${why}`);
         if (output === undefined && !isRefused) run.terminal.out(cluster.trimEnd());
       }
       if (output !== undefined && !isRefused) {
         writeTextFile(output, cluster, 0o644);
         if (!json)
           run.terminal.err(
-            `${description.nodes.length} nodes, ${description.groups.length} groups; next: provision plan ${output}`,
+            `wrote ${output} (nodes: ${description.nodes.length}, groups: ${description.groups.length}); next: provision plan ${output}`,
           );
       }
       return isRefused ? 1 : 0;

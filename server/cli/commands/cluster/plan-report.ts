@@ -9,7 +9,7 @@ const signs: Readonly<Record<PlannedChange["change"], { sign: string; style: Sty
   changed: { sign: "~", style: "yellow" },
 };
 
-/** What would change, or was changed: nodes that change alike are told once. */
+/** Prints a plan. Nodes with identical changes are printed once, as a range. */
 export function reportPlan({ terminal }: Run, answer: PlanResponse): void {
   const { groups, nodes, reboots } = answer;
   for (const group of groups) {
@@ -23,14 +23,14 @@ export function reportPlan({ terminal }: Run, answer: PlanResponse): void {
     for (const line of changeLines(names, first, alike))
       terminal.out(terminal.paint(signs[first.change].style, line));
   }
-  if (groups.length + nodes.length === 0) terminal.out("no difference");
+  if (groups.length + nodes.length === 0) terminal.out("no changes");
   else terminal.out(countsText(nodes, groups));
   for (const line of rebootLines(reboots)) terminal.out(line);
   if (answer.protected.length > 0 && !answer.applied)
-    terminal.out(terminal.paint("red", `would be removed and is up: ${foldNames(answer.protected)}`));
+    terminal.out(terminal.paint("red", `up, so removal requires --force: ${foldNames(answer.protected)}`));
 }
 
-/** Values that differ from node to node are told as such; the rest has to be the same to be told together. */
+/** Returns a key that is equal for nodes that can be printed together, ignoring per-node values of added and removed nodes. */
 function likeness({ change, renamedFrom, values }: PlannedChange): string {
   const alike = values.map(({ path, before, after }) =>
     ownPaths.has(path) && change !== "changed" ? [path] : [path, before, after],
@@ -47,10 +47,10 @@ function changeLines(
   alike: readonly PlannedChange[],
 ): string[] {
   const { sign } = signs[change];
-  const was = renamedFrom === undefined ? "" : `, until now ${renamedFrom}`;
+  const was = renamedFrom === undefined ? "" : ` (renamed from ${renamedFrom})`;
   // Of what goes its name says enough.
-  const told = change === "removed" ? [] : values;
-  return [`${sign} ${name}${was}`, ...told.map((value) => `    ${valueText(value, change, alike)}`)];
+  const listed = change === "removed" ? [] : values;
+  return [`${sign} ${name}${was}`, ...listed.map((value) => `    ${valueText(value, change, alike)}`)];
 }
 
 function valueText(
@@ -90,7 +90,7 @@ function rebootLines(reboots: PlanResponse["reboots"]): string[] {
       first.because.length > 6
         ? [...first.because.slice(0, 5), `${first.because.length - 5} more`]
         : first.because;
-    const what = first.up ? "to be rebooted" : "at its next boot";
+    const what = first.up ? "reboot required" : "takes effect at next boot";
     return [`${what}: ${names} (${because.join(", ")})`];
   });
 }

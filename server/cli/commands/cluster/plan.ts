@@ -6,9 +6,9 @@ import { readTextFile } from "../../text-file.ts";
 
 const text: CommandText = {
   summary: "show what a cluster file would change",
-  description: `Compares a cluster file with the inventory and shows every difference: what is added, removed and changed, each value before and after, and which nodes take it over only when they boot. Nothing is changed.
+  description: `Compares a cluster file with the inventory and shows what would be added, removed and changed, with old and new values. Also lists the nodes that need a reboot to apply the changes. Nothing is changed.
 
-The file is the whole inventory: groups and nodes that it does not name would be removed. All of its faults are told at once, each with line and column, and the files of every node that it touches are made as the node would get them, so a template that cannot be rendered is found here.
+The file describes the whole inventory, so nodes and groups that are not in it would be removed. All errors in the file are reported together, with line and column. The files of every affected node are rendered as a test, so template errors are reported too. A cluster file looks like this:
 
     version: 1
     groups:
@@ -18,16 +18,16 @@ The file is the whole inventory: groups and nodes that it does not name would be
       n[001-014]: {macs: [52:54:00:12:34:01+], ip: 10.0.1.11+, groups: [compute]}
       login1: {macs: [52:54:00:12:35:01], ip: 10.0.1.9, loader: grub}
 
-Values are written as with add-node and add-group; + counts up through a range. A node without ip keeps its own, or gets the lowest that is free. A node of another name with the port of one that is gone is the same machine, renamed.`,
+Values use the same syntax as add-node and add-group; a trailing + increments the value for each node in the range. A node without ip keeps its current address, or gets the lowest free one. If a new node has the MAC address of a removed node, the change is treated as a rename.`,
   examples: [
-    ["provision plan cluster.yaml", "what would change; provision export makes a file to begin with"],
-    ["provision plan cluster.yaml --json", "the same for programs, with the hash for apply --plan"],
+    ["provision plan cluster.yaml", "show the changes; use provision export to create the first file"],
+    ["provision plan cluster.yaml --json", "print the plan as JSON, including the hash for apply --plan"],
   ],
 };
 
 /** `provision plan` */
 export function addPlan(program: Command, context: CliContext): void {
-  const command = define(program, "plan", text).argument("<file>", "cluster file; - reads standard input");
+  const command = define(program, "plan", text).argument("<file>", "cluster file, or - for standard input");
   act(command, text, "reads", context, async (run, file = "") => {
     const request = { text: readTextFile(file), file };
     const answer = await run.head((head) => head.call("POST /api/cluster/plan", request));

@@ -5,23 +5,25 @@ import { usageError } from "../../output/problem.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
-  summary: "make the inventory what it was after an earlier change",
-  description: `Goes back to the inventory as it was after the change of that number (provision history); 0 is before the first. What would change is shown first, as with apply, and it is carried out all at once. Nodes that come back have their addresses, machine ids and SSH host keys again. Going back is a change of its own: the next one leads forward again.`,
+  summary: "restore the inventory to an earlier state",
+  description: `Restores the inventory to its state after the given change (see provision history). Number 0 is the state before the first change. Like apply, the command shows the differences first and applies them atomically. Restored nodes get back their IP addresses, machine IDs and SSH host keys.
+
+A rollback is recorded as a new change, so it can be undone with another rollback.`,
   examples: [
-    ["provision rollback 41", "as it was after change 41 (provision history has the numbers)"],
-    ["provision rollback 41 --dry-run", "only show what that would change"],
+    ["provision rollback 41", "restore the state after change 41"],
+    ["provision rollback 41 --dry-run", "show what the rollback would change"],
   ],
 };
 
 /** `provision rollback` */
 export function addRollback(program: Command, context: CliContext): void {
   const command = define(program, "rollback", text)
-    .argument("<number>", "the change after which it was so (provision history)")
-    .option("--yes", "remove what was not there then, without a question")
-    .option("--force", "remove nodes that are up, too");
+    .argument("<number>", "number of the last change to keep (see provision history)")
+    .option("--yes", "remove nodes and groups that were added later without asking")
+    .option("--force", "also remove nodes that are up");
   act<CarryOutFlags>(command, text, "changes", context, async (run, number = "") => {
     if (!/^\d{1,9}$/.test(number))
-      throw usageError("", `${number} is no number of a change`, "provision history");
+      throw usageError("", `expected a change number, found "${number}"`, "provision history");
     const to = Number(number);
     await carryOut(
       run,

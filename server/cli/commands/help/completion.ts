@@ -7,23 +7,31 @@ import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "print a completion script for bash",
-  description: `Prints a script for bash that completes commands, flags, and, while a head runs, the names of nodes, groups and images.`,
+  description: `Prints a bash script that completes commands and options. While the head is running, it also completes the names of nodes, groups and images.`,
   examples: [
-    ["source <(provision completion bash)", "in this shell"],
+    ["source <(provision completion bash)", "enable completion in the current shell"],
     [
       "provision completion bash | sudo tee /etc/bash_completion.d/provision >/dev/null",
-      "in every shell from now on",
+      "enable completion in all new shells",
     ],
   ],
 };
 
 /** `provision completion bash`; `completion words` is what that script asks. */
 export function addCompletion(program: Command, context: CliContext): void {
-  const command = define(program, "completion", text).argument("<what>", "bash");
+  const command = define(program, "completion", text).argument(
+    "<shell>",
+    "the shell; only bash is supported",
+  );
   act(command, text, "other", context, async (run, what = "") => {
     if (what === "bash") run.terminal.out(bashCompletion(program));
     else if (what === "words") await printWords(run);
-    else throw usageError("", `there is no completion for ${what}`, "provision completion bash");
+    else
+      throw usageError(
+        "",
+        `unsupported shell "${what}"; completion is available only for bash`,
+        "provision completion bash",
+      );
   });
 }
 

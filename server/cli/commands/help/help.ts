@@ -8,11 +8,11 @@ import { nearestName } from "../../../model/nearest-name.ts";
 export function addHelp(program: Command, { streams }: CliContext): void {
   program
     .command("help")
-    .summary("print the help of a command, or of a topic: ranges, options, settings")
+    .summary("print help for a command or a topic (ranges, options, settings)")
     .description(
-      "Prints the help of a command, or of a topic: `ranges`, how sets of nodes are written; `options`, how DHCP options are; `settings`, what can be set of a node's network, disks, files and services.",
+      "Prints help for a command or a topic. The topics are `ranges` (selecting nodes), `options` (DHCP options) and `settings` (the network, disks, files and services of a node).",
     )
-    .argument("[words...]", "a command (`lab up` has two words), or a topic")
+    .argument("[words...]", "a command, such as `add-node` or `lab up`, or a topic")
     .addHelpText(
       "after",
       "\nExamples:\n  provision help add-node\n  provision help lab up\n  provision help ranges\n  provision help options\n  provision help settings\n",
@@ -37,5 +37,5 @@ function findCommand(program: Command, words: readonly string[]): Command {
 function noSuchCommand(parent: Command, word: string): Error {
   const near = nearestName(word, [...parent.commands.map((command) => command.name()), ...helpTopics.keys()]);
   const hint = near === undefined ? "provision --help" : `provision help ${near}`;
-  return usageError("", `there is no command or topic ${word}`, hint);
+  return usageError("", `unknown command or help topic "${word}"`, hint);
 }

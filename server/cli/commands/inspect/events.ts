@@ -8,20 +8,24 @@ import type { Run, CliContext } from "../../run.ts";
 import type { Style, Terminal } from "../../output/terminal.ts";
 
 const text: CommandText = {
-  summary: "print what machines did, as it happens with --follow",
-  description: `Prints what the head saw of machines, one event on a line, newest last: what was offered, fetched and reported, by whom. They are kept over restarts of the head.
+  summary: "print or follow the event log",
+  description: `Prints the head's event log, one event per line, oldest first. Events include DHCP offers, file downloads and status reports, each with the node name or MAC address. The log is preserved when the head restarts.
 
-With --follow it goes on printing events as they happen, until Ctrl-C or until the head stops. JSON is then one object on a line.`,
+With --follow, the command prints new events as they occur, until you press Ctrl-C or the head stops. With --follow and --json, it prints one JSON object per line.`,
   examples: [
-    ["provision events", "the last 50"],
-    ["provision events 'n[001-004]' --limit 1000", "the last 1000 of four nodes"],
-    ["provision events --follow", "the last 50, then whatever happens"],
+    ["provision events", "print the last 50 events"],
+    ["provision events 'n[001-004]' --limit 1000", "print the last 1000 events of four nodes"],
+    ["provision events --follow", "print the last 50 events, then wait for new ones"],
     [
       "provision events --follow --limit 0 --json | jq -c 'select(.kind == \"failed\")'",
-      "failures from now on",
+      "print only new failures",
     ],
   ],
-  exitStatus: ["0  all right", "1  failed; with --follow: no head runs, or it has stopped", "2  wrong usage"],
+  exitStatus: [
+    "0  success",
+    "1  failure; with --follow, also if the head is not running or stops",
+    "2  usage error",
+  ],
 };
 
 /** The head gives no more at once. */
@@ -32,9 +36,9 @@ type Options = { limit: number; follow?: boolean };
 /** `provision events` */
 export function addEvents(program: Command, context: CliContext): void {
   const command = define(program, "events", text)
-    .argument("[range]", "only events of these nodes (provision help ranges)")
-    .option("-f, --follow", "go on with events as they happen")
-    .option("--limit <count>", "how many of the past to print, at most (default: 50)", countOf, 50);
+    .argument("[range]", "print only the events of these nodes (see provision help ranges)")
+    .option("-f, --follow", "keep printing new events as they occur")
+    .option("--limit <count>", "maximum number of past events to print (default: 50)", countOf, 50);
   act<Options>(command, text, "reads", context, async (run, range) => {
     if (run.options.follow === true) {
       await follow(run, range);
@@ -50,14 +54,14 @@ export function addEvents(program: Command, context: CliContext): void {
 
 function countOf(value: string): number {
   if (/^\d{1,6}$/.test(value) && Number(value) <= maxCount) return Number(value);
-  throw new InvalidArgumentError(`it takes a number from 0 to ${maxCount}.`);
+  throw new InvalidArgumentError(`Expected a number from 0 to ${maxCount}.`);
 }
 
 async function follow(run: Run<Options>, range: string | undefined): Promise<void> {
   const { socket } = run.config();
   if (!(await headListens(socket))) {
-    throw new AppError("unavailable", "no head is running, so nothing happens that could be followed", {
-      hint: "provision serve; or provision events, without --follow, for the past",
+    throw new AppError("unavailable", "no head is running, so there are no new events to follow", {
+      hint: "provision serve; or omit --follow to print past events",
     });
   }
   const head = new HeadClient(socket, run.context.interrupt());

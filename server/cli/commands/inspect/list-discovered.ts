@@ -6,12 +6,12 @@ import type { CliContext } from "../../run.ts";
 import { type Column, renderTable } from "../../output/table.ts";
 
 const text: CommandText = {
-  summary: "list machines that asked for a boot and are in no node",
-  description: `Lists machines that were seen asking for an address or a boot and whose port belongs to no node, in the order seen. Switch a rack's machines on one by one, and this is the order they can be added in.`,
+  summary: "list unknown machines that tried to boot",
+  description: `Lists machines that requested an IP address or a network boot but are not in the inventory, in the order of discovery. add-node --from-discovered uses the same order, so you can number a rack by powering on its machines one at a time.`,
   examples: [
-    ["provision list-discovered", "every machine seen"],
-    ["provision add-node n015 --from-discovered", "make the first one a node"],
-    ["provision add-node n016 --from-discovered=52:54:00:aa:00:07", "make this one a node"],
+    ["provision list-discovered", "list all unknown machines"],
+    ["provision add-node n015 --from-discovered", "add the first one as n015"],
+    ["provision add-node n016 --from-discovered=52:54:00:aa:00:07", "add a specific one as n016"],
   ],
 };
 
@@ -21,7 +21,7 @@ export function addListDiscovered(program: Command, context: CliContext): void {
   act(command, text, "reads", context, async (run) => {
     const answer = await run.head((head) => head.call("GET /api/discovered"));
     if (run.options.json === true) run.json(answer);
-    else if (answer.machines.length === 0) run.terminal.err("no unknown machine has been seen");
+    else if (answer.machines.length === 0) run.terminal.err("no unknown machines discovered");
     else
       run.terminal.out(renderTable(columnsFor(answer.machines, Date.now()), answer.machines, run.terminal));
   });

@@ -6,11 +6,18 @@ import type { CliContext } from "../../run.ts";
 import { type Column, renderTable } from "../../output/table.ts";
 
 const text: CommandText = {
-  summary: "list addresses handed out by DHCP",
-  description: `Lists the addresses that were handed out, by whom they are held and until when. ORIGIN is reserved for a node's own address, pool for one of the pool. STATE is bound, released (given back), declined (the machine found it in use; nobody gets it until it expires) or expired. Beside another DHCP server (dhcp.mode proxy) the head hands out none.`,
+  summary: "list DHCP leases",
+  description: `Lists DHCP leases with their clients and expiry times. In proxyDHCP mode (dhcp.mode: proxy) the head assigns no addresses.
+
+ORIGIN is "reserved" for the fixed address of a node, or "pool" for an address from the DHCP pool.
+
+STATE is "bound" (in use), "released" (returned by the client), "declined" (the client found the address already in use; it is not offered again until it expires) or "expired".`,
   examples: [
-    ["provision list-leases", "every lease"],
-    ["provision list-leases --json | jq '.leases[] | select(.origin == \"pool\")'", "those of the pool"],
+    ["provision list-leases", "list all leases"],
+    [
+      "provision list-leases --json | jq '.leases[] | select(.origin == \"pool\")'",
+      "print only the leases from the pool",
+    ],
   ],
 };
 
@@ -20,7 +27,7 @@ export function addListLeases(program: Command, context: CliContext): void {
   act(command, text, "reads", context, async (run) => {
     const answer = await run.head((head) => head.call("GET /api/leases"));
     if (run.options.json === true) run.json(answer);
-    else if (answer.leases.length === 0) run.terminal.err("no address has been handed out yet");
+    else if (answer.leases.length === 0) run.terminal.err("no DHCP leases yet");
     else run.terminal.out(renderTable(leaseColumns(Date.now()), answer.leases, run.terminal));
   });
 }

@@ -5,24 +5,24 @@ import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
-  summary: "draw the load of every node as bars, as they change",
-  description: `Runs the command mon: one vertical bar for each node, its load, memory, use or speed, as the agent of this machine has heard of it. Words after \`mon\` are its own; it runs on every node too, and \`mon --help\` explains all of it.
+  summary: "show a live bar chart of the load on every node",
+  description: `Runs mon, which draws one bar per node for load, memory, CPU utilization or speed. The data comes from the agent on this machine. All arguments after \`mon\` are passed to it. mon is also installed on every node; \`mon --help\` lists its options.
 
-Keys: l load, m memory, u utilisation, s speed, d dead nodes, t totals, arrows and Enter for the jobs of a node, h help, q quit.`,
+Keys: l load, m memory, u utilization, s speed, d dead nodes, t totals, arrow keys and Enter to list the jobs of a node, h help, q quit.`,
   examples: [
-    ["provision mon", "the picture, until q"],
-    ["provision mon -t", "with the totals of the cluster below"],
-    ["provision mon --once", "one picture as text"],
-    ["provision mon --json --interval 5 > load.jsonl", "a sample every five seconds, for a program"],
-    ["provision mon --from load.jsonl", "the same once more as a picture"],
+    ["provision mon", "show the live chart; press q to quit"],
+    ["provision mon -t", "also show the cluster totals"],
+    ["provision mon --once", "print one snapshot as text"],
+    ["provision mon --json --interval 5 > load.jsonl", "record a JSON sample every five seconds"],
+    ["provision mon --from load.jsonl", "replay a recording"],
   ],
-  exitStatus: ["0  ended by q, or all was printed", "1  no agent answers", "2  wrong usage"],
+  exitStatus: ["0  success", "1  the local agent does not respond", "2  usage error"],
 };
 
 /** `provision mon`: in this process's place, since it is a program of the agent and a terminal should have one owner. */
 export function addMon(program: Command, context: CliContext): void {
   const command = define(program, "mon", text)
-    .argument("[options...]", "of mon: mon --help")
+    .argument("[options...]", "options passed to mon (see mon --help)")
     .allowUnknownOption()
     .passThroughOptions();
   act(command, text, "other", context, (_run, ...words) => {

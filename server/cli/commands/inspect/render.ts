@@ -6,12 +6,12 @@ import type { CliContext } from "../../run.ts";
 import type { Terminal } from "../../output/terminal.ts";
 
 const text: CommandText = {
-  summary: "print exactly what a node would be given",
-  description: `Prints what a node would be given if it booted now: the DHCP options that each kind of client gets, the boot script, the kernel arguments, and every file of its overlay. Nothing is sent or changed. Secrets, such as keys and tokens, are only named.`,
+  summary: "print the boot configuration and files of a node",
+  description: `Prints what a node would receive if it booted now: the DHCP options for each type of client, the boot script, the kernel arguments, and every file in its overlay. Nothing is sent or changed. Secrets such as keys and tokens are listed without their content.`,
   examples: [
-    ["provision render n001", "everything"],
-    ["provision render n001 --json | jq -r .bootScript", "the boot script alone"],
-    ["diff <(provision render n001) <(provision render n002)", "what two nodes do not have in common"],
+    ["provision render n001", "print everything for n001"],
+    ["provision render n001 --json | jq -r .bootScript", "print only the boot script"],
+    ["diff <(provision render n001) <(provision render n002)", "compare two nodes"],
   ],
 };
 

@@ -9,17 +9,20 @@ import { type Column, renderTable } from "../../output/table.ts";
 import type { Style, Terminal } from "../../output/terminal.ts";
 
 const text: CommandText = {
-  summary: "say what a machine's last boot did, where it stopped, and what to try",
-  description: `Says in words what the last boot of a node did, or of a machine that is in no node: where it stands, or where it stopped and why, each step with its time, bytes and duration, and what to try. The record outlives restarts of the head.`,
+  summary: "explain how far a node's last boot got and what to try",
+  description: `Explains the last boot of a node or an unknown machine: its current state, or where the boot stopped and why. Lists each step with its time, size and duration, and suggests what to try next. Boot records are preserved when the head restarts.`,
   examples: [
-    ["provision why n001", "a node"],
-    ["provision why 52:54:00:aa:00:07", "a machine that is not in the inventory, by its MAC address"],
-    ["provision why n001 --json | jq -r .summary", "the one sentence"],
+    ["provision why n001", "explain the last boot of a node"],
+    [
+      "provision why 52:54:00:aa:00:07",
+      "look up a machine by MAC address, even if it is not in the inventory",
+    ],
+    ["provision why n001 --json | jq -r .summary", "print only the one-line summary"],
   ],
   exitStatus: [
-    "0  the question was answered, whatever the answer",
-    "1  nothing is known of that name or MAC address, or the head could not be asked",
-    "2  wrong usage",
+    "0  the report was printed, even if the boot failed",
+    "1  the name or MAC address is unknown, or the head could not be queried",
+    "2  usage error",
   ],
 };
 
@@ -41,7 +44,7 @@ function describe(answer: WhyResponse, terminal: Terminal): string {
   return [
     paint(phaseStyle(answer.phase), answer.summary),
     ...steps,
-    ...bullets("Found out:", answer.findings),
+    ...bullets("Findings:", answer.findings),
     ...bullets("Try:", answer.tryNext),
   ].join("\n");
 }
@@ -56,7 +59,7 @@ const stateStyles: Readonly<Record<WhyStep["state"], Style>> = {
 const stepColumns: readonly Column<WhyStep>[] = [
   { title: "STEP", value: (step) => step.step },
   { title: "STATE", value: (step) => step.state, style: (step) => stateStyles[step.state] },
-  { title: "WHEN", value: (step) => (step.atMs === undefined ? "-" : formatTime(step.atMs)) },
+  { title: "TIME", value: (step) => (step.atMs === undefined ? "-" : formatTime(step.atMs)) },
   {
     title: "+SECONDS",
     value: (step) => (step.sinceStartMs === undefined ? "-" : `+${(step.sinceStartMs / 1000).toFixed(1)}`),
@@ -68,9 +71,9 @@ const stepColumns: readonly Column<WhyStep>[] = [
     align: "right",
   },
   {
-    title: "TOOK",
+    title: "DURATION",
     value: (step) => (step.durationMs === undefined ? "-" : formatDuration(step.durationMs)),
     align: "right",
   },
-  { title: "WHAT", value: (step) => step.text, least: 20 },
+  { title: "DETAIL", value: (step) => step.text, least: 20 },
 ];

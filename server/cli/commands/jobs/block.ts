@@ -4,11 +4,13 @@ import { actOnJobRules } from "./job-rule-command.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
-  summary: "keep others' jobs away from nodes",
-  description: `Sends no more jobs of others to nodes: they run what their own users start on them. Jobs that run there already may end (provision drain --now ends them). It holds until provision unblock, over reboots too.`,
+  summary: "stop placing remote jobs on nodes",
+  description: `Stops placing remote jobs (jobs submitted on other nodes) on the given nodes. Jobs submitted on a blocked node can still run there. Remote jobs that are already running are allowed to finish; use provision drain --now to terminate them.
+
+A node stays blocked, even across reboots, until you run provision unblock.`,
   examples: [
-    ["provision block login1", "nobody else's jobs on login1"],
-    ["provision block '@storage'", "nor on any node that is in this group now"],
+    ["provision block login1", "keep remote jobs off a login node"],
+    ["provision block '@storage'", "block the current members of a group"],
   ],
 };
 
@@ -16,7 +18,7 @@ const text: CommandText = {
 export function addBlock(program: Command, context: CliContext): void {
   const command = define(program, "block", text).argument(
     "<range>",
-    "nodes to block (provision help ranges)",
+    "nodes to block (see provision help ranges)",
   );
   actOnJobRules(command, text, context, {
     done: "blocked",

@@ -3,7 +3,7 @@ import type { JobStatusResponse } from "../../../model/job-rules.ts";
 import type { HeadClient } from "../../client.ts";
 import type { Run } from "../../run.ts";
 
-/** Of the commands that let nodes run out of jobs, and wait. */
+/** Options shared by `drain` and `reboot`. */
 export type DrainOptions = { timeout?: number; now?: boolean; wait: boolean };
 
 export type JobStatus = JobStatusResponse["nodes"][number];
@@ -22,17 +22,17 @@ const lookEveryMs = 500;
 
 export function addDrainOptions(command: Command): void {
   command
-    .option("--timeout <seconds>", "wait so long at most (default: for as long as it takes)", secondsOf)
-    .option("--now", "end the jobs of others that run there")
-    .option("--no-wait", "do not wait");
+    .option("--timeout <seconds>", "stop waiting after this many seconds (default: no limit)", secondsOf)
+    .option("--now", "terminate remote jobs instead of waiting for them to finish")
+    .option("--no-wait", "return immediately; the operation continues in the background");
 }
 
 function secondsOf(value: string): number {
   if (/^\d{1,7}$/.test(value)) return Number(value);
-  throw new InvalidArgumentError("it takes a number of seconds.");
+  throw new InvalidArgumentError("Expected a whole number of seconds.");
 }
 
-/** Shows what is left until nothing is, `--timeout` has passed or no head runs. @returns how the nodes stand then */
+/** Polls and prints progress until no node is left, `--timeout` expires or no head is running. @returns the last status */
 export async function followJobStatus(
   run: Run<DrainOptions>,
   head: HeadClient,
@@ -44,15 +44,15 @@ export async function followJobStatus(
   const endMs = Date.now() + timeout * 1000;
   let shown = "";
   for (;;) {
-    const standings = await head.call("GET /api/job-rules", { range }).catch((error: unknown) => {
+    const statuses = await head.call("GET /api/job-rules", { range }).catch((error: unknown) => {
       terminal.progress?.show("");
       if (signal.aborted) terminal.err(interrupted);
       throw error;
     });
-    const left = standings.nodes.filter(isLeft);
-    if (!standings.running || left.length === 0 || Date.now() >= endMs) {
+    const left = statuses.nodes.filter(isLeft);
+    if (!statuses.running || left.length === 0 || Date.now() >= endMs) {
       terminal.progress?.show("");
-      return standings;
+      return statuses;
     }
     const line = leftText(left);
     if (line !== shown) {

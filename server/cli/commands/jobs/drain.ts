@@ -9,21 +9,21 @@ import { addDrainOptions, type DrainOptions, followJobStatus } from "./drain-wai
 import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
-  summary: "let nodes run out of others' jobs, before they go away",
-  description: `Sends no new jobs of others to nodes, and waits until those that run there have ended, saying how many are left. Then a node can be mended or taken away, and nobody's work is lost (provision reboot drains by itself). What its own users start on it stays there.
+  summary: "stop placing remote jobs on nodes and wait for running ones to finish",
+  description: `Stops placing remote jobs (jobs submitted on other nodes) on the given nodes, then waits for the running ones to finish and shows how many are left. Drain a node before you repair or remove it, so that no work is lost. provision reboot drains automatically. Jobs submitted on a drained node stay on that node.
 
-A node stays drained until provision undrain, over reboots too. Ctrl-C and --timeout end the waiting, not the draining. A node that is not up has no jobs.`,
+A node stays drained, even across reboots, until you run provision undrain. Ctrl-C and --timeout only stop the wait; the nodes continue to drain. A node that is not up counts as drained immediately.`,
   examples: [
-    ["provision drain n003", "wait until n003 has no job of others left"],
-    ["provision drain n003 && ssh n003 poweroff", "drained before it is switched off"],
-    ["provision drain '@rack2' --timeout 600", "ten minutes at most; exit status 1 if some are left"],
-    ["provision drain 'n[001-004]' --now", "end their jobs: whoever waits for one is told, and why"],
-    ["provision drain n003 --no-wait", "come back at once; provision list-nodes says how it goes"],
+    ["provision drain n003", "wait until n003 has no remote jobs"],
+    ["provision drain n003 && ssh n003 poweroff", "drain a node, then power it off"],
+    ["provision drain '@rack2' --timeout 600", "wait up to ten minutes; exit with status 1 if jobs remain"],
+    ["provision drain 'n[001-004]' --now", "terminate the remote jobs; their submitters see the reason"],
+    ["provision drain n003 --no-wait", "return immediately; check progress with provision list-nodes"],
   ],
   exitStatus: [
-    "0  drained: none of the nodes has a job of others left",
-    "1  jobs were left when --timeout had passed, or no head runs to tell the nodes",
-    "2  wrong usage or an invalid value; nothing was changed",
+    "0  all nodes are drained",
+    "1  jobs were still running when --timeout expired, or no head is running",
+    "2  usage error or invalid value; nothing was changed",
   ],
 };
 
@@ -31,7 +31,7 @@ A node stays drained until provision undrain, over reboots too. Ctrl-C and --tim
 export function addDrain(program: Command, context: CliContext): void {
   const command = define(program, "drain", text).argument(
     "<range>",
-    "nodes to drain (provision help ranges)",
+    "nodes to drain (see provision help ranges)",
   );
   addDrainOptions(command);
   act<DrainOptions>(command, text, "changes", context, async (run, range = "") => {
@@ -46,28 +46,28 @@ export function addDrain(program: Command, context: CliContext): void {
       const verb = { done: "draining", wouldBe: "would drain" };
       if (dryRun === true || !wait) return reportChange(run, verb, answer);
       if (run.options.json !== true) reportChange(run, verb, answer);
-      const standings = await followJobStatus(run, head, {
+      const statuses = await followJobStatus(run, head, {
         range,
         isLeft,
         leftText,
-        interrupted: `they go on draining; to take it back: provision undrain '${range}'`,
+        interrupted: `the nodes continue to drain; to undo: provision undrain '${range}'`,
       });
-      return finish(run, standings, answer);
+      return finish(run, statuses, answer);
     });
   });
 }
 
 const isLeft = ({ settled }: NodeJobsResponse): boolean => settled === false;
 
-function finish(run: Run<DrainOptions>, standings: JobStatusResponse, answer: ChangeResponse): number {
+function finish(run: Run<DrainOptions>, statuses: JobStatusResponse, answer: ChangeResponse): number {
   const { terminal } = run;
-  const left = standings.nodes.filter(isLeft);
-  const names = foldNames(standings.nodes.map(({ name }) => name));
-  if (run.options.json === true) run.json({ ...answer, ...standings });
-  if (!standings.running && left.length > 0) {
+  const left = statuses.nodes.filter(isLeft);
+  const names = foldNames(statuses.nodes.map(({ name }) => name));
+  if (run.options.json === true) run.json({ ...answer, ...statuses });
+  if (!statuses.running && left.length > 0) {
     throw new AppError(
       "unavailable",
-      `no head is running: nodes are told to drain when one does (${names})`,
+      `no head is running; ${names} will start to drain when the head starts`,
       {
         hint: "provision serve",
       },
@@ -75,7 +75,7 @@ function finish(run: Run<DrainOptions>, standings: JobStatusResponse, answer: Ch
   }
   if (left.length > 0) {
     terminal.err(
-      `${leftText(left)}; they go on draining\ntry: provision drain '${foldNames(left.map(({ name }) => name))}' --now`,
+      `${leftText(left)}; draining continues\ntry: provision drain '${foldNames(left.map(({ name }) => name))}' --now`,
     );
     return 1;
   }
@@ -86,5 +86,5 @@ function finish(run: Run<DrainOptions>, standings: JobStatusResponse, answer: Ch
 function leftText(left: JobStatusResponse["nodes"]): string {
   const jobs = left.reduce((sum, { guests = 0 }) => sum + guests, 0);
   const names = foldNames(left.map(({ name }) => name));
-  return jobs === 0 ? `waiting for word of ${names}` : `${jobsOf(jobs)} left on ${names}`;
+  return jobs === 0 ? `waiting for a status report from ${names}` : `${jobsOf(jobs)} left on ${names}`;
 }

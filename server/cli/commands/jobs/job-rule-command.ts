@@ -4,7 +4,7 @@ import { reportChange } from "../../output/changes.ts";
 import { act, type CommandText } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 
-/** What a command does that changes the rules for others' jobs on a range of nodes, its first argument. */
+/** Adds the handler of a command that changes the remote job rules of the node range in its first argument. */
 export function actOnJobRules(
   command: Command,
   text: CommandText,

@@ -4,12 +4,12 @@ import { actOnJobRules } from "./job-rule-command.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
-  summary: "let others' jobs onto blocked nodes again",
+  summary: "allow remote jobs on blocked nodes again",
   description:
-    "Takes back provision block: nodes that are up take jobs of others again within seconds, unless they are drained.",
+    "Reverses provision block. Nodes that are up accept remote jobs again within seconds, unless they are also drained.",
   examples: [
-    ["provision unblock login1", "login1 takes jobs of others again"],
-    ["provision unblock all --dry-run", "which nodes are blocked"],
+    ["provision unblock login1", "allow remote jobs on login1 again"],
+    ["provision unblock all --dry-run", "show which nodes are blocked"],
   ],
 };
 
@@ -17,7 +17,7 @@ const text: CommandText = {
 export function addUnblock(program: Command, context: CliContext): void {
   const command = define(program, "unblock", text).argument(
     "<range>",
-    "nodes that are blocked no longer (provision help ranges)",
+    "nodes to unblock (see provision help ranges)",
   );
   actOnJobRules(command, text, context, {
     done: "unblocked",

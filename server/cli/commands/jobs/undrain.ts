@@ -4,12 +4,12 @@ import { actOnJobRules } from "./job-rule-command.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
-  summary: "send others' jobs to drained nodes again",
+  summary: "allow remote jobs on drained nodes again",
   description:
-    "Takes back provision drain: nodes that are up take jobs of others again within seconds. What provision block and provision limit say of them still holds.",
+    "Reverses provision drain. Nodes that are up accept remote jobs again within seconds. Restrictions set with provision block and provision limit still apply.",
   examples: [
-    ["provision undrain n003", "n003 takes jobs again"],
-    ["provision undrain all --dry-run", "which nodes are drained"],
+    ["provision undrain n003", "return n003 to service"],
+    ["provision undrain all --dry-run", "show which nodes are drained"],
   ],
 };
 
@@ -17,7 +17,7 @@ const text: CommandText = {
 export function addUndrain(program: Command, context: CliContext): void {
   const command = define(program, "undrain", text).argument(
     "<range>",
-    "nodes that take jobs again (provision help ranges)",
+    "nodes to return to service (see provision help ranges)",
   );
   actOnJobRules(command, text, context, {
     done: "undrained",

@@ -7,14 +7,17 @@ import type { CliContext } from "../../run.ts";
 import { saveGroup } from "./inventory-calls.ts";
 
 const text: CommandText = {
-  summary: "make a group of nodes",
-  description: `Makes a group, which nodes join with --group of add-node and set-node, and which stands for them in ranges as @NAME. What a group sets holds for its nodes unless they set it themselves; of several groups the one that a node names first wins.`,
+  summary: "create a group of nodes",
+  description: `Creates a group. Add nodes to it with the --group option of add-node or set-node, and select them in a range with @NAME.
+
+Nodes inherit the values of their groups. A value set on the node takes precedence; among several groups, the first in the node's list takes precedence.`,
   examples: [
-    ["provision add-group compute", "a group that sets nothing"],
+    ["provision add-group rack1", "create a group with no values of its own"],
     [
       "provision add-group debug --image debian-13 --kernel-argument loglevel=7",
-      "a group whose nodes boot talkatively",
+      "create a group whose nodes boot with verbose kernel logging",
     ],
+    ["provision add-group gpu --group compute", "create a group that inherits from the group compute"],
   ],
 };
 

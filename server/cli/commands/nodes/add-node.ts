@@ -9,29 +9,31 @@ import { addNodes } from "./inventory-calls.ts";
 import { addSettingFlag, type SettingFlags, settingValues } from "./setting-flags.ts";
 
 const text: CommandText = {
-  summary: "add machines to the inventory",
-  description: `Adds nodes. A head that runs serves them from the same moment, without a restart.
+  summary: "add nodes to the inventory",
+  description: `Adds nodes to the inventory. A running head serves them immediately, without a restart.
 
-What is not told is chosen: the lowest free addresses outside the pool, no group, the head's default image. Every value is checked before anything is written, and every fault is told.`,
+Defaults: the lowest free addresses outside the DHCP pool, no group, the default image. All values are validated first; if any is invalid, every error is listed and nothing is changed.
+
+To add several nodes at once, give --mac, --ip and --relay-port either a comma-separated list with one value per node, or a first value followed by + to increment it for each node.`,
   examples: [
     [
       "provision add-node 'n[001-014]' --mac 52:54:00:00:00:01+ --ip 10.0.1.11+ --group compute",
-      "fourteen nodes, ports and addresses counting up from the first",
+      "add 14 nodes with consecutive MAC and IP addresses",
     ],
     [
       "provision add-node n020 --mac 52:54:00:aa:00:01 --mac 52:54:00:aa:00:02",
-      "one node that may boot by either of two ports; the lowest free address",
+      "add one node that can boot from either of two NICs; it gets the lowest free IP address",
     ],
     [
       "provision add-node 'n[1-3]' --mac 52:54:00:00:00:0a,52:54:00:00:00:1c,52:54:00:00:00:2f",
-      "one port for each of three nodes",
+      "add three nodes with one MAC address each",
     ],
     [
       "provision add-node 'n[001-048]' --relay-port 00:1b:21:aa:00:01/ge-0/0/1+",
-      "whatever machine is on port ge-0/0/1 to 48 of that switch",
+      "identify 48 nodes by their switch ports, ge-0/0/1 to ge-0/0/48",
     ],
-    ["provision add-node n021 --from-discovered", "the machine that was seen first and is in no node yet"],
-    ["provision add-node 'n[001-014]' --ip 10.0.1.11+ --dry-run", "only say what would be added"],
+    ["provision add-node n021 --from-discovered", "add the first machine in provision list-discovered"],
+    ["provision add-node 'n[001-014]' --ip 10.0.1.11+ --dry-run", "show what would be added"],
   ],
 };
 
@@ -52,52 +54,55 @@ type Options = {
 /** `provision add-node` */
 export function addAddNode(program: Command, context: CliContext): void {
   const command = define(program, "add-node", text)
-    .argument("<names>", "names of the new nodes (provision help ranges): host names in lower case")
+    .argument("<names>", "lowercase host names of the new nodes (see provision help ranges)")
     .option(
       "--mac <macs>",
-      "one more port of every node, given once for each port: a MAC address for a single node, MAC+ counting up node by node, or one MAC for each node with commas",
+      "MAC address: one address, FIRST+ to increment, or a list with one per node; repeat the option for each NIC",
       collect,
     )
-    .option("--uuid <uuids>", "SMBIOS UUID of a single node, or one for each node with commas")
+    .option("--uuid <uuids>", "SMBIOS UUID that identifies the node, or a list with one per node")
     .option(
       "--client-id <ids>",
-      "DHCP client identifier, or DHCPv6 DUID, by which it is known too, in hexadecimal or as text:…; one for a single node, or one for each with commas; may be given several times",
+      "DHCP client identifier or DHCPv6 DUID that identifies the node, in hexadecimal or as text:STRING, or a list with one per node; repeatable",
       collect,
     )
     .option(
       "--relay-port <ports>",
-      "switch port by which it is known too, as REMOTE/CIRCUIT of DHCP option 82 (DHCPv6: 37 and 18), each as text or hex:…; a + after it counts up its last number node by node, commas part one for each node",
+      "switch port that identifies the node, as REMOTE/CIRCUIT from DHCP option 82 (DHCPv6: options 37 and 18), each part as text or hex:BYTES; also FIRST+ to increment the last number, or a list with one per node",
     )
     .option(
       "--ip <addresses>",
-      "an address for a single node, ADDRESS+ counting up node by node, or one for each node with commas (default: the lowest free outside the pool)",
+      "IP address: one address, FIRST+ to increment, or a list with one per node (default: the lowest free address outside the DHCP pool)",
     )
     .option(
       "--group <groups>",
-      "groups, with commas or given several times; the first that sets a value wins",
+      "groups to join, comma-separated or repeated; earlier groups take precedence",
       collectList,
     )
-    .option("--image <image>", "image to boot, NAME or NAME@VERSION (default: the group's, else the head's)")
+    .option(
+      "--image <image>",
+      "image to boot, as NAME or NAME@VERSION (default: from the groups, then the configuration)",
+    )
     .option(
       "--loader <loader>",
-      `what its firmware starts: ${loaderKinds.join(", ")} (default: the group's, else the head's)`,
+      `boot loader: ${loaderKinds.join(", ")} (default: from the groups, then the configuration)`,
     )
     .option(
       "--kernel-argument <argument>",
-      "one kernel argument after the image's and the group's; may be given several times",
+      "kernel argument, appended to those of the image and the groups; repeatable",
       collect,
     )
     .option(
       "--option <option>",
-      "DHCP option of its own as NAME=VALUE (provision help options); may be given several times",
+      "DHCP option as NAME=VALUE (see provision help options); repeatable",
       collect,
     )
     .option(
       "--from-discovered [macs]",
-      "take ports of machines that were seen and are in no node (list-discovered): those named with commas, else as many as needed in the order seen",
+      "use machines from provision list-discovered: those with the given comma-separated MAC addresses, or else as many as needed in the order of discovery",
       discoveredMacs,
     );
-  addSettingFlag(command, "the nodes");
+  addSettingFlag(command);
   act<Options>(command, text, "changes", context, async (run, range = "") => {
     const { options } = run;
     const request: AddNodesFlags = {
@@ -125,5 +130,5 @@ export function addAddNode(program: Command, context: CliContext): void {
 function discoveredMacs(value: string): readonly string[] {
   const macs = value.split(",").map((item) => item.trim());
   if (macs.every((mac) => parseMac(mac) !== undefined)) return macs;
-  throw new InvalidArgumentError("it takes MAC addresses; write the range before it.");
+  throw new InvalidArgumentError("Expected MAC addresses. Put the node names before this option.");
 }

@@ -15,29 +15,29 @@ export type GroupOptions = {
 
 export function addGroupFlags(command: Command): void {
   command
-    .option("--image <image>", "image that its nodes boot, NAME or NAME@VERSION")
-    .option("--no-image", "no image: the nodes' own, else the head's")
-    .option("--loader <loader>", `what the firmware of its nodes starts: ${loaderKinds.join(", ")}`)
-    .option("--no-loader", "no loader: the nodes' own, else the head's")
+    .option("--image <image>", "image for the group's nodes, as NAME or NAME@VERSION")
+    .option("--no-image", "unset the group's image")
+    .option("--loader <loader>", `boot loader for the group's nodes: ${loaderKinds.join(", ")}`)
+    .option("--no-loader", "unset the group's boot loader")
     .option(
       "--kernel-argument <argument>",
-      "kernel argument of its nodes, after the image's; given once for each, replaces all",
+      "kernel argument, appended to those of the image; repeatable; replaces the group's previous list",
       (value: string, before: unknown) => collect(value, Array.isArray(before) ? before : undefined),
     )
-    .option("--no-kernel-argument", "no kernel arguments")
+    .option("--no-kernel-argument", "remove the group's kernel arguments")
     .option(
       "--option <option>",
-      "DHCP option of its nodes as NAME=VALUE (provision help options); given once for each, replaces all",
+      "DHCP option as NAME=VALUE (see provision help options); repeatable; replaces the group's previous list",
       (value: string, before: unknown) => collect(value, Array.isArray(before) ? before : undefined),
     )
-    .option("--no-option", "no DHCP options")
+    .option("--no-option", "remove the group's DHCP options")
     .option(
       "--group <groups>",
-      "groups that it inherits from, with commas or given several times; the first that sets a value wins",
+      "parent groups to inherit from, comma-separated or repeated; earlier groups take precedence",
       (value: string, before: unknown) => collectList(value, Array.isArray(before) ? before : undefined),
     )
-    .option("--no-group", "inherit from no group");
-  addSettingFlag(command, "its nodes");
+    .option("--no-group", "remove all parent groups");
+  addSettingFlag(command);
 }
 
 export function groupValues({

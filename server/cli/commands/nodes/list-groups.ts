@@ -6,11 +6,12 @@ import { renderTable } from "../../output/table.ts";
 import { lineagesOf } from "../../../model/lineage.ts";
 
 const text: CommandText = {
-  summary: "list groups, what they set and who is in them",
-  description: "Lists groups: their nodes, and what they set for them.",
+  summary: "list groups with their members and values",
+  description:
+    "Lists all groups with their nodes, parent groups, image, boot loader, kernel arguments and DHCP options. Use provision show-group to see the settings of a group.",
   examples: [
-    ["provision list-groups", "every group"],
-    ["provision list-groups --json", "what they set, as JSON"],
+    ["provision list-groups", "list all groups"],
+    ["provision list-groups --json", "print the values of all groups as JSON"],
   ],
 };
 

@@ -9,29 +9,32 @@ import { type Column, renderTable } from "../../output/table.ts";
 
 const text: CommandText = {
   summary: "list nodes: phase, addresses, image, hardware, heartbeat",
-  description: `Lists nodes, one on a line.
+  description: `Lists nodes, one per line.
 
-PHASE is where the node stands: new (never seen to boot), then the steps of a boot in order: offered, loader, script, kernel, initrd, overlay, starting, root, up; or lost (no heartbeat for more than 8 s), down (shut down in order), failed (it said why: provision why). "up, degraded": a port of one of its bonds has no link, or a described port is not there (provision show-node says which).
-JOBS, where it is said of nodes (provision drain, reboot, block, limit): how they stand to others' jobs.
-DISKS, where nodes have described disks: ok, or what is worst of them (provision show-node).
-NICS are the ports that the node's system has; "-" after one means that it has no link.`,
+PHASE is the state of the node. A node that has never booted is "new". A boot passes through offered, loader, script, kernel, initrd, overlay, starting, root and up. The other phases are "lost" (no heartbeat for more than 8 s), "down" (shut down cleanly) and "failed" (the node reported an error; see provision why). "up, degraded" means that a bond member has no link or a configured interface is missing; see provision show-node.
+
+NICS lists the network interfaces of the node. A "-" after a name means no link.
+
+DISKS appears if any node has storage configured. It shows "ok" or the most serious problem; see provision show-node.
+
+JOBS appears if any node is drained, rebooting, blocked or limited, and shows that restriction on remote jobs.`,
   examples: [
-    ["provision list-nodes", "every node"],
-    ["provision list-nodes 'n[001-004],@gpu'", "those of a range"],
-    ["provision list-nodes --group compute", "those of a group; the same as the range @compute"],
+    ["provision list-nodes", "list all nodes"],
+    ["provision list-nodes 'n[001-004],@gpu'", "list the nodes in a range"],
+    ["provision list-nodes --group compute", "list the nodes in a group, like the range @compute"],
     [
       "provision list-nodes --json | jq -r '.nodes[] | select(.phase != \"up\").name'",
-      "names of those that are not up",
+      "print the names of the nodes that are not up",
     ],
-    ["watch -n 1 provision list-nodes", "a live table"],
+    ["watch -n 1 provision list-nodes", "refresh the table every second"],
   ],
 };
 
 /** `provision list-nodes` */
 export function addListNodes(program: Command, context: CliContext): void {
   const command = define(program, "list-nodes", text)
-    .argument("[range]", "nodes to list (default: all; provision help ranges)")
-    .option("--group <group>", "only nodes of this group");
+    .argument("[range]", "nodes to list (default: all; see provision help ranges)")
+    .option("--group <group>", "list only the nodes in this group");
   act<{ group?: string }>(command, text, "reads", context, async (run, range) => {
     const { group } = run.options;
     const wanted = group === undefined ? range : range === undefined ? `@${group}` : inGroup(range, group);
@@ -91,7 +94,7 @@ const disksColumn: Column<BriefNodeResponse> = {
   least: 8,
 };
 
-/** Only where something is said of others' jobs on some node. */
+/** Shown only if some node has a restriction on remote jobs. */
 const jobsColumn: Column<BriefNodeResponse> = {
   title: "JOBS",
   value: ({ jobs }) => jobs ?? "-",

@@ -11,19 +11,23 @@ import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "drain nodes, reboot them, and wait until they are up",
-  description: `Sends no new jobs of others to nodes. Each reboots as soon as the jobs have ended that run on it or were started from it, comes up with the image and the settings that it has by then, and takes jobs again, unless it was drained before. What runs on it without mexec is not waited for, and ends with it.
+  description: `Stops placing remote jobs on the given nodes. Each node reboots as soon as all jobs that run on it or were submitted from it have finished. It boots with its current image and settings and then accepts jobs again, unless it was drained before. Only jobs started with mexec delay the reboot; all other processes are stopped by it.
 
-Ctrl-C and --timeout end the waiting, not the order; --cancel takes it back from nodes that have not begun. A node that is not up cannot be told.`,
+Ctrl-C and --timeout only stop the wait; the reboot stays pending. --cancel cancels it on nodes that have not started to reboot. Only nodes that are up can be rebooted.`,
   examples: [
-    ["provision reboot n003", "when its jobs have ended; waits until it is up again"],
-    ["provision reboot '@canary' --timeout 900", "exit status 1 unless all are back in a quarter of an hour"],
-    ["provision reboot n003 --now", "end its jobs: whoever waits for one is told, and why"],
-    ["provision reboot all --no-wait", "come back at once; provision list-nodes says how it goes"],
+    ["provision reboot n003", "reboot n003 when its jobs have finished, and wait until it is up"],
+    [
+      "provision reboot '@canary' --timeout 900",
+      "exit with status 1 unless all nodes are up again in 15 minutes",
+    ],
+    ["provision reboot n003 --now", "terminate its jobs and reboot; their submitters see the reason"],
+    ["provision reboot all --no-wait", "return immediately; check progress with provision list-nodes"],
+    ["provision reboot all --cancel", "cancel all pending reboots"],
   ],
   exitStatus: [
-    "0  all of the nodes have rebooted, and are up",
-    "1  a node was not up, was not back when --timeout had passed, or had its order taken back; or no head runs",
-    "2  wrong usage or an invalid value; nothing was changed",
+    "0  all nodes have rebooted and are up",
+    "1  a node was not up, --timeout expired, a reboot was cancelled, or no head is running",
+    "2  usage error or invalid value; nothing was changed",
   ],
 };
 
@@ -31,10 +35,10 @@ Ctrl-C and --timeout end the waiting, not the order; --cancel takes it back from
 export function addReboot(program: Command, context: CliContext): void {
   const command = define(program, "reboot", text).argument(
     "<range>",
-    "nodes to reboot (provision help ranges)",
+    "nodes to reboot (see provision help ranges)",
   );
   addDrainOptions(command);
-  command.addOption(new Option("--cancel", "take the order back").conflicts(["now", "timeout"]));
+  command.addOption(new Option("--cancel", "cancel a pending reboot").conflicts(["now", "timeout"]));
   act<DrainOptions & { cancel?: boolean }>(command, text, "changes", context, async (run, range = "") => {
     const { now = false, dryRun = false, wait } = run.options;
     return await run.head(async (head) => {
@@ -75,33 +79,33 @@ async function waitUntilUp(
   const ran = new Map(before.filter(({ phase }) => phase === "up").map(({ name, bootId }) => [name, bootId]));
   const isLeft = ({ name, phase, rebooting }: JobStatus): boolean =>
     ordered.has(name) && (rebooting !== undefined || phase !== "up");
-  const interrupted = `the order stands; to take it back: provision reboot '${range}' --cancel`;
-  const standings = await followJobStatus(run, head, { range, isLeft, leftText, interrupted });
+  const interrupted = `the reboot is still pending; to cancel it: provision reboot '${range}' --cancel`;
+  const statuses = await followJobStatus(run, head, { range, isLeft, leftText, interrupted });
   const {
     left,
     spared,
     rebooted = [],
   } = Object.groupBy(
-    standings.nodes.filter(({ name }) => ordered.has(name)),
+    statuses.nodes.filter(({ name }) => ordered.has(name)),
     (node) => (isLeft(node) ? "left" : ran.get(node.name) === node.bootId ? "spared" : "rebooted"),
   );
   if (run.options.json === true)
-    run.json({ ...answer, ...standings, rebooted: rebooted.map(({ name }) => name) });
+    run.json({ ...answer, ...statuses, rebooted: rebooted.map(({ name }) => name) });
   else if (rebooted.length > 0) terminal.out(`rebooted: ${namesOf(rebooted)}`);
-  if (spared !== undefined) terminal.err(`not rebooted, the order was taken back: ${namesOf(spared)}`);
-  if (left !== undefined) terminal.err(`not back yet: ${leftText(left)}\ntry: ${advice(left)}`);
+  if (spared !== undefined) terminal.err(`not rebooted because the reboot was cancelled: ${namesOf(spared)}`);
+  if (left !== undefined) terminal.err(`reboot not finished: ${leftText(left)}\ntry: ${advice(left)}`);
   return answer.failed.length === 0 && rebooted.length === ordered.size ? 0 : 1;
 }
 
 const namesOf = (nodes: readonly JobStatus[]): string => foldNames(nodes.map(({ name }) => name));
 
-/** `n001 3 jobs left, n[002-003] kernel` */
+/** `n001 (3 jobs left), n[002-003] (phase kernel)` */
 function leftText(left: readonly JobStatus[]): string {
   const steps = Map.groupBy(left, ({ phase, reboot }) => {
-    if (phase !== "up") return phase;
-    return reboot === undefined ? "no word yet" : rebootText(reboot);
+    if (phase !== "up") return `phase ${phase}`;
+    return reboot === undefined ? "no report yet" : rebootText(reboot);
   });
-  return [...steps].map(([step, nodes]) => `${namesOf(nodes)} ${step}`).join(", ");
+  return [...steps].map(([step, nodes]) => `${namesOf(nodes)} (${step})`).join(", ");
 }
 
 function advice(left: readonly JobStatus[]): string {

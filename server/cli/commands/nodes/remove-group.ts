@@ -6,10 +6,10 @@ import { removeGroup } from "./inventory-calls.ts";
 
 const text: CommandText = {
   summary: "remove a group",
-  description: `Removes a group. Its nodes stay in the inventory and lose what it set when they boot next.`,
+  description: `Removes a group. Its nodes stay in the inventory and lose the values inherited from the group at their next boot.`,
   examples: [
-    ["provision remove-group debug", "remove it"],
-    ["provision remove-group debug --dry-run", "say what that would change"],
+    ["provision remove-group debug", "remove the group debug"],
+    ["provision remove-group debug --dry-run", "show what would change"],
   ],
 };
 

@@ -5,19 +5,21 @@ import type { CliContext } from "../../run.ts";
 import { removeNodes } from "./inventory-calls.ts";
 
 const text: CommandText = {
-  summary: "take nodes out of the inventory",
-  description: `Takes nodes out of the inventory: their addresses become free, and their ports are unknown machines when they boot next. There is no question first: see --dry-run. Nodes that are up stay, one by one, without --force; one that is taken out goes on running until it boots next.`,
+  summary: "remove nodes from the inventory",
+  description: `Removes nodes from the inventory and frees their IP addresses. At their next boot, the head treats them as unknown machines. There is no confirmation prompt; use --dry-run to check the range first.
+
+Without --force, nodes that are up are reported as failed and the others are removed. A node removed with --force keeps running until it reboots.`,
   examples: [
-    ["provision remove-node n014", "take out one node"],
-    ["provision remove-node '@old,!n003' --dry-run", "only say which ones it would be"],
+    ["provision remove-node n014", "remove one node"],
+    ["provision remove-node '@old,!n003' --dry-run", "show which nodes would be removed"],
   ],
 };
 
 /** `provision remove-node` */
 export function addRemoveNode(program: Command, context: CliContext): void {
   const command = define(program, "remove-node", text)
-    .argument("<range>", "nodes to take out (provision help ranges)")
-    .option("--force", "take out nodes that are up, too");
+    .argument("<range>", "nodes to remove (see provision help ranges)")
+    .option("--force", "also remove nodes that are up");
   act<{ force?: boolean }>(command, text, "changes", context, async (run, range = "") => {
     const { force, dryRun } = run.options;
     const request = {

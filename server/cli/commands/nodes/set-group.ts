@@ -9,17 +9,17 @@ import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "change a group",
-  description: `Changes what a group sets for its nodes; they take it when they boot next. What is not named stays as it is.`,
+  description: `Changes the values that a group passes on to its nodes. The nodes apply them at their next boot. Values that you do not specify stay unchanged.`,
   examples: [
+    ["provision set-group compute --image debian-13@20261122-3f9a1c04", "pin the group to one image version"],
     [
-      "provision set-group compute --image debian-13@20261122-3f9a1c04",
-      "its nodes boot this version from now on",
+      "provision set-group compute --no-image --no-kernel-argument",
+      "unset the group's image and kernel arguments",
     ],
-    ["provision set-group compute --no-image --no-kernel-argument", "neither any more"],
-    ["provision set-group compute --group rack1", "what it does not set, rack1 does"],
+    ["provision set-group compute --group rack1", "inherit from rack1 the values that compute does not set"],
     [
       "provision set-group compute --setting arrays.scratch.level=5 --setting arrays.scratch.disks=data",
-      "a RAID 5 on the disks of each of its nodes that `disks.data` means",
+      "configure a RAID 5 array on each node, from the disks that the setting disks.data selects",
     ],
   ],
 };
@@ -28,11 +28,11 @@ const text: CommandText = {
 export function addSetGroup(program: Command, context: CliContext): void {
   const command = define(program, "set-group", text).argument("<name>", "name of the group");
   addGroupFlags(command);
-  addUnsetFlag(command, "the group");
+  addUnsetFlag(command);
   act<GroupOptions>(command, text, "changes", context, async (run, name = "") => {
     const values = groupValues(run.options);
     if (Object.keys(values).length === 0) {
-      throw usageError("", "nothing to change was given", "provision help set-group");
+      throw usageError("", "nothing to change: specify at least one option", "provision help set-group");
     }
     const request = { name, ...values, ...(run.options.dryRun === true ? { dryRun: true } : {}) };
     const answer = await run.head((head) => saveGroup(head, "PATCH", request));

@@ -10,20 +10,23 @@ import { addSettingFlag, addUnsetFlag, type SettingFlags, settingValues } from "
 
 const text: CommandText = {
   summary: "change nodes",
-  description: `Changes the nodes of a range. A head that runs serves the new values from the same moment; what a node was given already stays until it boots or asks for its address again.
+  description: `Changes the nodes in a range. A running head serves the new values immediately. A node that is already up keeps its old values until it reboots or renews its DHCP lease.
 
-A flag replaces the value, except --add-mac, --setting and --unset. What is not named stays as it is.`,
+Each option replaces the whole previous value, except --add-mac, --setting and --unset. Values that you do not specify stay unchanged. Lists and FIRST+ work as in add-node.`,
   examples: [
-    ["provision set-node '@compute' --image debian-13@20261122-3f9a1c04", "pin a version for a whole group"],
-    ["provision set-node '@compute' --no-image", "back to the group's image, else the head's"],
-    ["provision set-node n003 --add-mac 52:54:00:aa:00:03", "one more port by which n003 may boot"],
-    ["provision set-node 'n[001-014]' --ip 10.0.2.1+ --dry-run", "say what would change"],
-    ["provision set-node n007 --loader grub", "its firmware starts GRUB instead of what the others start"],
+    [
+      "provision set-node '@compute' --image debian-13@20261122-3f9a1c04",
+      "pin every node in a group to one image version",
+    ],
+    ["provision set-node '@compute' --no-image", "use the image of the group, or the default image, again"],
+    ["provision set-node n003 --add-mac 52:54:00:aa:00:03", "let n003 boot from an additional NIC"],
+    ["provision set-node 'n[001-014]' --ip 10.0.2.1+ --dry-run", "preview a change of IP addresses"],
+    ["provision set-node n007 --loader grub", "boot n007 with GRUB"],
     [
       "provision set-node n003 --setting bonds.bond0.mode=active-backup --setting bonds.bond0.ports=eth0,eth1",
-      "a bond of two ports, for this node",
+      "bond the interfaces eth0 and eth1, which must be defined in the interfaces settings",
     ],
-    ["provision set-node n003 --rename login1", "another name"],
+    ["provision set-node n003 --rename login1", "rename a node"],
   ],
 };
 
@@ -45,55 +48,52 @@ type Options = {
 /** `provision set-node` */
 export function addSetNode(program: Command, context: CliContext): void {
   const command = define(program, "set-node", text)
-    .argument("<range>", "nodes to change (provision help ranges)")
+    .argument("<range>", "nodes to change (see provision help ranges)")
     .option(
       "--mac <macs>",
-      "replace the ports, given once for each port: a MAC address, MAC+ counting up node by node, or one for each node with commas",
+      "replace the MAC addresses: one address, FIRST+ to increment, or a list with one per node; repeat the option for each NIC",
       collect,
     )
-    .option("--add-mac <macs>", "one more port, in the same forms", collect)
-    .option("--uuid <uuids>", "SMBIOS UUID, or one for each node with commas")
-    .option("--no-uuid", "not known by a UUID")
+    .option("--add-mac <macs>", "add a MAC address; same syntax as --mac", collect)
+    .option("--uuid <uuids>", "SMBIOS UUID that identifies the node, or a list with one per node")
+    .option("--no-uuid", "remove the UUID")
     .option(
       "--client-id <ids>",
-      "replace the DHCP client identifiers, given once for each, in hexadecimal or as text:…; commas part one for each node",
+      "replace the DHCP client identifiers: hexadecimal or text:STRING, or a list with one per node; repeatable",
       replaceWithOne,
     )
-    .option("--no-client-id", "not known by a client identifier")
+    .option("--no-client-id", "remove all client identifiers")
     .option(
       "--relay-port <ports>",
-      "switch port as REMOTE/CIRCUIT of DHCP option 82 (DHCPv6: 37 and 18), each as text or hex:…, + after it to count up, or one for each node with commas",
+      "switch port that identifies the node, as REMOTE/CIRCUIT from DHCP option 82 (DHCPv6: options 37 and 18), each part as text or hex:BYTES; also FIRST+ to increment the last number, or a list with one per node",
     )
-    .option("--no-relay-port", "not known by its switch port")
-    .option(
-      "--ip <addresses>",
-      "an address, ADDRESS+ counting up node by node, or one for each node with commas",
-    )
-    .option("--group <groups>", "replace the groups, with commas or given several times", replaceList)
-    .option("--no-group", "be in no group")
-    .option("--image <image>", "image to boot, NAME or NAME@VERSION")
-    .option("--no-image", "no image of its own: the group's, else the head's")
-    .option("--loader <loader>", `what its firmware starts: ${loaderKinds.join(", ")}`)
-    .option("--no-loader", "no loader of its own: the group's, else the head's")
+    .option("--no-relay-port", "remove the switch port")
+    .option("--ip <addresses>", "IP address: one address, FIRST+ to increment, or a list with one per node")
+    .option("--group <groups>", "replace the groups; comma-separated or repeated", replaceList)
+    .option("--no-group", "remove the nodes from all groups")
+    .option("--image <image>", "image to boot, as NAME or NAME@VERSION")
+    .option("--no-image", "inherit the image from the groups or the configuration")
+    .option("--loader <loader>", `boot loader: ${loaderKinds.join(", ")}`)
+    .option("--no-loader", "inherit the boot loader from the groups or the configuration")
     .option(
       "--kernel-argument <argument>",
-      "replace the kernel arguments; given once for each",
+      "replace the node's kernel arguments; repeat the option for each argument",
       replaceWithOne,
     )
-    .option("--no-kernel-argument", "no kernel arguments of its own")
+    .option("--no-kernel-argument", "remove the kernel arguments set on the node")
     .option(
       "--option <option>",
-      "replace the DHCP options with NAME=VALUE (provision help options); given once for each",
+      "replace the node's DHCP options, as NAME=VALUE (see provision help options); repeatable",
       replaceWithOne,
     )
-    .option("--no-option", "no DHCP options of its own")
-    .option("--rename <name>", "a new name, for a single node");
-  addSettingFlag(command, "the nodes");
-  addUnsetFlag(command, "the nodes");
+    .option("--no-option", "remove the DHCP options set on the node")
+    .option("--rename <name>", "rename the node; the range must select exactly one");
+  addSettingFlag(command);
+  addUnsetFlag(command);
   act<Options>(command, text, "changes", context, async (run, range = "") => {
     const changes = changesOf(run.options);
     if (Object.keys(changes).length === 0) {
-      throw usageError("", "nothing to change was given", "provision help set-node");
+      throw usageError("", "nothing to change: specify at least one option", "provision help set-node");
     }
     const request = { range, ...changes, ...(run.options.dryRun === true ? { dryRun: true } : {}) };
     const answer = await run.head((head) => updateNodes(head, request));
@@ -123,7 +123,7 @@ function changesOf(options: Options): Omit<UpdateNodesFlags, "range" | "dryRun">
   };
 }
 
-// A flag with a "--no-" twin starts out as `true` in commander, which is no list.
+// Commander initializes an option that has a "--no-" form to `true`, not to a list.
 function replaceList(value: string, before: unknown): readonly string[] {
   return collectList(value, Array.isArray(before) ? before : undefined);
 }

@@ -6,23 +6,19 @@ import { collect } from "../../define.ts";
 /** What `--setting` and `--unset` were given. */
 export type SettingFlags = { setting?: readonly string[]; unset?: readonly string[] };
 
-export function addSettingFlag(command: Command, whose: string): void {
+export function addSettingFlag(command: Command): void {
   command.option(
     "--setting <setting>",
-    `setting of ${whose} as PATH=VALUE, such as bonds.bond0.mode=active-backup (provision help settings); may be given several times`,
+    "setting as PATH=VALUE, such as bonds.bond0.mode=active-backup (see provision help settings); repeatable",
     collect,
   );
 }
 
-export function addUnsetFlag(command: Command, whose: string): void {
-  command.option(
-    "--unset <path>",
-    `take a setting away from ${whose}, or all below its path; may be given several times`,
-    collect,
-  );
+export function addUnsetFlag(command: Command): void {
+  command.option("--unset <path>", "remove a setting, or all settings under a path; repeatable", collect);
 }
 
-/** For a request. The text of a file may be in a file of this machine: `files./etc/motd.content=@motd`. */
+/** Converts the options to request fields. Reads file content given as `files./etc/motd.content=@FILE` from this machine. */
 export function settingValues({ setting, unset }: SettingFlags): {
   settings?: readonly string[];
   unset?: readonly string[];

@@ -10,11 +10,11 @@ import type { CliContext } from "../../run.ts";
 import { renderFields } from "../../output/table.ts";
 
 const text: CommandText = {
-  summary: "show what a group sets and inherits",
-  description: `Shows a group: its nodes, those of its children too; the groups that it inherits from; what it sets itself. What is in files that are secret is not shown.`,
+  summary: "show the members, parents and settings of a group",
+  description: `Shows a group: its nodes (including those of its child groups), the groups it inherits from, and the values it sets. The content of secret files is hidden.`,
   examples: [
-    ["provision show-group compute", "one group"],
-    ["provision show-group compute --json", "the same, as JSON"],
+    ["provision show-group compute", "show one group"],
+    ["provision show-group compute --json", "print the group's values as JSON"],
   ],
 };
 
@@ -55,6 +55,6 @@ function unknownGroup(name: string, groups: readonly GroupResponse[]): AppError 
     name,
     groups.map((group) => group.name),
   );
-  const hint = near === undefined ? "provision list-groups" : `${near}, the nearest name that there is`;
-  return new AppError("not-found", `there is no group ${name}`, { hint });
+  const hint = near === undefined ? "provision list-groups" : `provision show-group ${near}`;
+  return new AppError("not-found", `group ${name} does not exist`, { hint });
 }

@@ -6,7 +6,7 @@ import type {
   OriginResponse,
   OriginsResponse,
 } from "../../../model/responses.ts";
-import { jobsOf, jobsWord, type NodeJobsResponse } from "../../../model/job-rules.ts";
+import { jobsWord, type NodeJobsResponse } from "../../../model/job-rules.ts";
 import { arrayText } from "../../../model/storage-word.ts";
 import type { DiskReport, Hardware, NicReport, StorageReport } from "../../../../common/contract.ts";
 import { act, type CommandText, define } from "../../define.ts";
@@ -18,23 +18,22 @@ import { renderFields, renderTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
 
 const text: CommandText = {
-  summary: "show all that is known of nodes",
-  description: `Shows all that is known of each node of a range: what the inventory says, where it stands, what hardware and load it reported last. What is in files that are secret is not shown. The JSON has the shape of list-nodes.`,
+  summary: "show the configuration, state and hardware of nodes",
+  description: `Shows each node in a range in detail: its inventory entry, its boot phase, and the hardware, storage and load that it last reported. The content of secret files is hidden. The JSON output has the same format as that of list-nodes.
+
+The source of an inherited value is a group, or "site" for the head's configuration file.`,
   examples: [
-    ["provision show-node n001", "one node"],
-    [
-      "provision show-node n001 --origins",
-      "each value that holds for it: its own, of which group, or the site's",
-    ],
-    ["provision show-node 'n[001-002]' --json", "two, as JSON"],
+    ["provision show-node n001", "show one node"],
+    ["provision show-node n001 --origins", "show each effective value and where it is set"],
+    ["provision show-node 'n[001-002]' --json", "print two nodes as JSON"],
   ],
 };
 
 /** `provision show-node` */
 export function addShowNode(program: Command, context: CliContext): void {
   const command = define(program, "show-node", text)
-    .argument("<range>", "nodes to show (provision help ranges)")
-    .option("--origins", "every value that holds for them, and who says so");
+    .argument("<range>", "nodes to show (see provision help ranges)")
+    .option("--origins", "list every effective value and where it is set");
   act<{ origins?: boolean }>(command, text, "reads", context, async (run, range = "") => {
     if (run.options.origins === true) {
       showOrigins(run, await run.head((head) => head.call("GET /api/origins", { range })));
@@ -50,14 +49,14 @@ export function addShowNode(program: Command, context: CliContext): void {
   });
 }
 
-/** The node before its groups, as `from` says it: what is inherited can be told from what is its own. */
+/** Prints one table per node with each effective value and its source. */
 function showOrigins(run: Run, answer: OriginsResponse): void {
   if (run.options.json === true) {
     run.json(answer);
     return;
   }
   const columns = [
-    { title: "PLACE", value: ({ place }: OriginResponse) => place },
+    { title: "PATH", value: ({ place }: OriginResponse) => place },
     { title: "VALUE", value: ({ text }: OriginResponse) => oneLine(text) || "-", least: 12 },
     { title: "FROM", value: ({ from }: OriginResponse) => from },
   ];
@@ -77,24 +76,24 @@ function fieldsOf(node: NodeResponse, paint: Terminal["paint"]): (readonly [stri
     ["phase", `${node.phase}${node.phaseSinceMs === undefined ? "" : `, since ${ago(node.phaseSinceMs)}`}`],
     ["heartbeat", ago(node.lastHeartbeatMs)],
     ["address", node.ip],
-    ["ports", node.macs.join("\n") || "none"],
+    ["mac addresses", node.macs.join("\n") || "none"],
     ...(node.uuid === undefined ? [] : [["uuid", node.uuid] as const]),
     ...(node.clientIds.length === 0 ? [] : [["client identifiers", node.clientIds.join("\n")] as const]),
     ...(node.relayPort === undefined ? [] : [["switch port", node.relayPort] as const]),
     ["groups", node.groups.join(", ") || "none"],
     ["image", `${node.effectiveImage} (${node.imageFrom})`],
     ["loader", `${node.effectiveLoader} (${node.loaderFrom})`],
-    ["kernel arguments", node.kernelArguments.join(" ") || "none of its own"],
+    ["kernel arguments", node.kernelArguments.join(" ") || "none set on the node"],
     [
       "dhcp options",
-      node.options.map(({ name, value }) => `${name}=${value}`).join("\n") || "none of its own",
+      node.options.map(({ name, value }) => `${name}=${value}`).join("\n") || "none set on the node",
     ],
-    ["settings", settingLines(node.settings) || "none of its own"],
+    ["settings", settingLines(node.settings) || "none set on the node"],
     ["machine id", node.machineId],
     ["ssh host key", node.sshHostKey],
     ["added", ago(node.addedAtMs)],
     ...(node.storage === undefined ? [] : storageFields(node.storage)),
-    ...(node.toBeWiped === undefined ? [] : [["wiped at next boot", node.toBeWiped.join("\n")] as const]),
+    ...(node.toBeWiped === undefined ? [] : [["wipe at next boot", node.toBeWiped.join("\n")] as const]),
     ...jobFields(node.jobs, nowMs),
     ...(node.load === undefined ? [] : loadFields(node.load)),
     ...(node.bonds === undefined ? [] : [["bonds", node.bonds.map(bondLine).join("\n")] as const]),
@@ -102,8 +101,8 @@ function fieldsOf(node: NodeResponse, paint: Terminal["paint"]): (readonly [stri
       ? []
       : [
           [
-            "missing ports",
-            `${node.missingPorts.join(", ")}: described, and the machine has none such`,
+            "missing interfaces",
+            `${node.missingPorts.join(", ")} (configured, but not found on the machine)`,
           ] as const,
         ]),
     ...(node.hardware === undefined ? [] : hardwareFields(node.hardware)),
@@ -124,10 +123,15 @@ function storageFields({
     ["file systems", files.join("\n") || "none"],
     ...(refusals.length === 0
       ? []
-      : [["not done", refusals.map(({ subject, reason }) => `${subject}: ${reason}`).join("\n")] as const]),
+      : [
+          [
+            "storage errors",
+            refusals.map(({ subject, reason }) => `${subject}: ${reason}`).join("\n"),
+          ] as const,
+        ]),
     [
-      "disks hold",
-      disks.map(({ name, serial, content }) => [name, serial, content].join("  ")).join("\n") || "nothing",
+      "disk contents",
+      disks.map(({ name, serial, content }) => [name, serial, content].join("  ")).join("\n") || "no disks",
     ],
   ];
 }
@@ -136,12 +140,12 @@ function jobFields(jobs: NodeJobsResponse, nowMs: number): (readonly [string, st
   const { blocked, limit, guests } = jobs;
   const drained = jobs.rebooting ?? jobs.drained;
   const words = [
-    ...(guests === undefined ? [] : [`${jobsOf(guests)} of others`]),
+    ...(guests === undefined ? [] : [`${plural(guests, "remote job")} running`]),
     ...(drained === undefined
       ? []
-      : [`${jobsWord(jobs)}, by ${drained.by} ${formatAge(drained.atMs, nowMs)}`]),
-    ...(blocked === true ? ["blocked: takes none of others"] : []),
-    ...(limit === undefined ? [] : [`${limit} of others at most`]),
+      : [`${jobsWord(jobs)}, requested by ${drained.by} ${formatAge(drained.atMs, nowMs)}`]),
+    ...(blocked === true ? ["blocked: accepts no remote jobs"] : []),
+    ...(limit === undefined ? [] : [`limit: ${plural(limit, "remote job")}`]),
   ];
   return words.length === 0 ? [] : [["jobs", words.join("; ")]];
 }
@@ -150,7 +154,7 @@ function loadFields(load: NonNullable<NodeResponse["load"]>): (readonly [string,
   return [
     [
       "load",
-      `${load.average.map((value) => value.toFixed(2)).join(" ")} over 1, 5, 15 min; ${load.runnable} runnable; processors ${Math.round(load.cpuBusy * 100)} % busy`,
+      `${load.average.map((value) => value.toFixed(2)).join(" ")} over 1, 5, 15 min; ${load.runnable} runnable; CPU ${Math.round(load.cpuBusy * 100)} % busy`,
     ],
     ["memory available", formatBytes(load.memoryAvailableBytes)],
   ];
@@ -170,7 +174,7 @@ function hardwareFields(hardware: Hardware): (readonly [string, string])[] {
       `${cpu.model}, ${cpu.mhz} MHz; ${plural(cpu.sockets, "socket")}, ${plural(cpu.cores, "core")}, ${plural(cpu.threads, "thread")}`,
     ],
     ["memory", formatBytes(hardware.memoryBytes)],
-    ["network ports", hardware.nics.map(nicLine).join("\n") || "none"],
+    ["network interfaces", hardware.nics.map(nicLine).join("\n") || "none"],
     ["disks", hardware.disks.map(diskLine).join("\n") || "none"],
   ];
 }
@@ -184,15 +188,15 @@ function bondLine({ name, mode, active, ports, failovers, trouble }: BondRespons
     const words = [
       port.name,
       ...(port.up ? [] : ["no link"]),
-      ...(port.failures > 0 ? [`lost ${port.failures} times`] : []),
+      ...(port.failures > 0 ? [`(${plural(port.failures, "link failure")})`] : []),
     ];
     return words.join(" ");
   });
   return [
     `${name} ${mode}${trouble === undefined ? "" : `, ${trouble}`}`,
     ...(active === undefined ? [] : [`active ${active}`]),
-    `failed over ${plural(failovers, "time")}`,
-    shown.join(", ") || "no ports",
+    plural(failovers, "failover"),
+    shown.join(", ") || "no member interfaces",
   ].join("; ");
 }
 
@@ -200,7 +204,7 @@ function nicLine(nic: NicReport): string {
   const speed = nic.speedMbps === undefined ? "" : ` ${nic.speedMbps} Mbit/s`;
   const place = [nic.pciAddress, nic.pciId, nic.pciSubsystemId].filter((word) => word !== undefined);
   const words = [nic.name, nic.mac, nic.driver, nic.linkUp ? `link up${speed}` : "no link", ...place];
-  return `${words.join("  ")}${nic.port > 0 ? `  port ${nic.port} of its card` : ""}`;
+  return `${words.join("  ")}${nic.port > 0 ? `  card port ${nic.port}` : ""}`;
 }
 
 function diskLine(disk: DiskReport): string {

@@ -7,15 +7,17 @@ import { usageError } from "../../output/problem.ts";
 import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
-  summary: "order disks of a node to be emptied by its next boot",
-  description: `Orders disks of a node to be emptied: all that is on them is lost. Disks are blank to Provision only when nothing at all is on them, and it never makes anything on others; this is how an administrator says that what is there may go.
+  summary: "wipe the disks of a node at its next boot",
+  description: `Schedules disks of a node to be wiped at its next boot. ALL DATA ON THESE DISKS IS LOST. Provision creates arrays and file systems only on blank disks, so use this command to release a disk that holds old data.
 
-The order names these very disks, by serial number, path and size, and lists what they held when the node was heard last. The node's next boot carries it and no other does: whatever becomes of that boot, the order is spent. A disk that is in use, or is not just as it was, is not wiped.`,
+The command lists the disks with the contents that the node last reported, and asks for confirmation. The request identifies each disk by serial number, path and size. A disk that is in use or has changed since the report is not wiped.
+
+The request applies to the next boot only. If that boot fails, it is not retried; run the command again.`,
   examples: [
-    ["provision wipe-disks n001", "all disks of a node; asks first"],
-    ["provision wipe-disks n001 --disk sdb --yes", "one of them, without a question"],
-    ["provision wipe-disks n001 --cancel", "take back what was ordered"],
-    ["provision wipe-disks n001 --dry-run", "only say what would be lost"],
+    ["provision wipe-disks n001 --dry-run", "show what would be lost"],
+    ["provision wipe-disks n001", "wipe all disks of n001, after confirmation"],
+    ["provision wipe-disks n001 --disk sdb --yes", "wipe one disk without confirmation"],
+    ["provision wipe-disks n001 --cancel", "cancel a pending wipe"],
   ],
 };
 
@@ -27,11 +29,11 @@ export function addWipeDisks(program: Command, context: CliContext): void {
     .argument("<node>", "name of a node")
     .option(
       "--disk <disk>",
-      "only this disk: its name (sdb), serial number or path; may be repeated",
+      "wipe only this disk, given by name (sdb), serial number or path; repeatable",
       (value: string, before: string[] | undefined) => [...(before ?? []), value],
     )
-    .option("-y, --yes", "do not ask")
-    .option("--cancel", "take back an order that no boot has carried yet");
+    .option("-y, --yes", "do not ask for confirmation")
+    .option("--cancel", "cancel a pending wipe, if the node has not started to boot with it");
   act<Options>(command, text, "changes", context, async (run, node = "") => {
     const { disk, cancel, dryRun, yes } = run.options;
     const request = {
@@ -53,19 +55,24 @@ export function addWipeDisks(program: Command, context: CliContext): void {
 
 async function isSure(run: Run<Options>, answer: WipeDisksResponse): Promise<boolean> {
   if (!run.terminal.interactive)
-    throw usageError("--yes", "is needed where nobody can be asked", "provision help wipe-disks");
-  run.terminal.err(`Lost on ${answer.node}:\n${linesOf(answer).join("\n")}`);
+    throw usageError(
+      "--yes",
+      "required to confirm the wipe when not running in a terminal",
+      "provision help wipe-disks",
+    );
+  run.terminal.err(`All data on these disks of ${answer.node} will be lost:\n${linesOf(answer).join("\n")}`);
   return ask(
-    `Empty ${answer.disks.length === 1 ? "this disk" : `these ${answer.disks.length} disks`} at the next boot of ${answer.node}? [y/N] `,
+    `Wipe ${answer.disks.length === 1 ? "this disk" : `these ${answer.disks.length} disks`} at the next boot of ${answer.node}? [y/N] `,
   );
 }
 
 function show(run: Run<Options>, answer: WipeDisksResponse): void {
   if (run.options.json === true) return run.json(answer);
   const { out } = run.terminal;
-  if (answer.cancelled) return out(`${answer.node}: no disk is wiped`);
-  const words = answer.dryRun ? "its next boot would empty" : "its next boot empties";
-  out([`${answer.node}: ${words}`, ...linesOf(answer)].join("\n"));
+  if (answer.cancelled)
+    return out(`${answer.node}: ${answer.dryRun ? "would cancel the pending wipe" : "wipe cancelled"}`);
+  const verb = answer.dryRun ? "would be" : "will be";
+  out([`${answer.node}: these disks ${verb} wiped at the next boot:`, ...linesOf(answer)].join("\n"));
 }
 
 function linesOf({ disks }: WipeDisksResponse): string[] {

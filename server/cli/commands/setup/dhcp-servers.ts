@@ -13,7 +13,7 @@ export async function dhcpServersOn(device: string): Promise<DhcpSearch> {
   // Node's list has only interfaces that are up and have a carrier.
   const [port] = networkInterfaces()[device] ?? [];
   if (port === undefined) {
-    return { problem: new AppError("environment", `${device} is down, or has no cable or no address`) };
+    return { problem: new AppError("environment", `${device} is down, has no link, or has no IP address`) };
   }
   const place = { device, clientPort: 68, server: { address: broadcast, port: 67 } };
   try {

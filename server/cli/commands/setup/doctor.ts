@@ -14,15 +14,20 @@ import type { Run, CliContext } from "../../run.ts";
 import type { Style, Terminal } from "../../output/terminal.ts";
 
 const text: CommandText = {
-  summary: "check that the head has everything it needs, and say what to do where not",
-  description: `Checks this machine and the head's configuration: Node, privileges, programs, boot loaders, every value of the configuration, the interface and its address, the NFS server, ports (each is taken for a moment, unless the head has it), disk space, the database, the image, and the head itself where it runs. Nothing is changed. A "!" may be lived with, an "x" may not.`,
+  summary: "check the head's machine and configuration, and suggest fixes",
+  description: `Checks the Node.js version, privileges, required programs, the configuration, the network interface and its address, boot loaders, the NFS server, TCP and UDP ports, disk space, the database, the default image, and the head itself if it is running. Ports that the head is not using are tested by binding them briefly. Nothing is changed.
+
+Each line starts with "ok", "!" (a warning: the head can run, but something is missing) or "x" (a failure that you must fix).`,
   examples: [
-    ["sudo provision doctor", "check everything"],
-    ["sudo provision doctor --probe", "and listen for another DHCP server"],
-    ["sudo provision doctor --config ./provision.yaml", "check a configuration before it is used"],
-    ["sudo provision doctor --json | jq '.checks[] | select(.state != \"ok\")'", "only what is not right"],
+    ["sudo provision doctor", "run all checks"],
+    ["sudo provision doctor --probe", "also probe for other DHCP servers"],
+    ["sudo provision doctor --config ./provision.yaml", "check a configuration file before you use it"],
+    [
+      "sudo provision doctor --json | jq '.checks[] | select(.state != \"ok\")'",
+      "print only warnings and failures",
+    ],
   ],
-  exitStatus: ["0  nothing failed", "1  something failed", "2  wrong usage"],
+  exitStatus: ["0  no check failed; there may be warnings", "1  at least one check failed", "2  usage error"],
 };
 
 type Options = { probe?: boolean };
@@ -31,7 +36,7 @@ type Options = { probe?: boolean };
 export function addDoctor(program: Command, context: CliContext): void {
   const command = define(program, "doctor", text).option(
     "--probe",
-    "also ask for an address on the nodes' network, for 3 s, to hear whether another DHCP server answers; not while the head runs",
+    "also probe the nodes' network for other DHCP servers (up to 3 s); skipped while the head is running",
   );
   act<Options>(command, text, "reads", context, async (run) => {
     const searchPath = withSystemDirectories(context.env["PATH"] ?? "");

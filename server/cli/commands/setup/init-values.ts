@@ -41,8 +41,8 @@ const optional = [
 ];
 
 /**
- * What the configuration is written from: the flags first, then what the interface's address says.
- * @throws AppError("invalid") naming every flag that is still needed.
+ * Merges the options with the values derived from the interface's address. Options take precedence.
+ * @throws AppError("invalid") listing every required option that is missing.
  */
 export function valuesOf(flags: InitFlags, proposal: Proposal | undefined): ConfigValues {
   const known: Partial<Record<(typeof network)[number] | "pool", string>> = {
@@ -50,16 +50,16 @@ export function valuesOf(flags: InitFlags, proposal: Proposal | undefined): Conf
     ...pick(flags, [...network, "pool"]),
     ...poolOfFlags(flags, proposal),
   };
-  // One that is told all the same is refused with the rest.
+  // An explicit --pool is kept, so that validation rejects it together with --proxy.
   if (flags.proxy === true && flags.pool === undefined) delete known.pool;
   const needed = flags.proxy === true ? network : ([...network, "pool"] as const);
   const missing = needed.filter((key) => known[key] === undefined);
   if (missing.length > 0) {
     const faults = missing.map((key) => ({
       path: [`--${key}`],
-      message: "is needed: the machine does not tell it",
+      message: "required, because it cannot be derived from the network interface",
     }));
-    throw new AppError("invalid", "not everything is known that a configuration needs", { faults });
+    throw new AppError("invalid", "cannot create the configuration: required values are missing", { faults });
   }
   const { authorizedKey } = flags;
   const ports = portsOf(flags);
@@ -72,15 +72,15 @@ export function valuesOf(flags: InitFlags, proposal: Proposal | undefined): Conf
   };
 }
 
-/** A subnet that was told has its own pool. */
+/** Derives the pool from --subnet when --pool is not given. */
 function poolOfFlags(
   { subnet, pool, address }: InitFlags,
   proposal: Proposal | undefined,
 ): { pool?: string } {
   const own = parseIpv4(address ?? proposal?.address ?? "");
-  const told = parseSubnet(subnet ?? "");
-  if (pool !== undefined || told === undefined || own === undefined) return {};
-  const derived = poolOf(told, own);
+  const given = parseSubnet(subnet ?? "");
+  if (pool !== undefined || given === undefined || own === undefined) return {};
+  const derived = poolOf(given, own);
   return derived === undefined ? {} : { pool: derived };
 }
 
@@ -100,7 +100,7 @@ function pick<K extends keyof InitFlags>(flags: InitFlags, keys: readonly K[]): 
   return Object.fromEntries(entries.filter(([, value]) => value !== undefined)) as Pick<InitFlags, K>;
 }
 
-/** The flag behind a fault's place (`/etc/provision/provision.yaml:9: ports.http`). */
+/** Returns the option that corresponds to an error location such as `/etc/provision/provision.yaml:9: ports.http`. */
 export function flagOfKey(place: string): string {
   const [key = "", part] = place
     .slice(place.lastIndexOf(": ") + 1)

@@ -15,29 +15,29 @@ import { usageError } from "../../output/problem.ts";
 import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
-  summary: "write the head's configuration and make its database",
-  description: `Writes a commented configuration of the head (--config, by default /etc/provision/provision.yaml) and makes the directories and the database that it names. Every value is checked, also against this machine, before anything is written.
+  summary: "create the head's configuration file and database",
+  description: `Writes a commented configuration file (--config, default /etc/provision/provision.yaml) and creates the directories and the database. All values are validated, also against this machine's network, before anything is written. An existing file is overwritten only with --force.
 
-The head serves one network interface and answers on no other. With --interface, what is not told is taken from that interface's address. Without it, init proposes an interface that has a private address, and asks; where there is no terminal to ask on, it only says which flags it would take. It never overwrites a configuration without --force.
+The head serves exactly one network interface. With --interface, the address, subnet and pool default to values derived from that interface. Without it, init proposes an interface that has a private address and asks for confirmation. If there are several candidates, or no terminal, it only prints the commands that you could run.
 
-Before it proposes to give out addresses, init listens for another DHCP server on that network. Where one answers, the head can serve beside it (--proxy): the other one gives out the addresses, and the head tells machines what to boot. --pool says that the head is to give them out all the same. Where it cannot listen, as without root's rights or a cable, it wants one of the two.`,
+Unless you give --pool or --proxy, init first probes the network for another DHCP server. If it finds one, choose --proxy (the other server assigns addresses and the head supplies only boot information) or --pool (the head assigns addresses anyway). One of the two is also required if init cannot probe, for example without root privileges or a link.`,
   examples: [
     [
       "sudo provision init --interface eth1",
-      "address and subnet as eth1 has them, the pool from its upper part",
+      "use the address and subnet of eth1, with a pool near the end of the subnet",
     ],
     [
       "sudo provision init --interface eth1 --address 10.0.1.1 --subnet 10.0.1.0/24 --pool 10.0.1.200-10.0.1.250",
-      "everything told",
+      "specify all network values",
     ],
-    ["sudo provision init", "propose, and ask"],
-    ["sudo provision init --interface eth1 --proxy", "beside a DHCP server that gives out the addresses"],
-    ["sudo provision init --interface eth1 --dry-run", "print the file that would be written"],
+    ["sudo provision init", "propose an interface and ask for confirmation"],
+    ["sudo provision init --interface eth1 --proxy", "run alongside an existing DHCP server"],
+    ["sudo provision init --interface eth1 --dry-run", "print the configuration without writing it"],
   ],
   exitStatus: [
-    "0  written",
-    "1  failed, or the configuration exists",
-    "2  wrong usage or values that do not fit; nothing was written",
+    "0  success",
+    "1  failure, or the configuration file already exists",
+    "2  usage error or invalid value; nothing was written",
   ],
 };
 
@@ -50,8 +50,8 @@ export function addInit(program: Command, context: CliContext): void {
   act<Options>(command, text, "changes", context, async (run) => {
     const file = run.options.config ?? run.context.env["PROVISION_CONFIG"] ?? "/etc/provision/provision.yaml";
     if (existsSync(file) && run.options.force !== true && run.options.dryRun !== true) {
-      throw new AppError("conflict", `${file} exists`, {
-        hint: "--force overwrites it, --dry-run prints the new one",
+      throw new AppError("conflict", `${file} already exists`, {
+        hint: "--force to overwrite it, or --dry-run to print the new configuration",
       });
     }
     const values = await settle(run);
@@ -65,53 +65,70 @@ export function addInit(program: Command, context: CliContext): void {
 
 function addFlags(command: Command): void {
   command
-    .option("--interface <name>", "the one network interface that is served")
-    .option("--address <ip>", "the head's own address on it (default: the one it has)")
-    .option("--subnet <subnet>", "network of the nodes, ADDRESS/BITS (default: that address's)")
+    .option("--interface <name>", "network interface that connects to the nodes")
+    .option("--address <ip>", "IP address of the head (default: the interface's address)")
+    .option("--subnet <subnet>", "subnet of the nodes, as ADDRESS/PREFIX (default: the interface's subnet)")
     .option(
       "--pool <first-last>",
-      "addresses for machines that are not in the inventory (default: .200 to .250 of a /24, and the like)",
+      "DHCP pool for machines that are not in the inventory (default: .200 to .250 in a /24, scaled for other sizes)",
     )
-    .option("--proxy", "give out no addresses: another DHCP server of this network does")
-    .option("--domain <name>", "domain of the nodes (default: cluster.lan)")
-    .option("--router <ip>", "default route of the nodes (default: none)")
+    .option("--proxy", "proxyDHCP mode: another DHCP server assigns the addresses")
+    .option("--domain <name>", "DNS domain of the nodes (default: cluster.lan)")
+    .option("--router <ip>", "default gateway of the nodes (default: none)")
     .option(
       "--dns <ips>",
-      "name servers of the nodes, with commas or given several times (default: none)",
+      "DNS servers of the nodes, comma-separated or repeated (default: none)",
       collectList,
     )
-    .option("--lease-seconds <seconds>", "how long an address is handed out for (default: 3600)", wholeNumber)
-    .option("--image <image>", "image of nodes that name none (default: debian-13)")
-    .option("--image-store <directory>", "where images are kept (default: /var/lib/provision/images)")
-    .option("--state-directory <directory>", "database, backups (default: /var/lib/provision)")
-    .option("--shared-directory <directory>", "what nodes mount as /shared (default: /srv/provision/shared)")
-    .option("--loader-directory <directory>", "boot loaders (default: /usr/lib/ipxe)")
+    .option("--lease-seconds <seconds>", "DHCP lease time (default: 3600)", wholeNumber)
+    .option("--image <image>", "image for nodes and groups that do not set one (default: debian-13)")
+    .option("--image-store <directory>", "directory for images (default: /var/lib/provision/images)")
+    .option(
+      "--state-directory <directory>",
+      "directory for the database and its backups (default: /var/lib/provision)",
+    )
+    .option(
+      "--shared-directory <directory>",
+      "directory that nodes mount as /shared (default: /srv/provision/shared)",
+    )
+    .option("--loader-directory <directory>", "directory with the boot loaders (default: /usr/lib/ipxe)")
     .option(
       "--raspberry-pi-directory <directory>",
-      "boot files of Raspberry Pis (default: none, and they boot nothing)",
+      "directory with Raspberry Pi boot files (default: none, which disables Raspberry Pi boot)",
     )
-    .option("--socket <path>", "the API's socket (default: /run/provision/api.sock)")
+    .option("--socket <path>", "Unix socket of the API (default: /run/provision/api.sock)")
     .option(
       "--authorized-key <key>",
-      "a public key that may log in as root on every node; once for each",
+      "SSH public key that can log in as root on every node; repeatable",
       appendKey,
     )
     .option(
       "--nfs-backend <name>",
-      "NFS server: kernel, ganesha or auto (default: auto, the kernel's where it is available)",
+      "NFS server: kernel, ganesha or auto (default: auto, which prefers the kernel server)",
     )
-    .option("--dhcp-port <port>", "port of DHCP (default: 67; firmware knows no other)", wholeNumber)
-    .option("--boot-server-port <port>", "port of PXE boot servers (default: 4011)", wholeNumber)
-    .option("--tftp-port <port>", "port of TFTP (default: 69; firmware knows no other)", wholeNumber)
-    .option("--tftp-single-port", "send files from that port, too, for firewalls that let no other through")
-    .option("--http-port <port>", "port of HTTP (default: 8080)", wholeNumber)
-    .option("--nfs-port <port>", "port of NFS (default: 2049)", wholeNumber)
-    .option("--force", "overwrite a configuration that exists; the database is kept");
+    .option(
+      "--dhcp-port <port>",
+      "UDP port for DHCP (default: 67, the only port that firmware uses)",
+      wholeNumber,
+    )
+    .option("--boot-server-port <port>", "UDP port for the PXE boot server (default: 4011)", wholeNumber)
+    .option(
+      "--tftp-port <port>",
+      "UDP port for TFTP (default: 69, the only port that firmware uses)",
+      wholeNumber,
+    )
+    .option(
+      "--tftp-single-port",
+      "also send TFTP data from the TFTP port, for firewalls that block other ports",
+    )
+    .option("--http-port <port>", "TCP port for HTTP (default: 8080)", wholeNumber)
+    .option("--nfs-port <port>", "TCP port for NFS (default: 2049)", wholeNumber)
+    .option("--force", "overwrite an existing configuration file; the database is preserved");
 }
 
 function wholeNumber(value: string): number {
   if (/^\d{1,9}$/.test(value)) return Number(value);
-  throw new InvalidArgumentError("it takes a number.");
+  throw new InvalidArgumentError("Expected a whole number.");
 }
 
 function appendKey(value: string, before: readonly string[] | undefined): readonly string[] {
@@ -127,7 +144,7 @@ async function settle(run: Run<Options>): Promise<ConfigValues> {
     const known = Object.keys(machine.interfaces).filter((other) => other !== "lo");
     throw usageError(
       "--interface",
-      `there is no ${name}; this machine has ${known.join(", ") || "none that is up"}`,
+      `${name} does not exist; active interfaces on this machine: ${known.join(", ") || "none"}`,
     );
   }
   const found = name === undefined ? proposals(machine) : proposalsOf(name, machine);
@@ -146,40 +163,40 @@ async function besideOthers(run: Run<Options>, values: ConfigValues): Promise<Co
   if (proxy === true || pool !== undefined) return values;
   const search = await dhcpServersOn(values.interface);
   if ("problem" in search) {
-    const found = `other DHCP servers could not be asked on ${values.interface}: ${search.problem.message}`;
+    const found = `cannot probe for other DHCP servers on ${values.interface}: ${search.problem.message}`;
     throw usageError(
       "--pool",
-      `is needed, or --proxy: ${found}`,
-      `--pool ${values.pool}, where no other gives out addresses`,
+      `required unless --proxy is given: ${found}`,
+      `--pool ${values.pool} if this network has no other DHCP server`,
     );
   }
   const { servers } = search;
   if (servers.length === 0) return values;
-  const found = `${servers.join(", ")} gives out addresses on ${values.interface} already`;
+  const found = `another DHCP server (${servers.join(", ")}) already assigns addresses on ${values.interface}`;
   if (run.terminal.interactive) {
-    const isYes = await ask(`${found}.\nServe beside it, and give out none (proxyDHCP)? [y/N] `);
+    const isYes = await ask(
+      `Warning: ${found}.\nRun alongside it and supply only boot information (proxyDHCP)? [y/N] `,
+    );
     const { pool: _, ...others } = values;
     if (isYes) return { ...others, dhcpMode: "proxy" };
   }
-  throw usageError("--proxy", `is needed, or --pool: ${found}`, "provision help init");
+  throw usageError("--proxy", `required unless --pool is given: ${found}`, "provision help init");
 }
 
 async function choose(run: Run<Options>, found: readonly Proposal[]): Promise<Proposal> {
   const [first, ...others] = found;
-  const needed = "is needed: which network does this machine serve?";
+  const needed = "required: specify the network interface that connects to the nodes";
   if (first === undefined) {
-    const hint = "give an interface a private address, then: provision init --interface NAME";
+    const hint = "assign a private IP address to an interface, then run: provision init --interface NAME";
     throw usageError("--interface", needed, hint);
   }
   const lines = found.map((proposal) => `provision init ${flagsOf(proposal)}`);
   if (!run.terminal.interactive || others.length > 0) {
     throw usageError("--interface", needed, lines.join("\n     "));
   }
-  const isYes = await ask(
-    `${flagsOf(first)}\nServe the machines on ${first.interface}, with these values? [y/N] `,
-  );
+  const isYes = await ask(`${flagsOf(first)}\nServe nodes on ${first.interface} with these values? [y/N] `);
   if (isYes) return first;
-  throw usageError("", "nothing was written", lines[0]);
+  throw usageError("", "cancelled; nothing was written", lines[0]);
 }
 
 /** Faults name the flag to change, since the file is not there yet. */
@@ -195,7 +212,7 @@ function check(content: string, file: string): Config {
       message: fault.message,
     }));
     const hint = error.hint === undefined ? {} : { hint: error.hint };
-    const message = "the values do not make a configuration";
+    const message = "cannot create the configuration: some values are invalid";
     throw new AppError(error.code, message, { faults, cause: error, ...hint });
   }
 }
@@ -212,8 +229,8 @@ async function write(run: Run<Options>, config: Config, content: string): Promis
   writeAtomically(config.file, content);
   if (run.options.json === true) run.json({ config: config.file, stateDirectory: config.stateDirectory });
   else {
-    const told = run.options.config;
-    run.terminal.out(nextSteps(config, told === undefined ? "" : ` --config ${told}`));
+    const file = run.options.config;
+    run.terminal.out(nextSteps(config, file === undefined ? "" : ` --config ${file}`));
   }
 }
 
@@ -230,11 +247,11 @@ function writeAtomically(file: string, content: string): void {
 
 function nextSteps(config: Config, flag: string): string {
   const steps = [
-    [`build-image ${config.image.split("@")[0]}`, "an image for the nodes, in some minutes"],
-    ["doctor", "is everything there that the head needs?"],
-    ["serve", "run the head"],
-    ["list-discovered", "machines that have been switched on meanwhile"],
-    ["help add-node", "how to make nodes of them"],
+    [`build-image ${config.image.split("@")[0]}`, "build the node image (takes a few minutes)"],
+    ["doctor", "check that the head has everything it needs"],
+    ["serve", "start the head"],
+    ["list-discovered", "list the machines that have tried to boot"],
+    ["help add-node", "learn how to add them as nodes"],
   ].map(([words = "", meaning = ""]) => {
     const line = `provision ${words}${words.startsWith("help") ? "" : flag}`;
     return [line, meaning] as const;

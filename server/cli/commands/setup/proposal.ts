@@ -11,7 +11,7 @@ import {
   type Subnet,
 } from "../../../lib/ipv4.ts";
 
-/** What `init` can tell from an interface's address; text, as in the configuration's file. */
+/** Network values derived from an interface's address, in the syntax of the configuration file. */
 export type Proposal = { interface: string; address: string; subnet: string; pool?: string };
 
 /** Bridges and tunnels of containers and virtual machines: never a rack's network. */
@@ -58,7 +58,7 @@ export function poolOf(subnet: Subnet, own: Ipv4): string | undefined {
   return fit === undefined ? undefined : formatIpv4Range(fit);
 }
 
-/** The flags that say what a proposal says. */
+/** Formats a proposal as options of `init`. */
 export function flagsOf(proposal: Proposal): string {
   return Object.entries(proposal)
     .map(([name, value]) => `--${name} ${value}`)

@@ -4,20 +4,20 @@ import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "run the head",
-  description: `Runs the head in the foreground: one process with DHCP, TFTP, HTTP, the API for this command line, the boot tracker and the schedules, and the NFS server as a child that it watches. It answers on the configured interface only.
+  description: `Runs the head in the foreground. One process provides DHCP, TFTP, HTTP, the API for this command line, boot tracking and scheduled tasks, and supervises the NFS server. It serves only the configured interface.
 
-Where another DHCP server gives out the addresses, the head serves beside it (dhcp.mode: proxy in the configuration, or --proxy): it tells machines that boot from the network what to boot, by proxyDHCP on ports 67 and 4011, and never gives out an address.
+If another DHCP server assigns the addresses, use proxyDHCP mode (dhcp.mode: proxy in the configuration, or --proxy). The head then supplies only boot information, on UDP ports 67 and 4011, and never assigns an address.
 
-Ctrl-C or SIGTERM ends it in order. It may be killed at any moment: what it has acknowledged is on disk, and nodes keep their root while it is away. It logs to standard output, one JSON object on a line; PROVISION_LOG=debug makes it say more.`,
+Ctrl-C or SIGTERM shuts the head down cleanly. It is also safe to kill: every acknowledged change is on disk, and nodes keep their root file system while the head is down. Logs go to standard output, one JSON object per line. Set PROVISION_LOG=debug for more detail.`,
   examples: [
-    ["sudo provision serve", "with /etc/provision/provision.yaml"],
-    ["sudo provision serve --config ./provision.yaml", "with another configuration"],
-    ["sudo provision serve --proxy", "beside another DHCP server, this time"],
+    ["sudo provision serve", "run with /etc/provision/provision.yaml"],
+    ["sudo provision serve --config ./provision.yaml", "run with another configuration file"],
+    ["sudo provision serve --proxy", "use proxyDHCP mode for this run only"],
   ],
   exitStatus: [
-    "0  ended in order",
-    "1  could not start (a port is taken, the store is locked), or failed",
-    "2  wrong usage, or faults in the configuration: all are told",
+    "0  clean shutdown",
+    "1  the head failed or could not start (for example, a port is in use or the database is locked)",
+    "2  usage error or invalid configuration; all errors are listed",
   ],
 };
 
@@ -25,7 +25,7 @@ Ctrl-C or SIGTERM ends it in order. It may be killed at any moment: what it has 
 export function addServe(program: Command, context: CliContext): void {
   const command = define(program, "serve", text).option(
     "--proxy",
-    "give out no addresses, whatever the configuration says: another DHCP server does",
+    "use proxyDHCP mode regardless of the configuration: another DHCP server assigns the addresses",
   );
   act<{ proxy?: boolean }>(command, text, "other", context, async (run) => {
     const { serve } = await import("../../../main.ts");

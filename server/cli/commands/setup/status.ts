@@ -8,19 +8,19 @@ import { type Column, renderFields, renderTable } from "../../output/table.ts";
 import type { Style, Terminal } from "../../output/terminal.ts";
 
 const text: CommandText = {
-  summary: "say whether the head runs, how its parts are, and count what it has",
-  description: `Says whether the head runs, on which interface, how each of its parts is (DHCP, TFTP, HTTP, the NFS server, the database, the schedules) and what they counted, and how many nodes stand where. Where no head runs it says so and counts what is in the store.`,
+  summary: "show the state of the head and its services",
+  description: `Shows whether the head is running, the networks it serves, and the number of nodes in each phase. Lists the state and counters of each service (DHCP, TFTP, HTTP, NFS, the database, scheduled tasks). If no head is running, the totals are read from the database.`,
   examples: [
-    ["provision status", "the head and its parts"],
+    ["provision status", "show the head and its services"],
     [
       "provision status --json | jq -r '.parts[] | select(.state != \"running\").name'",
-      "parts that do not run",
+      "print the names of the services that are not running",
     ],
   ],
   exitStatus: [
-    "0  the head runs, and every part with it",
-    "1  no head runs, or a part of it does not, or not yet",
-    "2  wrong usage, or a malformed configuration",
+    "0  the head and all its services are running",
+    "1  no head is running, or a service is stopped, failed or still starting",
+    "2  usage error or invalid configuration",
   ],
 };
 
@@ -46,10 +46,13 @@ function describe(answer: StatusResponse, terminal: Terminal): string {
     ["head", head],
     ["version", answer.version],
     ["configuration", answer.config],
-    ["serves", `${answer.interface}, ${answer.address} in ${answer.subnet}, ${addressesOf(answer)}`],
+    ["network", `${answer.interface}, ${answer.address} in ${answer.subnet}, ${addressesOf(answer)}`],
     ...answer.networks.map(
       ({ subnet, wire, pool }) =>
-        ["and", `${subnet} on ${wire}, ${pool === undefined ? "no pool" : `pool ${pool}`}`] as const,
+        [
+          "other network",
+          `${subnet} on ${wire}, ${pool === undefined ? "no pool" : `pool ${pool}`}`,
+        ] as const,
     ),
     ["nodes", nodes.join(", ") || "none"],
     ...(answer.degraded.length === 0
@@ -59,7 +62,7 @@ function describe(answer: StatusResponse, terminal: Terminal): string {
       ? []
       : [
           [
-            "disks of nodes",
+            "node storage",
             Object.entries(answer.storage)
               .map(([word, count]) => `${count} ${word}`)
               .join(", "),
@@ -77,7 +80,7 @@ function describe(answer: StatusResponse, terminal: Terminal): string {
 }
 
 function addressesOf({ pool }: StatusResponse): string {
-  return pool === undefined ? "addresses by another DHCP server" : `pool ${pool}`;
+  return pool === undefined ? "addresses assigned by another DHCP server" : `pool ${pool}`;
 }
 
 const stateStyles: Readonly<Record<PartStatus["state"], Style>> = {
@@ -89,11 +92,11 @@ const stateStyles: Readonly<Record<PartStatus["state"], Style>> = {
 };
 
 const partColumns: readonly Column<PartStatus>[] = [
-  { title: "PART", value: (part) => part.name },
+  { title: "SERVICE", value: (part) => part.name },
   { title: "STATE", value: (part) => part.state, style: (part) => stateStyles[part.state] },
   { title: "DETAIL", value: (part) => part.detail || "-", least: 20 },
   {
-    title: "COUNTED",
+    title: "COUNTERS",
     value: ({ counters }) =>
       Object.entries(counters)
         .filter(([, count]) => count !== 0)
