@@ -1,13 +1,16 @@
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { buffer } from "node:stream/consumers";
 import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
 
-/** The text of a file that is named on the command line; `-` is standard input. @throws AppError */
-export function readTextFile(file: string): string {
+/** Reads a file named on the command line; `-` is standard input. @throws AppError */
+export async function readTextFile(file: string): Promise<string> {
   try {
-    return readFileSync(file === "-" ? 0 : file, "utf8");
+    // Node makes standard input non-blocking, so readFileSync(0) fails with EAGAIN if the writer is slow.
+    return file === "-" ? (await buffer(process.stdin)).toString("utf8") : readFileSync(file, "utf8");
   } catch (error) {
     const code = errnoOf(error) === "ENOENT" ? "not-found" : "environment";
-    throw new AppError(code, `cannot read ${file}: ${messageOf(error)}`, { cause: error });
+    const name = file === "-" ? "standard input" : file;
+    throw new AppError(code, `cannot read ${name}: ${messageOf(error)}`, { cause: error });
   }
 }
 

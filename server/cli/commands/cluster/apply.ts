@@ -31,7 +31,7 @@ export function addApply(program: Command, context: CliContext): void {
     .option("--yes", "remove nodes and groups that are not in the file without asking")
     .option("--force", "also remove nodes that are up");
   act<CarryOutFlags>(command, text, "changes", context, async (run, file = "") => {
-    const request = { text: readTextFile(file), file };
+    const request = { text: await readTextFile(file), file };
     await carryOut(
       run,
       (head) => head.call("POST /api/cluster/plan", request),

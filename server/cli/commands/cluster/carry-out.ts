@@ -35,7 +35,8 @@ async function confirm(run: Run<CarryOutFlags>, { nodes, groups }: PlanResponse)
   const going = [...nodes, ...groups].filter(({ change }) => change === "removed").length;
   if (going === 0 || run.options.yes === true) return;
   const what = `this change removes ${going} ${going === 1 ? "node or group" : "nodes or groups"}`;
-  if (run.terminal.interactive && run.options.json !== true) {
+  // After `apply -` has read the file from the terminal, no answer can be read from it.
+  if (run.terminal.interactive && run.options.json !== true && !process.stdin.readableEnded) {
     if (await isYes(`Warning: ${what}. Continue? [y/N] `, run.context.interrupt())) return;
     throw usageError("", "cancelled; nothing was changed");
   }

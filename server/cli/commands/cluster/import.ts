@@ -62,10 +62,10 @@ export function addImport(program: Command, context: CliContext): void {
     text,
     "reads",
     context,
-    (run, file = "") => {
+    async (run, file = "") => {
       const { from, output, strict = false, json = false } = run.options;
       const shownAs = file === "-" ? "standard input" : basename(file);
-      const { description, leftOut } = importers[from](readTextFile(file), shownAs);
+      const { description, leftOut } = importers[from](await readTextFile(file), shownAs);
       const cluster = writeCluster(description, { secrets: false });
       const isRefused = strict && leftOut.length > 0;
       if (json) run.json({ cluster, leftOut });

@@ -29,7 +29,7 @@ Values use the same syntax as add-node and add-group; a trailing + increments th
 export function addPlan(program: Command, context: CliContext): void {
   const command = define(program, "plan", text).argument("<file>", "cluster file, or - for standard input");
   act(command, text, "reads", context, async (run, file = "") => {
-    const request = { text: readTextFile(file), file };
+    const request = { text: await readTextFile(file), file };
     const answer = await run.head((head) => head.call("POST /api/cluster/plan", request));
     if (run.options.json === true) run.json(answer);
     else {

@@ -164,7 +164,7 @@ async function labOfFile({ options, terminal }: Run<UpOptions>, file: string): P
   }
   const { planClusterLab } = await import("./lab-cluster.ts");
   const { availableMiB } = await import("../../../lab/checks.ts");
-  const text = readTextFile(file);
+  const text = await readTextFile(file);
   const { nodes, firmware, memory, cpus } = options;
   const plan = planClusterLab(text, file, {
     ...(nodes === undefined ? {} : { nodes }),
