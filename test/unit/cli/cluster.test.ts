@@ -129,7 +129,7 @@ describe("provision apply", () => {
     });
     const refused = await provision(["apply", head.config, "--config", head.config]);
     assert.equal(refused.status, 2);
-    assert.match(refused.stdout, /^- n9$[^]*^up, so removal requires --force: n9$/m);
+    assert.match(refused.stdout, /^- n9$[^]*^removing nodes that are up requires --force: n9$/m);
     assert.match(refused.stderr, /--yes: required because this change removes 1 node or group/);
     assert.equal(head.requests.length, 1);
     const done = await provision([

@@ -27,7 +27,9 @@ export function reportPlan({ terminal }: Run, answer: PlanResponse): void {
   else terminal.out(countsText(nodes, groups));
   for (const line of rebootLines(reboots)) terminal.out(line);
   if (answer.protected.length > 0 && !answer.applied)
-    terminal.out(terminal.paint("red", `up, so removal requires --force: ${foldNames(answer.protected)}`));
+    terminal.out(
+      terminal.paint("red", `removing nodes that are up requires --force: ${foldNames(answer.protected)}`),
+    );
 }
 
 /** Returns a key that is equal for nodes that can be printed together, ignoring per-node values of added and removed nodes. */
