@@ -77,7 +77,7 @@ describe("the question whether another DHCP server is there", { concurrency: 4 }
       /^AppError: port \d+ is already in use by /,
     );
     const tooLong = { ...dhcpQuestion(mac, 7), discover: new Uint8Array(70_000) };
-    await assert.rejects(ask(port, 0, tooLong), /^AppError: nothing can be sent by lo: .*EMSGSIZE/);
+    await assert.rejects(ask(port, 0, tooLong), /^AppError: cannot send a DHCP probe on lo: .*EMSGSIZE/);
   });
   it("is content with silence, and does not take noise for an offer", async (context) => {
     const port = await wire(context, (question) => [
