@@ -54,7 +54,7 @@ function mergeAxes(families: readonly Family[]): readonly Family[] {
 function joinOn(axis: number, group: readonly Family[]): Family {
   const values = group.flatMap((family) => family.numbers[axis] ?? []);
   const [first] = group;
-  if (first === undefined) throw new Error("a group of families is never empty");
+  if (first === undefined) throw new Error("internal error: empty group of names");
   return { texts: first.texts, numbers: first.numbers.with(axis, values) };
 }
 

@@ -84,7 +84,7 @@ class Parser {
     } while (this.#take(","));
     if (this.#at < this.#text.length) this.#fail('"," or the end of the range');
     if (items.length > 0 && items.every((item) => item.remove)) {
-      this.#refuse(`nothing to take ${this.#text.trim()} from; all but that is all,${this.#text.trim()}`, 0);
+      this.#refuse(`${this.#text.trim()} only excludes nodes; to select all other nodes, write all,${this.#text.trim()}`, 0);
     }
     return items;
   }
@@ -105,7 +105,7 @@ class Parser {
     const from = this.#at;
     const group = this.#take("@");
     if (group && this.#take("*")) return { kind: "all", text: "@*" };
-    if (this.#peek() === "-") this.#fail("a node (to leave nodes out, write !n5)");
+    if (this.#peek() === "-") this.#fail("a node name (to exclude a node, write !n5)");
     const names = this.#names(group ? "the name of a group" : 'a node, "@group" or "all"');
     const text = this.#text.slice(from, this.#at);
     this.#blanks();

@@ -154,8 +154,8 @@ function flagError(error: ValidationError): { error: ValidationError; rank: numb
   const place = field === "settings" && rest.length > 0 ? `${flag} ${pathText(rest)}` : flag;
   // The flag does not identify the node, so the message of a conflict has to.
   const conflict = error.message
-    .replace(/ (is \S+'s already)$/, ` of ${name} $1`)
-    .replace(/^MAC \S+ is there twice$/, `${name} has a MAC twice`);
+    .replace(/ (is already used by \S+)$/, ` of ${name} $1`)
+    .replace(/ (is listed twice)$/, ` of ${name} $1`);
   if (kind === "node" && conflict !== error.message)
     return { error: { path: [place], message: conflict }, rank: last };
   return {
@@ -168,7 +168,7 @@ function flagError(error: ValidationError): { error: ValidationError; rank: numb
 function flagWording(text: string): string {
   return text
     .replace(/, or force the removal$/, ", or use --force")
-    .replace(/: add it to its MACs\b/, ": --add-mac makes it one")
+    .replace(/; add it to the node\b/, "; add it with --add-mac")
     .replace(/^provision help set-node$/, "provision set-node --help")
     .replace(/^change the groups of the nodes (\S+)$/, "provision set-node $1 --group …")
     .replace(/^change the parents of the group (\S+)$/, "provision set-group $1 --group …");

@@ -77,7 +77,7 @@ function parseCommon(flags: CommonFlags & UnsetFlags, report: Report): CommonFie
   if (loader !== undefined) {
     fields.loader = parseLoaderKind(loader) ?? null;
     if (fields.loader === null && loader !== "")
-      report(["loader"], `${JSON.stringify(loader)} is none of ${loaderKinds.join(", ")}`);
+      report(["loader"], `${JSON.stringify(loader)} is not a loader; expected one of ${loaderKinds.join(", ")}`);
   }
   if (kernelArguments !== undefined) fields.kernelArguments = kernelArguments;
   if (options !== undefined) fields.options = parseOptions(options, report);
@@ -94,7 +94,7 @@ function parseCommon(flags: CommonFlags & UnsetFlags, report: Report): CommonFie
 function parseDiscovered(texts: readonly string[], report: Report): Mac[] {
   return texts.flatMap((text) => {
     const mac = parseMac(text);
-    if (mac === undefined) report(["fromDiscovered"], `no unknown machine ${text} was seen`);
+    if (mac === undefined) report(["fromDiscovered"], `${text} is not the MAC address of a discovered machine`);
     return mac ?? [];
   });
 }
@@ -104,7 +104,7 @@ function parseOptions(texts: readonly string[], report: Report): OptionValue[] {
   for (const text of texts) {
     const read = readOptionText(text);
     if ("fault" in read) report(["options"], read.fault);
-    else if (options.has(read.option.code)) report(["options"], `${text}: set twice`);
+    else if (options.has(read.option.code)) report(["options"], `${text}: this option is set twice`);
     else options.set(read.option.code, Buffer.from(read.option.value).toString("hex"));
   }
   return [...options].map(([code, hex]) => ({ code, hex }));
@@ -138,11 +138,11 @@ function parseSetting(text: string, report: Report): SettingEdit[] {
   const [path = ""] = text.split("=", 1);
   report(
     ["settings"],
-    text.includes("=") ? unknownSetting(path) : `${JSON.stringify(text)} is not PATH=VALUE`,
+    text.includes("=") ? unknownSetting(path) : `${JSON.stringify(text)} is not of the form PATH=VALUE`,
   );
   return [];
 }
 
 function unknownSetting(path: string): string {
-  return `${JSON.stringify(path)} is no setting (provision help settings)`;
+  return `${JSON.stringify(path)} is not a known setting (see provision help settings)`;
 }

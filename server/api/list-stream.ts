@@ -26,7 +26,7 @@ export async function streamList(response: Response, name: string, items: LazyLi
 async function writeItems(response: Response, answers: readonly unknown[], before: string): Promise<void> {
   if (answers.length === 0) return;
   const text = answers.map((answer) => JSON.stringify(answer)).join(",");
-  if (response.destroyed) throw new Error("the reader has gone");
+  if (response.destroyed) throw new Error("the client disconnected");
   if (!response.write(before + text)) await drained(response);
 }
 

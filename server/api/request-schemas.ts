@@ -26,7 +26,7 @@ function parseLimit(value: unknown): number | undefined {
   if (value === undefined) return undefined;
   const limit = Number(value);
   if (Number.isInteger(limit) && limit >= 1 && limit <= 100_000) return limit;
-  throw new AppError("invalid", "limit is 1 to 100000");
+  throw new AppError("invalid", "limit must be an integer from 1 to 100000");
 }
 
 export const rangeQuerySchema = z.object({ range: queryText });
@@ -140,7 +140,7 @@ export const applySchema: z.ZodType<ApplyRequest> = z.strictObject({
 });
 
 export const rollbackSchema: z.ZodType<RollbackRequest> = z.strictObject({
-  to: z.int("expected the number of a state").min(0, "a state is 0 or more"),
+  to: z.int("expected a change number from the history").min(0, "the change number must be 0 or greater"),
   ...confirmed,
   dryRun,
 });

@@ -17,7 +17,7 @@ function readConfigFile(file: string): string {
     return readFileSync(file, "utf8");
   } catch (error) {
     if (errnoOf(error) === "ENOENT") {
-      throw new AppError("not-found", `there is no configuration ${file}`, {
+      throw new AppError("not-found", `the configuration file ${file} does not exist`, {
         hint: "provision init",
         cause: error,
       });
@@ -51,7 +51,7 @@ export function parseConfig(text: string, file: string): Config {
 function invalid(file: string, faults: readonly ValidationError[]): AppError {
   return new AppError(
     "invalid",
-    `${file} has ${faults.length === 1 ? "a fault" : `${faults.length} faults`}`,
+    `${file} has ${faults.length === 1 ? "1 error" : `${faults.length} errors`}`,
     { faults },
   );
 }

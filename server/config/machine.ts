@@ -86,7 +86,7 @@ export function machineFaults(config: Config, machine: MachineNetwork): Validati
       {
         source: config.file,
         path: ["subnet"],
-        message: `${named} has ${match.cidr}, which is not in a subnet of ${formatSubnet(config.subnet)}'s size`,
+        message: `${named} has the address ${match.cidr}, whose prefix length differs from that of ${formatSubnet(config.subnet)}`,
       },
     ];
   }
@@ -102,7 +102,7 @@ function ipv6Faults({ file, interface: named, ipv6 }: Config, machine: MachineNe
   const message =
     match === undefined
       ? `${ipv6.address} is not an address of ${named}, which has ${has}`
-      : `${named} has ${match.cidr}; the nodes' network must be a /64`;
+      : `${named} has ${match.cidr}; the IPv6 network of the nodes must be a /64`;
   return [{ source: file, path: ["ipv6", "address"], message }];
 }
 
@@ -119,5 +119,5 @@ export function checkMachine(config: Config, machine: MachineNetwork): void {
   const faults = machineFaults(config, machine);
   if (faults.length === 0) return;
   const hint = addressCommand(config, faults);
-  throw new AppError("invalid", `${config.file} does not fit this machine`, { faults, hint });
+  throw new AppError("invalid", `${config.file} does not match the network configuration of this machine`, { faults, hint });
 }

@@ -100,7 +100,7 @@ function* clashesWithin(
       ["router", router] as const,
     ]) {
       if (ip === undefined || isHostOf(subnet, ip)) continue;
-      const relation = subnetContains(subnet, ip) ? "no host address of" : "outside";
+      const relation = subnetContains(subnet, ip) ? "the network or broadcast address of" : "outside";
       yield { path: [...at, key], message: `${ip} is ${relation} ${formatSubnet(subnet)}` };
     }
   }
@@ -109,7 +109,7 @@ function* clashesWithin(
     if (address !== undefined && rangeContains(range, address))
       yield { path, message: `the pool contains the head's own address ${address}` };
     if (router !== undefined && rangeContains(range, router))
-      yield { path, message: `the pool contains the router ${router}` };
+      yield { path, message: `the pool contains the router address ${router}` };
     const other = pool.slice(0, index).find((earlier) => rangesOverlap(earlier, range));
     if (other !== undefined)
       yield { path, message: `${formatIpv4Range(range)} overlaps ${formatIpv4Range(other)}` };

@@ -29,16 +29,16 @@ const absolutePath = z
   .transform((path) => (path.length > 1 ? path.replace(/\/+$/, "") : path));
 const port = z
   .int("expected a port number")
-  .min(1, "a port is 1 to 65535")
-  .max(65_535, "a port is 1 to 65535");
+  .min(1, "expected a port number from 1 to 65535")
+  .max(65_535, "expected a port number from 1 to 65535");
 const domainName = z
   .string()
   .regex(
     /^(?=.{1,253}$)[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?(?:\.[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?)*$/,
-    "expected a domain name in lower case such as cluster.lan",
+    "expected a lower-case domain name such as cluster.lan",
   );
 /** One word of a kernel command line: white space and control characters would make it two, or break a boot script. */
-const kernelArgument = z.string().regex(/^[!-~]+$/, "a kernel argument is one word of printable ASCII");
+const kernelArgument = z.string().regex(/^[!-~]+$/, "expected one kernel argument: printable ASCII without spaces");
 const publicKey = z
   .string()
   .regex(
@@ -68,7 +68,7 @@ const pool = z
       return [];
     }),
   );
-const leaseSeconds = z.int().min(60, "at least 60 s").max(31_536_000, "at most a year");
+const leaseSeconds = z.int().min(60, "must be at least 60 seconds").max(31_536_000, "must be at most 31536000 seconds (one year)");
 
 const optionItem = z.union([z.string(), z.number(), z.boolean()]);
 /** Options by name or number; a list as YAML has it is the same as one with commas. */
@@ -89,7 +89,7 @@ const furtherNetwork = z.strictObject({
   subnet,
   wire: z
     .string()
-    .regex(/^[^\s/]{1,63}$/, "expected a name without spaces")
+    .regex(/^[^\s/]{1,63}$/, "expected a name of 1 to 63 characters without spaces or slashes")
     .exactOptional(),
   pool: pool.exactOptional(),
   router: ipv4.exactOptional(),
@@ -123,7 +123,7 @@ export const configSchema = z.strictObject({
     .strictObject({
       address: ipv6.refine(
         (ip) => !isLinkLocal(ip),
-        "a link-local address is of no network: take one such as fd77::1",
+        "a link-local address cannot be used; choose a global or unique local address such as fd77::1",
       ),
       dns: z.array(ipv6).default([]),
     })
@@ -139,9 +139,9 @@ export const configSchema = z.strictObject({
       z.strictObject({
         schedule: z
           .string()
-          .refine(validate, 'expected when to build it, as cron has it: "0 3 * * 0" is Sundays at three'),
+          .refine(validate, 'expected a cron expression such as "0 3 * * 0" (Sundays at 03:00)'),
         tag: z.string().refine(isTagName, "expected a tag such as canary").default(currentTag),
-        keep: z.int("expected a number of versions").min(0, "at least 0").default(3),
+        keep: z.int("expected a number of versions").min(0, "must be at least 0").default(3),
       }),
     )
     .default({}),
@@ -159,10 +159,10 @@ export const configSchema = z.strictObject({
     .strictObject({
       concurrent: z
         .int("expected a number of machines")
-        .min(1, "at least 1")
-        .max(100_000, "at most 100000")
+        .min(1, "must be at least 1")
+        .max(100_000, "must be at most 100000")
         .default(64),
-      cacheMebibytes: z.int("expected MiB").min(0, "at least 0").max(1_048_576, "at most 1 TiB").default(256),
+      cacheMebibytes: z.int("expected a size in MiB").min(0, "must be at least 0").max(1_048_576, "must be at most 1048576 (1 TiB)").default(256),
     })
     .prefault({}),
   nfs: z
@@ -173,7 +173,7 @@ export const configSchema = z.strictObject({
     .prefault({}),
   cluster: z
     .strictObject({
-      users: parsed(parseUserRule, "the first and the last uid, such as 1000-60000").default({
+      users: parsed(parseUserRule, "a range of UIDs such as 1000-60000").default({
         uidMin: 1000,
         uidMax: 60_000,
       }),
@@ -204,17 +204,17 @@ function* clashes(config: Sound): Generator<ValidationError> {
     if (`${config[key]}/`.startsWith(`${config.sharedDirectory}/`)) {
       yield {
         path: [key],
-        message: `lies in the shared directory ${config.sharedDirectory}, where nodes could write to it`,
+        message: `must not be inside the shared directory ${config.sharedDirectory}, because nodes could write to it`,
       };
     }
   }
   const ports = config.ports;
   if (ports !== undefined && ports.http === ports.nfs)
-    yield { path: ["ports", "http"], message: "is the NFS server's port too" };
+    yield { path: ["ports", "http"], message: "must differ from ports.nfs" };
   if (ports !== undefined && ports.dhcp === ports.tftp)
-    yield { path: ["ports", "tftp"], message: "is the DHCP server's port too" };
+    yield { path: ["ports", "tftp"], message: "must differ from ports.dhcp" };
   if (ports !== undefined && (ports.bootServer === ports.tftp || ports.bootServer === ports.dhcp))
-    yield { path: ["ports", "bootServer"], message: "is the DHCP or the TFTP server's port too" };
+    yield { path: ["ports", "bootServer"], message: "must differ from ports.dhcp and ports.tftp" };
 }
 
 /** A head that gives out addresses needs some for strangers; one that gives out none has no use for them. */
@@ -222,14 +222,14 @@ function* modeClashes({ dhcp, ipv6 }: Sound, hasPool: boolean): Generator<Valida
   if (dhcp?.mode === "proxy" && ipv6 !== undefined) {
     yield {
       path: ["ipv6"],
-      message: "gives out addresses, which dhcp.mode proxy leaves to another server. Take it out",
+      message: "cannot be used with dhcp.mode proxy, in which the head assigns no addresses; remove this key",
     };
   }
   if (dhcp?.mode === "server" && !hasPool) yield { path: ["pool"], message: "is missing" };
   if (dhcp?.mode === "proxy" && hasPool) {
     yield {
       path: ["pool"],
-      message: "has no use with dhcp.mode proxy: another server gives out the addresses. Take it out",
+      message: "cannot be used with dhcp.mode proxy, in which another DHCP server assigns the addresses; remove this key",
     };
   }
 }

@@ -26,7 +26,7 @@ export async function newNodes(request: AddNodesRequest, view: InventoryView): P
   const names = expandNewNames(request.range);
   const errors = new ErrorList();
   const { report } = errors;
-  if (names.length === 0) report(["name"], `${request.range} names no node`);
+  if (names.length === 0) report(["name"], `the range ${request.range} is empty`);
   const fields = expandPerNodeFields(request, names.length, report);
   const discovered = discoveredMacs(request, names.length, view, below(report, ["fromDiscovered"]));
   const ips =
@@ -64,7 +64,7 @@ export async function editNodes(
   validateGroupNames(request, view, report);
   const editCommon = commonEditor(request, view, report);
   if (request.rename !== undefined) {
-    if (nodes.length !== 1) report(["rename"], `${nodes.length} nodes cannot have one name`);
+    if (nodes.length !== 1) report(["rename"], `only one node can be renamed at a time, but the range has ${nodes.length}`);
     const message = nameError("node", request.rename);
     if (message !== undefined) report(["rename"], message);
   }
@@ -130,7 +130,7 @@ function chooseAddresses(
     return freeIps(current, site, (ip) => directory.byIp(ip) !== undefined || extra.has(ip), report);
   }
   if (current.every((ip) => ip !== undefined)) return current;
-  report([], "is needed: another DHCP server gives out the addresses, so say which it gives");
+  report([], "is required in proxy mode; specify the address that the other DHCP server assigns to the node");
   return undefined;
 }
 
@@ -149,19 +149,19 @@ function discoveredMacs(
     if (unknown.length < count)
       report(
         [],
-        `${unknown.length} unknown machine${unknown.length === 1 ? " was" : "s were"} seen, ${count} needed`,
+        `too few discovered machines: ${unknown.length} found, ${count} needed`,
       );
     else if (count === 1 && unknown.length > 1)
-      report([], `${unknown.length} unknown machines were seen, name one: ${unknown.join(", ")}`);
+      report([], `${unknown.length} machines were discovered; specify one of ${unknown.join(", ")}`);
     return unknown.slice(0, count);
   }
-  if (wanted.length !== count) report([], `${wanted.length} machines for ${count} nodes`);
+  if (wanted.length !== count) report([], `expected one MAC address per node (${count}), found ${wanted.length}`);
   return wanted.filter((mac, index) => {
     if (unknown.includes(mac)) return true;
     const owner = view.directory.byMac(mac);
     report(
       [String(index)],
-      owner === undefined ? `no unknown machine ${mac} was seen` : `${mac} is ${owner.name}'s already`,
+      owner === undefined ? `${mac} is not the MAC address of a discovered machine` : `${mac} is already used by ${owner.name}`,
     );
     return false;
   });
@@ -175,8 +175,8 @@ function validateGroupNames(
   for (const group of groups) {
     if (directory.group(group) !== undefined) continue;
     const known = directory.groups().map(({ name }) => name);
-    const existing = `there ${known.length === 1 ? "is" : "are"} ${known.join(", ") || "none"}`;
-    report(["groups"], `there is no group ${group}; ${existing} (provision add-group ${group})`);
+    const existing = `existing groups: ${known.join(", ") || "none"}`;
+    report(["groups"], `there is no group ${group}; ${existing} (create it with provision add-group ${group})`);
   }
 }
 

@@ -27,8 +27,8 @@ export async function describeFormer(
   if (to > newest || to < oldest) {
     const message =
       newest === 0
-        ? "nothing has been changed yet"
-        : `there is no state ${to}: ${oldest} to ${newest} are kept`;
+        ? "the history is empty: the inventory has not been changed yet"
+        : `cannot roll back to change ${to}: the history covers ${oldest} to ${newest}`;
     throw new AppError("not-found", message, { hint: "provision history" });
   }
   const former = await history.before(to);
@@ -70,8 +70,8 @@ async function nodesOf(
 
 function checkFormer(to: number, faults: readonly ValidationError[]): void {
   if (faults.length === 0) return;
-  throw new AppError("conflict", `the state ${to} cannot be gone back to`, {
+  throw new AppError("conflict", `cannot roll back to change ${to}: that inventory is not valid with the current configuration and images`, {
     faults,
-    hint: "the site or the images are others now: provision export, mend the file, provision apply",
+    hint: "run provision export, edit the file, then run provision apply",
   });
 }

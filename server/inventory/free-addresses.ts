@@ -39,7 +39,7 @@ export function freeIps(
     const needed = wanted.filter((each) => each === network).length;
     const had = wanted.filter((each, index) => each === network && chosen[index] !== undefined).length;
     const wire = subnetsText(onWireOf(network, networks));
-    report([], `${wire} has ${had} free addresses outside the pool, ${needed} are needed`);
+    report([], `${wire} has too few free addresses outside the DHCP pool: ${had} free, ${needed} needed`);
   }
   return chosen.filter((ip) => ip !== undefined);
 }

@@ -63,7 +63,7 @@ export class Inventory {
       const message = addressError(ip, site);
       if (message !== undefined) errors.report([`pool, address or subnet: node ${name}`], message);
     }
-    errors.throwIfAny("the configuration does not fit the nodes of the inventory");
+    errors.throwIfAny("the configuration conflicts with the addresses of nodes in the inventory");
   }
 
   /** The whole inventory, with what is secret of it. */

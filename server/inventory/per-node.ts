@@ -30,7 +30,7 @@ const macKind: Kind<Mac> = {
   expected: "a MAC address such as 52:54:00:12:34:56",
 };
 const ipKind: Kind<Ipv4> = { parse: parseIpv4, next: nextIp, expected: "an IPv4 address such as 10.0.1.1" };
-const uuidKind: Kind<Uuid> = { parse: parseUuid, expected: "a UUID as dmidecode prints it" };
+const uuidKind: Kind<Uuid> = { parse: parseUuid, expected: "a UUID in the format that dmidecode prints" };
 const clientIdKind: Kind<ClientId> = {
   parse: parseClientId,
   expected: "a client identifier such as 01:52:54:00:aa:00:01 or text:rack1-node1",
@@ -39,7 +39,7 @@ const relayPortKind: Kind<RelayPort> = {
   parse: parseRelayPort,
   next: nextRelayPort,
   format: relayPortText,
-  expected: "REMOTE/CIRCUIT, each as text or hex:…",
+  expected: "a relay port of the form REMOTE/CIRCUIT, each part as text or hex:…",
 };
 
 function nextIp(ip: Ipv4, step: number): Ipv4 | undefined {
@@ -108,8 +108,8 @@ function parseList<T>(text: string, kind: Kind<T>, report: Report): readonly T[]
 export function inTextNotation(message: string): string {
   return message
     .replace(/^(one value for \d+ nodes); use a sequence from (.*)$/, "$1; write $2+ to count up")
-    .replace(/^(one value for \d+ nodes); list one for each$/, "$1; write one for each with commas")
-    .replace(/^the sequence from (.*) (runs past the end)/, "$1+ $2");
+    .replace(/^(one value for \d+ nodes); list one for each node$/, "$1; list one for each node, separated by commas")
+    .replace(/^the sequence from (.*) (runs out of values)/, "$1+ $2");
 }
 
 /** The values by which a node is recognized, apart from its MACs. */
@@ -174,14 +174,14 @@ function expand<T>(
     if (sequence.length === count) return sequence;
     report(
       [],
-      `the sequence from ${format(values.start)} runs past the end of the range before the last of ${count} nodes`,
+      `the sequence from ${format(values.start)} runs out of values before the last of ${count} nodes`,
     );
     return undefined;
   }
   if (values.length === count) return values;
   const [first] = values;
   if (first !== undefined && values.length === 1 && count > 1) {
-    const advice = next === undefined ? "list one for each" : `use a sequence from ${format(first)}`;
+    const advice = next === undefined ? "list one for each node" : `use a sequence from ${format(first)}`;
     report([], `one value for ${count} nodes; ${advice}`);
   } else {
     report([], `${values.length} values for ${count} node${count === 1 ? "" : "s"}`);

@@ -107,12 +107,12 @@ export function checkPlan(
   { plan, force, dryRun }: { plan?: string; force?: boolean; dryRun?: boolean },
 ): void {
   if (plan !== undefined && plan !== answer.hash) {
-    throw new AppError("conflict", `the inventory or the file has changed since the plan ${plan} was made`, {
-      hint: "look at the plan again, and apply that one",
+    throw new AppError("conflict", `the inventory or the file has changed since plan ${plan} was created`, {
+      hint: "create a new plan, review it and apply that one",
     });
   }
   if (answer.protected.length === 0 || force === true || dryRun === true) return;
-  throw new AppError("conflict", `up, and not in what is to be: ${foldNames(answer.protected)}`, {
+  throw new AppError("conflict", `this change would remove nodes that are up: ${foldNames(answer.protected)}`, {
     hint: "shut them down first, or force the removal",
   });
 }
@@ -123,7 +123,7 @@ export function linesOf({ groups, nodes }: Pick<PlanResponse, "groups" | "nodes"
     (kind: string) =>
     (each: PlannedChange): string[] => {
       const name = kind + each.name;
-      const head = each.renamedFrom === undefined ? [] : [`${name}: was ${each.renamedFrom}`];
+      const head = each.renamedFrom === undefined ? [] : [`${name}: renamed from ${each.renamedFrom}`];
       if (each.change !== "changed") return [`${name}: ${each.change}`];
       const values = each.values.map(
         ({ path, before, after }) => `${name}: ${path} ${shown(before)} -> ${shown(after)}`,

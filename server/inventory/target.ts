@@ -103,7 +103,7 @@ function* addressesOf(
     for (const { told } of without)
       report(
         ["node", told.name],
-        "needs an ip: another DHCP server gives out the addresses, so say which it gives",
+        "needs an ip: in proxy mode, specify the address that the other DHCP server assigns to the node",
       );
     return ips;
   }
@@ -180,5 +180,5 @@ function checkIdentity(told: DescribedNode, before: ClusterNode | undefined, rep
   if (before === undefined) return;
   const { name, sshHostKey } = told;
   if (sshHostKey !== undefined && sshHostKey.publicKey.trim() !== before.sshPublicKey.trim())
-    report(["node", name, "sshHostKey"], `${before.name} has another, which it keeps: leave it out`);
+    report(["node", name, "sshHostKey"], `${before.name} already has a different SSH host key, which cannot be changed; remove sshHostKey from this entry`);
 }

@@ -52,13 +52,13 @@ export function identify(said: Said, known: Known, nowMs: number): Identity {
   const nodes = [...new Set(claims.map(({ node }) => node))];
   const [node] = nodes;
   if (nodes.length > 1) {
-    const pointsTo = claims.map((claim) => `${claim.what} is ${claim.node.name}'s`).join(", ");
-    const message = `${mac ?? "a machine"} is not guessed to be any of them: ${pointsTo}`;
+    const pointsTo = claims.map((claim) => `${claim.what} belongs to ${claim.node.name}`).join(", ");
+    const message = `cannot identify ${mac ?? "a machine"} because it matches more than one node: ${pointsTo}`;
     return { kind: "conflict", nodes, message };
   }
   const other = known.sightings?.otherOf(said, nowMs);
   if (other !== undefined && node !== undefined) {
-    const message = `two machines have the MAC ${mac}: one with the UUID ${uuid}, one with ${other}; neither is guessed to be ${node.name}`;
+    const message = `two machines use the MAC ${mac} (UUIDs ${uuid} and ${other}); neither is accepted as ${node.name}`;
     return { kind: "conflict", nodes, message };
   }
   const found = node ?? remembered(said, known);

@@ -7,7 +7,7 @@ export const rejection = {
   addNodes: (range: string): string => `cannot add ${range}`,
   updateNodes: (range: string): string => `cannot set ${range}`,
   group: (name: string): string => `cannot set the group ${name}`,
-  templates: "files of nodes cannot be made of their templates",
+  templates: "cannot render the file templates of the affected nodes",
 };
 
 /**

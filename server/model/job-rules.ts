@@ -92,31 +92,31 @@ export function changeText(change: JobRulesChange): string {
   switch (change.kind) {
     case "drain":
       return change.now
-        ? "drained: no new jobs, those of others are ended"
-        : "drained: no new jobs, those of others end by themselves";
+        ? "drained: accepts no new remote jobs; running remote jobs are stopped"
+        : "drained: accepts no new remote jobs; running remote jobs are left to finish";
     case "reboot":
       return change.now
-        ? "reboots, and its jobs are ended"
-        : "reboots when its jobs have ended; takes no new ones";
+        ? "will reboot now; its running jobs are stopped"
+        : "will reboot when its jobs have finished; accepts no new remote jobs";
     case "cancel-reboot":
-      return "does not reboot, unless it has begun to";
+      return "reboot cancelled, unless it has already started";
     case "undrain":
-      return "takes jobs of others again";
+      return "no longer drained";
     case "block":
-      return "blocked: no jobs of others";
+      return "blocked: accepts no remote jobs";
     case "unblock":
       return "no longer blocked";
     case "limit":
       return change.limit === null
-        ? "as many jobs of others as it finds room for"
-        : `${jobsOf(change.limit)} of others at most`;
+        ? "no limit on remote jobs"
+        : `accepts at most ${jobsOf(change.limit)} from other nodes`;
   }
 }
 
 /** @throws AppError("invalid") for a limit that no node could tell of */
 export function checkChange(change: JobRulesChange): void {
   if (change.kind !== "limit" || change.limit === null || change.limit <= mostGuestJobs) return;
-  throw new AppError("invalid", `a limit is 0 to ${mostGuestJobs} jobs, or none`);
+  throw new AppError("invalid", `the job limit must be a number from 0 to ${mostGuestJobs}, or none`);
 }
 
 /**
@@ -153,7 +153,7 @@ export function jobsWord({
 
 export function rebootText({ jobsLeft, fault }: RebootReport): string {
   if (jobsLeft > 0) return `${jobsOf(jobsLeft)} left`;
-  return fault === undefined ? "about to stop" : `cannot stop (${fault})`;
+  return fault === undefined ? "about to shut down" : `cannot shut down (${fault})`;
 }
 
 export function jobsOf(count: number): string {

@@ -34,16 +34,16 @@ export function expandRange(text: string, lookup: RangeLookup): readonly string[
 export function expandNewNames(text: string): readonly string[] {
   const names = evaluate(text, (operand) => {
     if (operand.kind === "names") return operand.names;
-    throw new AppError("invalid", `${operand.text} stands for nodes that exist, it cannot name new ones`, {
+    throw new AppError("invalid", `${operand.text} selects existing nodes and cannot be used to name new ones`, {
       faults: [{ path: ["range"], message: `${operand.text} cannot name new nodes` }],
-      hint: "write the new names themselves: n[001-014]",
+      hint: "list the new names, for example n[001-014]",
     });
   });
   const wrong = names.filter((name) => !isNodeName(name));
   if (wrong.length > 0) {
-    throw new AppError("invalid", `not a host name: ${foldNames(wrong)}`, {
-      faults: [{ path: ["range"], message: `not a host name: ${foldNames(wrong)}` }],
-      hint: "a node's name has lower-case letters, digits and inner hyphens, at most 63 of them",
+    throw new AppError("invalid", `not a valid host name: ${foldNames(wrong)}`, {
+      faults: [{ path: ["range"], message: `not a valid host name: ${foldNames(wrong)}` }],
+      hint: "use up to 63 lower-case letters, digits and hyphens, with no hyphen at either end",
     });
   }
   return names;
@@ -94,15 +94,15 @@ function nodeHint(unknown: Unknown, lookup: RangeLookup): string | undefined {
   if (first === undefined) return undefined;
   // xCAT's way of writing a range is a well-formed host name, so only its absence tells.
   const bare = /^(?<stem>.*?)(?<from>\d+)-\k<stem>(?<to>\d+)$/.exec(first)?.groups;
-  if (bare !== undefined) return `${bare["stem"]}[${bare["from"]}-${bare["to"]}], as ranges are written`;
-  if (lookup.group(first) !== undefined) return `@${first}, which is a group`;
+  if (bare !== undefined) return `${bare["stem"]}[${bare["from"]}-${bare["to"]}] (ranges are written with brackets)`;
+  if (lookup.group(first) !== undefined) return `@${first} (groups are written with @)`;
   const near = nearestName(first, lookup.all());
-  return near === undefined ? undefined : `${near}, the nearest name that there is`;
+  return near === undefined ? undefined : `${near} (the closest existing name)`;
 }
 
 function groupHint(unknown: Unknown, lookup: RangeLookup): string | undefined {
   const [first] = unknown.groups;
   if (first === undefined) return undefined;
   const near = nearestName(first, lookup.groupNames?.() ?? []);
-  return near === undefined ? undefined : `@${near}, the nearest name that there is`;
+  return near === undefined ? undefined : `@${near} (the closest existing name)`;
 }

@@ -88,7 +88,7 @@ export type Lease = {
 /** Returns why a name cannot be used for a node or a group, or undefined if it can. */
 export function nameError(kind: "node" | "group", name: string): string | undefined {
   if (isNodeName(name) && name !== "all") return undefined;
-  return `${JSON.stringify(name)} is no name for a ${kind}: lower-case letters, digits, inner hyphens, not "all"`;
+  return `${JSON.stringify(name)} is not a valid ${kind} name: use up to 63 lower-case letters, digits and hyphens, with no hyphen at either end; "all" is reserved`;
 }
 
 /** True for a host name label (RFC 1123 section 2.1): letters, digits and inner hyphens, at most 63. */

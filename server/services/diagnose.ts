@@ -33,7 +33,7 @@ export class DiagnoseService {
     const mac = parseMac(subject);
     const node = directory.byName(subject) ?? (mac === undefined ? undefined : directory.byMac(mac));
     if (node === undefined && mac === undefined) {
-      throw new AppError("not-found", `there is no node ${subject}, and it is no MAC address`, {
+      throw new AppError("not-found", `${subject} is neither the name of a node nor a MAC address`, {
         hint: "provision list-nodes",
       });
     }

@@ -27,9 +27,9 @@ export class DiskWipeService {
     if (request.cancel === true) {
       const disks = wipeOrders.pending(node.id)?.disks ?? [];
       if (disks.length === 0)
-        throw new AppError("not-found", `nothing is ordered to be wiped on ${node.name}`);
+        throw new AppError("not-found", `no disk wipe is pending on ${node.name}`);
       if (!dryRun && (await wipeOrders.cancel(node.id)))
-        record(deps, node, { change: "wipe-cancelled", message: "no disk is to be wiped any more" });
+        record(deps, node, { change: "wipe-cancelled", message: "the pending disk wipe was cancelled" });
       return { node: node.name, dryRun, cancelled: true, disks: [] };
     }
     const disks = chosenDisks(await knownDisks(deps, node), request.disks ?? [], node.name);
@@ -44,7 +44,7 @@ export class DiskWipeService {
       const names = disks
         .map(({ name, serial }) => (serial === undefined ? name : `${name} (${serial})`))
         .join(", ");
-      record(deps, node, { change: "wipe-ordered", message: `to be wiped by its next boot: ${names}` });
+      record(deps, node, { change: "wipe-ordered", message: `disks to be wiped at the next boot: ${names}` });
     }
     return { node: node.name, dryRun, cancelled: false, disks };
   }
@@ -60,14 +60,14 @@ async function knownDisks({ storage, tracker }: Deps, node: ClusterNode): Promis
     bytes,
     ...(serial === undefined ? {} : { serial }),
     ...(path === undefined ? {} : { path }),
-    content: "not looked at: no arrays or file systems are described for this node",
+    content: "not inspected: no arrays or file systems are configured for this node",
   }));
 }
 
 function chosenDisks(known: readonly DiskContent[], wanted: readonly string[], node: string): DiskContent[] {
   if (known.length === 0)
-    throw new AppError("not-found", `${node} has told of no disks`, {
-      hint: "they are known once it has been up",
+    throw new AppError("not-found", `${node} has not reported any disks`, {
+      hint: "boot the node first; it reports its disks once it is up",
     });
   const chosen = known.filter(
     ({ name, serial, path }) =>
@@ -85,10 +85,10 @@ function chosenDisks(known: readonly DiskContent[], wanted: readonly string[], n
       .filter(({ serial, path }) => serial === undefined && path === undefined)
       .map(({ name }) => ({
         path: [name],
-        message: "has neither a serial number nor a path: it cannot be named for sure",
+        message: "has neither a serial number nor a /dev/disk/by-path name, so it cannot be identified reliably after a reboot",
       })),
   ];
-  if (faults.length > 0) throw new AppError("invalid", "nothing was ordered", { faults });
+  if (faults.length > 0) throw new AppError("invalid", "no disk wipe was scheduled", { faults });
   return chosen;
 }
 

@@ -26,7 +26,7 @@ export class GroupService {
       if (message !== undefined)
         throw new AppError("invalid", "cannot add the group", { faults: [{ path: ["name"], message }] });
       if (view.directory.group(name) !== undefined)
-        throw new AppError("conflict", `there is a group ${name} already`, {
+        throw new AppError("conflict", `the group ${name} already exists`, {
           hint: `provision set-group ${name}`,
         });
       return this.#save(undefined, request, view, author);
@@ -84,13 +84,13 @@ function checkUnused(name: string, directory: Directory): void {
   const members = directory.nodes().flatMap((node) => (node.groups.includes(name) ? [node.name] : []));
   if (members.length > 0) {
     const hint = `change the groups of the nodes @${name}`;
-    throw new AppError("conflict", `the group ${name} still has ${foldNames(members)}`, { hint });
+    throw new AppError("conflict", `the group ${name} still has members: ${foldNames(members)}`, { hint });
   }
   const children = directory
     .groups()
     .flatMap((group) => (group.groups?.includes(name) === true ? [group.name] : []));
   if (children.length > 0) {
     const hint = `change the parents of the group ${children[0]}`;
-    throw new AppError("conflict", `${foldNames(children, "@")} still inherits from ${name}`, { hint });
+    throw new AppError("conflict", `the group ${name} is still a parent of ${foldNames(children, "@")}`, { hint });
   }
 }

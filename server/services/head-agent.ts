@@ -81,7 +81,7 @@ export class HeadAgent {
     const { native, head, fault } = await this.#deps.programs();
     if (this.#stopped) return;
     if (native === undefined) {
-      this.#give(fault ?? "there is no native program");
+      this.#give(fault ?? "the mexec binary is not available");
       return;
     }
     const program = this.#place(head, native);
@@ -92,7 +92,7 @@ export class HeadAgent {
       if (this.#stopped) return;
       ranMs.push(performance.now() - startedAtMs);
       const { afterMs, kind } = decideRestart(ranMs.slice(-longestHistory));
-      this.#deps.log.warn({ reason, afterMs }, "the head's agent has ended, and is started again");
+      this.#deps.log.warn({ reason, afterMs }, "the head's agent exited; restarting it");
       this.#tell(kind === "retry" ? "backing-off" : "failed", reason);
       await sleep(afterMs, undefined, { signal: this.#stopping.signal }).catch(() => undefined);
       if (this.#stopped) return;
@@ -114,7 +114,7 @@ export class HeadAgent {
     }
     const { mode } = statSync(config.stateDirectory);
     if ((mode & 0o001) === 0)
-      log.warn({ fix: `chmod o+x ${config.stateDirectory}` }, "only root can start mexec on the head");
+      log.warn({ fix: `chmod o+x ${config.stateDirectory}` }, "only root can run mexec on the head, because other users cannot access the state directory");
     return program;
   }
 
@@ -160,7 +160,7 @@ export class HeadAgent {
     const credentialDigest = createHash("sha256").update(publicKey).digest("hex");
     const asked = { credentialDigest, publicKey, nowMs: clock.nowMs() };
     const certified = await registry.certify({ id: 0, name, ip: config.address }, asked);
-    if (certified === undefined) throw new Error("the head's own key was refused");
+    if (certified === undefined) throw new Error("could not issue a certificate for the head's agent: its key was rejected");
     return { ...certified, key: pair.privateKey.export({ type: "pkcs8", format: "pem" }) };
   }
 
@@ -179,7 +179,7 @@ export class HeadAgent {
         failure = "";
       } catch (error) {
         if (messageOf(error) !== failure)
-          log.error({ error: messageOf(error) }, "the head's agent cannot be told the members");
+          log.error({ error: messageOf(error) }, "cannot send the member list to the head's agent");
         failure = messageOf(error);
       }
       await sleep(membersCheckMs, undefined, { signal }).catch(() => undefined);
@@ -196,7 +196,7 @@ export class HeadAgent {
 
   /** The head serves on. */
   #give(reason: string): void {
-    this.#deps.log.error({ reason }, "the head has no agent: no mexec, mpmake and mon here");
+    this.#deps.log.error({ reason }, "cannot start the head's agent; mexec, mpmake and mon are unavailable on the head");
     this.#tell("failed", reason);
   }
 }

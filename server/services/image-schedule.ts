@@ -34,12 +34,12 @@ export function createImageSchedules(deps: ImageSchedulesDeps): {
   const rebuild = async (image: string, { tag, keep }: Config["images"][string]): Promise<void> => {
     if (end.signal.aborted) return;
     try {
-      log.info({ image, tag }, "image is built anew, as scheduled");
+      log.info({ image, tag }, "starting a scheduled image build");
       await deps.build(image, tag, end.signal);
       await deps.images.collect({ name: image, keep });
     } catch (error) {
       if (end.signal.aborted) return;
-      log.error({ image, error: messageOf(error) }, "the scheduled build failed: nodes boot what they had");
+      log.error({ image, error: messageOf(error) }, "the scheduled image build failed; nodes continue to boot the previous version");
     }
   };
   return {

@@ -48,7 +48,7 @@ export class JobRuleService {
       unchanged: names(false),
       failed: away.map(({ name }) => ({
         name,
-        message: "not up, so it cannot be told: switch it off and on",
+        message: "is not up, so it cannot receive the reboot request; power-cycle it instead",
       })),
       lines: names(true).map((name) => `${name}: ${text}`),
     };

@@ -119,7 +119,7 @@ function openError(error: unknown, file: string, backups: string): AppError {
       "unavailable",
       `the database ${file} is in use${holder === undefined ? "" : ` by ${holder}`}`,
       {
-        hint: "talk to the running head with its own configuration, or wait until that command has ended",
+        hint: "if a head is running, use the same configuration file as that head; otherwise wait for the other command to finish",
         cause: error,
       },
     );
@@ -132,7 +132,7 @@ function openError(error: unknown, file: string, backups: string): AppError {
     return new AppError("environment", `the database ${file} is damaged: ${message}`, {
       hint:
         newest === undefined
-          ? `there is no backup in ${backups}; move the file away and run \`provision init\` to begin anew`
+          ? `there is no backup in ${backups}; move the damaged file elsewhere and run \`provision init\` to create an empty database`
           : `restore the newest backup: mv ${file} ${file}.damaged && rm -f ${file}-wal && cp ${newest} ${file}`,
       cause: error,
     });
@@ -174,7 +174,7 @@ async function migrate(
   };
   const migrator = new Migrator({ db, provider: { getMigrations: async () => migrations } });
   const fail = (error: unknown): AppError =>
-    new AppError("environment", `the database cannot be brought up to date: ${messageOf(error)}`, {
+    new AppError("environment", `cannot migrate the database to this version: ${messageOf(error)}`, {
       cause: error,
     });
   const done = await migrator.getMigrations();

@@ -104,8 +104,8 @@ export class DiskSync {
 
   /** What the disk has of it is unknown, and a second fdatasync would not tell (fsync(2), Linux since 4.13). */
   #fail(error: unknown): AppError {
-    this.#broken = new AppError("unavailable", `the disk of the database failed: ${messageOf(error)}`, {
-      hint: "mend the disk and start the head again",
+    this.#broken = new AppError("unavailable", `cannot flush the database to disk: ${messageOf(error)}`, {
+      hint: "fix the disk problem, then restart the head",
       cause: error,
     });
     return this.#broken;

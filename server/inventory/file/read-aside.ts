@@ -31,7 +31,7 @@ function readInThread(request: ReadRequest): Promise<ClusterText> {
   thread.once("message", resolve);
   thread.once("error", reject);
   thread.once("exit", () =>
-    reject(new Error("the thread that reads a cluster file has ended without an answer")),
+    reject(new Error("the worker thread that parses the cluster file exited without a result")),
   );
   return promise;
 }

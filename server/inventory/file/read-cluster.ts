@@ -30,9 +30,9 @@ export type ReadCluster = {
 /** The same of a text for which nobody asks anything more. */
 export type ClusterText = Pick<ReadCluster, "description" | "faults">;
 
-const entries = z.record(z.string(), z.unknown(), "expected entries by name");
+const entries = z.record(z.string(), z.unknown(), "expected a map keyed by name");
 const fileSchema = z.strictObject({
-  version: z.literal(clusterFileVersion, `expected version: ${clusterFileVersion}, the form of this file`),
+  version: z.literal(clusterFileVersion, `expected version: ${clusterFileVersion} (the version of the cluster file format)`),
   groups: entries.nullable().exactOptional(),
   nodes: entries.nullable().exactOptional(),
 });
@@ -61,7 +61,7 @@ export function readCluster(text: string, file: string): ReadCluster {
       for (const node of nodesOfEntry(names, value, tell)) {
         const other = entryOf.get(node.name);
         if (other === undefined) nodes.push(node);
-        else tell([], `${node.name} is in ${other} already`);
+        else tell([], `${node.name} is already defined by the entry ${other}`);
         entryOf.set(node.name, other ?? range);
       }
     }
@@ -84,7 +84,7 @@ export function checkFaults(file: string, found: readonly ValidationError[]): vo
   if (hidden > 0) faults.push({ source: file, path: [], message: `and ${hidden} more` });
   throw new AppError(
     "invalid",
-    `${file} has ${sorted.length === 1 ? "a fault" : `${sorted.length} faults`}`,
+    `${file} has ${sorted.length === 1 ? "1 error" : `${sorted.length} errors`}`,
     { faults },
   );
 }
@@ -99,8 +99,8 @@ function readFile(
     const path = issue.path.map(String);
     if (issue.code === "unrecognized_keys")
       for (const key of issue.keys)
-        add([...path, key], "there is no such key: version, groups and nodes there are");
-    else add(path, path.length === 0 ? "expected version, groups and nodes" : issue.message);
+        add([...path, key], "unknown key; valid keys are version, groups and nodes");
+    else add(path, path.length === 0 ? "expected a map with the keys version, groups and nodes" : issue.message);
   }
   // As it stands: zod leaves out a key `__proto__`, which has to be told of too.
   const sound = (part: unknown): Record<string, unknown> =>
@@ -133,14 +133,14 @@ const optionValue = z
 const shared = {
   groups: texts.exactOptional(),
   image: text.exactOptional(),
-  loader: z.enum(loaderKinds, `expected ${loaderKinds.join(", ")}`).exactOptional(),
+  loader: z.enum(loaderKinds, `expected one of ${loaderKinds.join(", ")}`).exactOptional(),
   kernelArguments: z.array(word, "expected a list").exactOptional(),
   options: z
     .record(z.string(), optionValue, "expected options such as ntp-servers: 10.0.1.1")
     .exactOptional(),
   settings: z.unknown().optional(),
 };
-const groupSchema = z.strictObject(shared, "expected what the group sets");
+const groupSchema = z.strictObject(shared, "expected a map of group fields, such as image or settings");
 const nodeSchema = z.strictObject(
   {
     ...shared,
@@ -165,12 +165,12 @@ const nodeSchema = z.strictObject(
           .string()
           .regex(
             /^ssh-ed25519 [A-Za-z0-9+/]+=*(?: [^\n]*)?\n?$/,
-            "expected an OpenSSH public key of the kind ssh-ed25519",
+            "expected an OpenSSH public key of type ssh-ed25519",
           ),
       })
       .exactOptional(),
   },
-  "expected what the node has",
+  "expected a map of node fields, such as macs or ip",
 );
 
 type NodeEntry = Partial<z.output<typeof nodeSchema>>;
@@ -191,8 +191,8 @@ function nodesOfEntry(names: readonly string[], value: unknown, report: Report):
   if (names.length === 0) return [];
   const { machineId, sshHostKey } = entry;
   const fields = readPerNodeFields(entry, names.length, report);
-  if (names.length > 1 && machineId !== undefined) report(["machineId"], "is one node's, not a range's");
-  if (names.length > 1 && sshHostKey !== undefined) report(["sshHostKey"], "is one node's, not a range's");
+  if (names.length > 1 && machineId !== undefined) report(["machineId"], "can be set only for a single node, not for a range");
+  if (names.length > 1 && sshHostKey !== undefined) report(["sshHostKey"], "can be set only for a single node, not for a range");
   const values = sharedValues(entry, report);
   const groups = unique(entry.groups ?? []);
   return names.map((name, at) => ({
@@ -270,7 +270,7 @@ function readEntry<Shape extends z.ZodRawShape>(
     if (issue.code !== "unrecognized_keys") report(path, issue.message);
     else
       for (const key of issue.keys)
-        report([...path, key], `there is no such key: ${Object.keys(schema.shape).join(", ")} there are`);
+        report([...path, key], `unknown key; valid keys are ${Object.keys(schema.shape).join(", ")}`);
   }
   const sound = Object.entries(schema.shape).flatMap(([key, type]) => {
     const part = z.safeParse(type, (Object(value) as Record<string, unknown>)[key]);

@@ -58,7 +58,7 @@ export function checkAddresses(settings: EffectiveSettings, report: Report): voi
   const all = saidAddresses(settings);
   for (const ip of repeated(all.map((address) => address.ip))) {
     const [first, ...others] = all.filter((address) => address.ip === ip);
-    for (const other of others) report(other.path, `${ip} is ${first?.path[1]}'s already`);
+    for (const other of others) report(other.path, `${ip} is already assigned to ${first?.path[1]}`);
   }
   checkMtus(settings, report);
 }
@@ -83,7 +83,7 @@ function checkMtus({ interfaces, bonds, vlans, bridges }: EffectiveSettings, rep
       const parent = vlan?.parent ?? link;
       const own = vlan?.mtu ?? (interfaces?.[parent] ?? bonds?.[parent] ?? bridges?.[parent])?.mtu;
       const most = own ?? 1500;
-      if (mtu > most) report(path, `${mtu} is more than ${link} carries: ${most}`);
+      if (mtu > most) report(path, `${mtu} exceeds the MTU of ${link} (${most})`);
     }
   }
 }
@@ -93,18 +93,18 @@ function checkLink(path: readonly string[], link: LinkAddressing, report: Report
   const at = [...path, "addresses"];
   const said = saidOf(path, link);
   if (addresses?.includes("none") === true && addresses.length > 1)
-    report(at, "none stands alone: it says that there is no address");
-  for (const text of repeated(addresses ?? [])) report(at, `names ${text} twice`);
+    report(at, "none cannot be combined with other addresses");
+  for (const text of repeated(addresses ?? [])) report(at, `lists ${text} twice`);
   for (const { ip, bits, text } of said) {
     const fault = isIpv4(ip)
       ? hostFault(ip, bits)
       : ipv6ToBytes(ip)[0] === 0xff
-        ? "is a group's address"
+        ? "is a multicast address"
         : undefined;
     if (fault !== undefined) report(at, `${text} ${fault}`);
   }
   if (routes.length > 0 && addresses !== undefined && said.length === 0 && !addresses.includes("dhcp"))
-    report([...path, "routes"], "has routes and no address");
+    report([...path, "routes"], "routes require an address on this interface");
   for (const { to, via } of routes) {
     const problem = routeFault(to, via, said, addresses === undefined || addresses.includes("dhcp"));
     if (problem !== undefined) report([...path, "routes"], problem);
@@ -115,11 +115,11 @@ function checkLink(path: readonly string[], link: LinkAddressing, report: Report
 function hostFault(ip: Ipv4, bits: number): string | undefined {
   const value = ipv4ToNumber(ip);
   const first = value >>> 24;
-  if (first === 0 || first === 127 || first >= 224) return "is no address of a machine on a network";
+  if (first === 0 || first === 127 || first >= 224) return "is a reserved, loopback or multicast address";
   if (bits >= 31) return undefined;
   const base = ipv4FromNumber(value - (value % 2 ** (32 - bits)));
   const subnet = { base, bits };
-  return isHostOf(subnet, ip) ? undefined : `is no host address of its own network ${formatSubnet(subnet)}`;
+  return isHostOf(subnet, ip) ? undefined : `is the network or broadcast address of ${formatSubnet(subnet)}`;
 }
 
 function routeFault(
@@ -132,13 +132,13 @@ function routeFault(
   const target = parseRouteTarget(to);
   if (gateway === undefined || target === undefined) return undefined;
   if (target !== "default" && isIpv4(target.ip) !== isIpv4(gateway))
-    return `${to} and ${via} are not of one family`;
+    return `${to} and ${via} must both be IPv4 or both be IPv6`;
   if (!isIpv4(gateway) || hasMore) return undefined;
   const own = said.filter(({ ip }) => isIpv4(ip));
-  if (own.some((address) => address.ip === gateway)) return `${via} is the link's own address`;
+  if (own.some((address) => address.ip === gateway)) return `the gateway ${via} is this interface's own address`;
   return own.some((address) => contains(address, gateway))
     ? undefined
-    : `${via} is outside the link's networks: ${own.map(({ text }) => text).join(", ") || "none"}`;
+    : `the gateway ${via} is outside this interface's networks: ${own.map(({ text }) => text).join(", ") || "none"}`;
 }
 
 /** Whether an address lies in the network of another. */

@@ -51,9 +51,9 @@ export function* validateChange(
 export function addressError(ip: Ipv4, site: Site): string | undefined {
   if (ip === "") return undefined;
   const network = networkOf(ip, site.networks);
-  if (network === undefined) return `${ip} is no host address of ${subnetsText(site.networks)}`;
+  if (network === undefined) return `${ip} is not a host address in ${subnetsText(site.networks)}`;
   const pool = poolOf(ip, network);
-  if (pool !== undefined) return `${ip} lies in the pool ${formatIpv4Range(pool)} of unknown machines`;
+  if (pool !== undefined) return `${ip} is in the DHCP pool ${formatIpv4Range(pool)}, which is reserved for unknown machines`;
   if (ip === site.address) return `${ip} is the head's own address`;
   return ip === network.router ? `${ip} is the router's address` : undefined;
 }
@@ -69,7 +69,7 @@ export function validateValues(
   for (const value of kernelArguments) {
     // Anything else would break a boot script.
     if (!/^[!-~]+$/.test(value))
-      report(["kernelArguments"], `${JSON.stringify(value)} is not one word of printable ASCII`);
+      report(["kernelArguments"], `${JSON.stringify(value)} is not a single kernel argument: use printable ASCII without spaces`);
     else if (value.includes("${")) report(["kernelArguments"], `${value}: iPXE would expand \${…}`);
   }
 }
@@ -123,7 +123,7 @@ function* validateUnique(
     return node === undefined || stored?.replaced.has(node) === true ? undefined : node;
   };
   const taken = new Set(nodes.flatMap(({ name }) => storedOwner((all) => all.byName(name))?.name ?? []));
-  if (taken.size > 0) report(["name"], `there already: ${foldNames(taken)}`);
+  if (taken.size > 0) report(["name"], `already in the inventory: ${foldNames(taken)}`);
   const owners = new Map<string, Claimant>();
   for (const node of nodes) {
     if (taken.has(node.name)) continue;
@@ -131,8 +131,8 @@ function* validateUnique(
     for (const { path, label, find } of claims(node)) {
       const owner = storedOwner(find) ?? owners.get(label);
       if (owner === undefined) owners.set(label, node);
-      else if (owner === node) own(path, `${label} is there twice`);
-      else if (owner.name !== node.name) own(path, `${label} is ${owner.name}'s already`);
+      else if (owner === node) own(path, `${label} is listed twice`);
+      else if (owner.name !== node.name) own(path, `${label} is already used by ${owner.name}`);
     }
     yield;
   }

@@ -35,16 +35,16 @@ function checkSelectors({ disks }: EffectiveSettings, report: Report): void {
   for (const [name, { count, ...words }] of entriesOf(disks)) {
     const path = ["disks", name];
     if (Object.keys(words).length === 0) {
-      report(path, "says of no disk that it is meant: path, serial, model, size, bus or rotational");
+      report(path, "has no selection criteria; set path, serial, model, size, bus or rotational");
       continue;
     }
     const same = seen.find(([, other]) => isDeepStrictEqual(words, other) || samePlace(words, other));
     if (same === undefined) seen.push([name, words]);
-    else report(path, `means the same disks as ${same[0]}`);
+    else report(path, `selects the same disks as ${same[0]}`);
     if (isOneDisk(words) && count !== undefined && count > 1)
       report(
         [...path, "count"],
-        `${count} disks cannot have one ${words.serial === undefined ? "path" : "serial"}`,
+        `${count} disks cannot have the same ${words.serial === undefined ? "path" : "serial"}`,
       );
   }
 }
@@ -67,39 +67,39 @@ function checkArray(
   report: Report,
 ): void {
   const path = ["arrays", name];
-  if (level === undefined) report(path, "has no level: say 0, 1, 5, 6 or 10");
+  if (level === undefined) report(path, "has no RAID level; set level to 0, 1, 5, 6 or 10");
   if (disks.length === 0) report(path, "has no disks");
   for (const [field, names] of Object.entries({ disks, spares })) {
     for (const disk of new Set(names))
       if (selectors?.[disk] === undefined)
         report(
           [...path, field],
-          `there is no disk ${disk} in disks${knownText(Object.keys(selectors ?? {}))}`,
+          `there is no disk selector ${disk} under disks${knownText(Object.keys(selectors ?? {}))}`,
         );
   }
   for (const disk of repeated([...new Set(disks), ...new Set(spares)]))
-    report([...path, "spares"], `${disk} is a member already`);
-  for (const disk of repeated(disks)) report([...path, "disks"], `names ${disk} twice`);
-  for (const disk of repeated(spares)) report([...path, "spares"], `names ${disk} twice`);
+    report([...path, "spares"], `${disk} is already a member of the array`);
+  for (const disk of repeated(disks)) report([...path, "disks"], `lists ${disk} twice`);
+  for (const disk of repeated(spares)) report([...path, "spares"], `lists ${disk} twice`);
   const members = countOf(disks, selectors);
   if (level !== undefined && members !== undefined && disks.length > 0 && members < fewestMembers[level])
     report(
       [...path, "disks"],
-      `RAID ${level} takes ${fewestMembers[level]} disks at least, these are ${members}`,
+      `RAID ${level} needs at least ${fewestMembers[level]} disks, found ${members}`,
     );
-  if (level === 0 && spares.length > 0) report([...path, "spares"], "RAID 0 has no use for spares");
-  if (level === 0 && scrub !== undefined) report([...path, "scrub"], "RAID 0 has nothing to check against");
+  if (level === 0 && spares.length > 0) report([...path, "spares"], "RAID 0 does not support spares");
+  if (level === 0 && scrub !== undefined) report([...path, "scrub"], "RAID 0 has no redundancy, so it cannot be scrubbed");
   if (scrub !== undefined && calendarOf(scrub) === undefined)
-    report([...path, "scrub"], `${JSON.stringify(scrub)} is no cron expression such as 0 3 * * 0`);
+    report([...path, "scrub"], `${JSON.stringify(scrub)} is not a cron expression such as 0 3 * * 0`);
   if (chunk !== undefined) checkChunk(chunk, level, path, report);
   if (size === "100%") return;
   const bytes = size === undefined ? undefined : parseSize(size);
   if (bytes !== undefined && bytes < 2 ** 24)
-    report([...path, "size"], `${size} of each disk is too little: 16MiB at least`);
+    report([...path, "size"], `${size} per disk is too small; the minimum is 16MiB`);
 }
 
 function knownText(names: readonly string[]): string {
-  return names.length === 0 ? "" : `, only ${names.join(", ")}`;
+  return names.length === 0 ? "" : `; defined selectors: ${names.join(", ")}`;
 }
 
 /** Undefined: a selector without a count takes all that fit. */
@@ -118,12 +118,12 @@ function countOf(
   return sum;
 }
 
-/** md(4): a power of two, a page at least; RAID 1 has no chunks. */
+/** md(4): a power of two, a page at least; RAID 1 does not use a chunk size. */
 function checkChunk(chunk: string, level: RaidArray["level"], path: readonly string[], report: Report): void {
   const bytes = parseSize(chunk) ?? 0;
-  if (level === 1) report([...path, "chunk"], "RAID 1 has no chunks");
+  if (level === 1) report([...path, "chunk"], "RAID 1 does not use a chunk size");
   else if (bytes < 4096 || !Number.isInteger(Math.log2(bytes)))
-    report([...path, "chunk"], `${chunk} is no power of two from 4KiB on, such as 64KiB`);
+    report([...path, "chunk"], `${chunk} is not a valid chunk size; expected a power of two of at least 4KiB, such as 64KiB`);
 }
 
 function usesOf({ arrays, filesystems }: EffectiveSettings): [string, Use][] {
@@ -152,10 +152,10 @@ function checkUses(
     const whole = uses.find((use) => use.size === undefined);
     for (const use of uses) {
       if (whole !== undefined && use !== whole)
-        report(use.path, `${disk} is used twice: ${whole.by} takes all of it`);
+        report(use.path, `${disk} is used twice: ${whole.by} already uses the whole disk`);
     }
     const rests = uses.filter((use) => use.size === "rest");
-    for (const use of rests.slice(1)) report(use.path, `${disk} has one rest, and ${rests[0]?.by} takes it`);
+    for (const use of rests.slice(1)) report(use.path, `only one array can have size rest on ${disk}, and ${rests[0]?.by} already does`);
   }
   const shares = uses.map((use) => use.size ?? "");
   const percent = shares.reduce((sum, size) => sum + (size.endsWith("%") ? Number(size.slice(0, -1)) : 0), 0);
@@ -164,7 +164,7 @@ function checkUses(
   const last = uses.at(-1)?.path ?? [];
   const words = shares.filter((size) => size !== "" && size !== "rest").join(" + ");
   if (percent > 100 || (percent === 100 && (bytes > 0 || shares.includes("rest"))))
-    report(last, `the shares of ${disk} are more than all of it: ${shares.filter(Boolean).join(" + ")}`);
+    report(last, `the array sizes on ${disk} add up to more than the whole disk: ${shares.filter(Boolean).join(" + ")}`);
   else if (largest !== undefined && bytes + (largest * percent) / 100 > largest)
-    report(last, `the shares of ${disk} are more than it has: ${words} of ${selector?.size}`);
+    report(last, `the array sizes on ${disk} exceed the disk size: ${words} of ${selector?.size}`);
 }

@@ -16,18 +16,18 @@ export function checkFiles(settings: EffectiveSettings, report: Report): void {
   );
   for (const [name, { template, content }] of entriesOf(files)) {
     const path = ["files", name];
-    if (template === undefined && content === undefined) report(path, "says neither template nor content");
+    if (template === undefined && content === undefined) report(path, "needs either template or content");
     if (template !== undefined && content !== undefined)
-      report(path, "says in two ways what is in it: template; content. Keep one");
+      report(path, "sets both template and content; use only one");
     const reserved = reservedFile(name);
     if (reserved !== undefined) report(path, `cannot be set: ${reserved}`);
     const above = parentsOf(name).find((parent) => Object.hasOwn(files, parent));
-    if (above !== undefined) report(path, `lies in ${above}, which is a file`);
+    if (above !== undefined) report(path, `is inside ${above}, which is defined as a file`);
     const mount = mounts.find((place) => name === place || name.startsWith(`${place}/`));
-    if (mount !== undefined) report(path, `would not be seen: ${mount} is mounted over it`);
+    if (mount !== undefined) report(path, `would be hidden by the file system mounted at ${mount}`);
   }
   if (settings.services?.[agentUnit] === "off")
-    report(["services", agentUnit], "cannot be off: the head would take the node for lost");
+    report(["services", agentUnit], "cannot be turned off: without the agent, the head would report the node as lost");
 }
 
 /** `/a/b/c`: `/a/b`, `/a`. */

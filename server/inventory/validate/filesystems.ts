@@ -22,28 +22,28 @@ export function checkFileSystems(settings: EffectiveSettings, report: Report): v
     const carrier = on === undefined ? undefined : "array" in on ? `array ${on.array}` : undefined;
     const other = carrier === undefined ? undefined : carriers.get(carrier);
     if (carrier !== undefined && other === undefined) carriers.set(carrier, name);
-    if (other !== undefined) report([...path, "on"], `the ${carrier} carries ${other} already`);
+    if (other !== undefined) report([...path, "on"], `the ${carrier} is already used by the file system ${other}`);
     if (label === undefined) continue;
     const twin = labels.get(label);
     if (twin === undefined) labels.set(label, name);
-    else report([...path, "label"], `${label} is the label of ${twin} already`);
+    else report([...path, "label"], `the label ${label} is already used by ${twin}`);
     if (type !== undefined && label.length > longestLabel[type])
       report(
         [...path, "label"],
-        `${label} has ${label.length} characters, ${type} takes ${longestLabel[type]}`,
+        `${label} has ${label.length} characters; ${type} allows at most ${longestLabel[type]}`,
       );
   }
 }
 
 function checkPlace(name: string, { type, mode }: FileSystem, path: readonly string[], report: Report): void {
   const isPlace = name.startsWith("/");
-  if (type === undefined) report(path, "has no type: say ext4, xfs, btrfs or swap");
+  if (type === undefined) report(path, "has no type; set type to ext4, xfs, btrfs or swap");
   else if (type === "swap" && isPlace)
-    report(path, "swap is not mounted: give it a name instead of a mount point");
+    report(path, "swap is not mounted; use a name instead of a mount point");
   else if (type !== "swap" && !isPlace) report(path, `${type} needs a mount point such as /${name}`);
-  if (type === "swap" && mode !== undefined) report([...path, "mode"], "swap has no permissions");
+  if (type === "swap" && mode !== undefined) report([...path, "mode"], "cannot be set for swap");
   const system = isPlace ? systemPlace(name) : undefined;
-  if (system !== undefined) report(path, `${name} cannot be mounted over: ${system}`);
+  if (system !== undefined) report(path, `${name} cannot be used as a mount point: ${system}`);
 }
 
 function checkCarrier(
@@ -53,13 +53,13 @@ function checkCarrier(
   report: Report,
 ): void {
   const at = [...path, "on"];
-  if (on === undefined) report(path, "lies on nothing: say on: {array: NAME} or on: {disk: NAME}");
+  if (on === undefined) report(path, "has no device; set on: {array: NAME} or on: {disk: NAME}");
   else if ("array" in on) {
     if (settings.arrays?.[on.array] === undefined) report(at, `there is no array ${on.array}`);
   } else {
     const disk = settings.disks?.[on.disk];
-    if (disk === undefined) report(at, `there is no disk ${on.disk} in disks`);
+    if (disk === undefined) report(at, `there is no disk selector ${on.disk} under disks`);
     else if ((disk.count ?? 1) > 1)
-      report(at, `${on.disk} means ${disk.count} disks, a file system lies on one`);
+      report(at, `${on.disk} selects ${disk.count} disks, but a file system needs a single disk or an array`);
   }
 }

@@ -105,7 +105,7 @@ function sharedAddresses(
     const owner = own.get(ip);
     const all = new Set([...(owner === undefined ? [] : [owner]), ...some.map(({ node }) => node)]);
     if (all.size < 2 || ![...all].some((node) => touched.has(node))) return [];
-    const message = `${ip} would be the address of ${foldNames([...all].map(({ name }) => name))}`;
+    const message = `${ip} would be assigned to more than one node: ${foldNames([...all].map(({ name }) => name))}`;
     return some
       .filter(({ node }) => node !== owner)
       .map(({ node, path }) => ({ node, finding: { path, message } }));

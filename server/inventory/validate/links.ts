@@ -25,7 +25,7 @@ export function checkLinks(settings: EffectiveSettings, report: Report): Links {
     checkParts(
       name,
       links,
-      (kind) => (kind === "interfaces" ? undefined : "only interfaces are ports of bonds"),
+      (kind) => (kind === "interfaces" ? undefined : "only interfaces can be members of a bond"),
       report,
     );
     checkBond(bond, portsOf(bond), path, report);
@@ -34,7 +34,7 @@ export function checkLinks(settings: EffectiveSettings, report: Report): Links {
     checkParts(
       name,
       links,
-      (kind) => (kind === "bridges" ? "a bridge is no port of a bridge" : undefined),
+      (kind) => (kind === "bridges" ? "a bridge cannot be a member of another bridge" : undefined),
       report,
     );
   }
@@ -55,7 +55,7 @@ function linksOf(settings: EffectiveSettings, report: Report): Links {
     for (const name of Object.keys(settings[kind] ?? {})) {
       const known = links.get(name);
       if (known === undefined) links.set(name, { kind, parts: partsOf(kind, name, settings) });
-      else report([kind, name], `is the name of ${one[known.kind]} already`);
+      else report([kind, name], `this name is already used by ${one[known.kind]}`);
     }
   }
   return links;
@@ -88,11 +88,11 @@ function checkWay(name: string, { mac, card, port, pci }: Interface, report: Rep
     ...(card === undefined && port === undefined ? [] : ["card and port"]),
     ...(pci === undefined ? [] : ["pci"]),
   ];
-  if (ways.length === 0) report(path, "which port is it? say mac, or card and port, or pci");
+  if (ways.length === 0) report(path, "does not identify a NIC; set mac, or card and port, or pci");
   if (ways.length > 1)
-    report(path, `says in ${ways.length} ways which port it is: ${ways.join("; ")}. Keep one`);
-  if (card !== undefined && port === undefined) report(path, `which port of the card ${card}? say port`);
-  if (card === undefined && port !== undefined) report([...path, "port"], "of which card? say card");
+    report(path, `identifies the NIC in ${ways.length} ways (${ways.join("; ")}); use only one`);
+  if (card !== undefined && port === undefined) report(path, `sets card ${card} without port; set port to the number of the NIC on that card`);
+  if (card === undefined && port !== undefined) report([...path, "port"], "requires card to be set as well");
 }
 
 function checkSamePort({ interfaces }: EffectiveSettings, report: Report): void {
@@ -106,7 +106,7 @@ function checkSamePort({ interfaces }: EffectiveSettings, report: Report): void 
     for (const word of words) {
       const other = seen.get(word);
       if (other === undefined) seen.set(word, name);
-      else report(["interfaces", name], `is the same port as ${other}: ${word}`);
+      else report(["interfaces", name], `refers to the same NIC as ${other}: ${word}`);
     }
   }
 }
@@ -129,13 +129,13 @@ function checkParts(
   }
   for (const twice of repeated(parts.map((part) => part.name))) {
     const path = parts.find((part) => part.name === twice)?.path ?? [];
-    report(path, `names ${twice} twice`);
+    report(path, `lists ${twice} twice`);
   }
 }
 
 function missingText(name: string, links: Links): string {
   const interfaces = [...links].filter(([, { kind }]) => kind === "interfaces").map(([known]) => known);
-  return `there is no interface ${name}; described ${interfaces.length === 1 ? "is" : "are"} ${interfaces.join(", ") || "none"}`;
+  return `there is no interface ${name}; defined interfaces: ${interfaces.join(", ") || "none"}`;
 }
 
 function checkVlans({ vlans }: EffectiveSettings, links: Links, report: Report): void {
@@ -143,14 +143,14 @@ function checkVlans({ vlans }: EffectiveSettings, links: Links, report: Report):
   for (const [name, { parent, id }] of entriesOf(vlans)) {
     const path = ["vlans", name];
     const below = parent === undefined ? undefined : links.get(parent)?.kind;
-    if (parent === undefined) report(path, "has no parent: say on which interface, bond or bridge it is");
+    if (parent === undefined) report(path, "has no parent; set parent to an interface, bond or bridge");
     else if (below === undefined || below === "vlans")
       report([...path, "parent"], `there is no interface, bond or bridge ${parent}`);
-    if (id === undefined) report(path, "has no id: say its number, 1 to 4094");
+    if (id === undefined) report(path, "has no id; set id to a VLAN ID from 1 to 4094");
     if (parent === undefined || id === undefined) continue;
     const other = taken.get(`${parent} ${id}`);
     if (other === undefined) taken.set(`${parent} ${id}`, name);
-    else report([...path, "id"], `${id} on ${parent} is ${other} already`);
+    else report([...path, "id"], `VLAN ID ${id} on ${parent} is already used by ${other}`);
   }
 }
 
@@ -162,21 +162,21 @@ function checkMasters(links: Links, settings: EffectiveSettings, report: Report)
     for (const part of new Map(parts.map((each) => [each.name, each])).values()) {
       const other = masters.get(part.name);
       if (other === undefined) masters.set(part.name, name);
-      else report(part.path, `${part.name} is a port of ${other} already`);
+      else report(part.path, `${part.name} is already a member of ${other}`);
     }
   }
   for (const [name, master] of masters) {
     const kind = links.get(name)?.kind;
     if (kind === undefined) continue;
     const { addresses = [], routes = [] } = settings[kind]?.[name] ?? {};
-    const what = `is a port of ${master}, which has the addresses`;
+    const what = `cannot be set on a member of ${master}; set addresses and routes on ${master}`;
     if (addresses.some((address) => address !== "none")) report([kind, name, "addresses"], what);
     if (routes.length > 0) report([kind, name, "routes"], what);
   }
   for (const [name, { parent }] of entriesOf(settings.vlans)) {
     const master = parent === undefined ? undefined : masters.get(parent);
     if (master !== undefined && links.get(master)?.kind === "bonds")
-      report(["vlans", name, "parent"], `${parent} is a port of ${master}: put the VLAN on ${master}`);
+      report(["vlans", name, "parent"], `${parent} is a member of ${master}; put the VLAN on ${master}`);
   }
 }
 
@@ -187,7 +187,7 @@ function checkLoops(links: Links, report: Report): void {
     const start = way.findIndex((part) => part.name === name);
     if (start !== -1) {
       const loop = way.slice(start).map((part) => part.name);
-      report(way[start]?.path ?? [], `is made of itself: ${[...loop, name].join(" > ")}`);
+      report(way[start]?.path ?? [], `forms a dependency loop: ${[...loop, name].join(" > ")}`);
       return;
     }
     if (done.has(name)) return;

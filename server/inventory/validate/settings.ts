@@ -53,11 +53,11 @@ function siteFault(address: SaidAddress, { networks, address: head }: CheckedSit
     return inside === undefined ? undefined : `overlaps the network ${formatSubnet(inside.subnet)}`;
   }
   if (address.bits !== network.subnet.bits)
-    return `is of the network ${formatSubnet(network.subnet)}: write ${ip}/${network.subnet.bits}`;
+    return `is in the network ${formatSubnet(network.subnet)} but has a different prefix length; use ${ip}/${network.subnet.bits}`;
   if (ip === head) return "is the head's own address";
   if (ip === network.router) return "is the router's address";
   const pool = poolOf(ip, network);
-  return pool === undefined ? undefined : `lies in the pool ${formatIpv4Range(pool)} of unknown machines`;
+  return pool === undefined ? undefined : `is in the DHCP pool ${formatIpv4Range(pool)}, which is reserved for unknown machines`;
 }
 
 /** The node that has the settings. */
@@ -70,7 +70,7 @@ export function checkMachine(settings: EffectiveSettings, machine: CheckedMachin
   const macs = new Set(machine.macs);
   for (const [name, { mac }] of entriesOf(settings.interfaces)) {
     if (mac !== undefined && !macs.has(mac.toLowerCase()))
-      report(["interfaces", name, "mac"], `${mac} is no port of the node's: add it to its MACs`);
+      report(["interfaces", name, "mac"], `${mac} is not one of the node's MAC addresses; add it to the node`);
   }
   checkBootPort(settings, machine, report);
   checkOwnAddress(settings, machine, report);
@@ -90,7 +90,7 @@ function checkBootPort(settings: EffectiveSettings, { macs }: CheckedMachine, re
 }
 
 const deafText =
-  "802.3ad speaks LACP, which no firmware does, and no port is left to boot by: say lacpFallback: true if its switch lets a port through before it hears LACP (Arista port-channel lacp fallback, Juniper force-up, Cisco no lacp suspend-individual), or leave a port out of the bond";
+  "the node has no NIC left to boot from: 802.3ad requires LACP, which boot firmware does not support. Set lacpFallback: true if the switch forwards traffic before it receives LACP (Arista port-channel lacp fallback, Juniper force-up, Cisco no lacp suspend-individual), or leave one NIC out of the bond";
 
 /** The head knows a node by one address, and its root is mounted from there: some link has to have it. */
 function checkOwnAddress(settings: EffectiveSettings, { ip }: CheckedMachine, report: Report): void {
@@ -113,5 +113,5 @@ function checkOwnAddress(settings: EffectiveSettings, { ip }: CheckedMachine, re
       addresses.some((text) => text.startsWith(`${ip}/`)),
   );
   if (!has)
-    report(first.path, "no link has the node's own address: on one of them say dhcp, or no addresses at all");
+    report(first.path, "no interface has the node's inventory address; on one interface, bond, VLAN or bridge, add dhcp to addresses or leave addresses unset");
 }

@@ -1,37 +1,37 @@
 /** Directories that belong to the system or to Provision, with all that is in them. */
 const trees: Readonly<Record<string, string>> = {
-  "/proc": "it is the kernel's",
-  "/sys": "it is the kernel's",
-  "/dev": "it is the kernel's",
-  "/run": "it is made anew at every boot",
-  "/var/run": "it is /run",
-  "/var/lock": "it is in /run",
-  "/boot": "the image has its kernel there",
-  "/etc": "the image has its settings there",
-  "/bin": "the image has its programs there",
-  "/sbin": "the image has its programs there",
-  "/lib": "the image has its programs there",
-  "/lib32": "the image has its programs there",
-  "/lib64": "the image has its programs there",
-  "/libx32": "the image has its programs there",
-  "/usr/bin": "the image has its programs there",
-  "/usr/sbin": "the image has its programs there",
-  "/usr/lib": "the image has its programs there",
-  "/usr/local/bin": "the image has its programs there",
-  "/provision": "it is Provision's own",
-  "/shared": "it is the cluster's common directory",
+  "/proc": "the kernel manages this path",
+  "/sys": "the kernel manages this path",
+  "/dev": "the kernel manages this path",
+  "/run": "it is recreated at every boot",
+  "/var/run": "it is a link to /run",
+  "/var/lock": "it is a link into /run",
+  "/boot": "it holds the image's kernel",
+  "/etc": "it holds the image's configuration",
+  "/bin": "it holds the image's programs and libraries",
+  "/sbin": "it holds the image's programs and libraries",
+  "/lib": "it holds the image's programs and libraries",
+  "/lib32": "it holds the image's programs and libraries",
+  "/lib64": "it holds the image's programs and libraries",
+  "/libx32": "it holds the image's programs and libraries",
+  "/usr/bin": "it holds the image's programs and libraries",
+  "/usr/sbin": "it holds the image's programs and libraries",
+  "/usr/lib": "it holds the image's programs and libraries",
+  "/usr/local/bin": "it holds the image's programs and libraries",
+  "/provision": "it is reserved for Provision",
+  "/shared": "it is the cluster's shared directory",
 };
 
 /** Directories that hold what the system needs; further down is room for others. */
 const exact: Readonly<Record<string, string>> = {
-  "/": "it is the root itself",
-  "/usr": "the image has its programs there",
-  "/usr/local": "the image has its programs there",
-  "/usr/share": "the image has its programs' data there",
-  "/var": "the system keeps its state there",
-  "/var/lib": "the system keeps its state there",
-  "/var/log": "the system is writing there when it is mounted",
-  "/root": "the administrator's keys are there",
+  "/": "it is the root file system",
+  "/usr": "it holds the image's programs and libraries",
+  "/usr/local": "it holds the image's programs and libraries",
+  "/usr/share": "it holds the data files of the image's programs",
+  "/var": "it holds system state",
+  "/var/lib": "it holds system state",
+  "/var/log": "the system is already writing logs there when disks are mounted",
+  "/root": "it holds the administrator's SSH keys",
 };
 
 /** Files that the head makes for each node and boots it by. */
@@ -54,6 +54,6 @@ export function systemPlace(path: string): string | undefined {
 
 /** Why an administrator's file may not be at a path; undefined where it may. */
 export function reservedFile(path: string): string | undefined {
-  if (/^\/(?:proc|sys|dev)(?:\/|$)/.test(path)) return "it is the kernel's";
-  return ownFiles.some((own) => own.test(path)) ? "Provision makes it for each node" : undefined;
+  if (/^\/(?:proc|sys|dev)(?:\/|$)/.test(path)) return "the kernel manages this path";
+  return ownFiles.some((own) => own.test(path)) ? "Provision generates this file for each node" : undefined;
 }

@@ -35,9 +35,9 @@ export function readBondOptions(
     if (given === undefined) continue;
     const value = readValue(row.value, given, ports);
     if (value === undefined)
-      faults.push({ path: [row.name], message: `not ${wantedText(row.value)}: ${shown(given)}` });
+      faults.push({ path: [row.name], message: `expected ${wantedText(row.value)}, found ${shown(given)}` });
     else if (row.modes?.includes(mode) === false)
-      faults.push({ path: [row.name], message: `goes with ${row.modes.join(", ")}, not with ${mode}` });
+      faults.push({ path: [row.name], message: `is not supported in mode ${mode}, only in ${row.modes.join(", ")}` });
     else settings.push(settingOf(row, value));
   }
   faults.push(...faultsBetween(settings));
@@ -144,24 +144,24 @@ function faultsBetween(settings: readonly BondSetting[]): ValidationError[] {
   if (miimon > 0 && arpInterval > 0)
     faults.push({
       path: ["arp_interval"],
-      message: "not together with miimon: ports are watched in one of the two ways",
+      message: "cannot be combined with miimon: a bond uses either ARP or MII link monitoring",
     });
   for (const option of ["updelay", "downdelay", "peer_notif_delay"]) {
     const delay = number(option);
     if (delay > 0 && arpInterval > 0)
-      faults.push({ path: [option], message: "goes with miimon, not with arp_interval" });
+      faults.push({ path: [option], message: "requires miimon and cannot be combined with arp_interval" });
     else if (miimon > 0 && delay % miimon !== 0)
-      faults.push({ path: [option], message: `no multiple of miimon, which is ${miimon}` });
+      faults.push({ path: [option], message: `must be a multiple of miimon (${miimon})` });
   }
   return faults;
 }
 
 function unknownText(option: string): string {
-  if (option === "mode") return "is a field of the bond itself";
-  if (option === "active_slave") return "is a state and no setting: `primary` says which port is preferred";
+  if (option === "mode") return "must be set on the bond itself, not in its options";
+  if (option === "active_slave") return "is runtime state and cannot be configured; use `primary` to set the preferred NIC";
   if (option === "ns_ip6_target" || option === "coupled_control")
-    return "cannot be set: the driver has no file for it, and systemd-networkd no word";
-  return "no option of the bonding driver";
+    return "is not supported: it cannot be set through sysfs or systemd-networkd";
+  return "is not an option of the bonding driver";
 }
 
 function wantedText(kind: ValueKind): string {
@@ -179,7 +179,7 @@ function wantedText(kind: ValueKind): string {
       return "a MAC address";
     }
     case "port": {
-      return "a port of the bond";
+      return "a member of the bond";
     }
   }
 }

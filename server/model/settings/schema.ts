@@ -32,11 +32,11 @@ function read(parse: (text: string) => unknown, expected: string) {
 }
 
 function choice<const T extends readonly string[]>(values: T) {
-  return z.enum(values, { error: `expected ${values.join(", ")}` });
+  return z.enum(values, { error: `expected one of ${values.join(", ")}` });
 }
 
 function whole(least: number, most: number, what: string) {
-  const error = `expected ${what}, ${least} to ${most}`;
+  const error = `expected ${what} from ${least} to ${most}`;
   return z.int(error).min(least, error).max(most, error);
 }
 
@@ -44,14 +44,14 @@ function whole(least: number, most: number, what: string) {
 function thing<T extends z.ZodRawShape>(fields: T) {
   return z.strictObject(fields, {
     error: ({ code }) =>
-      code === "invalid_type" ? `expected ${Object.keys(fields).slice(0, 3).join(", ")} …` : undefined,
+      code === "invalid_type" ? `expected a map with keys such as ${Object.keys(fields).slice(0, 3).join(", ")}` : undefined,
   });
 }
 
 const flag = z.boolean("expected true or false");
 const name = words(
   /^[a-z0-9](?:[a-z0-9_-]{0,30}[a-z0-9])?$/i,
-  "a name of letters, digits, inner hyphens and underscores, at most 32",
+  "a name of at most 32 letters, digits, hyphens and underscores that starts and ends with a letter or digit",
 );
 const linkName = z.string("expected a name").superRefine((text, context) => {
   const fault = linkNameFault(text);
@@ -66,7 +66,7 @@ const addressing = {
   addresses: list(
     read(
       (text) => (text === "dhcp" || text === "none" ? text : parseLinkAddress(text)),
-      "dhcp, none, or an address with its prefix such as 10.2.0.1/24",
+      "dhcp, none, or an address with a prefix length such as 10.2.0.1/24",
     ),
     "addresses",
   ).exactOptional(),
@@ -89,10 +89,10 @@ const networkInterface = thing({
   /** As provision-ports.sh names cards. A ZNYX card has subsystem vendor 110d, or four identical functions behind one bridge. */
   card: words(
     /^(?:onboard|znyx(?:[2-9]|[1-9]\d+)?)$/,
-    "onboard, or znyx for the first four-port card, znyx2 for the second",
+    "onboard, znyx (the first four-port ZNYX card), znyx2 (the second), and so on",
   ).exactOptional(),
   /** Counted from 1, in the order of PCI addresses. */
-  port: whole(1, 64, "a port of a card").exactOptional(),
+  port: whole(1, 64, "a NIC number on the card").exactOptional(),
   pci: words(
     /^[0-9a-f]{4}:[0-9a-f]{2}:[01][0-9a-f]\.[0-7]$/,
     "a PCI address such as 0000:02:04.0",
@@ -101,7 +101,7 @@ const networkInterface = thing({
 }).register(settingHints, { alternatives: [["mac"], ["card", "port"], ["pci"]] });
 
 const bondOption = z
-  .union([oneLine, z.number(), list(oneLine, "words")], "expected a word, a number, or a list of words")
+  .union([oneLine, z.number(), list(oneLine, "strings")], "expected a string, a number, or a list of strings")
   .register(settingHints, { notation: "bond-option" });
 
 const bond = thing({
@@ -140,7 +140,7 @@ const bond = thing({
 const vlan = thing({
   /** An interface, a bond or a bridge. */
   parent: linkName.exactOptional(),
-  id: whole(1, 4094, "a VLAN's number").exactOptional(),
+  id: whole(1, 4094, "a VLAN ID").exactOptional(),
   ...addressing,
 });
 
@@ -166,13 +166,13 @@ const disk = thing({
 const array = thing({
   level: z.literal([0, 1, 5, 6, 10], "expected 0, 1, 5, 6 or 10").exactOptional(),
   /** A selector that matches three disks adds three members. */
-  disks: list(name, "names of disks").exactOptional(),
+  disks: list(name, "disk selector names").exactOptional(),
   /** The share of each disk, when several arrays use the same disks. Default: the whole disk. */
   size: read(
     (text) => text === "rest" || /^(?:[1-9]\d?|100)%$/.test(text) || isSize(text) || undefined,
     "a share of each disk such as 10GB, 50% or rest",
   ).exactOptional(),
-  spares: list(name, "names of disks").exactOptional(),
+  spares: list(name, "disk selector names").exactOptional(),
   chunk: read((text) => isSize(text) || undefined, "a size such as 64KiB").exactOptional(),
   /** When to check the array: a cron expression (node-cron). */
   scrub: oneLine.exactOptional(),
@@ -202,9 +202,9 @@ const filesystem = thing({
 const file = thing({
   template: words(
     /^[A-Za-z0-9_][\w.@+-]*(?:\/[A-Za-z0-9_][\w.@+-]*)*$/,
-    "the path of a template within its directory",
+    "a path relative to the template directory",
   ).exactOptional(),
-  content: z.string("expected text").max(longestContent, "at most 1 MiB of text").exactOptional(),
+  content: z.string("expected text").max(longestContent, "must be at most 1 MiB of text").exactOptional(),
   mode: octal.exactOptional(),
   owner: words(/^[a-z_][a-z0-9_-]{0,31}(?::[a-z_][a-z0-9_-]{0,31})?$/, "USER or USER:GROUP").exactOptional(),
   secret: flag.exactOptional(),
@@ -212,20 +212,20 @@ const file = thing({
 
 const cleanPath = read(
   (text) => isCleanPath(text) || undefined,
-  "a clean absolute path: no `.`, `..`, `//` or control characters in it, and no / at its end",
+  "a normalized absolute path (no `.`, `..`, `//`, control characters or trailing slash)",
 );
 const swapName = /^[a-z0-9](?:[a-z0-9_-]{0,30}[a-z0-9])?$/i;
 const place = read(
   (text) => isCleanPath(text) || swapName.test(text) || undefined,
-  "a clean absolute path to mount at, or a name for swap",
+  "a mount point (a normalized absolute path) or a name for a swap area",
 );
 const unit = words(
   /^[A-Za-z0-9:_.\\@-]{1,240}\.(?:service|socket|timer|mount|automount|path|target|swap|slice)$/,
-  "a systemd unit with its type such as ssh.service",
+  "a systemd unit name with its suffix, such as ssh.service",
 );
 
 const named = <T>(key: z.ZodType<string, string>, value: z.ZodType<T>, what: string) =>
-  z.record(key, value.nullable(), `expected ${what} by name`).exactOptional();
+  z.record(key, value.nullable(), `expected a map of ${what}, keyed by name`).exactOptional();
 
 /**
  * Defines every setting. The `Settings` types, inheritance, paths, help and diffs are all derived from this schema. It validates single
@@ -251,5 +251,5 @@ export const settingsSchema = z.strictObject(
     files: named(cleanPath, file, "files"),
     services: named(unit, choice(["on", "off"]), "services"),
   },
-  "expected settings",
+  "expected a map of settings",
 );

@@ -61,7 +61,7 @@ async function* linesOf(file: string): AsyncGenerator<string[]> {
     const bytes = Buffer.alloc(bytesAtOnce);
     const header = await handle.read(bytes, 0, leaseFileHeader.length, 0);
     if (bytes.toString("latin1", 0, header.bytesRead) !== leaseFileHeader) {
-      throw new Error("it is not a file of leases that this version knows");
+      throw new Error("not a lease file in a format that this version supports");
     }
     for (let [position, kept] = [header.bytesRead, 0]; ;) {
       const { bytesRead } = await handle.read(bytes, kept, bytes.length - kept, position);

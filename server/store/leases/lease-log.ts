@@ -50,13 +50,13 @@ export class LeaseLog {
   async loadLeases(): Promise<Lease[]> {
     const { leases, damaged } = await readLeases(this.#file).catch((error: unknown) => {
       throw new AppError("environment", `cannot read ${this.#file}: ${messageOf(error)}`, {
-        hint: "move it away: machines that run keep their addresses and are given them again when they ask",
+        hint: "move the file elsewhere; running machines keep their addresses and get the same ones when they renew",
         cause: error,
       });
     });
     if (damaged > 0) {
       const fields = { file: this.#file, lines: damaged };
-      this.#log.warn(fields, "damaged lines among the leases were passed over");
+      this.#log.warn(fields, "skipped corrupt lines in the lease file");
     }
     return leases;
   }
@@ -144,7 +144,7 @@ export class LeaseLog {
   /** The old file serves on for a while. */
   #postpone(fault: unknown): void {
     if (this.#current !== undefined) this.#mostBytes = this.#current.length + this.#roomBytes / 8;
-    this.#log.warn({ error: messageOf(fault) }, "the file of leases could not be written anew");
+    this.#log.warn({ error: messageOf(fault) }, "could not compact the lease file");
   }
 }
 
@@ -192,7 +192,7 @@ class Rewriting {
 
   /** As if it had never been. */
   async discard(): Promise<void> {
-    this.#fail(new Error("it is not wanted any more"));
+    this.#fail(new Error("the compaction was cancelled"));
     await this.ended;
     await this.file.close();
     rmSync(this.file.path, { force: true });

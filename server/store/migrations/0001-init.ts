@@ -105,5 +105,5 @@ export async function up(db: Kysely<unknown>): Promise<void> {
 }
 
 export async function down(): Promise<void> {
-  throw new Error("the first migration has nothing to go back to");
+  throw new Error("the first migration cannot be reverted");
 }

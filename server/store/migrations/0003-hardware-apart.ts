@@ -16,5 +16,5 @@ export async function up(db: Kysely<unknown>): Promise<void> {
 }
 
 export async function down(): Promise<void> {
-  throw new Error("there is no way back from here");
+  throw new Error("this migration cannot be reverted");
 }

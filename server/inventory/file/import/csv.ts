@@ -34,18 +34,18 @@ function one<Key extends "ip" | "uuid" | "relayPort" | "loader" | "image">(
   };
 }
 
-const isSecond = "is another than an earlier column's, and a node has one";
+const isSecond = "conflicts with an earlier column; a node can have only one value for this field";
 
 const columns: Readonly<Record<string, Column>> = {
   mac: (node, cell) => {
     const words = cell.split(/[\s,;|]+/).filter((word) => word !== "");
     const macs = words.map(parseMac);
-    if (macs.includes(undefined)) return "is not MAC addresses with blanks between";
+    if (macs.includes(undefined)) return "is not a MAC address or a space-separated list of MAC addresses";
     node.macs = [...new Set([...node.macs, ...macs.filter((mac) => mac !== undefined)])];
     return undefined;
   },
   ip: one("ip", parseIpv4, "an IPv4 address such as 10.0.1.1"),
-  uuid: one("uuid", parseUuid, "a UUID as dmidecode prints it"),
+  uuid: one("uuid", parseUuid, "a UUID in the format that dmidecode prints"),
   clientid: (node, cell) => {
     const id = parseClientId(cell);
     if (id === undefined)
@@ -53,7 +53,7 @@ const columns: Readonly<Record<string, Column>> = {
     node.clientIds = [...new Set([...(node.clientIds ?? []), id])];
     return undefined;
   },
-  relayport: one("relayPort", parseRelayPort, "REMOTE/CIRCUIT"),
+  relayport: one("relayPort", parseRelayPort, "a relay port of the form REMOTE/CIRCUIT"),
   loader: one("loader", parseLoaderKind, "a loader: ipxe, grub, shim or pxelinux"),
   image: one("image", (text) => text, "an image"),
   kernelarguments: (node, cell) =>
@@ -100,7 +100,7 @@ const sameAs: Readonly<Record<string, string>> = {
 export function importCsv(text: string, file: string): Imported {
   const notes = new ImportNotes();
   const [header, ...rows] = rowsOf(text.replace(/^\uFEFF/, ""), file);
-  if (header === undefined) throw malformed(file, 1, "there is no line that names the columns");
+  if (header === undefined) throw malformed(file, 1, "the header line with the column names is missing");
   const kinds = header.cells.map((cell) => {
     const whole = cell.toLowerCase().replaceAll(/[^a-z0-9]/g, "");
     const key = whole.replace(/(?<=[a-z])\d+$/, "");
@@ -118,7 +118,7 @@ export function importCsv(text: string, file: string): Imported {
     throw malformed(
       file,
       header.line,
-      "names no column of names, MAC addresses or IP addresses: name, mac, ip, groups, image, loader, uuid, client id, relay port, kernel arguments, option there are",
+      "the header needs a name, mac or ip column; supported columns are name, mac, ip, groups, image, loader, uuid, client id, relay port, kernel arguments and option",
     );
   for (const row of rows) readRow(row, kinds, notes);
   return notes.result();
@@ -132,7 +132,7 @@ function readRow({ line, cells }: Row, kinds: readonly (string | undefined)[], n
     const kind = kinds[at];
     const value = cell.trim();
     if (value === "") continue;
-    if (at >= kinds.length) notes.leave(line, value, "stands in no column that the first line names");
+    if (at >= kinds.length) notes.leave(line, value, "the row has more cells than the header has columns");
     else if (kind === "name" && told !== "" && told !== value) notes.leave(line, value, isSecond);
     else if (kind === "name") told = value;
     else if (kind === "groups") node.groups = [...new Set([...node.groups, ...groupsOf(line, value, notes)])];
@@ -146,11 +146,11 @@ function readRow({ line, cells }: Row, kinds: readonly (string | undefined)[], n
     return notes.leave(
       line,
       cells.join(",").trim() || "an empty line",
-      "has no name, no MAC address and no IP address",
+      "has no name, MAC address or IP address",
     );
   const name = notes.nodeName(line, told);
   if (name === undefined) return undefined;
-  if (notes.node(name) !== undefined) return notes.leave(line, told, "stands on an earlier line already");
+  if (notes.node(name) !== undefined) return notes.leave(line, told, "this node is already defined on an earlier line");
   if (options.length > 0) node.options = options.sort((left, right) => left.code - right.code);
   notes.setNode({ ...node, name });
   return undefined;

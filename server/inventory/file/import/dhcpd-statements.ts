@@ -32,12 +32,12 @@ export function parseDhcpd(text: string, file: string): readonly Statement[] {
       if (token.quoted || !/^[{};]$/.test(token.text)) words.push(token);
       else if (token.text === ";") take(undefined);
       else if (token.text === "}") {
-        if (depth === 0) throw malformed(file, token.line, "a } too many");
+        if (depth === 0) throw malformed(file, token.line, "unexpected } without a matching {");
         if (words.length > 0)
           throw malformed(file, words[0]?.line ?? token.line, "a statement does not end with ;");
         return found;
       } else {
-        if (depth >= deepest) throw malformed(file, token.line, `blocks nest deeper than ${deepest}`);
+        if (depth >= deepest) throw malformed(file, token.line, `blocks are nested more than ${deepest} levels deep`);
         const opened = token.line;
         at += 1;
         const block = statements(depth + 1);

@@ -26,12 +26,12 @@ function read(statement: Statement, around: Around, notes: ImportNotes): void {
   if (keyword === "host" && statement.block !== undefined) return readHost(statement, around, notes);
   if (keyword === "group" && statement.block !== undefined) return readGroup(statement, around, notes);
   if (keyword === "subnet" || keyword === "shared-network" || keyword === "subnet6") {
-    notes.leave(line, shown(words), "is a network: it belongs into the head's configuration (networks)");
+    notes.leave(line, shown(words), "defines a network; add it under networks in the head's configuration");
     for (const each of block) read(each, { ...around, place: "network" }, notes);
     return undefined;
   }
   if (keyword === "include")
-    return notes.leave(line, shown(words), "names another file, which is not read: import that one too");
+    return notes.leave(line, shown(words), "refers to another file, which is not read; import that file separately");
   if (keyword === "option" && around.place === "group") return readGroupOption(statement, around, notes);
   return leaveBlock(statement, reasonOf(keyword, around.place), notes);
 }
@@ -39,24 +39,24 @@ function read(statement: Statement, around: Around, notes: ImportNotes): void {
 /** A statement, and all that stands in its block. */
 function leaveBlock({ line, words, block = [] }: Statement, why: string, notes: ImportNotes): void {
   notes.leave(line, shown(words), why);
-  for (const each of block) leaveBlock(each, "stands in a block that is not taken over", notes);
+  for (const each of block) leaveBlock(each, "is inside a block that is not imported", notes);
 }
 
 function reasonOf(keyword: string, place: Around["place"]): string {
   const bootReason = bootReasons.has(keyword)
-    ? "the head knows by itself what a machine's firmware is to load"
+    ? "not needed: the head selects the boot file for each firmware type automatically"
     : undefined;
   if (bootReason !== undefined) return bootReason;
   if (/^(?:min-|max-|default-)?lease-time$/.test(keyword))
-    return "lease times are a network's: leaseSeconds in the head's configuration";
+    return "lease times are set per network, with leaseSeconds in the head's configuration";
   if (/^(?:class|subclass|if|elsif|else|match|on|switch)$/.test(keyword))
-    return "is a condition, and nodes and groups hold always";
-  if (place === "network") return "is of a network: it belongs into the head's configuration (networks)";
+    return "classes and conditional statements are not supported";
+  if (place === "network") return "is a network setting; set it under networks in the head's configuration";
   if (place === "file")
     return keyword === "option"
-      ? "is for all: options in the head's configuration"
-      : "is the server's own, and the head has its own configuration";
-  return "there is nothing like it for nodes or groups";
+      ? "applies to all clients; set it under options in the head's configuration"
+      : "is a global dhcpd setting; the head has its own configuration file";
+  return "Provision has no equivalent node or group setting";
 }
 
 const bootReasons = new Set(["filename", "next-server", "server-name"]);
@@ -67,7 +67,7 @@ function readGroup({ line, words, block = [] }: Statement, around: Around, notes
   const isTaken = told !== undefined && notes.hasGroup(told);
   const name = told === undefined || isTaken ? `group-${line}` : told;
   if (given === undefined || name !== told)
-    notes.leave(line, shown(words), `has no name of its own, the group is called ${name}`);
+    notes.leave(line, shown(words), `has no valid, unique name; the group is named ${name}`);
   const [parent] = around.groups;
   notes.setGroup({ name, ...(parent === undefined ? {} : { groups: [parent] }), kernelArguments: [] });
   for (const each of block) read(each, { groups: [name, ...around.groups], place: "group" }, notes);
@@ -81,8 +81,8 @@ function readGroupOption(statement: Statement, { groups }: Around, notes: Import
 function readHost(statement: Statement, { groups }: Around, notes: ImportNotes): void {
   const { line, words, block = [] } = statement;
   const name = notes.nodeName(line, words[1]?.text ?? "");
-  if (name === undefined) return leaveBlock(statement, "is no node", notes);
-  if (notes.node(name) !== undefined) return notes.leave(line, shown(words), `there is a host ${name} above`);
+  if (name === undefined) return leaveBlock(statement, "the host name is not a valid node name", notes);
+  if (notes.node(name) !== undefined) return notes.leave(line, shown(words), `the host ${name} is already defined earlier in the file`);
   const node: { -readonly [Key in keyof DescribedNode]: DescribedNode[Key] } = {
     name,
     macs: [],
@@ -112,25 +112,25 @@ function readHostStatement(
   switch (words[0]?.text.toLowerCase()) {
     case "hardware": {
       const mac = parseMac(values[1]?.text ?? "");
-      if (values[0]?.text.toLowerCase() !== "ethernet" || mac === undefined) return "is no Ethernet address";
+      if (values[0]?.text.toLowerCase() !== "ethernet" || mac === undefined) return "is not a valid Ethernet MAC address";
       node.macs = [...node.macs, mac];
       return undefined;
     }
     case "fixed-address": {
       const [ip, ...others] = values.map(({ text }) => parseIpv4(text));
-      if (ip === undefined) return "is no IPv4 address: the head asks no name server for it";
+      if (ip === undefined) return "is not an IPv4 address; the importer does not resolve host names";
       node.ip = ip;
-      return others.length === 0 ? undefined : `a node has one address, ${ip} was taken`;
+      return others.length === 0 ? undefined : `a node can have only one address; ${ip} was imported`;
     }
     case "option": {
       return readHostOption(statement, node, options, notes);
     }
     case "dynamic":
     case "deleted": {
-      return "was written by dhcpd itself";
+      return "is internal state written by dhcpd";
     }
     case "include": {
-      return "names another file, which is not read: import that one too";
+      return "refers to another file, which is not read; import that file separately";
     }
     default: {
       return reasonOf(words[0]?.text.toLowerCase() ?? "", "group");
@@ -147,11 +147,11 @@ function readHostOption(
   const [, name, value] = statement.words;
   if (name?.text === "host-name") {
     const told = value?.text.split(".")[0]?.toLowerCase();
-    return told === node.name ? undefined : `a node is told its own name, which is ${node.name}`;
+    return told === node.name ? undefined : `the head always sends the node name (${node.name}) as the host name`;
   }
   if (name?.text === "dhcp-client-identifier") {
     const id = parseClientId(value?.quoted === true ? `text:${value.text}` : (value?.text ?? ""));
-    if (id === undefined) return "is no client identifier of 2 to 255 bytes";
+    if (id === undefined) return "is not a valid client identifier (2 to 255 bytes)";
     node.clientIds = [id];
     return undefined;
   }

@@ -52,14 +52,14 @@ function readHost({ line, value }: Directive, notes: ImportNotes): void {
     return notes.leave(
       line,
       value,
-      "`ignore`: the head never answers who is no node with unknownMachines: ignore",
+      "`ignore` is not supported per host; to ignore all machines that are not nodes, set unknownMachines: ignore in the head's configuration",
     );
   const draft: Draft = { macs: [], groups: [], clientIds: [] };
   for (const item of items) readItem(line, item, draft, notes);
   const told = draft.name ?? madeName(draft);
   if (told === undefined)
-    return notes.leave(line, value, "names no machine: no MAC address, no host name, no IPv4 address");
-  if (draft.name === undefined) notes.leave(line, value, `has no host name, the node is called ${told}`);
+    return notes.leave(line, value, "has no MAC address, host name or IPv4 address");
+  if (draft.name === undefined) notes.leave(line, value, `has no host name; the node is named ${told}`);
   const name = notes.nodeName(line, told);
   if (name === undefined) return undefined;
   const { macs, ip, groups, clientIds } = draft;
@@ -67,7 +67,7 @@ function readHost({ line, value }: Directive, notes: ImportNotes): void {
     if (!notes.hasGroup(group)) notes.setGroup({ name: group, kernelArguments: [] });
   const before = notes.node(name);
   if (before?.ip !== undefined && ip !== undefined && before.ip !== ip)
-    notes.leave(line, ip, `${name} has ${before.ip} already, and a node has one address`);
+    notes.leave(line, ip, `${name} already has the address ${before.ip}; a node can have only one`);
   const ids = [...new Set([...(before?.clientIds ?? []), ...clientIds])];
   const address = before?.ip ?? ip;
   notes.setNode({
@@ -88,28 +88,28 @@ function readItem(line: number, item: string, draft: Draft, notes: ImportNotes):
   if (mac !== undefined && item.includes(":")) draft.macs = [...draft.macs, mac];
   else if (ip !== undefined) {
     if (draft.ip === undefined) draft.ip = ip;
-    else notes.leave(line, item, "a node has one address");
+    else notes.leave(line, item, "a node can have only one address");
   } else if (tag !== undefined) addTag(line, tag, draft, notes);
   else if (item === "id:*")
     notes.leave(
       line,
       item,
-      "is always so: a node is known by its ports, whatever client identifier it sends",
+      "not needed: a node is always matched by its MAC addresses, whatever client identifier it sends",
     );
   else if (item.startsWith("id:")) addClientId(line, item, draft, notes);
-  else if (item.startsWith("tag:")) notes.leave(line, item, "is a condition, and the node holds always");
+  else if (item.startsWith("tag:")) notes.leave(line, item, "conditions are not supported; the node is imported without this one");
   else if (item.startsWith("["))
-    notes.leave(line, item, "a node's IPv6 address is made of its network and its MAC address");
+    notes.leave(line, item, "a node's IPv6 address is derived from the network prefix and its MAC address");
   else if (/^(?:infinite|deprecated|\d+[smhdw]?)$/i.test(item))
-    notes.leave(line, item, "lease times are a network's: leaseSeconds in the head's configuration");
+    notes.leave(line, item, "lease times are set per network, with leaseSeconds in the head's configuration");
   else if (/^(?:[0-9a-f]{1,2}-)?(?:[0-9a-f]{1,2}|\*)(?::(?:[0-9a-f]{1,2}|\*))+$/i.test(item))
     notes.leave(
       line,
       item,
-      item.includes("*") ? "has wildcards, and a node is one machine" : "is no Ethernet address",
+      item.includes("*") ? "wildcard MAC addresses are not supported" : "is not a valid Ethernet MAC address",
     );
   else if (draft.name === undefined) draft.name = item;
-  else notes.leave(line, item, `a node has one name, and this one has ${draft.name}`);
+  else notes.leave(line, item, `a node can have only one name; this node is named ${draft.name}`);
 }
 
 function addTag(line: number, tag: string, draft: Draft, notes: ImportNotes): void {
@@ -121,7 +121,7 @@ function addTag(line: number, tag: string, draft: Draft, notes: ImportNotes): vo
 function addClientId(line: number, item: string, draft: Draft, notes: ImportNotes): void {
   const given = item.slice("id:".length);
   const id = parseClientId(/^[0-9a-f]{1,2}(?::[0-9a-f]{1,2})+$/i.test(given) ? given : `text:${given}`);
-  if (id === undefined) notes.leave(line, item, "is no client identifier of 2 to 255 bytes");
+  if (id === undefined) notes.leave(line, item, "is not a valid client identifier (2 to 255 bytes)");
   else draft.clientIds.push(id);
 }
 
@@ -152,17 +152,17 @@ function reasonOf(name: string): string {
       name,
     )
   )
-    return "names another file, which is not read: import that one too";
+    return "refers to another file, which is not read; import that file separately";
   if (
     /^dhcp-(?:range|lease-max|authoritative|sequential-ip|relay)$|^(?:interface|no-dhcp-interface|domain)$/.test(
       name,
     )
   )
-    return "is of a network: it belongs into the head's configuration (provision init)";
+    return "is a network setting; set it in the head's configuration (provision init)";
   if (/^(?:dhcp-boot|pxe-|enable-tftp|tftp-|dhcp-match|dhcp-userclass|dhcp-vendorclass)/.test(name))
-    return "the head knows by itself what a machine's firmware is to load";
-  if (/^dhcp-|^bootp/.test(name)) return "there is nothing like it for a node";
-  return "is not about DHCP, and the head serves nothing of the kind";
+    return "not needed: the head selects the boot file for each firmware type automatically";
+  if (/^dhcp-|^bootp/.test(name)) return "Provision has no equivalent node setting";
+  return "is not a DHCP setting, and Provision has no equivalent";
 }
 
 /** `tag:gpu,option:ntp-server,10.0.1.1`: an option of the group that the tag has become. */
@@ -171,13 +171,13 @@ function readOption({ line, value }: Directive, what: string, notes: ImportNotes
   const tags = items.flatMap((item) => /^(?:tag|net):(?<tag>.+)$/.exec(item)?.groups?.["tag"] ?? []);
   const [given = "", ...values] = items.filter((item) => !/^(?:tag|net):/.test(item));
   const [tag] = tags;
-  if (tag === undefined) return notes.leave(line, what, "is for all: options in the head's configuration");
+  if (tag === undefined) return notes.leave(line, what, "applies to all clients; set it under options in the head's configuration");
   const group = tag.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-");
   if (tags.length > 1 || tag.startsWith("!") || !notes.hasGroup(group))
-    return notes.leave(line, what, "is not for the nodes of one tag that a dhcp-host line sets");
+    return notes.leave(line, what, "an option is imported only if it has exactly one tag, not negated, that a dhcp-host line sets");
   const plain = given.replace(/^option:/, "");
   if (/^(?:option6:|encap:|vi-encap:|vendor:)/.test(given))
-    return notes.leave(line, what, "there is nothing like it for a group");
+    return notes.leave(line, what, "DHCPv6, encapsulated and vendor options cannot be imported");
   const read = readValue(optionNames[plain] ?? plain, values.map(unquoted).join(","));
   if ("fault" in read) return notes.leave(line, what, read.fault);
   notes.addOption(group, read.option);

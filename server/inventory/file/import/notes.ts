@@ -55,7 +55,7 @@ export class ImportNotes {
       this.leave(
         line,
         text,
-        'is no name for a node: lower-case letters, digits and inner hyphens, at most 63 of them, not "all"',
+        'is not a valid node name: use up to 63 lower-case letters, digits and hyphens, with no hyphen at either end; "all" is reserved',
       );
       return undefined;
     }
@@ -63,7 +63,7 @@ export class ImportNotes {
       this.leave(
         line,
         text,
-        `is called ${name}: a node's name is one lower-case label, its domain is the site's`,
+        `renamed to ${name}: node names are lower-case host names without a domain, which is set in the head's configuration`,
       );
     return name;
   }
@@ -75,10 +75,10 @@ export class ImportNotes {
       .replaceAll(/[^a-z0-9]+/g, "-")
       .replaceAll(/^-|-$/g, "");
     if (!isNodeName(name) || name === "all") {
-      this.leave(line, text, "is no name for a group: lower-case letters, digits and inner hyphens");
+      this.leave(line, text, "is not a valid group name: use up to 63 lower-case letters, digits and hyphens; 'all' is reserved");
       return undefined;
     }
-    if (name !== text) this.leave(line, text, `the group is called ${name}`);
+    if (name !== text) this.leave(line, text, `the group is renamed to ${name}`);
     return name;
   }
 

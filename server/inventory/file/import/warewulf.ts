@@ -26,7 +26,7 @@ export function importWarewulf(text: string, file: string): Imported {
       : parsed.error.issues.map((issue) => ({
           source: `${file}:${yaml.positionOf(issue.path.map(String)).line}`,
           path: [],
-          message: "expected nodeprofiles: and nodes:, each with entries by name",
+          message: "expected the keys nodeprofiles and nodes, each a map keyed by name",
         }));
   if (faults.length > 0 || !parsed.success)
     throw new AppError("invalid", `${file} cannot be read`, { faults });
@@ -45,7 +45,7 @@ function entriesOf(reading: Reading, section: string, given: Entry): Map<string,
   const found = new Map<string, Entry>();
   for (const [name, value] of Object.entries(given)) {
     const entry = asEntry(value ?? {});
-    if (entry === undefined) leave(reading, [section, name], "is no map of settings", value);
+    if (entry === undefined) leave(reading, [section, name], "is not a map of settings", value);
     else found.set(name, entry);
   }
   return found;
@@ -53,26 +53,26 @@ function entriesOf(reading: Reading, section: string, given: Entry): Map<string,
 
 /** Keys that nodes and profiles share and that are not taken over, and why. */
 const reasons: Readonly<Record<string, string>> = {
-  comment: "there is no place for comments: write it into the cluster file after a #",
-  "cluster name": "a group says as much",
-  "ipxe template": "the head has the scripts of its loaders",
-  grub: "the head has the scripts of its loaders",
-  "runtime overlay": "files come from templates (settings: files) when a node boots",
-  "system overlay": "files come from templates (settings: files) when a node boots",
-  "kernel version": "the kernel is the image's",
-  "kernel override": "the kernel is the image's",
-  init: "is the image's",
-  root: "is where Warewulf unpacks an image; settings: root has nfs or ram",
-  "asset key": "the head does not know of asset keys",
-  discoverable: "unknown machines are found by themselves: provision list-discovered",
-  tags: "there are no free tags: a template may ask for a node's groups",
-  keys: "there are no free tags: a template may ask for a node's groups",
-  ipmi: "the head does not speak to BMCs",
-  resources: "there is no place for it: mounts go into /etc/fstab by a template (settings: files)",
+  comment: "Provision has no comment field; add it to the cluster file as a # comment",
+  "cluster name": "Provision has no cluster names; use a group instead",
+  "ipxe template": "not needed: the head generates the boot loader scripts",
+  grub: "not needed: the head generates the boot loader scripts",
+  "runtime overlay": "Warewulf overlays are not imported; define files under settings.files, which are rendered when a node boots",
+  "system overlay": "Warewulf overlays are not imported; define files under settings.files, which are rendered when a node boots",
+  "kernel version": "nodes boot the kernel of their image",
+  "kernel override": "nodes boot the kernel of their image",
+  init: "nodes run the init program of their image",
+  root: "is specific to Warewulf; set settings.root to nfs or ram instead",
+  "asset key": "asset keys are not supported",
+  discoverable: "not needed: unknown machines are discovered automatically (provision list-discovered)",
+  tags: "custom tags are not supported; a template can test the node's groups instead",
+  keys: "custom tags are not supported; a template can test the node's groups instead",
+  ipmi: "Provision does not manage BMCs",
+  resources: "resources are not supported; add mounts as systemd mount units under settings.files",
   disks:
-    "nothing is taken over that could change a disk: describe it anew (settings: disks, arrays, filesystems)",
+    "settings that could modify a disk are never imported; define them under settings.disks, settings.arrays and settings.filesystems",
   filesystems:
-    "nothing is taken over that could change a disk: describe it anew (settings: disks, arrays, filesystems)",
+    "settings that could modify a disk are never imported; define them under settings.disks, settings.arrays and settings.filesystems",
 };
 
 const taken = new Set([
@@ -94,10 +94,10 @@ function sharedValues(
   for (const [key, value] of Object.entries(entry)) {
     if (taken.has(key) || isEmpty(value)) continue;
     const why = reasons[key] ?? (key.startsWith("ipmi ") ? reasons["ipmi"] : undefined);
-    leave(reading, [...path, key], why ?? "is no key of Warewulf 4 that is known here", value);
+    leave(reading, [...path, key], why ?? "is not a Warewulf 4 key that the importer recognizes", value);
   }
   const kernel = asEntry(entry["kernel"]) ?? {};
-  leaveUnknown(reading, [...path, "kernel"], kernel, new Set(["args"]), "the kernel is the image's");
+  leaveUnknown(reading, [...path, "kernel"], kernel, new Set(["args"]), "nodes boot the kernel of their image");
   const args = [entry["kernel args"], kernel["args"]]
     .flat()
     .flatMap((value) => (isEmpty(value) ? [] : textOf(value).split(/\s+/)));
@@ -106,7 +106,7 @@ function sharedValues(
     leave(
       reading,
       [...path, "image name" in entry ? "image name" : "container name"],
-      "is no name for an image: lower-case letters, digits, dots, hyphens",
+      "is not a valid image name: use lower-case letters, digits, dots and hyphens",
       image,
     );
     return { kernelArguments: args.filter((word) => word !== "") };
@@ -121,7 +121,7 @@ function readProfile(reading: Reading, name: string, entry: Entry, groupOf: Map<
   const path = ["nodeprofiles", name];
   const group = reading.notes.groupName(lineOf(reading, path), name);
   if (group === undefined) return;
-  if (reading.notes.hasGroup(group)) return leave(reading, path, `there is a group ${group} above`);
+  if (reading.notes.hasGroup(group)) return leave(reading, path, `the group ${group} is already defined earlier in the file`);
   groupOf.set(name, group);
   reading.notes.setGroup({ name: group, ...sharedValues(reading, path, entry) });
 }
@@ -137,7 +137,7 @@ function readNode(reading: Reading, { name: told, entry, profiles, groupOf }: No
   const path = ["nodes", told];
   const name = reading.notes.nodeName(lineOf(reading, path), told);
   if (name === undefined) return;
-  if (reading.notes.node(name) !== undefined) return leave(reading, path, `there is a node ${name} above`);
+  if (reading.notes.node(name) !== undefined) return leave(reading, path, `the node ${name} is already defined earlier in the file`);
   const order = profilesOf(reading, path, entry, profiles);
   const layers = [
     ...order.flatMap((profile) => {
@@ -225,7 +225,7 @@ function readDevices(
         leave(
           reading,
           path,
-          "is of a device that is not plain Ethernet: describe bonds, VLANs and bridges in settings",
+          "belongs to a device that is not plain Ethernet; define bonds, VLANs and bridges under settings",
           value,
         );
       continue;
@@ -257,7 +257,7 @@ function mergedDevices(reading: Reading, layers: readonly Layer[]): Map<string, 
     for (const [name, given] of Object.entries(asEntry(entry["network devices"]) ?? {})) {
       const fields = asEntry(given ?? {});
       const at = [...path, "network devices", name];
-      if (fields === undefined) leave(reading, at, "is no map of settings", given);
+      if (fields === undefined) leave(reading, at, "is not a map of settings", given);
       const device = devices.get(name) ?? new Map();
       for (const [key, value] of Object.entries(fields ?? {}))
         if (value !== "" && value !== null) device.set(key, { value, path: [...at, key] });
@@ -299,17 +299,17 @@ const known = new Set([
 function leaveFields(reading: Reading, device: Device, isPrimary: boolean): void {
   for (const [key, { value, path }] of device) {
     if (key === "ip6addr" || key === "ipaddr6")
-      leave(reading, path, "a node's IPv6 address is made of its network and its MAC address", value);
+      leave(reading, path, "a node's IPv6 address is derived from the network prefix and its MAC address", value);
     else if (key === "tags")
-      leaveUnknown(reading, path, asEntry(value) ?? {}, new Set(), "there are no tags of devices");
+      leaveUnknown(reading, path, asEntry(value) ?? {}, new Set(), "tags on network devices are not supported");
     else if (key === "onboot" && textOf(value) === "false")
-      leave(reading, path, "what is described is brought up", value);
-    else if (!known.has(key)) leave(reading, path, "is no key of Warewulf 4 that is known here", value);
+      leave(reading, path, "every configured interface is brought up at boot", value);
+    else if (!known.has(key)) leave(reading, path, "is not a Warewulf 4 key that the importer recognizes", value);
     else if (isPrimary && (key === "netmask" || key === "prefix" || key === "gateway" || key === "mtu"))
       leave(
         reading,
         path,
-        "is of the network: subnet, router and options in the head's configuration",
+        "is a network setting; use subnet, router or options in the head's configuration",
         value,
       );
   }
@@ -318,7 +318,7 @@ function leaveFields(reading: Reading, device: Device, isPrimary: boolean): void
 function leaveName(reading: Reading, bootDevice: Device | undefined): void {
   const given = bootDevice?.get("device");
   if (given !== undefined)
-    leave(reading, given.path, "the port that boots has the name that the system gives it", given.value);
+    leave(reading, given.path, "the boot NIC keeps the name that the operating system assigns", given.value);
 }
 
 function linuxNameOf(device: Device): string | undefined {
@@ -334,7 +334,7 @@ function macOf(reading: Reading, device: Device): Mac | undefined {
   const given = device.get("hwaddr");
   if (given === undefined) return undefined;
   const mac = parseMac(textOf(given.value));
-  if (mac === undefined) leave(reading, given.path, "is no Ethernet address", given.value);
+  if (mac === undefined) leave(reading, given.path, "is not a valid Ethernet MAC address", given.value);
   return mac;
 }
 
@@ -342,7 +342,7 @@ function ipOf(reading: Reading, device: Device): Ipv4 | undefined {
   const given = device.get("ipaddr") ?? device.get("ipcidr");
   if (given === undefined) return undefined;
   const ip = parseIpv4(textOf(given.value).split("/")[0] ?? "");
-  if (ip === undefined) leave(reading, given.path, "is no IPv4 address", given.value);
+  if (ip === undefined) leave(reading, given.path, "is not a valid IPv4 address", given.value);
   return ip;
 }
 
@@ -359,12 +359,12 @@ type Further = {
 function readFurther(reading: Reading, { name, device, mac, linux, nodePath, interfaces }: Further): void {
   const at = [...nodePath, "network devices", name];
   if (mac === undefined || linux === undefined || Object.hasOwn(interfaces, linux))
-    return leave(reading, at, "needs hwaddr and a device of its own to become an interface");
+    return leave(reading, at, "needs hwaddr and a unique device name to be imported as an interface");
   if (Object.keys(interfaces).length === 0)
     return leave(
       reading,
       at,
-      "becomes an interface only where the port that boots has hwaddr and device too",
+      "can be imported as an interface only if the boot NIC also has hwaddr and device",
     );
   const ip = ipOf(reading, device);
   const bits = ip === undefined ? undefined : prefixOf(reading, device);
@@ -372,7 +372,7 @@ function readFurther(reading: Reading, { name, device, mac, linux, nodePath, int
   const gateway = device.get("gateway");
   const via = gateway === undefined ? undefined : parseIpv4(textOf(gateway.value));
   if (gateway !== undefined && via === undefined)
-    leave(reading, gateway.path, "is no IPv4 address", gateway.value);
+    leave(reading, gateway.path, "is not a valid IPv4 address", gateway.value);
   interfaces[linux] = {
     mac,
     ...(ip === undefined || bits === undefined ? {} : { addresses: [`${ip}/${bits}`] }),
@@ -448,7 +448,7 @@ function leaveUnknown(
   path: readonly string[],
   entry: Entry,
   known: ReadonlySet<string>,
-  why = "is no key of Warewulf 4 that is known here",
+  why = "is not a Warewulf 4 key that the importer recognizes",
 ): void {
   for (const [key, value] of Object.entries(entry))
     if (!known.has(key) && !isEmpty(value)) leave(reading, [...path, key], why, value);
