@@ -1,5 +1,5 @@
 /**
- * What a node and the head say to each other over HTTP.
+ * The HTTP protocol between a node and the head.
  *
  * Every request of a node goes below `PROVISION_URL` (`http://HEAD:PORT/node/ID`, whatever the node is called by then) and carries
  * `Authorization: Bearer SECRET`.
@@ -213,7 +213,7 @@ export type StorageReport = {
   filesystems: readonly FileSystemReport[];
   /** What was not done, and why: subjects are `disk sdb`, `array data`, `/scratch`. */
   refusals: readonly StorageRefusal[];
-  /** What every disk of the node holds, as far as it is told. */
+  /** The detected content of each disk of the node. */
   disks: readonly DiskContent[];
   /** What was done in this boot, in order. */
   done: readonly string[];
@@ -243,10 +243,10 @@ export type FileSystemReport = { target: string; on: string; type: string; mount
 /** `content`: for people, `blank`, `ext4`, `data and scratch of this node`. */
 export type DiskContent = { name: string; content: string } & DiskIdentity;
 
-/** Run queues are told as a mean over their past, in which a moment that is this much older counts 1/e of another. */
+/** Time constant of the exponential moving average of the run queue length. */
 export const runnableSmoothingMs = 1000;
 
-/** What a member of the cluster tells of itself: the load that others see, and so all that placement and `mon` know of it. */
+/** The load that a member publishes through gossip. Job placement and `mon` use only this data. */
 export type LoadEntry = {
   /** The member's number: 0 is the head. */
   id: number;
@@ -285,5 +285,5 @@ export type LoadEntry = {
 /** `suspect`: unheard of for too long, and being asked. `left`: it said so before it went. */
 export type MemberState = "alive" | "suspect" | "dead" | "left";
 
-/** An entry as one member has it. `ageMs`: since its member made it, as far as can be told without clocks in common. */
+/** A member's copy of a load entry. `ageMs` is the entry's age, estimated without synchronized clocks. */
 export type KnownLoad = LoadEntry & { ageMs: number; state: MemberState };

@@ -4,7 +4,7 @@ import { naturalOrder } from "./natural-order.ts";
 type Family = { texts: readonly string[]; numbers: readonly (readonly string[])[] };
 
 /**
- * The shortest usual way to write names down, `n[001-014,020]`; the inverse of evaluateRange for names. Each comes once,
+ * Folds names into a range such as `n[001-014,020]`; the inverse of `evaluateRange`. Each name appears once,
  * in natural order. `prefix` goes before every item (`@` for groups).
  */
 export function foldNames(names: Iterable<string>, prefix = ""): string {

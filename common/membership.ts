@@ -1,4 +1,4 @@
-/** Who is in the cluster, as the head and the agents tell each other. Part of the contract (contract.ts). */
+/** The cluster membership that the head sends to the agents. Part of the contract (contract.ts). */
 
 /** What each user of the cluster may do: `uids` may start jobs; 0 only where `rootJobs` of a member allows it. */
 export type UserRule = { uidMin: number; uidMax: number };
@@ -27,7 +27,7 @@ export type CertifiedMember = Member & { boot: number };
 /** What members know each other by (gossip). `key`: 64 hexadecimal digits. */
 export type ClusterKey = { id: number; key: string };
 
-/** Who is in the cluster, as the head says it. */
+/** The member list, as issued by the head. */
 export type Membership = {
   /** Of everything but the boots. */
   version: string;

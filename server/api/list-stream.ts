@@ -5,8 +5,8 @@ import type { LazyList } from "../lib/lazy-list.ts";
 const itemsAtOnce = 50;
 
 /**
- * Sends `{"NAME":[…]}` piece by piece, no faster than it is read: made in one go, a list of 100,000 would keep everybody
- * waiting and take hundreds of megabytes. Cut off when an item cannot be made: half a list must not pass for a whole.
+ * Streams `{"NAME":[…]}` with backpressure. Building a list of 100,000 items at once would block the event loop and use
+ * hundreds of megabytes. If an item fails, the connection is destroyed, so that a partial list cannot look complete.
  */
 export async function streamList(response: Response, name: string, items: LazyList<unknown>): Promise<void> {
   const first = await items.slice(0, itemsAtOnce); // what fails, fails mostly here: in time for an error answer

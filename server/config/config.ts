@@ -5,7 +5,7 @@ import type { LoaderKind } from "../model/arch.ts";
 import type { Network } from "../model/network.ts";
 import type { DhcpOption } from "../model/node.ts";
 
-/** The head's configuration after every check: `load.ts` makes it, nothing changes it. */
+/** The head's validated, immutable configuration, as returned by `loadConfig`. */
 export type Config = {
   /** The file it came from. */
   file: string;
@@ -40,7 +40,7 @@ export type Config = {
   unknownMachines: "wait" | "address" | "ignore";
   /** Image of a node that names none, by itself or through a group. */
   image: string;
-  /** Built anew when `schedule` says so (node-cron); `keep`: untagged versions that stay. */
+  /** Images to rebuild on a cron schedule. `keep` is the number of untagged versions to retain. */
   images: Readonly<Record<string, { schedule: string; tag: string; keep: number }>>;
   imageStore: string;
   /** Database, backups, NFS server's files. */
@@ -66,7 +66,7 @@ export type Config = {
     /** Memory for the files that nodes boot from, in MiB. */
     cacheMebibytes: number;
   };
-  /** `none`: whoever runs this machine serves the directories himself. */
+  /** With `none`, the administrator exports the directories. */
   nfs: { backend: "auto" | "ganesha" | "kernel" | "none" };
   /** `singlePort`: files leave from the port of the requests, for firewalls; else from ports of their own. */
   tftp: { singlePort: boolean };
@@ -81,7 +81,7 @@ export type Config = {
   ports: { dhcp: number; bootServer: number; tftp: number; http: number; nfs: number };
 };
 
-/** The same head beside another DHCP server: it gives out no addresses, by IPv6 neither. */
+/** Returns the configuration in proxyDHCP mode, without pools and DHCPv6. */
 export function asProxy(config: Config): Config {
   const { ipv6: _, ...others } = config;
   const withoutPools = (network: Network): Network => ({ ...network, pools: [] });

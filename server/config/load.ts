@@ -4,10 +4,10 @@ import { parsePlacedYaml } from "../lib/placed-yaml.ts";
 import type { Config } from "./config.ts";
 import { checkConfig } from "./schema.ts";
 
-/** Where the configuration lies unless told otherwise. */
+/** Default path of the configuration file. */
 export const defaultConfigFile = "/etc/provision/provision.yaml";
 
-/** Reads and checks the head's configuration. @throws AppError("invalid") with every fault, its line and its key. */
+/** Reads and validates the head's configuration. @throws AppError("invalid") with the line and key of every error */
 export function loadConfig(file: string): Config {
   return parseConfig(readConfigFile(file), file);
 }
@@ -26,7 +26,7 @@ function readConfigFile(file: string): string {
   }
 }
 
-/** The configuration in `text`; `file` names it in faults. */
+/** Parses and validates a configuration. `file` is the name used in error locations. */
 export function parseConfig(text: string, file: string): Config {
   const { value, faults, positionOf } = parsePlacedYaml(text, file);
   if (faults.length > 0) throw invalid(file, faults);

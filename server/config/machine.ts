@@ -5,7 +5,7 @@ import { formatSubnet } from "../lib/ipv4.ts";
 import { type Mac, parseMac } from "../lib/mac.ts";
 import type { Config } from "./config.ts";
 
-/** What this machine has, as far as a configuration must fit it. */
+/** The network interfaces of this machine, against which a configuration is checked. */
 export type MachineNetwork = {
   /** IPv4 addresses by interface, whether or not its cable is plugged in. */
   interfaces: Readonly<Record<string, readonly { address: string; cidr: string }[]>>;
@@ -27,8 +27,8 @@ type IpLink = {
 };
 
 /**
- * Asks ip(8): Node's own list leaves out an interface without a carrier, and a head has to start while the rack's switch is
- * still off.
+ * Reads the interfaces with ip(8). Node.js omits interfaces without a carrier, but the head must be able to start while
+ * the switch is still off.
  */
 export function readMachineNetwork(): MachineNetwork {
   const { stdout } = execaSync("ip", ["-json", "address", "show"]);
@@ -55,7 +55,7 @@ export function readMachineNetwork(): MachineNetwork {
   };
 }
 
-/** Faults of a configuration that only show on the machine it is for; empty when it fits. */
+/** Returns the mismatches between a configuration and this machine's interfaces and addresses. */
 export function machineFaults(config: Config, machine: MachineNetwork): ValidationError[] {
   const named = config.interface;
   if (!machine.exists(named)) {
@@ -106,7 +106,7 @@ function ipv6Faults({ file, interface: named, ipv6 }: Config, machine: MachineNe
   return [{ source: file, path: ["ipv6", "address"], message }];
 }
 
-/** The command that gives the interface the address that it lacks. */
+/** Returns the shell command that adds the missing address to the interface. */
 export function addressCommand(config: Config, faults: readonly ValidationError[]): string {
   const address = faults.some(({ path }) => path[0] === "ipv6")
     ? `${config.ipv6?.address}/64`
@@ -114,7 +114,7 @@ export function addressCommand(config: Config, faults: readonly ValidationError[
   return `ip link set ${config.interface} up; ip address add ${address} dev ${config.interface}`;
 }
 
-/** @throws AppError("invalid") when the configuration does not fit this machine. */
+/** @throws AppError("invalid") if the configuration does not match this machine's interfaces */
 export function checkMachine(config: Config, machine: MachineNetwork): void {
   const faults = machineFaults(config, machine);
   if (faults.length === 0) return;

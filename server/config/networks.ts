@@ -13,9 +13,11 @@ import {
 import type { Network } from "../model/network.ts";
 import type { DhcpOption } from "../model/node.ts";
 
-/** What a network may say; a further one that does not say takes the head's own. One without a subnet has a fault. */
+/** The configuration keys of one network. `subnet` is absent only if it failed validation. */
 type NetworkSettings = {
   subnet?: Subnet;
+  sharedNetwork?: string;
+  /** Alias of `sharedNetwork`. */
   wire?: string;
   pool?: readonly Ipv4Range[];
   router?: Ipv4;
@@ -25,8 +27,8 @@ type NetworkSettings = {
   options?: readonly DhcpOption[];
 };
 
-/** The settings of a head that make its networks. */
-export type NetworkFields = Required<Omit<NetworkSettings, "pool" | "router" | "wire">> & {
+/** The configuration keys that define the head's networks. */
+export type NetworkFields = Required<Omit<NetworkSettings, "pool" | "router" | "sharedNetwork" | "wire">> & {
   interface: string;
   address: Ipv4;
   pool?: readonly Ipv4Range[];
@@ -35,9 +37,8 @@ export type NetworkFields = Required<Omit<NetworkSettings, "pool" | "router" | "
 };
 
 /**
- * The networks of a head, its own first. What a further network does not say it takes from the head, except addresses that
- * are good in one subnet only. By itself a network is on a wire of its own, behind a relay; the wire of the head's own
- * network is named as the interface.
+ * Returns the head's networks, the local one first. Additional networks inherit `dns`, `domain` and `leaseSeconds`.
+ * Without `sharedNetwork`, a network is on its own segment behind a relay. The local segment is named after the interface.
  */
 export function networksOf(fields: NetworkFields): readonly [Network, ...Network[]] {
   const { subnet, pool, router, dns, domain, leaseSeconds } = fields;
@@ -56,7 +57,7 @@ export function networksOf(fields: NetworkFields): readonly [Network, ...Network
     return [
       {
         subnet: network.subnet,
-        wire: network.wire ?? formatSubnet(network.subnet),
+        wire: network.sharedNetwork ?? network.wire ?? formatSubnet(network.subnet),
         pools: network.pool ?? [],
         ...(network.router === undefined ? {} : { router: network.router }),
         dns: network.dns ?? dns,
@@ -69,12 +70,19 @@ export function networksOf(fields: NetworkFields): readonly [Network, ...Network
   return [own, ...further];
 }
 
-/** What does not fit together within a network and between two; fields with a fault of their own are absent. */
+/** Yields the conflicts within and between networks. Fields that failed validation must be absent. */
 export function* networkClashes(fields: Partial<NetworkFields>): Generator<ValidationError> {
   const { address, networks = [], ...own } = fields;
   yield* clashesWithin([], { ...own, ...(address === undefined ? {} : { address }) });
   for (const [index, network] of networks.entries()) {
     yield* clashesWithin(["networks", String(index)], network);
+    const { sharedNetwork, wire } = network;
+    if (sharedNetwork !== undefined && wire !== undefined && sharedNetwork !== wire) {
+      yield {
+        path: ["networks", String(index), "wire"],
+        message: `is an alias of sharedNetwork, but the values differ ("${wire}" and "${sharedNetwork}"); keep only sharedNetwork`,
+      };
+    }
   }
   const placed = [
     ...(own.subnet === undefined ? [] : [{ path: ["subnet"], subnet: own.subnet }]),

@@ -85,12 +85,15 @@ const dhcpOptions = z
     }),
   );
 
+const segmentName = z
+  .string()
+  .regex(/^[^\s/]{1,63}$/, "expected a name of 1 to 63 characters without spaces or slashes");
+
 const furtherNetwork = z.strictObject({
   subnet,
-  wire: z
-    .string()
-    .regex(/^[^\s/]{1,63}$/, "expected a name of 1 to 63 characters without spaces or slashes")
-    .exactOptional(),
+  sharedNetwork: segmentName.exactOptional(),
+  /** Alias of `sharedNetwork`. */
+  wire: segmentName.exactOptional(),
   pool: pool.exactOptional(),
   router: ipv4.exactOptional(),
   dns: z.array(ipv4).exactOptional(),
@@ -217,7 +220,7 @@ function* clashes(config: Sound): Generator<ValidationError> {
     yield { path: ["ports", "bootServer"], message: "must differ from ports.dhcp and ports.tftp" };
 }
 
-/** A head that gives out addresses needs some for strangers; one that gives out none has no use for them. */
+/** Checks the keys that depend on `dhcp.mode`: a server needs a pool for unknown machines, and a proxy assigns no addresses. */
 function* modeClashes({ dhcp, ipv6 }: Sound, hasPool: boolean): Generator<ValidationError> {
   if (dhcp?.mode === "proxy" && ipv6 !== undefined) {
     yield {
@@ -234,7 +237,7 @@ function* modeClashes({ dhcp, ipv6 }: Sound, hasPool: boolean): Generator<Valida
   }
 }
 
-/** Checks everything, and goes on after a fault: a value that is wrong by itself does not hide a clash of two others. */
+/** Validates a parsed configuration and returns all errors. An invalid value does not hide a conflict between two others. */
 export function checkConfig(
   input: unknown,
 ): { value: Omit<Config, "file"> } | { issues: readonly ValidationError[] } {

@@ -1,6 +1,6 @@
 import { stringify } from "yaml";
 
-/** What `provision init` knows when it writes a configuration; the rest keeps its default. */
+/** The values that `provision init` writes to a new configuration file. All other keys keep their defaults. */
 export type ConfigValues = {
   interface: string;
   address: string;
@@ -34,9 +34,9 @@ const cluster = { users: "1000-60000", rootJobs: false, agent: true };
 
 type Entry = { key: string; value: unknown; fallback?: unknown; comment: string };
 
-/** A commented configuration file. Settings left at their default are written as comments that show it. */
+/** Renders a configuration file with a description of each key. Keys without a value are commented out. */
 export function renderConfigFile(values: ConfigValues): string {
-  return `# The head of a Provision cluster. Check changes with \`provision doctor\`; they take effect when the head starts.\n\n${entriesOf(
+  return `# Configuration of a Provision head. Commented-out keys show the default value or an example.\n# Check changes with \`provision doctor\`, then restart the head to apply them.\n\n${entriesOf(
     values,
   )
     .map(renderEntry)
@@ -56,159 +56,192 @@ function entriesOf(values: ConfigValues): Entry[] {
     {
       key: "interface",
       value: values.interface,
-      comment: "The one network interface that is served. Nothing is answered on any other.",
+      comment: "The network interface that faces the nodes. The head serves DHCP, TFTP and HTTP on this interface only.",
     },
-    { key: "address", value: values.address, comment: "The head's own address on that interface." },
-    { key: "subnet", value: values.subnet, comment: "The network of the nodes." },
+    { key: "address", value: values.address, comment: "The head's IPv4 address on that interface." },
+    { key: "subnet", value: values.subnet, comment: "The IPv4 subnet of that interface, in CIDR notation." },
     {
       key: "dhcp",
       value: values.dhcpMode === undefined ? undefined : { mode: values.dhcpMode },
       fallback: { mode: "server", probe: "auto", broadcast: "asked" },
-      comment:
-        "server: the head gives out the addresses of this network.\nproxy: another DHCP server does; the head only tells machines what to boot (proxyDHCP).\nprobe: `off` offers addresses of pools without looking whether somebody uses them.\nbroadcast: `always` also answers machines so that do not ask for it by their DHCP flag, for firmware that should.",
+      comment: "mode: `server` assigns the addresses on this network. `proxy` leaves that to another DHCP server and sends\n" +
+"  only the boot information (proxyDHCP).\n" +
+"probe: `auto` checks that a pool address is unused before offering it. `off` skips the check.\n" +
+"broadcast: `asked` broadcasts a reply only if the client sets the DHCP broadcast flag. `always` broadcasts to\n" +
+"  every client that has no address yet, for firmware that needs a broadcast but does not set the flag.",
     },
     {
       key: "pool",
       value: values.pool,
       fallback: "10.0.1.200-10.0.1.250",
-      comment: "Addresses for machines that are not in the inventory. No node's address may lie in it.",
+      comment: "The address range, or list of ranges, for machines that are not in the inventory. It must not contain a node's\n" +
+"address. Required when dhcp.mode is `server`; not allowed when it is `proxy`.",
     },
     {
       key: "leaseSeconds",
       value: values.leaseSeconds,
       fallback: 3600,
-      comment: "How long an address is handed out for, in seconds.",
+      comment: "The DHCP lease time in seconds, from 60 to 31536000 (one year).",
     },
     {
       key: "domain",
       value: values.domain,
       fallback: "cluster.lan",
-      comment: "Domain of the nodes' full names.",
+      comment: "The DNS domain of the nodes' fully qualified names.",
     },
     {
       key: "router",
       value: values.router,
       fallback: values.address,
-      comment: "Default route of the nodes. Left out: they have none.",
+      comment: "The nodes' default gateway. If unset, they have no default route.",
     },
-    { key: "dns", value: values.dns, fallback: [], comment: "Name servers of the nodes." },
+    { key: "dns", value: values.dns, fallback: [], comment: "The IPv4 addresses of the nodes' DNS servers." },
     {
       key: "networks",
       value: undefined,
-      fallback: [{ subnet: "10.0.2.0/24", pool: "10.0.2.200-10.0.2.250", router: "10.0.2.1", wire: "rack2" }],
-      comment:
-        "Further networks, behind DHCP relays or on the interface's own wire. Networks with the same `wire` share a link;\nthe interface's own wire is called as the interface. dns, domain and leaseSeconds are the head's unless they are told.",
+      fallback: [{ subnet: "10.0.2.0/24", pool: "10.0.2.200-10.0.2.250", router: "10.0.2.1", sharedNetwork: "rack2" }],
+      comment: "Additional subnets, behind DHCP relays or on the local segment. Each needs a subnet and may have its own pool,\n" +
+"router and DHCP options. dns, domain and leaseSeconds default to the global values.\n" +
+"Subnets with the same `sharedNetwork` are on one L2 segment. The local segment is named after the interface\n" +
+"(e.g. eth1). A subnet without `sharedNetwork` is on a segment of its own, behind a relay.\n" +
+"`wire` is accepted as an alias of `sharedNetwork`.",
     },
     {
       key: "options",
       value: undefined,
       fallback: { "ntp-servers": "10.0.1.1" },
-      comment:
-        "DHCP options of every client, by name or number; networks may have their own. See: provision help options",
+      comment: "DHCP options for all clients, by name or number. A network, group or node can override them.\n" +
+"See: provision help options",
     },
     {
       key: "authoritative",
       value: undefined,
       fallback: true,
-      comment:
-        "Refuse addresses that are nobody's here. Not where another DHCP server shares these networks.",
+      comment: "Whether to reject (DHCPNAK) a request for an address that the head did not assign to that client.\n" +
+"Set to false if another DHCP server serves the same networks.",
     },
     {
       key: "ipv6",
       value: values.ipv6,
       fallback: { address: "fd77::1", dns: [] },
-      comment:
-        "IPv6 for firmware that boots by it: the head's own address on that interface, of a /64 that is the nodes'.\nLeft out: no DHCPv6.",
+      comment: "Enables DHCPv6, for firmware that boots over IPv6. If unset, DHCPv6 is off. Not allowed when dhcp.mode is `proxy`.\n" +
+"address: the head's IPv6 address on the interface. Its /64 prefix is the nodes' network.\n" +
+"dns: the IPv6 addresses of the nodes' DNS servers.",
     },
     {
       key: "unknownMachines",
       value: values.unknownMachines,
       fallback: "wait",
-      comment:
-        "What a machine gets that is not in the inventory:\n  wait     an address, and a loader that waits until it is added\n  address  an address only\n  ignore   nothing",
+      comment: "What the head gives to a machine that is not in the inventory:\n" +
+"  wait     a pool address, and a boot loader that waits until the machine is added as a node\n" +
+"  address  a pool address only\n" +
+"  ignore   nothing",
     },
     {
       key: "image",
       value: values.image,
       fallback: "debian-13",
-      comment: "What nodes boot that name no image, by themselves or through a group.",
+      comment: "The default image, for nodes that do not set one or inherit one from a group: NAME, NAME:TAG or NAME@VERSION.",
     },
+    {
+ key: "images",
+ value: undefined,
+ fallback: { "debian-13": { schedule: "0 3 * * 0", tag: "current", keep: 3 } },
+ comment: "Images to rebuild on a schedule, by name. By default, none are rebuilt.\n" +
+"schedule: when to build, as a cron expression.\n" +
+"tag: the tag that moves to the new version after a successful build.\n" +
+"keep: the number of untagged versions to retain.",
+},
     {
       key: "imageStore",
       value: values.imageStore,
       fallback: "/var/lib/provision/images",
-      comment: "Where images are kept; exported read-only.",
+      comment: "The directory that holds the images. It is exported read-only over NFS.",
     },
     {
       key: "stateDirectory",
       value: values.stateDirectory,
       fallback: "/var/lib/provision",
-      comment: "Database, its backups, and the NFS server's own files.",
+      comment: "The directory for the database, its backups, the DHCP leases and the NFS server's state.",
     },
     {
       key: "socket",
       value: values.socket,
       fallback: "/run/provision/api.sock",
-      comment: "Where the command line reaches the running head: root and the group `provision` only.",
+      comment: "The Unix socket through which the provision command reaches the running head.\n" +
+"Only root and members of the group `provision` can use it.",
     },
     {
       key: "sharedDirectory",
       value: values.sharedDirectory,
       fallback: "/srv/provision/shared",
-      comment: "The directory that every node mounts read-write as /shared.",
+      comment: "The directory on the head that every node mounts read-write at /shared.",
     },
     {
       key: "loader",
       value: values.loader,
       fallback: "ipxe",
-      comment:
-        "What UEFI machines start: ipxe, grub (Debian's grub-efi-amd64-bin), or shim for Secure Boot (shim-signed and\ngrub-efi-amd64-signed). BIOS machines start ipxe, or pxelinux (pxelinux and syslinux-common).",
+      comment: "The default boot loader, with the Debian packages that it needs:\n" +
+"  ipxe      BIOS and UEFI (ipxe)\n" +
+"  grub      UEFI (grub-efi-amd64-bin)\n" +
+"  shim      UEFI with Secure Boot (shim-signed, grub-efi-amd64-signed)\n" +
+"  pxelinux  BIOS (pxelinux, syslinux-common)\n" +
+"A machine gets iPXE if the chosen loader is not available for its firmware. Instead of shim, UEFI machines on\n" +
+"arm64 or with HTTP boot get unsigned GRUB.",
     },
     {
       key: "loaderDirectory",
       value: values.loaderDirectory,
       fallback: "/usr/lib/ipxe",
-      comment: "Boot loaders: undionly.kpxe, snponly.efi.",
+      comment: "The directory that holds the boot loader files, such as undionly.kpxe and snponly.efi.",
     },
     {
       key: "raspberryPiDirectory",
       value: values.raspberryPiDirectory,
       fallback: "/srv/provision/raspberry-pi",
-      comment:
-        "Boot files of Raspberry Pis (bootcode.bin, SERIAL/start4.elf, ...), given to them by TFTP. Left out: they boot nothing.",
+      comment: "The directory with the Raspberry Pi boot files (bootcode.bin, SERIAL/start4.elf, ...), served over TFTP.\n" +
+"If unset, Raspberry Pis cannot boot from the head.",
     },
     {
       key: "authorizedKeys",
       value: values.authorizedKeys,
       fallback: [],
-      comment: "Public keys that may log in as root on every node.",
+      comment: "The OpenSSH public keys that can log in as root on every node.",
     },
     {
       key: "kernelArguments",
       value: values.kernelArguments,
       fallback: [],
-      comment: "Kernel arguments of every node.",
+      comment: "Kernel arguments for every node, one per list item. They follow the image's and precede those of groups and nodes.",
     },
+    {
+ key: "templates",
+ value: undefined,
+ fallback: "/etc/provision/templates",
+ comment: "The directory with your own Handlebars templates (NAME.hbs), for the `files` setting of nodes and groups.\n" +
+"If unset, files can only have inline content.",
+},
     {
       key: "boot",
       value: undefined,
       fallback: { concurrent: 64, cacheMebibytes: 256 },
-      comment:
-        "How many machines fetch kernel and initrd at a time, the others waiting for their turn (64 fill 10 Gb/s with firmware that takes\n20 MB/s each, and at 1 Gb/s leave every one of them 1.8 MB/s); and the memory for the files that they fetch.",
+      comment: "concurrent: the number of machines that can download a kernel and initrd at the same time; the rest are queued.\n" +
+"  At 20 MB/s each, 64 machines saturate a 10 Gb/s link. On a 1 Gb/s link each of them gets 1.8 MB/s.\n" +
+"cacheMebibytes: the size of the in-memory cache for boot files, in MiB.",
     },
     {
       key: "tftp",
       value: values.tftpSinglePort === undefined ? undefined : { singlePort: values.tftpSinglePort },
       fallback: { singlePort: false },
-      comment:
-        "singlePort: TFTP sends files from the port of the requests, for firewalls that let no other through.",
+      comment: "singlePort: send TFTP data from the port that receives the requests (ports.tftp) instead of from other UDP ports.\n" +
+"  Use this if a firewall allows only that port.",
     },
     {
       key: "nfs",
       value: values.nfsBackend === undefined ? undefined : { backend: values.nfsBackend },
       fallback: { backend: "auto" },
-      comment:
-        "The NFS server: kernel, ganesha, auto (the kernel's where it is available), or none (you run one yourself).",
+      comment: "backend: the NFS server to run: `kernel`, `ganesha`, `auto` (the kernel server if available, otherwise Ganesha),\n" +
+"  or `none` (you export the directories yourself).",
     },
     {
       key: "cluster",
@@ -217,14 +250,15 @@ function entriesOf(values: ConfigValues): Entry[] {
           ? undefined
           : { ...cluster, rootJobs: values.rootJobs ?? false, agent: values.headAgent ?? true },
       fallback: cluster,
-      comment:
-        "Whose commands may run on other machines than their own (mexec, mpmake): users of these numbers, and root where rootJobs is true.\nagent: `false` keeps the head itself out of it: no mexec, mpmake and mon there.",
+      comment: "users: the range of UIDs that can run jobs on other nodes with mexec and mpmake.\n" +
+"rootJobs: whether root can also run jobs on other nodes.\n" +
+"agent: whether the head runs an agent. If false, mexec, mpmake and mon do not work on the head.",
     },
     {
       key: "ports",
       value: values.ports === undefined ? undefined : ports,
       fallback: ports,
-      comment: "Ports of the services. Firmware expects 67, 4011 and 69.",
+      comment: "The ports that the head listens on. Firmware expects 67 (dhcp), 4011 (bootServer, the PXE boot server) and 69 (tftp).",
     },
   ];
 }

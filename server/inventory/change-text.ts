@@ -94,7 +94,7 @@ function settingTexts(settings: Settings | undefined): string[] {
   return [...ownSettings(settings)].map(([place, value]) => `${place}=${valueText(value)}`);
 }
 
-/** What is in files is told of none: whether it is a secret may be said elsewhere. */
+/** Formats a value. File content is never shown, because another level may mark the file as secret. */
 function valueText({ path, value }: OwnSetting): string {
   if (value === null) return "null";
   if (path[0] === "files" && path[2] === "content") return "(text)";

@@ -4,7 +4,7 @@ import type { Directory } from "../model/directory.ts";
 import type { Group } from "../model/node.ts";
 import type { FormerNode, HistoryStore } from "../store/history-store.ts";
 
-/** A whole inventory that is told from outside. */
+/** A source of desired state: a cluster file or an earlier state from the history. */
 export type Described = {
   /** What a plan is of: another text makes another plan. */
   text: string;
@@ -17,7 +17,7 @@ export type ReadDescription = {
   check: (faults: readonly ValidationError[]) => Promise<void>;
 };
 
-/** The inventory as it was after change `to`. `newest`: the number of the newest change. @throws AppError("not-found") for a state that is not kept */
+/** Returns the inventory as it was after change `to`. @throws AppError("not-found") if the history does not cover it */
 export async function describeFormer(
   to: number,
   newest: number,

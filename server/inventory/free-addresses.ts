@@ -9,8 +9,8 @@ import { saidAddresses } from "./validate/addresses.ts";
 import type { Report } from "./validate/report.ts";
 
 /**
- * An address for each node that is nobody's and of no pool: the lowest of the wire where its machine was seen with the
- * address in `near`, else of the head's own wire.
+ * Returns the lowest free address outside the pools for each node. It is taken from the L2 segment of the node's address in
+ * `near`, where its machine was last seen, or else from the head's local segment.
  */
 export function freeIps(
   near: readonly (Ipv4 | undefined)[],

@@ -51,7 +51,7 @@ export class Inventory {
     return this.#number;
   }
 
-  /** Fills the directory from the database. @throws AppError("invalid") when the site no longer fits its nodes. */
+  /** Loads the index from the database. @throws AppError("invalid") if a node's address conflicts with the configuration */
   async load(): Promise<void> {
     const { nodes, groups } = await this.#deps.store.load();
     this.#deps.directory.apply(nodes);
@@ -66,7 +66,7 @@ export class Inventory {
     errors.throwIfAny("the configuration conflicts with the addresses of nodes in the inventory");
   }
 
-  /** The whole inventory, with what is secret of it. */
+  /** Returns the whole inventory, including secrets. */
   async describe(): Promise<Description> {
     const { directory, store } = this.#deps;
     const keys = await store.sshHostKeys();

@@ -6,7 +6,7 @@ import type { Identifier } from "../model/machine-identity.ts";
 import { naturalOrder } from "../../common/natural-order.ts";
 import type { ClusterNode, Group } from "../model/node.ts";
 
-/** The inventory in memory: what the servers read, changed only after the database has been. */
+/** The in-memory index of the inventory. It is updated only after a change has been committed to the database. */
 export class LiveDirectory implements Directory {
   readonly #byId = new Map<number, ClusterNode>();
   readonly #byMac = new Map<Mac, ClusterNode>();

@@ -11,12 +11,12 @@ import type { ClusterNode } from "../model/node.ts";
 import type { Target } from "./target.ts";
 import { diffGroup, diffNode, settingValues, valueChanges, type Values } from "./diff.ts";
 
-/** For a plan of this text: another where the inventory has been changed since, or the text. `newest`: the newest change. */
+/** Returns a hash that changes with the file's text and with `newest`, the number of the latest inventory change. */
 export function planHash(newest: number, text: string): string {
   return createHash("sha256").update(`${newest}\n${text}`).digest("hex").slice(0, 16);
 }
 
-/** What people and programs are shown of a target. */
+/** Builds the plan for a target: the changes, and the nodes that need a reboot. */
 export function* planResponse(
   target: Target,
   directory: Directory,
@@ -62,7 +62,7 @@ function* rebootsOf(
   return reboots.flat();
 }
 
-/** What holds for a node while it runs, whoever says so: nothing of it reaches a running system. */
+/** Returns the effective values of a node that take effect only at boot. */
 function bootValues(node: ClusterNode, directory: Directory, secret: ReadonlySet<string>): Values {
   const values: (readonly [string, unknown])[] = [
     ["name", node.name],
@@ -101,7 +101,7 @@ export function isEmptyPlan({ groups, nodes }: PlanResponse): boolean {
   return groups.length === 0 && nodes.length === 0;
 }
 
-/** @throws AppError("conflict") when the plan is another than was looked at, or nodes that are up would go. */
+/** @throws AppError("conflict") if the plan differs from the reviewed one, or would remove nodes that are up */
 export function checkPlan(
   answer: PlanResponse,
   { plan, force, dryRun }: { plan?: string; force?: boolean; dryRun?: boolean },
@@ -119,7 +119,7 @@ export function checkPlan(
 
 /** One line a value, for people: `n001: settings.bonds.bond0.mode "active-backup" -> "802.3ad"`. */
 export function linesOf({ groups, nodes }: Pick<PlanResponse, "groups" | "nodes">): string[] {
-  const told =
+  const linesFor =
     (kind: string) =>
     (each: PlannedChange): string[] => {
       const name = kind + each.name;
@@ -130,7 +130,7 @@ export function linesOf({ groups, nodes }: Pick<PlanResponse, "groups" | "nodes"
       );
       return [...head, ...values];
     };
-  return [...groups.flatMap(told("group ")), ...nodes.flatMap(told(""))];
+  return [...groups.flatMap(linesFor("group ")), ...nodes.flatMap(linesFor(""))];
 }
 
 function shown(value: unknown): string {

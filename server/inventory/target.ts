@@ -13,7 +13,7 @@ import { diffGroup, diffNode, isEmptyDiff } from "./diff.ts";
 import { validateChange } from "./validate/change.ts";
 import { below, ErrorList, type Report } from "./validate/report.ts";
 
-/** A description as it would be carried out: what comes, goes and changes, and the inventory as it would be then. */
+/** The change that leads to a desired state, and the resulting inventory. */
 export type Target = Change & {
   /** Nodes that are new have made-up numbers below zero in it. */
   directory: LiveDirectory;
@@ -21,10 +21,10 @@ export type Target = Change & {
   secret: ReadonlySet<string>;
 };
 
-/** A node that is there, and what is told of it; `before` undefined: it is new. */
-type Match = { told: DescribedNode; before: ClusterNode | undefined };
+/** A desired node and the stored node that it matches. `before` is undefined for a new node. */
+type Match = { desired: DescribedNode; before: ClusterNode | undefined };
 
-/** What a description makes of the inventory, and everything that is wrong with it. The inventory stays as it is meanwhile. */
+/** Computes and validates the change that leads to a desired state. Does not modify the inventory. */
 export function* planTarget(
   described: Description,
   view: InventoryView,
@@ -41,37 +41,37 @@ export function* planTarget(
   const matches = matchedNodes(described.nodes, directory.nodes());
   const errors = new ErrorList();
   const ips = yield* addressesOf(matches, groups, view, errors.report);
-  const nodes = yield* mapInSteps(matches, ({ told, before }, at) =>
+  const nodes = yield* mapInSteps(matches, ({ desired, before }, at) =>
     before === undefined
-      ? newNode(told, ips[at], view)
-      : changedNode(withSettings(told, before, leftOut), before, ips[at]),
+      ? newNode(desired, ips[at], view)
+      : changedNode(withSettings(desired, before, leftOut), before, ips[at]),
   );
   const target = yield* targetOf({ groups, nodes, matches, secret, view });
   const found = yield* validateChange(target, view, target.directory);
-  for (const { told, before } of matches) checkIdentity(told, before, errors.report);
+  for (const { desired, before } of matches) checkIdentity(desired, before, errors.report);
   return { target, faults: [...errors.list(), ...found] };
 }
 
 function withSettings<T extends Group | DescribedNode>(
-  told: T,
+  desired: T,
   before: Group | ClusterNode | undefined,
   leftOut: ReadonlySet<string>,
 ): T {
-  const settings = withKeptSecrets(told.settings, before?.settings, leftOut);
-  return settings === told.settings ? told : { ...told, settings };
+  const settings = withKeptSecrets(desired.settings, before?.settings, leftOut);
+  return settings === desired.settings ? desired : { ...desired, settings };
 }
 
 /**
- * By the machine id that is told; else by name; what is left of both by a port: a machine that has another name now is the same machine. A node of a name
- * that is there with another machine id is another node.
+ * Matches desired nodes to stored ones: by machine ID if given, otherwise by name, then by MAC address, which detects
+ * renames. A node with the same name but a different machine ID is a different node.
  */
-function matchedNodes(told: readonly DescribedNode[], nodes: readonly ClusterNode[]): Match[] {
+function matchedNodes(desired: readonly DescribedNode[], nodes: readonly ClusterNode[]): Match[] {
   const left = new Set(nodes);
   const byId = new Map(nodes.map((node) => [node.machineId, node]));
   const byName = new Map(nodes.map((node) => [node.name, node]));
   const found = new Map<DescribedNode, ClusterNode>();
   const match = (find: (node: DescribedNode) => ClusterNode | undefined): void => {
-    for (const each of told) {
+    for (const each of desired) {
       if (found.has(each)) continue;
       const node = find(each);
       if (node === undefined || !left.delete(node)) continue;
@@ -86,62 +86,62 @@ function matchedNodes(told: readonly DescribedNode[], nodes: readonly ClusterNod
     const owners = new Set(macs.flatMap((mac) => byMac.get(mac) ?? []));
     return owners.size === 1 ? [...owners][0] : undefined;
   });
-  return told.map((each) => ({ told: each, before: found.get(each) }));
+  return desired.map((each) => ({ desired: each, before: found.get(each) }));
 }
 
-/** Of each node in turn: the one told, the one it has, or the lowest that is free. */
+/** Returns each node's address: the desired one, its current one, or the lowest free one. */
 function* addressesOf(
   matches: readonly Match[],
   groups: readonly Group[],
   { site, discovered }: InventoryView,
   report: Report,
 ): Steps<(Ipv4 | undefined)[]> {
-  const ips = matches.map(({ told, before }) => told.ip ?? before?.ip);
-  const without = matches.flatMap(({ told }, at) => (ips[at] === undefined ? [{ told, at }] : []));
+  const ips = matches.map(({ desired, before }) => desired.ip ?? before?.ip);
+  const without = matches.flatMap(({ desired }, at) => (ips[at] === undefined ? [{ desired, at }] : []));
   if (without.length === 0) return ips;
   if (site.dhcp.mode === "proxy") {
-    for (const { told } of without)
+    for (const { desired } of without)
       report(
-        ["node", told.name],
+        ["node", desired.name],
         "needs an ip: in proxy mode, specify the address that the other DHCP server assigns to the node",
       );
     return ips;
   }
   const byName = new Map(groups.map((group) => [group.name, group]));
-  const told = matches.map((match) => match.told);
-  const said = yield* saidIps(told, { lineage: lineagesOf((name) => byName.get(name)) });
+  const desired = matches.map((match) => match.desired);
+  const said = yield* saidIps(desired, { lineage: lineagesOf((name) => byName.get(name)) });
   const taken = new Set<string | undefined>([...ips, ...said]);
   const seen = new Map(discovered.map((machine) => [machine.mac, machine.ip]));
-  const near = without.map(({ told }) =>
-    told.macs.map((mac) => seen.get(mac)).find((ip) => ip !== undefined),
+  const near = without.map(({ desired }) =>
+    desired.macs.map((mac) => seen.get(mac)).find((ip) => ip !== undefined),
   );
   const free = freeIps(
     near,
     site,
     (ip) => taken.has(ip),
-    below(report, ["node", without[0]?.told.name ?? ""]),
+    below(report, ["node", without[0]?.desired.name ?? ""]),
   );
   for (const [index, { at }] of without.entries()) ips[at] = free[index];
   return ips;
 }
 
-function newNode(told: DescribedNode, ip: Ipv4 | undefined, view: InventoryView): NewNode {
+function newNode(desired: DescribedNode, ip: Ipv4 | undefined, view: InventoryView): NewNode {
   return {
-    ...told,
+    ...desired,
     ip: ip ?? ("" as Ipv4),
-    machineId: told.machineId ?? view.makeMachineId(),
-    sshHostKey: told.sshHostKey ?? view.makeSshHostKey(),
+    machineId: desired.machineId ?? view.makeMachineId(),
+    sshHostKey: desired.sshHostKey ?? view.makeSshHostKey(),
     addedAtMs: view.nowMs,
   };
 }
 
-function changedNode(told: DescribedNode, before: ClusterNode, ip: Ipv4 | undefined): ClusterNode {
-  const { sshHostKey: _key, machineId: _id, ...values } = told;
+function changedNode(desired: DescribedNode, before: ClusterNode, ip: Ipv4 | undefined): ClusterNode {
+  const { sshHostKey: _key, machineId: _id, ...values } = desired;
   const { id, machineId, sshPublicKey, addedAtMs } = before;
   return { ...values, ip: ip ?? before.ip, id, machineId, sshPublicKey, addedAtMs };
 }
 
-type Parts = {
+type TargetInput = {
   groups: readonly Group[];
   nodes: readonly (ClusterNode | NewNode)[];
   matches: readonly Match[];
@@ -149,7 +149,7 @@ type Parts = {
   view: InventoryView;
 };
 
-function* targetOf({ groups, nodes, matches, secret, view: { directory } }: Parts): Steps<Target> {
+function* targetOf({ groups, nodes, matches, secret, view: { directory } }: TargetInput): Steps<Target> {
   const now = new LiveDirectory();
   now.applyGroups(groups);
   now.apply(nodes.map((node, at) => ("id" in node ? node : asNode(node, at))));
@@ -176,9 +176,9 @@ function* targetOf({ groups, nodes, matches, secret, view: { directory } }: Part
 }
 
 /** What a node keeps as long as it is there. */
-function checkIdentity(told: DescribedNode, before: ClusterNode | undefined, report: Report): void {
+function checkIdentity(desired: DescribedNode, before: ClusterNode | undefined, report: Report): void {
   if (before === undefined) return;
-  const { name, sshHostKey } = told;
+  const { name, sshHostKey } = desired;
   if (sshHostKey !== undefined && sshHostKey.publicKey.trim() !== before.sshPublicKey.trim())
     report(["node", name, "sshHostKey"], `${before.name} already has a different SSH host key, which cannot be changed; remove sshHostKey from this entry`);
 }

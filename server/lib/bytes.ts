@@ -62,7 +62,7 @@ export class ByteWriter {
     return this.#length;
   }
 
-  /** Begins anew in the same buffer: what `finish` gave before is overwritten. */
+  /** Empties the writer and reuses its buffer. Later writes overwrite the result of an earlier `finish`. */
   reset(): void {
     this.#length = 0;
   }

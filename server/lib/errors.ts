@@ -1,4 +1,4 @@
-/** What went wrong, as a closed list. Each code has one HTTP status and one exit status, in the tables below. */
+/** The category of an error. The tables below map each code to an HTTP status and an exit status. */
 export type ErrorCode =
   | "invalid" // a value from outside is wrong; `faults` lists each
   | "not-found"
@@ -39,12 +39,12 @@ export function toErrorDetail(error: ValidationError): ErrorDetail {
   return { place: errorLocation(error), message: error.message };
 }
 
-/** The error every part throws on purpose; anything else that escapes is a defect. */
+/** An expected error, with a message for the user. Any other uncaught error is a bug. */
 export class AppError extends Error {
   readonly code: ErrorCode;
-  /** Every fault found, not only the first. */
+  /** All validation errors that were found. */
   readonly faults: readonly ValidationError[];
-  /** What the reader can do about it, as a sentence or a command line. */
+  /** A suggested fix: a sentence or a command line. */
   readonly hint: string | undefined;
 
   constructor(
@@ -71,7 +71,7 @@ export const httpStatusOf: Readonly<Record<ErrorCode, number>> = {
   internal: 500,
 };
 
-/** Exit status of each code: 2 for what the caller wrote wrongly, 1 for the rest. */
+/** Exit status of each code: 2 for invalid input, otherwise 1. */
 export const exitStatusOf: Readonly<Record<ErrorCode, number>> = {
   invalid: 2,
   "not-found": 1,
@@ -98,7 +98,7 @@ export class DecodeError extends Error {
   }
 }
 
-/** The text of anything thrown. */
+/** Returns the message of any thrown value. */
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

@@ -1,4 +1,4 @@
-/** What a part needs of a logger; pino's satisfies it. Facts go into `fields`, the sentence into `message`. */
+/** The logger interface, a subset of pino's. Put variable data in `fields` and a fixed text in `message`. */
 export type Log = {
   debug: (fields: object, message: string) => void;
   info: (fields: object, message: string) => void;
@@ -6,7 +6,7 @@ export type Log = {
   error: (fields: object, message: string) => void;
 };
 
-/** For tests and one-shot commands whose output is the answer itself. */
+/** A logger that discards everything, for tests and one-shot commands. */
 export const silentLog: Log = {
   debug: () => undefined,
   info: () => undefined,

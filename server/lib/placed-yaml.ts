@@ -1,10 +1,10 @@
 import { isAlias, isMap, isNode, isSeq, LineCounter, type Node, type Pair, parseDocument } from "yaml";
 import { messageOf, type ValidationError } from "./errors.ts";
 
-/** Where something stands in a text; both from 1. */
+/** A position in a text. `line` and `column` count from 1. */
 export type TextPosition = { offset: number; line: number; column: number };
 
-/** A YAML text whose values can be found again in it. */
+/** A parsed YAML document that can report the source position of each value. */
 export type PlacedYaml = {
   /** As JavaScript has it; undefined where there are faults. */
   value: unknown;
@@ -14,7 +14,7 @@ export type PlacedYaml = {
   positionOf: (path: readonly string[]) => TextPosition;
 };
 
-/** Reads one YAML document; `file` names it in faults. Text that makes more of itself by aliases than it should is refused. */
+/** Parses one YAML document and rejects excessive alias expansion. `file` is the name used in error locations. */
 export function parsePlacedYaml(text: string, file: string): PlacedYaml {
   const lines = new LineCounter();
   const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, logLevel: "error" });

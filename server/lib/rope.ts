@@ -1,7 +1,7 @@
 /** Shorter pieces are copied into one: that costs less than a system call for each when they are sent. */
 export const leastSharedBytes = 16 * 1024;
 
-/** Bytes in pieces, of which the long ones stay where they are, so that any number of ropes can share them. Nobody may change those. */
+/** A byte sequence stored in pieces. Long pieces are shared between ropes without copying, so they must not be modified. */
 export class Rope {
   readonly length: number;
   readonly #pieces: Uint8Array[] = [];

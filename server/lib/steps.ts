@@ -1,7 +1,7 @@
-/** Work in steps: between two of them whoever carries it out may do something else. Returns what it comes to. */
+/** A computation that yields between steps, so that the caller can run other work. It returns its result. */
 export type Steps<T> = Generator<undefined, T, undefined>;
 
-/** Makes something of every item, a step each. */
+/** Maps the items, one per step. */
 export function* mapInSteps<T, U>(items: Iterable<T>, make: (item: T, at: number) => U): Steps<U[]> {
   const made: U[] = [];
   let at = 0;
@@ -13,7 +13,7 @@ export function* mapInSteps<T, U>(items: Iterable<T>, make: (item: T, at: number
   return made;
 }
 
-/** Takes all steps, and nobody has a turn in between. */
+/** Runs all steps synchronously. */
 export function atOnce<T>(steps: Steps<T>): T {
   for (;;) {
     const step = steps.next();
@@ -24,7 +24,7 @@ export function atOnce<T>(steps: Steps<T>): T {
 /** How long steps are taken before others have their turn: a packet that comes meanwhile waits no longer. */
 const sliceMs = 4;
 
-/** Takes all steps; packets are answered in between. */
+/** Runs all steps, yielding to the event loop every few milliseconds. */
 export async function inSlices<T>(steps: Steps<T>): Promise<T> {
   let sinceMs = performance.now();
   for (;;) {

@@ -137,7 +137,7 @@ export function architectureNamed(name: string): Architecture {
   return table.find((row) => row.name === name) ?? { name, family: "other", transport: "tftp" };
 }
 
-/** Every loader a firmware may be told to fetch. */
+/** Returns the name of every loader file that the head can offer. */
 export function loaderFiles(): readonly string[] {
   return [loader, grub, shim, pxelinux].flatMap((files) => Object.values(files));
 }
@@ -164,7 +164,7 @@ export function placesOfLoader(
   ];
 }
 
-/** What this firmware is given. A BIOS gets iPXE or PXELINUX: Debian has no GRUB ready made for it. */
+/** Returns the loader file for a firmware type. BIOS gets iPXE or PXELINUX, because Debian has no prebuilt GRUB for it. */
 export function loaderOf(architecture: Architecture, kind: LoaderKind): string | undefined {
   const { loader: ipxe, grub: unsigned = ipxe, shim: signed = unsigned } = architecture;
   switch (kind) {

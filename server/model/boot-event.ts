@@ -32,11 +32,11 @@ export type StorageChange = {
   message: string;
 };
 
-/** All that the servers can observe of one machine's boot. Without a `nodeId` the tracker finds the node by the port. */
+/** An event in one machine's boot. Without a `nodeId`, the tracker looks up the node by MAC address. */
 export type BootEvent = Subject & { atMs: number } & (
     | {
         kind: "offered";
-        /** Absent: told what to boot beside another DHCP server, before that one's address was taken up. */
+        /** Absent for a proxyDHCP offer sent before the client accepted the other server's address. */
         ip?: Ipv4 | Ipv6;
         /** Another port that has this address of the node: its machine's former one, or another machine's that is taken for it. */
         heldBy?: Mac;
@@ -53,7 +53,7 @@ export type BootEvent = Subject & { atMs: number } & (
       }
     | ({ kind: "loader" } & Transfer)
     | { kind: "script"; bytes: number; known: boolean }
-    /** As many machines load as may: it asks again until it is its turn. Told when it joins the line. */
+    /** All download slots are in use. Recorded once, when the machine joins the boot queue. */
     | { kind: "waiting"; before: number }
     | ({ kind: "kernel" } & Transfer)
     | ({ kind: "initrd" } & Transfer)
@@ -86,5 +86,5 @@ export type BondChange = "failover" | "degraded" | "recovered";
 
 export type BootEventKind = BootEvent["kind"];
 
-/** How a server tells what it saw. Never throws, never waits. */
+/** Records a boot event. Never throws or blocks. */
 export type Record = (event: BootEvent) => void;

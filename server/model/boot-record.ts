@@ -34,6 +34,6 @@ export type TrackerBatch = {
   /** By node. */
   hardware: readonly (readonly [number, Hardware])[];
   discovered: readonly DiscoveredMachine[];
-  /** Strangers that nothing is kept of any longer. */
+  /** Unknown machines whose records are to be deleted. */
   forgotten: readonly Mac[];
 };

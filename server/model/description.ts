@@ -1,7 +1,7 @@
 import type { Ipv4 } from "../lib/ipv4.ts";
 import type { ClusterNode, Group, SshHostKey } from "./node.ts";
 
-/** A whole cluster as it is told from outside: every group and every node. What the head makes by itself may be absent. */
+/** The desired state of the inventory: every group and node. Values that the head generates may be absent. */
 export type Description = {
   groups: readonly Group[];
   nodes: readonly DescribedNode[];

@@ -4,7 +4,7 @@ import type { Lineage } from "./lineage.ts";
 import type { Identifier } from "./machine-identity.ts";
 import type { ClusterNode, Group } from "./node.ts";
 
-/** The inventory as every server reads it: in memory, current, synchronous. Look-ups never write. */
+/** A read-only, in-memory index of the current inventory. All lookups are synchronous. */
 export type Directory = {
   byId: (id: number) => ClusterNode | undefined;
   byMac: (mac: Mac) => ClusterNode | undefined;

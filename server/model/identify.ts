@@ -43,8 +43,8 @@ type Known = {
 };
 
 /**
- * Whose machine it is, by all that the inventory knows machines by: ports, UUIDs, client identifiers, switch ports. What
- * points to different nodes is nobody: a wrong guess would give one machine the disks and the name of another.
+ * Finds the node that sent a request, by MAC, UUID, client identifier or switch port. Returns a conflict if these match
+ * different nodes, because a wrong guess would give one machine the name and disk layout of another.
  */
 export function identify(said: Said, known: Known, nowMs: number): Identity {
   const { mac, uuid } = said;
@@ -66,8 +66,8 @@ export function identify(said: Said, known: Known, nowMs: number): Identity {
 }
 
 /**
- * A conflict, told of each of the nodes; of a machine that shows no port, by a port of the node. Once an attempt is enough: a
- * client that looks for an address repeats its first message only.
+ * Returns a `refused` event for each node in a conflict. If the request has no MAC, the node's first MAC is used. One call
+ * per attempt is enough, because a client without an address repeats only its first message.
  */
 export function conflictEvents(
   mac: Mac | undefined,

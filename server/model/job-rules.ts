@@ -5,7 +5,7 @@ import type { Phase } from "./phase.ts";
 /** No new jobs of others, and with `evicts` those that run there are ended; since when, and by whose word. */
 type Drain = { atMs: number; by: string; evicts: boolean };
 
-/** What an administrator says of others' jobs on a node. Nothing said: it runs as many as it finds room for. */
+/** The administrator's rules for remote jobs on a node. Without rules, the node accepts as many as it has capacity for. */
 export type JobRules = {
   /** It goes away. */
   drained?: Drain;
@@ -35,7 +35,7 @@ export const mostGuestJobs = 1023;
 /** A node's last report since its rules were changed, as far as it is of jobs. Without `jobs`: its agent runs none. */
 export type HeardJobs = { jobs?: JobsReport };
 
-/** How a node stands to others' jobs, as the API shows it. */
+/** A node's job rules and remote job counts, as returned by the API. */
 export type NodeJobsResponse = JobRules & {
   /** Jobs of others that run there, as it said last. Absent: it has not said. */
   guests?: number;
@@ -51,7 +51,7 @@ export type JobStatusResponse = {
   nodes: readonly (NodeJobsResponse & { name: string; phase: Phase; bootId?: number })[];
 };
 
-/** The rules after a change; the very same object when it changes nothing. */
+/** Returns the rules after a change, or the same object if nothing changes. */
 export function changedRules(
   rules: JobRules,
   change: JobRulesChange,
@@ -63,7 +63,7 @@ export function changedRules(
       const rule = change.kind === "drain" ? "drained" : "rebooting";
       const before = rules[rule];
       if (before !== undefined && (before.evicts || !change.now)) return rules;
-      // Whoever is told to end the rest of a node that is drained already has drained it since then.
+      // Evicting the jobs of a node that is already drained keeps the original time and author.
       return { ...rules, [rule]: { atMs, by, ...before, evicts: change.now } };
     }
     case "undrain":
@@ -87,7 +87,7 @@ export function without(rules: JobRules, rule: keyof JobRules): JobRules {
   return taken === undefined ? rules : others;
 }
 
-/** One line for people. */
+/** Describes a change in one line. */
 export function changeText(change: JobRulesChange): string {
   switch (change.kind) {
     case "drain":
@@ -113,7 +113,7 @@ export function changeText(change: JobRulesChange): string {
   }
 }
 
-/** @throws AppError("invalid") for a limit that no node could tell of */
+/** @throws AppError("invalid") if the limit is too large for a gossip entry */
 export function checkChange(change: JobRulesChange): void {
   if (change.kind !== "limit" || change.limit === null || change.limit <= mostGuestJobs) return;
   throw new AppError("invalid", `the job limit must be a number from 0 to ${mostGuestJobs}, or none`);
@@ -135,7 +135,7 @@ export function nodeJobs(rules: JobRules, phase: Phase, heard: HeardJobs | undef
   return { ...rules, ...guests, ...reboot, settled: !isUp || (heard !== undefined && isEmpty) };
 }
 
-/** In a few words, for lists: undefined where there is nothing to say. */
+/** Returns a short job status for tables, or undefined if the node has no rules. */
 export function jobsWord({
   drained,
   rebooting,

@@ -8,10 +8,10 @@ import {
 } from "../lib/ipv4.ts";
 import type { DhcpOption } from "./node.ts";
 
-/** One IPv4 network whose addresses the head gives out. */
+/** An IPv4 network that the head serves. */
 export type Network = {
   subnet: Subnet;
-  /** Networks of one wire share a link: a machine on it may have an address of any of them. */
+  /** The L2 segment (`sharedNetwork` in the configuration). A machine can have an address in any network on its segment. */
   wire: string;
   /** For machines that are not in the inventory; none: only nodes are given addresses here. */
   pools: readonly Ipv4Range[];
@@ -33,7 +33,7 @@ export function networkOf<T extends Pick<Network, "subnet">>(
   return networks.find((network) => isHostOf(network.subnet, ip));
 }
 
-/** All networks of the wire of this one, itself first. */
+/** Returns this network, followed by the others on its L2 segment. */
 export function onWireOf<T extends Pick<Network, "wire">>(
   network: T,
   networks: readonly T[],

@@ -3,7 +3,7 @@ import type { Directory } from "./directory.ts";
 import { expandRange } from "./node-range.ts";
 import type { ClusterNode } from "./node.ts";
 
-/** The nodes a range stands for in the inventory, in the range's order; those of a group are those of its children too. @throws AppError "invalid" or "not-found" */
+/** Returns the nodes in a range, in the range's order. A group includes the nodes of its child groups. @throws AppError "invalid" or "not-found" */
 export function nodesOfRange(range: string, directory: Directory): ClusterNode[] {
   const names = expandRange(range, {
     hasNode: (name) => directory.byName(name) !== undefined,

@@ -17,7 +17,7 @@ export type RangeLookup = {
 type Unknown = { nodes: Set<string>; groups: Set<string> };
 
 /**
- * The names a range stands for, in the order of first mention, each once. Throws AppError "invalid" for a malformed
+ * Returns the names in a range, each once, in the order of first mention. Throws AppError "invalid" for a malformed
  * range and "not-found" for nodes and groups that do not exist, all of them in one error.
  */
 export function expandRange(text: string, lookup: RangeLookup): readonly string[] {
@@ -28,8 +28,8 @@ export function expandRange(text: string, lookup: RangeLookup): readonly string[
 }
 
 /**
- * The names a range makes up for nodes that do not exist yet: brackets, `!` and `&` work, groups and `all` are refused
- * since they stand for nodes that do. Every name must be a host name label.
+ * Expands a range into names for new nodes. Brackets, `!` and `&` are allowed; groups and `all` are rejected because they
+ * select existing nodes. Every name must be a host name label.
  */
 export function expandNewNames(text: string): readonly string[] {
   const names = evaluate(text, (operand) => {

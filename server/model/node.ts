@@ -4,7 +4,7 @@ import type { LoaderKind } from "./arch.ts";
 import type { ClientId, Identifier, RelayPort, Uuid } from "./machine-identity.ts";
 import type { Settings } from "./settings/settings.ts";
 
-/** One machine of the rack, as the inventory has it. */
+/** A node in the inventory. */
 export type ClusterNode = {
   /** Stable over renames; never shown to people. */
   id: number;
@@ -54,7 +54,7 @@ export type Group = {
 /** A DHCP option that an administrator has set, as it goes onto the wire. */
 export type DhcpOption = { code: number; value: Uint8Array };
 
-/** A machine that asked for a boot and is in no node's list of ports. */
+/** A machine that tried to boot and is not in the inventory. */
 export type DiscoveredMachine = {
   mac: Mac;
   firstSeenMs: number;
@@ -69,13 +69,13 @@ export type DiscoveredMachine = {
   relayPort?: RelayPort;
 };
 
-/** An address handed out, or kept back. One per address. */
+/** A DHCP lease or a declined address. Each address has at most one. */
 export type Lease = {
   ip: Ipv4;
   /** `id:<hex>` of option 61, else `mac:<mac>`: who holds it (RFC 2131 section 4.2). */
   client: string;
   mac: Mac;
-  /** The node's name, or what a stranger calls itself. */
+  /** The node's name, or the host name that an unknown machine sent. */
   hostname?: string;
   /** By what the node was known, `port` where by its ports alone: its system may not say as much as its firmware. */
   knownBy?: Identifier | "port";

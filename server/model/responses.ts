@@ -21,7 +21,7 @@ export type ProblemResponse = {
   hint?: string;
 };
 
-/** A copy of the database, secrets included, in the state directory. Whoever asked for it takes it away. */
+/** A copy of the database, secrets included, in the state directory. The caller deletes it. */
 export type SnapshotResponse = { file: string };
 
 export type NodesResponse = { nodes: readonly NodeResponse[] };
@@ -85,7 +85,7 @@ export type NodeResponse = {
   storage?: StorageReport;
   /** What its next boot wipes: serial numbers or paths. */
   toBeWiped?: readonly string[];
-  /** Others' jobs on it: what it is told, and what it runs. */
+  /** The rules for remote jobs on the node, and the number that it runs. */
   jobs: NodeJobsResponse;
   sshHostKey: string;
   machineId: string;
@@ -109,7 +109,7 @@ export type BriefNodeResponse = Pick<
   };
   /** A sentence for each bond that is not whole, or port that is not there: `bond bond0: no link on zn2`. */
   linkTroubles?: readonly string[];
-  /** `drained`, `draining, 3 jobs left`, `blocked`, `at most 4`; absent: nothing is said of others' jobs. */
+  /** `drained`, `draining, 3 jobs left`, `blocked`, `at most 4`; absent if the node has no job rules. */
   jobs?: string;
 };
 

@@ -1,12 +1,12 @@
 import type { ArrayReport, StorageRefusal } from "../../common/contract.ts";
 
-type Standing = { arrays: readonly ArrayReport[]; refusals: readonly StorageRefusal[] };
+type StorageState = { arrays: readonly ArrayReport[]; refusals: readonly StorageRefusal[] };
 
 /** Worst first. */
 const order = ["failed", "absent", "degraded", "rebuilding", "reshaping", "building", "checking"] as const;
 
-/** The disks of a node in a word or two: `ok`, `refused`, `degraded data`, `rebuilding data 45%`. */
-export function storageWord({ arrays, refusals }: Standing): string {
+/** Returns a short storage status for tables: `ok`, `refused`, `degraded data`, `rebuilding data 45%`. */
+export function storageWord({ arrays, refusals }: StorageState): string {
   for (const state of order) {
     const array = arrays.find((each) => each.state === state);
     if (array !== undefined) return `${state} ${array.name}${percentText(array)}`;
@@ -21,8 +21,8 @@ export function arrayText(array: ArrayReport): string {
   return `${array.name}: level ${array.level}, ${array.state}${percentText(array)}, ${disks}`;
 }
 
-/** What somebody who asks after a node should hear. */
-export function storageFindings({ arrays, refusals }: Standing): string[] {
+/** Returns the storage problems to include in a node's diagnosis. */
+export function storageFindings({ arrays, refusals }: StorageState): string[] {
   const wrong = arrays.filter(({ state }) => ["failed", "degraded", "rebuilding"].includes(state));
   return [
     ...wrong.map((array) => `array ${arrayText(array)}`),

@@ -68,8 +68,8 @@ export class DiagnoseService {
       headRuns: running !== undefined,
       nowMs: systemClock.nowMs(),
     });
-    const standing = node === undefined ? undefined : deps.storage.stateOf(node.id);
-    if (standing === undefined) return answer;
-    return { ...answer, findings: [...answer.findings, ...storageFindings(standing)] };
+    const storage = node === undefined ? undefined : deps.storage.stateOf(node.id);
+    if (storage === undefined) return answer;
+    return { ...answer, findings: [...answer.findings, ...storageFindings(storage)] };
   }
 }

@@ -50,7 +50,7 @@ export class DiskWipeService {
   }
 }
 
-/** As last told: by what minds the disks, or with the hardware. */
+/** Returns the disks from the node's latest storage report, or else from its hardware report. */
 async function knownDisks({ storage, tracker }: Deps, node: ClusterNode): Promise<readonly DiskContent[]> {
   const report = await storage.reportOf(node.id);
   if (report !== undefined && report.disks.length > 0) return report.disks;

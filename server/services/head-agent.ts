@@ -32,7 +32,7 @@ export type HeadAgentDeps = {
 /** Between two looks whether the list of members has changed. */
 const membersCheckMs = 500;
 
-/** A child that was told to end is killed after so long: it only says farewell. */
+/** Time that the child gets to announce its departure and exit before it is killed. */
 const farewellLimitMs = 3000;
 
 /** Deaths remembered; more than the restart policy counts. */
@@ -47,8 +47,8 @@ export function agentSocket({ socket }: Pick<Config, "socket">): string {
 }
 
 /**
- * The head as a member of its cluster: the nodes' agent as a child of this process, which certifies it and tells it the members. It gets a
- * new key, and is of a new boot, whenever it is started. Its end is not the head's: it is started again, and the head serves on.
+ * Runs the node agent as a child process, which makes the head a cluster member. Each start gets a new key, certificate and
+ * boot number, and receives the member list. If the agent exits, it is restarted and the head keeps serving.
  */
 export class HeadAgent {
   readonly #deps: HeadAgentDeps;
@@ -131,7 +131,7 @@ export class HeadAgent {
     });
     hear(child.stdout, (line) => log.info({ part: "agent" }, line));
     hear(child.stderr, (line) => log.warn({ part: "agent" }, line));
-    child.stdin.on("error", () => undefined); // its end is told by its exit
+    child.stdin.on("error", () => undefined); // handled when the child exits
     const ended = child.then(({ exitCode, signal, shortMessage }) =>
       exitCode === undefined ? (signal ?? shortMessage ?? "it did not start") : `exit status ${exitCode}`,
     );
@@ -167,14 +167,14 @@ export class HeadAgent {
   /** At once, and whenever the list has changed. */
   async #tellMembers(say: (line: HeadLine) => void, signal: AbortSignal): Promise<void> {
     const { registry, clock, log } = this.#deps;
-    let told = "";
+    let sentVersion = "";
     let failure = "";
     while (!signal.aborted) {
       try {
-        if ((await registry.version(clock.nowMs())) !== told) {
+        if ((await registry.version(clock.nowMs())) !== sentVersion) {
           const membership = await registry.membership(clock.nowMs());
           say({ membership });
-          told = membership.version;
+          sentVersion = membership.version;
         }
         failure = "";
       } catch (error) {

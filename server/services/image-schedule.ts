@@ -19,8 +19,8 @@ export type ImageSchedulesDeps = {
 };
 
 /**
- * Builds images anew when their schedule says so. A tag moves only when the version is whole, so a build that fails leaves the
- * rack with what it has. One at a time: a store takes no two builds at once.
+ * Rebuilds images on their schedules, one at a time because the store allows only one build. The tag moves only after a
+ * successful build, so after a failure nodes keep booting the previous version.
  */
 export function createImageSchedules(deps: ImageSchedulesDeps): {
   start: () => Promise<void>;
@@ -56,7 +56,7 @@ export function createImageSchedules(deps: ImageSchedulesDeps): {
   };
 }
 
-/** By the command line in a process of its own, at the lowest priority: the head answers the rack meanwhile. */
+/** Returns a builder that runs the CLI in a child process at the lowest priority, so that the head stays responsive. */
 export function buildByCommand({ file }: Pick<Config, "file">): BuildImage {
   return async (name, tag, signal) => {
     const words = [provisionCommand, "build-image", name, "--force", "--tag", tag, "--config", file];

@@ -50,7 +50,7 @@ async function makePrograms(stateDirectory: string): Promise<Programs> {
   return { ...bundles, ...native };
 }
 
-/** Every node's own files: as they are served, and as they would be in an inventory that is only proposed. */
+/** Renders node overlays, both to serve them and to validate a proposed inventory. */
 export class NodeFiles {
   readonly #config: Config;
   readonly #url: string;
@@ -116,7 +116,7 @@ export class NodeFiles {
       if (!(error instanceof AppError)) throw error;
       const own = ownFileFaults(input.settings, nodeView(input, common.faults(input.nodes)), this.#own);
       if (own.length === 0)
-        return told(error).map((message) => ({
+        return errorMessages(error).map((message) => ({
           path: ["node", node.name],
           message,
         }));
@@ -148,7 +148,7 @@ export class NodeFiles {
   }
 }
 
-function told({ message, faults }: AppError): string[] {
+function errorMessages({ message, faults }: AppError): string[] {
   return faults.length === 0 ? [message] : faults.map(formatError);
 }
 

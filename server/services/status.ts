@@ -71,9 +71,9 @@ export class StatusService {
 function storageCounts({ directory, storage }: Deps): Record<string, number> {
   const counts: Record<string, number> = {};
   for (const node of directory.nodes()) {
-    const standing = storage.stateOf(node.id);
-    if (standing === undefined) continue;
-    const word = storageWord(standing).split(" ", 1)[0] ?? "";
+    const state = storage.stateOf(node.id);
+    if (state === undefined) continue;
+    const word = storageWord(state).split(" ", 1)[0] ?? "";
     counts[word] = (counts[word] ?? 0) + 1;
   }
   return counts;

@@ -43,7 +43,7 @@ const forgetOldBoots = `delete from boots where mac = ? and id <=
 /** Rows read at once. */
 const rowsAtOnce = 5000;
 
-/** The tracker's memory in the database. */
+/** Stores the tracker's state: boots, events, node states, hardware and discovered machines. */
 export class BootStore {
   readonly #database: Database;
   readonly #bootsKept: () => number;

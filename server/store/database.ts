@@ -25,15 +25,15 @@ import type { Write } from "./statements.ts";
 import type { Tables } from "./tables.ts";
 
 export type Database = {
-  /** For questions and the schema; what is written goes through `write`. */
+  /** For queries and migrations. All other writes go through `write`. */
   db: Kysely<Tables>;
-  /** All of it or nothing; resolves when it is on the disk, with the rows that each write's statement returned. */
+  /** Runs the writes in one transaction. Resolves when they are on disk, with the rows that each statement returned. */
   write: (writes: readonly Write[]) => Promise<unknown[][]>;
   file: string;
   close: () => Promise<void>;
-  /** Writes a sound copy beside the database's backups and keeps the newest ones; packets are answered meanwhile. */
+  /** Writes a backup and deletes the oldest ones, without blocking the event loop. */
   backup: (nowMs: number) => Promise<void>;
-  /** Writes a sound copy to a file of its own in the state directory, for whoever asks; its path. */
+  /** Writes a consistent copy to the named file in the state directory and returns its path. */
   snapshot: (name: string) => Promise<string>;
 };
 
@@ -43,9 +43,9 @@ export function databaseFile(stateDirectory: string): string {
 }
 
 /**
- * Opens the one database, for this process alone until it is closed: SQLite's exclusive locking mode keeps every other
- * process out, and the kernel drops the lock with the process however it ends.
- * @throws AppError("unavailable") when another process has it, AppError("environment") when it is not sound.
+ * Opens and migrates the database. SQLite's exclusive locking mode keeps other processes out until it is closed, and the
+ * kernel releases the lock if the process dies.
+ * @throws AppError("unavailable") if another process has it open, AppError("environment") if it is corrupt
  */
 export async function openDatabase(stateDirectory: string): Promise<Database> {
   const file = databaseFile(stateDirectory);

@@ -53,7 +53,7 @@ const forgetLarge =
   "where total > ? order by number desc limit 1)";
 const forgetKeys = "delete from removed_nodes where change < (select min(number) from history)";
 
-/** The record of the inventory's changes. What is written goes with the change itself, in one transaction. */
+/** Stores the history of the inventory. Each record is written in the same transaction as its change. */
 export class HistoryStore {
   readonly #database: Database;
   readonly #limits: HistoryLimits;
@@ -85,11 +85,11 @@ export class HistoryStore {
     removedIds,
   }: HistoryRecord): readonly Write[] {
     const text = JSON.stringify(before, asJson);
-    const told = JSON.stringify(lines);
+    const linesJson = JSON.stringify(lines);
     return [
       {
         sql: addChange,
-        rows: [[number, text.length + told.length, atMs, user, command, summary, told, text]],
+        rows: [[number, text.length + linesJson.length, atMs, user, command, summary, linesJson, text]],
       },
       { sql: keepKeys, rows: removedIds.map((id) => [number, id]) },
       { sql: forgetMany, rows: [[number - this.#limits.changes]] },

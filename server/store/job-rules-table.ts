@@ -10,7 +10,7 @@ export type JobRulesStore = {
 const none: JobRules = {};
 const listed = (rules: JobRules): JobRules => without(rules, "rebooting");
 
-/** What is said of others' jobs on every node: in memory, changed only after the database has been. */
+/** The rules for remote jobs on every node. The in-memory copy is updated only after the database write. */
 export class JobRulesTable {
   readonly #store: JobRulesStore;
   #rules = new Map<number, JobRules>();
@@ -26,7 +26,7 @@ export class JobRulesTable {
   }
 
   of = (nodeId: number): JobRules => this.#rules.get(nodeId) ?? none;
-  /** Another number after every change that the list of members tells of: it is long, and each node of a rack that reboots would have it made anew. */
+  /** Changes whenever the member list is affected. Reboots do not count: each rebooting node would cause a rebuild of that long list. */
   revision = (): number => this.#revision;
 
   /** The node runs another boot: an order to reboot is spent, on the disk when this resolves. */

@@ -64,7 +64,7 @@ const removeGroup = "delete from groups where name = ?";
 /** Rows read at once: all of 100,000 nodes' rows together would take more memory than the nodes do. */
 const rowsAtOnce = 5000;
 
-/** The nodes and groups in the database. A method that has returned is on the disk. */
+/** Stores nodes and groups. Writes are on disk when their promise resolves. */
 export class NodeStore {
   readonly #database: Database;
 

@@ -3,7 +3,7 @@ import type { WipeState } from "../model/wipe-orders.ts";
 import type { Database } from "./database.ts";
 import { NodeValuesStore } from "./node-values-store.ts";
 
-/** Disks of nodes, and orders to empty some, in the database. A method that has returned is on the disk. */
+/** Stores storage reports and pending wipes. Writes are on disk when their promise resolves. */
 export class StorageStore {
   readonly #reports: NodeValuesStore<StorageReport>;
   readonly #orders: NodeValuesStore<WipeState>;

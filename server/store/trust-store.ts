@@ -9,7 +9,7 @@ const saveSetting = `${insertInto("settings", ["key", "value"])} ${onConflict("k
 /** The head's own binding: it is no row of the nodes. */
 const headSetting = "cluster-head";
 
-/** The cluster's authority, the keys of its members, and what they were certified with. A method that has returned is on the disk. */
+/** Stores the cluster's CA, the gossip keys and each member's certified key. Writes are on disk when their promise resolves. */
 export class TrustStore {
   readonly #database: Database;
   readonly #bindings: NodeValuesStore<MemberBinding>;

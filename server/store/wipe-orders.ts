@@ -9,11 +9,11 @@ export type WipeStore = {
 };
 
 /**
- * Orders to empty disks: one a node at a time, good for one boot. Each step is on the disk before anybody acts on it, in this order:
+ * Pending disk wipes: at most one per node, valid for one boot. Each step is stored on disk before it takes effect:
  *
- *     ordered ──the overlay of a boot──▶ carried by that boot alone ──the node asks──▶ spent on that one run
+ *     requested ──overlay fetched──▶ bound to that boot ──node confirms──▶ consumed by that run
  *
- * A boot that carries an order and does not use it has used it up: an order never lies in wait.
+ * If that boot does not perform the wipe, the request expires. It never applies to a later boot.
  */
 export class WipeOrders {
   readonly #store: WipeStore;

@@ -25,7 +25,7 @@ describe("behind a relay", { concurrency: true }, () => {
       imageStore: "/var/lib/provision/images",
     });
     const networks = [
-      "{ subnet: 10.78.0.0/24, router: 10.78.0.1, wire: far }",
+      "{ subnet: 10.78.0.0/24, router: 10.78.0.1, sharedNetwork: far }",
       "{ subnet: 10.79.0.0/24, router: 10.79.0.1, wire: farther }",
     ];
     appendFileSync(head.config, `networks: [${networks.join(", ")}]\n`);

@@ -8,8 +8,8 @@ import { checkFaults, type ClusterText } from "./read-cluster.ts";
 export type ReadRequest = { text: string; file: string; found: readonly ValidationError[] };
 
 /**
- * Reads a cluster file beside the thread that answers packets: a file of a thousand nodes takes a third of a second. Faults that are found later are
- * placed by reading the text once more, as there mostly are none.
+ * Parses a cluster file in a worker thread, because a thousand nodes would block the event loop for a third of a second.
+ * Errors found later are rare, so `check` parses the text again to locate them.
  */
 export async function readClusterAside(
   text: string,

@@ -18,7 +18,7 @@ import {
 import { ErrorList, type Report } from "../validate/report.ts";
 import { clusterFileVersion } from "./write-cluster.ts";
 
-/** A cluster file as read. With faults the description is what is sound of it. */
+/** A parsed cluster file. If there are errors, `description` holds only the valid parts. */
 export type ReadCluster = {
   description: Description;
   /** Errors in the text itself. */
@@ -37,10 +37,10 @@ const fileSchema = z.strictObject({
   nodes: entries.nullable().exactOptional(),
 });
 
-/** Faults that are told of one file: who has more has one cause for most of them. */
+/** Maximum number of errors reported for one file. Beyond that, most have the same cause. */
 const mostFaults = 200;
 
-/** Reads a cluster file; `file` names it in faults. */
+/** Parses a cluster file. `file` is the name used in error locations. */
 export function readCluster(text: string, file: string): ReadCluster {
   const yaml = parsePlacedYaml(text, file);
   const faults: ValidationError[] = [...yaml.faults];
@@ -55,13 +55,13 @@ export function readCluster(text: string, file: string): ReadCluster {
       groups.push(readGroupEntry(name, value, (path, message) => add(["groups", name, ...path], message)));
     }
     for (const [range, value] of Object.entries(given.nodes)) {
-      const tell = (path: readonly string[], message: string): void =>
+      const report = (path: readonly string[], message: string): void =>
         add(["nodes", range, ...path], message);
-      const names = namesOf(range, tell);
-      for (const node of nodesOfEntry(names, value, tell)) {
+      const names = namesOf(range, report);
+      for (const node of nodesOfEntry(names, value, report)) {
         const other = entryOf.get(node.name);
         if (other === undefined) nodes.push(node);
-        else tell([], `${node.name} is already defined by the entry ${other}`);
+        else report([], `${node.name} is already defined by the entry ${other}`);
         entryOf.set(node.name, other ?? range);
       }
     }
@@ -69,8 +69,8 @@ export function readCluster(text: string, file: string): ReadCluster {
   const placed = ({ path: [kind, name = "", ...path], message }: ValidationError): ValidationError => {
     const entry = kind === "group" ? ["groups", name] : ["nodes", entryOf.get(name) ?? name];
     // The node is not to be seen in the name of a range.
-    const told = entry[1] === name ? message : `${name}: ${message}`;
-    return placedAt(yaml, file, [...entry, ...path], told);
+    const text = entry[1] === name ? message : `${name}: ${message}`;
+    return placedAt(yaml, file, [...entry, ...path], text);
   };
   return { description: { groups, nodes }, faults, placed };
 }
@@ -102,17 +102,17 @@ function readFile(
         add([...path, key], "unknown key; valid keys are version, groups and nodes");
     else add(path, path.length === 0 ? "expected a map with the keys version, groups and nodes" : issue.message);
   }
-  // As it stands: zod leaves out a key `__proto__`, which has to be told of too.
+  // Use the raw input: zod drops a `__proto__` key, which must be reported too.
   const sound = (part: unknown): Record<string, unknown> =>
     entries.safeParse(part).success ? (part as Record<string, unknown>) : {};
   return { groups: sound(given.groups), nodes: sound(given.nodes) };
 }
 
-function namesOf(range: string, tell: (path: readonly string[], message: string) => void): readonly string[] {
+function namesOf(range: string, report: (path: readonly string[], message: string) => void): readonly string[] {
   try {
     return expandNewNames(range);
   } catch (error) {
-    tell([], messageOf(error));
+    report([], messageOf(error));
     return [];
   }
 }
@@ -257,7 +257,7 @@ function readSettingsOf(value: unknown, report: Report): Settings | undefined {
   return undefined;
 }
 
-/** The entry with what is right of it; everything else is told. An empty one sets nothing. */
+/** Returns the valid fields of an entry and reports the rest. An empty entry sets nothing. */
 function readEntry<Shape extends z.ZodRawShape>(
   schema: z.ZodObject<Shape>,
   value: unknown,

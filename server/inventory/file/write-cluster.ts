@@ -15,8 +15,8 @@ export const clusterFileVersion = 1;
 const longestFlow = 100;
 
 /**
- * The whole description as a cluster file: the same description always gives the same text. Without `secrets` the texts of secret files, the
- * machine ids and the host keys are left out, and nodes that count up are folded.
+ * Renders the inventory as a cluster file, deterministically. Without `secrets`, it omits the content of secret files,
+ * machine IDs and host keys, and folds consecutive nodes into ranges.
  */
 export function writeCluster(description: Description, { secrets }: { secrets: boolean }): string {
   const { groups, nodes } = description;

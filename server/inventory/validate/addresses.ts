@@ -52,7 +52,7 @@ function addressedLinks({
   );
 }
 
-/** What is wrong with addresses, routes and MTUs by themselves. */
+/** Validates addresses, routes and MTUs, without regard to the head's networks. */
 export function checkAddresses(settings: EffectiveSettings, report: Report): void {
   for (const { path, link } of addressedLinks(settings)) checkLink(path, link, report);
   const all = saidAddresses(settings);

@@ -2,7 +2,7 @@ import { bondOptionFaults } from "../../model/settings/bond-options.ts";
 import type { Bond } from "../../model/settings/settings.ts";
 import type { Report } from "./report.ts";
 
-/** What is wrong with a bond by itself. `ports`: those it names, in whichever way. */
+/** Validates one bond. `ports` lists its members, from either `ports` or `pairs`. */
 export function checkBond(
   bond: Bond,
   ports: readonly string[],

@@ -17,7 +17,7 @@ const fewestMembers: Readonly<Record<NonNullable<RaidArray["level"]>, number>> =
 /** What takes up a disk: an array's share of it, or all. */
 type Use = { by: string; path: readonly string[]; size: string | undefined };
 
-/** What is wrong with disks and the arrays on them, and with what lies on a disk alone. */
+/** Validates disk selectors and arrays, and checks that no disk is overcommitted. */
 export function checkDisks(settings: EffectiveSettings, report: Report): void {
   checkSelectors(settings, report);
   for (const [name, array] of entriesOf(settings.arrays)) checkArray(name, array, settings, report);

@@ -8,7 +8,7 @@ const agentUnit = "provision-agent.service";
 /** Over these every node mounts something, after its files are laid onto the root. */
 const alwaysMounted = ["/run", "/tmp", "/shared"];
 
-/** What is wrong with files and services. */
+/** Validates files and services. */
 export function checkFiles(settings: EffectiveSettings, report: Report): void {
   const files = settings.files ?? {};
   const mounts = [...alwaysMounted, ...Object.keys(settings.filesystems ?? {})].filter((place) =>

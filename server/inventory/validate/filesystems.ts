@@ -10,7 +10,7 @@ const longestLabel: Readonly<Record<NonNullable<FileSystem["type"]>, number>> = 
   swap: 15,
 };
 
-/** What is wrong with file systems and swap. */
+/** Validates file systems and swap areas. */
 export function checkFileSystems(settings: EffectiveSettings, report: Report): void {
   const carriers = new Map<string, string>();
   const labels = new Map<string, string>();
@@ -24,9 +24,9 @@ export function checkFileSystems(settings: EffectiveSettings, report: Report): v
     if (carrier !== undefined && other === undefined) carriers.set(carrier, name);
     if (other !== undefined) report([...path, "on"], `the ${carrier} is already used by the file system ${other}`);
     if (label === undefined) continue;
-    const twin = labels.get(label);
-    if (twin === undefined) labels.set(label, name);
-    else report([...path, "label"], `the label ${label} is already used by ${twin}`);
+    const owner = labels.get(label);
+    if (owner === undefined) labels.set(label, name);
+    else report([...path, "label"], `the label ${label} is already used by ${owner}`);
     if (type !== undefined && label.length > longestLabel[type])
       report(
         [...path, "label"],

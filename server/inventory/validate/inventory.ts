@@ -16,7 +16,7 @@ export type Proposed = {
   groups: readonly Group[];
   nodes: readonly CheckedNode[];
   site: CheckedSite;
-  /** Whose faults are told; absent: all nodes'. The others count where they have what these want, such as addresses. */
+  /** Selects the nodes to validate (default: all). The other nodes still count for conflicts, such as duplicate addresses. */
   touched?: (node: CheckedNode) => boolean;
   /** The directory's, where the groups are as they are there; absent: made of `groups`. */
   lineage?: (groups: readonly string[]) => Lineage;

@@ -15,7 +15,7 @@ const one: Readonly<Record<Kind, string>> = {
 export type LinkPart = { name: string; path: readonly string[] };
 export type Links = ReadonlyMap<string, { kind: Kind; parts: readonly LinkPart[] }>;
 
-/** What is wrong with the links of a node and how they hang together. */
+/** Validates a node's interfaces, bonds, VLANs and bridges, and the references between them. */
 export function checkLinks(settings: EffectiveSettings, report: Report): Links {
   const links = linksOf(settings, report);
   for (const [name, port] of entriesOf(settings.interfaces)) checkWay(name, port, report);
@@ -180,7 +180,7 @@ function checkMasters(links: Links, settings: EffectiveSettings, report: Report)
   }
 }
 
-/** Bridges and VLANs that are made of themselves; each loop is told once, where its first link in the order of the description is. */
+/** Reports bridges and VLANs that depend on themselves. Each loop is reported once, at its first link. */
 function checkLoops(links: Links, report: Report): void {
   const done = new Set<string>();
   const visit = (name: string, way: readonly LinkPart[]): void => {

@@ -19,7 +19,7 @@ export type CheckedSite = {
 
 const kept = new WeakMap<CheckedSite, WeakMap<EffectiveSettings, readonly ValidationError[]>>();
 
-/** Checks the settings of a node as a whole, by themselves and against the site's networks. Made once for as long as there are these settings. */
+/** Validates effective settings, on their own and against the head's networks. The result is memoized per settings object. */
 export function checkSettings(settings: EffectiveSettings, site: CheckedSite): readonly ValidationError[] {
   let ofSite = kept.get(site);
   if (ofSite === undefined) kept.set(site, (ofSite = new WeakMap()));
@@ -63,7 +63,7 @@ function siteFault(address: SaidAddress, { networks, address: head }: CheckedSit
 /** The node that has the settings. */
 export type CheckedMachine = { ip: Ipv4; macs: readonly string[] };
 
-/** What is wrong with settings for one node and not for every other. */
+/** Validates settings against one node's address and MAC addresses. */
 export function checkMachine(settings: EffectiveSettings, machine: CheckedMachine): ValidationError[] {
   const findings: ValidationError[] = [];
   const report: Report = (path, message) => findings.push({ path, message });

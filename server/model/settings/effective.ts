@@ -19,8 +19,8 @@ const ofLineage = new WeakMap<Lineage, EffectiveSettings>();
 const ofNode = new WeakMap<Inheriting, { lineage: Lineage; settings: EffectiveSettings }>();
 
 /**
- * What holds for a node. Made once for as long as neither it nor a group of its changes; nodes of like groups that set nothing themselves have the very same
- * object, so what follows from it can be kept by it.
+ * Returns a node's settings after inheritance, memoized until the node or one of its groups changes. Nodes with the same
+ * groups and no settings of their own share one object, so callers can use it as a cache key.
  */
 export function effectiveSettings(node: Inheriting, { lineage: lineages }: Lineages): EffectiveSettings {
   const lineage = lineages(node.groups);
@@ -32,7 +32,7 @@ export function effectiveSettings(node: Inheriting, { lineage: lineages }: Linea
   return settings;
 }
 
-/** Every value that holds for a node, and who says so, in the order of the sections. */
+/** Returns every effective setting of a node with the level that sets it, in schema order. */
 export function settingOrigins(node: Inheriting, { lineage }: Lineages): SettingOrigin[] {
   return originsOf(layersOf(node, lineage(node.groups)));
 }
@@ -130,6 +130,6 @@ function layersInForce(
   if (ways?.some((way) => way.includes(field)) !== true) return layers;
   const others = ways.filter((way) => !way.includes(field)).flat();
   const end = layers.findIndex(({ value }) => others.some((other) => Object.hasOwn(value as object, other)));
-  // One that says both is at fault, and is to be told so.
+  // A layer that sets both alternatives is included, so that validation reports it.
   return end === -1 ? layers : layers.slice(0, end + 1);
 }

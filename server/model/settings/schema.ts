@@ -62,7 +62,10 @@ const octal = words(/^[0-7]{3,4}$/, "permissions in octal such as 0644");
 const oneLine = words(/^[^\p{Cc}]{1,256}$/u, "one line of text");
 
 const addressing = {
-  /** Default: `dhcp` on the link that carries the root file system, otherwise none. */
+  /**
+   * Addresses with a prefix length (`10.2.0.1/24`), `dhcp` or `none`. Default: `dhcp` on the interface that carries the
+   * root file system, otherwise `none`.
+   */
   addresses: list(
     read(
       (text) => (text === "dhcp" || text === "none" ? text : parseLinkAddress(text)),
@@ -70,11 +73,16 @@ const addressing = {
     ),
     "addresses",
   ).exactOptional(),
+  /** The MTU in bytes. The MTU of a VLAN or bridge cannot exceed that of the interfaces below it. */
   mtu: whole(68, 65_535, "an MTU").exactOptional(),
+  /** Static routes through this interface. */
   routes: list(
     z.strictObject({
+      /** The destination: `default`, or a network such as `10.9.0.0/16`. */
       to: read(parseRouteTarget, "default or a network such as 10.9.0.0/16"),
+      /** The address of the gateway. Omit it for a directly reachable network. */
       via: read(parseGateway, "an address such as 10.2.0.254").exactOptional(),
+      /** The route metric. Lower values are preferred. */
       metric: whole(0, 4_294_967_295, "a metric").exactOptional(),
     }),
     "routes",
@@ -85,14 +93,19 @@ const addressing = {
 
 /** Identifies a NIC in exactly one way: by `mac`, by `card` and `port`, or by `pci`. */
 const networkInterface = thing({
+  /** Selects the NIC by MAC address, which must be one of the node's MAC addresses. */
   mac: read(parseMac, "a MAC address such as 52:54:00:12:34:56").exactOptional(),
-  /** As provision-ports.sh names cards. A ZNYX card has subsystem vendor 110d, or four identical functions behind one bridge. */
+  /**
+   * Selects the NIC by card, together with `port`: `znyx` is the first four-port ZNYX card, `znyx2` the second, and
+   * `onboard` covers all other NICs. A ZNYX card has subsystem vendor 110d, or four identical functions behind one bridge.
+   */
   card: words(
     /^(?:onboard|znyx(?:[2-9]|[1-9]\d+)?)$/,
     "onboard, znyx (the first four-port ZNYX card), znyx2 (the second), and so on",
   ).exactOptional(),
-  /** Counted from 1, in the order of PCI addresses. */
+  /** The number of the NIC on `card`, counted from 1 in the order of PCI addresses. */
   port: whole(1, 64, "a NIC number on the card").exactOptional(),
+  /** Selects the NIC by PCI address, such as `0000:02:04.0`. */
   pci: words(
     /^[0-9a-f]{4}:[0-9a-f]{2}:[01][0-9a-f]\.[0-7]$/,
     "a PCI address such as 0000:02:04.0",
@@ -105,13 +118,16 @@ const bondOption = z
   .register(settingHints, { notation: "bond-option" });
 
 const bond = thing({
-  /** Names of `interfaces`. */
+  /** The members of the bond: names defined under `interfaces`. */
   ports: list(linkName, "interfaces").exactOptional(),
-  /** ZNYX-style redundancy groups, in place of `ports`: pairs of NICs, each connected to a different switch. */
+  /**
+   * ZNYX-style redundancy groups, instead of `ports`: pairs of NICs, with the two NICs of a pair connected to different
+   * switches. The first NIC is the default primary.
+   */
   pairs: list(z.tuple([linkName, linkName], "expected two interfaces"), "pairs of interfaces")
     .register(settingHints, { notation: "pairs" })
     .exactOptional(),
-  /** Default: active-backup. */
+  /** The bonding mode. Default: `active-backup`. */
   mode: choice([
     "balance-rr",
     "active-backup",
@@ -121,7 +137,10 @@ const bond = thing({
     "balance-tlb",
     "balance-alb",
   ]).exactOptional(),
-  /** Other options of the driver, with its names and values (Documentation/networking/bonding.rst). */
+  /**
+   * Other options of the bonding driver, with the driver's names and values (Documentation/networking/bonding.rst).
+   * `miimon` defaults to 100 unless `arp_interval` is set.
+   */
   options: z
     .record(
       words(/^[a-z][a-z0-9_]{0,31}$/, "an option of the bonding driver"),
@@ -130,56 +149,71 @@ const bond = thing({
     )
     .exactOptional(),
   /**
-   * For 802.3ad: the switch forwards traffic on a port until it receives LACP, so firmware can boot through it (Arista `port-channel lacp
-   * fallback`, Juniper `force-up`, Cisco `no lacp suspend-individual`, Cumulus `bond-lacp-bypass-allow`).
+   * For 802.3ad: set to true if the switch forwards traffic before it receives LACP, so that firmware can boot through the
+   * bond's NICs (Arista `port-channel lacp fallback`, Juniper `force-up`, Cisco `no lacp suspend-individual`, Cumulus
+   * `bond-lacp-bypass-allow`).
    */
   lacpFallback: flag.exactOptional(),
   ...addressing,
 }).register(settingHints, { alternatives: [["ports"], ["pairs"]] });
 
 const vlan = thing({
-  /** An interface, a bond or a bridge. */
+  /** The interface, bond or bridge that carries the VLAN. Required. */
   parent: linkName.exactOptional(),
+  /** The VLAN ID. Required. */
   id: whole(1, 4094, "a VLAN ID").exactOptional(),
   ...addressing,
 });
 
 const bridge = thing({
+  /** The members of the bridge: interfaces, bonds or VLANs. */
   ports: list(linkName, "interfaces, bonds or VLANs").exactOptional(),
+  /** Enables the Spanning Tree Protocol. Default: false. */
   stp: flag.exactOptional(),
   ...addressing,
 });
 
 /** Selects the disks that match every given field. */
 const disk = thing({
-  /** As in /dev/disk/by-path, with `*` and `?` as wildcards. */
+  /** The name in /dev/disk/by-path, with `*` and `?` as wildcards. */
   path: oneLine.exactOptional(),
+  /** The serial number of the disk. */
   serial: oneLine.exactOptional(),
+  /** The model name of the disk. */
   model: oneLine.exactOptional(),
+  /** The disk size: `18GB` (within 5%) or a range such as `17GB-19GB`. */
   size: read((text) => isSizeRange(text) || undefined, "a size such as 18GB or 17GB-19GB").exactOptional(),
+  /** The bus that the disk is attached to. */
   bus: choice(["scsi", "sata", "nvme", "virtio"]).exactOptional(),
+  /** True selects spinning disks, false selects SSDs. */
   rotational: flag.exactOptional(),
-  /** The number of disks that must match. */
+  /** The number of disks that must match. By default, the selector takes all disks that match. */
   count: whole(1, 1024, "a number of disks").exactOptional(),
 });
 
 const array = thing({
+  /** The RAID level. Required. */
   level: z.literal([0, 1, 5, 6, 10], "expected 0, 1, 5, 6 or 10").exactOptional(),
-  /** A selector that matches three disks adds three members. */
+  /** The members: names of selectors defined under `disks`. A selector that matches three disks adds three members. Required. */
   disks: list(name, "disk selector names").exactOptional(),
-  /** The share of each disk, when several arrays use the same disks. Default: the whole disk. */
+  /**
+   * The space to use on each disk, when several arrays share disks: a size (`10GB`), a percentage (`50%`) or `rest`.
+   * Default: the whole disk.
+   */
   size: read(
     (text) => text === "rest" || /^(?:[1-9]\d?|100)%$/.test(text) || isSize(text) || undefined,
     "a share of each disk such as 10GB, 50% or rest",
   ).exactOptional(),
+  /** The hot spares: names of selectors defined under `disks`. Not for RAID 0. */
   spares: list(name, "disk selector names").exactOptional(),
+  /** The chunk size: a power of two of at least `4KiB`. Not for RAID 1. */
   chunk: read((text) => isSize(text) || undefined, "a size such as 64KiB").exactOptional(),
-  /** When to check the array: a cron expression (node-cron). */
+  /** When to check the array's redundancy, as a cron expression. Not for RAID 0. */
   scrub: oneLine.exactOptional(),
 });
 
 const filesystem = thing({
-  /** An array, or a single disk on which the file system gets one partition. */
+  /** The device: `{array: NAME}`, or `{disk: NAME}` for a single disk, on which the file system gets one partition. Required. */
   on: z
     .union(
       [z.strictObject({ array: name }), z.strictObject({ disk: name })],
@@ -187,26 +221,41 @@ const filesystem = thing({
     )
     .register(settingHints, { notation: "carrier" })
     .exactOptional(),
+  /** The file system type. Required. */
   type: choice(["ext4", "xfs", "btrfs", "swap"]).exactOptional(),
+  /** The file system label: at most 16 characters, 15 for swap and 12 for xfs. */
   label: words(
     /^[A-Za-z0-9_.-]{1,16}$/,
     "a label of at most 16 letters, digits, dots, hyphens and underscores",
   ).exactOptional(),
+  /** Mount options, one per list item. */
   options: list(words(/^[^\s,]{1,256}$/, "a mount option"), "mount options").exactOptional(),
+  /** The permissions of the mounted directory, in octal, such as `1777`. Not for swap. */
   mode: octal.exactOptional(),
-  /** Allows recreating the file system at every boot, on a disk that Provision owns. */
+  /**
+   * Marks the data as disposable. Provision may then recreate the file system at any boot, for example if it cannot be
+   * mounted, but only on disks that Provision owns. Default: false.
+   */
   scratch: flag.exactOptional(),
 });
 
 /** Needs exactly one of `template` (in the administrator's template directory) and `content`. */
 const file = thing({
+  /** The template to render: a path in the head's `templates` directory, without the `.hbs` suffix. */
   template: words(
     /^[A-Za-z0-9_][\w.@+-]*(?:\/[A-Za-z0-9_][\w.@+-]*)*$/,
     "a path relative to the template directory",
   ).exactOptional(),
+  /** The text of the file, at most 1 MiB. */
   content: z.string("expected text").max(longestContent, "must be at most 1 MiB of text").exactOptional(),
+  /** The permissions in octal. Default: `0644`, or `0600` for a secret file. */
   mode: octal.exactOptional(),
+  /** The owner, as `USER` or `USER:GROUP`. Default: root. */
   owner: words(/^[a-z_][a-z0-9_-]{0,31}(?::[a-z_][a-z0-9_-]{0,31})?$/, "USER or USER:GROUP").exactOptional(),
+  /**
+   * Hides the content in listings, plans and the history, and omits it from exports unless secrets are requested. Default:
+   * false.
+   */
   secret: flag.exactOptional(),
 }).register(settingHints, { alternatives: [["template"], ["content"]] });
 
@@ -233,22 +282,39 @@ const named = <T>(key: z.ZodType<string, string>, value: z.ZodType<T>, what: str
  */
 export const settingsSchema = z.strictObject(
   {
-    /** Where the root file system is: on the head (nfs, the default) or in memory (squashfs over HTTP). */
+    /**
+     * Where the root file system is: `nfs` mounts it from the head, `ram` downloads it into memory (squashfs over HTTP).
+     * Default: `nfs`.
+     */
     root: choice(["nfs", "ram"]).exactOptional(),
+    /** Settings for the node's network configuration as a whole. */
     network: thing({
-      /** The program in the image that configures the network. Default: networkd. */
+      /** The program in the image that configures the network. Default: `networkd`. */
       renderer: choice(["networkd", "ifupdown", "networkmanager"]).exactOptional(),
     }).exactOptional(),
-    /** By the name that the NIC has in the running system. */
+    /**
+     * Physical NICs, keyed by the name that each gets in the running system. Select each NIC in exactly one way: by `mac`,
+     * by `card` and `port`, or by `pci`.
+     */
     interfaces: named(linkName, networkInterface, "interfaces"),
+    /** Bonds, keyed by interface name. Each needs either `ports` or `pairs`. */
     bonds: named(linkName, bond, "bonds"),
+    /** VLAN interfaces, keyed by interface name. */
     vlans: named(linkName, vlan, "VLANs"),
+    /** Bridges, keyed by interface name. */
     bridges: named(linkName, bridge, "bridges"),
+    /**
+     * Disk selectors, keyed by a name that arrays and file systems refer to. A selector matches the disks that satisfy all
+     * of its fields.
+     */
     disks: named(name, disk, "disks"),
-    /** By name: `scratch` is /dev/md/scratch. */
+    /** Software RAID arrays, keyed by name. The array `scratch` is /dev/md/scratch. */
     arrays: named(name, array, "arrays"),
+    /** File systems, keyed by mount point, and swap areas, keyed by name. */
     filesystems: named(place, filesystem, "file systems"),
+    /** Files to install when the node boots, keyed by absolute path. Each needs either `template` or `content`. */
     files: named(cleanPath, file, "files"),
+    /** systemd units to enable (`on`) or mask (`off`), keyed by unit name, such as `ssh.service`. */
     services: named(unit, choice(["on", "off"]), "services"),
   },
   "expected a map of settings",

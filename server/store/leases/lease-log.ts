@@ -16,18 +16,18 @@ const leasesOfTurn = 50;
 const freeShare = 1 / 16;
 
 export type LeaseLogOptions = {
-  /** So many are added at least before the file is written anew; twice what it has then, where that is more. Default: 8 MiB. */
+  /** Space reserved for appends between compactions, or twice the compacted size if that is larger. Default: 8 MiB. */
   roomBytes?: number;
   disk?: DiskSyncOptions;
 };
 
-/** Bytes that wait for the disk at most, while the file is written anew. */
+/** Maximum number of unsynced bytes during a compaction. */
 const unsyncedMost = 1 << 20;
 
 /**
- * The leases, in a file of lines: each that is granted, renewed or given back is one more, and the last of an address
- * counts. Before the room that is made for them is full the file is written anew, beside the old one and while packets are
- * answered, with one line for each address. Only the process that has the database open may write it.
+ * An append-only lease file. Each grant, renewal or release adds a line, and the last line for an address wins. Before the
+ * preallocated space is full, the log is compacted in the background into a new file with one line per address.
+ * Only the process that has the database open may write it.
  */
 export class LeaseLog {
   readonly #file: string;
@@ -36,7 +36,7 @@ export class LeaseLog {
   readonly #disk: DiskSyncOptions | undefined;
   #current: AppendFile | undefined;
   #next: Rewriting | undefined;
-  /** When the current file has as many bytes it is written anew. */
+  /** The file size at which a compaction starts. */
   #mostBytes = 0;
 
   constructor(stateDirectory: string, log: Log, { roomBytes = 8 << 20, disk }: LeaseLogOptions = {}) {
@@ -69,7 +69,7 @@ export class LeaseLog {
   async saveLeases(leases: readonly Lease[], all: Iterable<Lease>): Promise<void> {
     const lines = Buffer.from(leases.map(lineOf).join(""));
     if (this.#current === undefined || this.#current.length >= this.#mostBytes) {
-      this.#next ??= this.#writeAnew(all);
+      this.#next ??= this.#startCompaction(all);
     }
     const next = this.#next;
     if (this.#current === undefined) await next?.ended;
@@ -87,7 +87,7 @@ export class LeaseLog {
       this.#mostBytes = 0; // without what has been outlived there may be enough
       throw error;
     }
-    await this.#orBeginAnew(current.sync());
+    await this.#closeOnFailure(current.sync());
     next?.add(lines);
   }
 
@@ -103,7 +103,7 @@ export class LeaseLog {
    * What the disk has is unknown after a failure, and what was refused may be among it: the next call writes another file,
    * of the leases that count.
    */
-  async #orBeginAnew(kept: Promise<void>): Promise<void> {
+  async #closeOnFailure(kept: Promise<void>): Promise<void> {
     try {
       await kept;
     } catch (error) {
@@ -112,7 +112,7 @@ export class LeaseLog {
     }
   }
 
-  #writeAnew(all: Iterable<Lease>): Rewriting | undefined {
+  #startCompaction(all: Iterable<Lease>): Rewriting | undefined {
     try {
       return new Rewriting(new AppendFile(`${this.#file}.new`, this.#disk), all, this.#roomFor);
     } catch (error) {
@@ -138,7 +138,7 @@ export class LeaseLog {
     this.#mostBytes = next.file.length + 0.75 * this.#roomFor(next.file.length);
     await former?.close();
     // Before, a power cut may bring the former file back.
-    await this.#orBeginAnew(syncDirectory(dirname(this.#file)));
+    await this.#closeOnFailure(syncDirectory(dirname(this.#file)));
   }
 
   /** The old file serves on for a while. */
@@ -163,7 +163,7 @@ export async function keepFormerLeases(stateDirectory: string, leases: readonly 
   await log.close();
 }
 
-/** The file while it is written anew. */
+/** A compaction in progress. */
 class Rewriting {
   readonly file: AppendFile;
   state: "writing" | "whole" | "failed" = "writing";

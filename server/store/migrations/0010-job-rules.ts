@@ -1,6 +1,6 @@
 import type { Kysely } from "kysely";
 
-/** What administrators say of others' jobs on a node: drained, blocked, a limit. Nodes of which nothing is said have no row. */
+/** Adds the rules for remote jobs: drained, blocked, a limit. A node without rules has no row. */
 export async function up(db: Kysely<unknown>): Promise<void> {
   await db.schema
     .createTable("job_rules")

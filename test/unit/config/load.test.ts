@@ -51,6 +51,8 @@ test("every setting that init leaves at its default stands in the file as a comm
     "networks",
     "options",
     "authoritative",
+    "images",
+    "templates",
     "imageStore",
     "stateDirectory",
     "socket",
@@ -98,7 +100,7 @@ test("further networks take from the head what they do not say, and have a wire 
       dns: ["10.0.1.2"],
       networks: [
         { subnet: "10.0.2.0/24", pool: ["10.0.2.10-10.0.2.19", "10.0.2.30-10.0.2.39"], router: "10.0.2.1" },
-        { subnet: "10.0.3.0/24", wire: "eth1", dns: [], domain: "rack3.lan", leaseSeconds: 600 },
+        { subnet: "10.0.3.0/24", sharedNetwork: "eth1", dns: [], domain: "rack3.lan", leaseSeconds: 600 },
       ],
     }),
     "head.yaml",
@@ -133,6 +135,40 @@ test("further networks take from the head what they do not say, and have a wire 
     },
   ]);
   assert.equal(config.authoritative, true);
+});
+
+test("wire is an alias of sharedNetwork", () => {
+  const withKeys = (keys: object): string =>
+    JSON.stringify({ ...sound, networks: [{ subnet: "10.0.2.0/24", ...keys }] });
+  for (const keys of [{ sharedNetwork: "rack2" }, { wire: "rack2" }, { sharedNetwork: "rack2", wire: "rack2" }])
+    assert.equal(parseConfig(withKeys(keys), "head.yaml").networks[1]?.wire, "rack2");
+  for (const key of ["sharedNetwork", "wire"]) {
+    assert.deepEqual(
+      faultsOf(withKeys({ [key]: "rack 2" })).map(({ place }) => place),
+      [`head.yaml:1: networks.0.${key}`],
+    );
+  }
+});
+
+test("different values for sharedNetwork and wire are reported together with other errors", () => {
+  const faults = faultsOf(`${renderConfigFile(sound)}
+networks:
+  - subnet: 10.0.2.0/24
+    sharedNetwork: rack2
+    wire: rack3
+    router: nowhere
+`);
+  assert.deepEqual(
+    faults.map(({ place }) => place.replace(/^\S+ /, "")),
+    ["networks.0.wire", "networks.0.router"],
+  );
+  assert.match(faults[0]?.message ?? "", /alias of sharedNetwork.*"rack3" and "rack2"/);
+});
+
+test("the generated configuration uses sharedNetwork and mentions its alias", () => {
+  const text = renderConfigFile(sound);
+  assert.match(text, /^# +sharedNetwork: rack2$/m);
+  assert.match(text, /`wire` is accepted as an alias/);
 });
 
 test("DHCP options are read by name and number, of the site and of each network", () => {

@@ -96,7 +96,7 @@ const sameAs: Readonly<Record<string, string>> = {
   switchport: "relayport",
 };
 
-/** Reads a table whose first line names its columns: commas, semicolons or tabs part them (RFC 4180 for quotes). @throws AppError */
+/** Imports a table with a header line, separated by commas, semicolons or tabs, with RFC 4180 quoting. @throws AppError */
 export function importCsv(text: string, file: string): Imported {
   const notes = new ImportNotes();
   const [header, ...rows] = rowsOf(text.replace(/^\uFEFF/, ""), file);
@@ -127,30 +127,30 @@ export function importCsv(text: string, file: string): Imported {
 function readRow({ line, cells }: Row, kinds: readonly (string | undefined)[], notes: ImportNotes): void {
   const node: Draft = { name: "", macs: [], groups: [], kernelArguments: [] };
   const options: NonNullable<DescribedNode["options"]>[number][] = [];
-  let told = "";
+  let hostName = "";
   for (const [at, cell] of cells.entries()) {
     const kind = kinds[at];
     const value = cell.trim();
     if (value === "") continue;
     if (at >= kinds.length) notes.leave(line, value, "the row has more cells than the header has columns");
-    else if (kind === "name" && told !== "" && told !== value) notes.leave(line, value, isSecond);
-    else if (kind === "name") told = value;
+    else if (kind === "name" && hostName !== "" && hostName !== value) notes.leave(line, value, isSecond);
+    else if (kind === "name") hostName = value;
     else if (kind === "groups") node.groups = [...new Set([...node.groups, ...groupsOf(line, value, notes)])];
     else if (kind !== undefined) {
       const fault = columns[kind]?.(node, value, options);
       if (fault !== undefined) notes.leave(line, value, fault);
     }
   }
-  if (told === "") told = madeName(node) ?? "";
-  if (told === "")
+  if (hostName === "") hostName = madeName(node) ?? "";
+  if (hostName === "")
     return notes.leave(
       line,
       cells.join(",").trim() || "an empty line",
       "has no name, MAC address or IP address",
     );
-  const name = notes.nodeName(line, told);
+  const name = notes.nodeName(line, hostName);
   if (name === undefined) return undefined;
-  if (notes.node(name) !== undefined) return notes.leave(line, told, "this node is already defined on an earlier line");
+  if (notes.node(name) !== undefined) return notes.leave(line, hostName, "this node is already defined on an earlier line");
   if (options.length > 0) node.options = options.sort((left, right) => left.code - right.code);
   notes.setNode({ ...node, name });
   return undefined;

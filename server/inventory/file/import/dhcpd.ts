@@ -11,8 +11,8 @@ import { type Imported, ImportNotes } from "./notes.ts";
 type Around = { groups: readonly string[]; place: "file" | "network" | "group" };
 
 /**
- * Reads the `host` blocks of a dhcpd.conf(5), wherever they stand. A `group` around hosts becomes a group, with the options that it sets; what subnets and the
- * file itself set is for networks and the site, and is left to the head's configuration. @throws AppError("invalid") with the line
+ * Imports the `host` blocks of a dhcpd.conf(5) at any depth. An enclosing `group` becomes a group with its options. Subnet
+ * and global statements are skipped, because they belong in the head's configuration. @throws AppError("invalid") with the line
  */
 export function importDhcpd(text: string, file: string): Imported {
   const notes = new ImportNotes();
@@ -63,10 +63,10 @@ const bootReasons = new Set(["filename", "next-server", "server-name"]);
 
 function readGroup({ line, words, block = [] }: Statement, around: Around, notes: ImportNotes): void {
   const given = words[1]?.text;
-  const told = given === undefined ? `group-${line}` : notes.groupName(line, given);
-  const isTaken = told !== undefined && notes.hasGroup(told);
-  const name = told === undefined || isTaken ? `group-${line}` : told;
-  if (given === undefined || name !== told)
+  const wanted = given === undefined ? `group-${line}` : notes.groupName(line, given);
+  const isTaken = wanted !== undefined && notes.hasGroup(wanted);
+  const name = wanted === undefined || isTaken ? `group-${line}` : wanted;
+  if (given === undefined || name !== wanted)
     notes.leave(line, shown(words), `has no valid, unique name; the group is named ${name}`);
   const [parent] = around.groups;
   notes.setGroup({ name, ...(parent === undefined ? {} : { groups: [parent] }), kernelArguments: [] });
@@ -146,8 +146,8 @@ function readHostOption(
 ): string | undefined {
   const [, name, value] = statement.words;
   if (name?.text === "host-name") {
-    const told = value?.text.split(".")[0]?.toLowerCase();
-    return told === node.name ? undefined : `the head always sends the node name (${node.name}) as the host name`;
+    const hostName = value?.text.split(".")[0]?.toLowerCase();
+    return hostName === node.name ? undefined : `the head always sends the node name (${node.name}) as the host name`;
   }
   if (name?.text === "dhcp-client-identifier") {
     const id = parseClientId(value?.quoted === true ? `text:${value.text}` : (value?.text ?? ""));

@@ -6,8 +6,8 @@ import { parseClientId } from "../../../model/machine-identity.ts";
 import { type Imported, ImportNotes, madeName } from "./notes.ts";
 
 /**
- * Reads `dhcp-host` lines (dnsmasq(8)) of a configuration, or of a file that `dhcp-hostsfile` names, which has them bare; and `dhcp-option` lines that are for
- * one tag, which become options of the group that the tag becomes.
+ * Imports the `dhcp-host` lines of a dnsmasq(8) configuration, or the entries of a `dhcp-hostsfile`. Tags become groups,
+ * and a `dhcp-option` line with a single tag becomes an option of that group.
  */
 export function importDnsmasq(text: string): Imported {
   const notes = new ImportNotes();
@@ -56,11 +56,11 @@ function readHost({ line, value }: Directive, notes: ImportNotes): void {
     );
   const draft: Draft = { macs: [], groups: [], clientIds: [] };
   for (const item of items) readItem(line, item, draft, notes);
-  const told = draft.name ?? madeName(draft);
-  if (told === undefined)
+  const hostName = draft.name ?? madeName(draft);
+  if (hostName === undefined)
     return notes.leave(line, value, "has no MAC address, host name or IPv4 address");
-  if (draft.name === undefined) notes.leave(line, value, `has no host name; the node is named ${told}`);
-  const name = notes.nodeName(line, told);
+  if (draft.name === undefined) notes.leave(line, value, `has no host name; the node is named ${hostName}`);
+  const name = notes.nodeName(line, hostName);
   if (name === undefined) return undefined;
   const { macs, ip, groups, clientIds } = draft;
   for (const group of groups)

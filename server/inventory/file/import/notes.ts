@@ -1,10 +1,10 @@
 import type { DescribedNode, Description } from "../../../model/description.ts";
 import { type DhcpOption, type Group, isNodeName } from "../../../model/node.ts";
 
-/** What another program's file says and the cluster file does not. */
+/** An item of the imported file that was skipped or changed, and the reason. */
 export type LeftOut = { line: number; what: string; why: string };
 
-/** What could be read of another program's file, and everything that could not, in the order of its lines. */
+/** The result of an import: the nodes and groups, and the skipped items in line order. */
 export type Imported = { description: Description; leftOut: readonly LeftOut[] };
 
 /** Collects what an importer reads. */
@@ -12,13 +12,13 @@ export class ImportNotes {
   readonly #nodes = new Map<string, DescribedNode>();
   readonly #groups = new Map<string, Group>();
   readonly #leftOut: LeftOut[] = [];
-  readonly #told = new Set<string>();
+  readonly #seen = new Set<string>();
 
   leave(line: number, what: string, why: string): void {
     // What a profile says of all its nodes is met with each of them.
     const key = JSON.stringify([line, what, why]);
-    if (!this.#told.has(key)) this.#leftOut.push({ line, what, why });
-    this.#told.add(key);
+    if (!this.#seen.has(key)) this.#leftOut.push({ line, what, why });
+    this.#seen.add(key);
   }
 
   node(name: string): DescribedNode | undefined {
@@ -75,7 +75,7 @@ export class ImportNotes {
       .replaceAll(/[^a-z0-9]+/g, "-")
       .replaceAll(/^-|-$/g, "");
     if (!isNodeName(name) || name === "all") {
-      this.leave(line, text, "is not a valid group name: use up to 63 lower-case letters, digits and hyphens; 'all' is reserved");
+      this.leave(line, text, "is not a valid group name: use up to 63 lower-case letters, digits and hyphens; \"all\" is reserved");
       return undefined;
     }
     if (name !== text) this.leave(line, text, `the group is renamed to ${name}`);

@@ -14,8 +14,8 @@ const fileSchema = z.looseObject({
 });
 
 /**
- * Reads Warewulf 4's nodes.conf, of its versions from 4.2 to 4.6. Profiles become groups; of several the last one wins there and the first one here, so they change
- * their order. @throws AppError("invalid") with the line
+ * Imports the nodes.conf of Warewulf 4.2 to 4.6. Profiles become groups in reverse order, because the last profile takes
+ * precedence in Warewulf and the first group does here. @throws AppError("invalid") with the line
  */
 export function importWarewulf(text: string, file: string): Imported {
   const yaml = parsePlacedYaml(text, file);
@@ -133,9 +133,9 @@ type NodeReading = {
   groupOf: ReadonlyMap<string, string>;
 };
 
-function readNode(reading: Reading, { name: told, entry, profiles, groupOf }: NodeReading): void {
-  const path = ["nodes", told];
-  const name = reading.notes.nodeName(lineOf(reading, path), told);
+function readNode(reading: Reading, { name: hostName, entry, profiles, groupOf }: NodeReading): void {
+  const path = ["nodes", hostName];
+  const name = reading.notes.nodeName(lineOf(reading, path), hostName);
   if (name === undefined) return;
   if (reading.notes.node(name) !== undefined) return leave(reading, path, `the node ${name} is already defined earlier in the file`);
   const order = profilesOf(reading, path, entry, profiles);
@@ -269,10 +269,10 @@ function mergedDevices(reading: Reading, layers: readonly Layer[]): Map<string, 
 
 /** By the node's word, the device's own, its usual name, or being the only one. */
 function primaryOf(devices: ReadonlyMap<string, Device>, layers: readonly Layer[]): string | undefined {
-  const told = layers
+  const named = layers
     .map(({ entry }) => entry["primary network"])
     .findLast((value) => value !== undefined && value !== "");
-  if (told !== undefined && devices.has(textOf(told))) return textOf(told);
+  if (named !== undefined && devices.has(textOf(named))) return textOf(named);
   const own = [...devices].find(([, device]) =>
     ["primary", "default"].some((key) => textOf(device.get(key)?.value) === "true"),
   );
@@ -415,8 +415,8 @@ function leave(reading: Reading, path: readonly string[], why: string, value?: u
   }
   const isSecret = path.some((key) => /password|secret|token/i.test(key));
   const shown = Array.isArray(value) ? value.map(textOf).join(", ") : textOf(value);
-  const told = shown === "" || isSecret ? "" : `: ${shown}`;
-  reading.notes.leave(lineOf(reading, path), path.join(" > ") + told, why);
+  const suffix = shown === "" || isSecret ? "" : `: ${shown}`;
+  reading.notes.leave(lineOf(reading, path), path.join(" > ") + suffix, why);
 }
 
 function asRecord(value: unknown): Entry | undefined {
