@@ -168,7 +168,7 @@ describe("the head as a member of its cluster", { timeout: 120_000 }, () => {
     assert.ok(first);
     process.kill(first, "SIGKILL");
     await until("a word of its end", () =>
-      /the head's agent has ended, and is started again/.test(head.said()),
+      /the head's agent exited; restarting it/.test(head.said()),
     );
     await until("another agent", () => agentProcesses().length > 1 && !agentProcesses().includes(first));
     await until("n001 alive again", () => knows("n001"));

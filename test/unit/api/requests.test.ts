@@ -17,7 +17,7 @@ test("an empty, repeated or unknown query parameter is ignored", async (t) => {
 
 test("a limit out of range is rejected", async (t) => {
   const { send } = await serveApi(t);
-  const body = { code: "invalid", message: "limit is 1 to 100000", faults: [] };
+  const body = { code: "invalid", message: "limit must be an integer from 1 to 100000", faults: [] };
   for (const route of ["events", "history"]) {
     for (const limit of ["0", "100001", "1.5", "many"]) {
       assert.deepEqual(await send("GET", `/api/${route}?limit=${limit}`), { status: 400, body });
@@ -70,7 +70,7 @@ test("an unknown disk is reported by field path by the service, and by flag by t
   });
   assert.deepEqual(await send("POST", "/api/wipe-disks", request), {
     status: 400,
-    body: { code: "invalid", message: "nothing was ordered", faults: [{ place: "--disk", message }] },
+    body: { code: "invalid", message: "no disk wipe was scheduled", faults: [{ place: "--disk", message }] },
   });
 });
 

@@ -46,7 +46,7 @@ describe("provision build-image", { concurrency: 2 }, () => {
 
   it("a configuration that was named must be there", async () => {
     const { status, stderr } = await provision(["build-image", "debian-13", "--config", "/nonexistent.yaml"]);
-    assert.match(stderr, /^provision: there is no configuration \/nonexistent\.yaml/);
+    assert.match(stderr, /^provision: the configuration file \/nonexistent\.yaml does not exist/);
     assert.equal(status, 1);
   });
 });

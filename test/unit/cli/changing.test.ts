@@ -266,7 +266,7 @@ describe("changing commands", { concurrency: 2 }, () => {
   it("report syntax errors together with the errors of a dry run, at their flags", async (context) => {
     const errors = [
       { path: ["macs", "1"], message: "0 values for 1 node" },
-      { path: ["node", "n2", "macs", "0"], message: "MAC 52:54:00:00:00:01 is n1's already" },
+      { path: ["node", "n2", "macs", "0"], message: "MAC 52:54:00:00:00:01 is already used by n1" },
     ];
     const refusal = problem(400, { code: "invalid", message: "cannot add n2", faults: [], errors });
     const head = await fakeHead(context, { "POST /api/inventory/nodes": refusal });
@@ -280,7 +280,7 @@ describe("changing commands", { concurrency: 2 }, () => {
       stderr,
       "provision: cannot add n2\n" +
         '  --mac: "x" is not a MAC address such as 52:54:00:12:34:56\n' +
-        "  --mac: MAC 52:54:00:00:00:01 of n2 is n1's already\n",
+        "  --mac: MAC 52:54:00:00:00:01 of n2 is already used by n1\n",
     );
     assert.equal(status, 2);
   });

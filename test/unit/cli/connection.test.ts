@@ -35,7 +35,7 @@ describe("which configuration", () => {
     const { status, stderr } = await provision(["list-nodes"], {
       env: { PROVISION_CONFIG: "/nonexistent.yaml" },
     });
-    assert.equal(stderr, "provision: there is no configuration /nonexistent.yaml\ntry: provision init\n");
+    assert.equal(stderr, "provision: the configuration file /nonexistent.yaml does not exist\ntry: provision init\n");
     assert.equal(status, 1);
   });
 
@@ -46,7 +46,7 @@ describe("which configuration", () => {
       "interface: eth9\naddress: 10.9.0.300\nsubnet: 10.9.0.0/24\npool: 10.9.0.250\n",
     );
     const { status, stderr } = await provision(["list-nodes", "--config", head.config]);
-    assert.match(stderr, /has 2 faults\n {2}\S+:2: address: .*\n {2}\S+:4: pool: /);
+    assert.match(stderr, /has 2 errors\n {2}\S+:2: address: .*\n {2}\S+:4: pool: /);
     assert.equal(status, 2);
   });
 });

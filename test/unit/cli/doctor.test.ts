@@ -41,7 +41,7 @@ describe("provision doctor", { concurrency: 2 }, () => {
     assert.match(stdout, /^ok {2}node +Node \d+/m);
     assert.match(
       stdout,
-      /^x {3}configuration +.*has 3 faults\n(?: +\S+:\d+: (?:address|subnet|pool): .*\n){3} +try: edit /m,
+      /^x {3}configuration +.*has 3 errors\n(?: +\S+:\d+: (?:address|subnet|pool): .*\n){3} +try: edit /m,
     );
     assert.equal(status, 1);
   });

@@ -167,7 +167,7 @@ describe("provision init", { concurrency: 2 }, () => {
     const { file, flags } = place(context);
     const words = ["init", "--interface", own, "--proxy", ...flags];
     const both = await provision([...words, ...pool]);
-    assert.match(both.stderr, /^ {2}--pool: has no use with dhcp\.mode proxy/m);
+    assert.match(both.stderr, /^ {2}--pool: cannot be used with dhcp\.mode proxy/m);
     assert.equal((await provision(words)).status, 0);
     const config = loadConfig(file);
     assert.equal(config.dhcp.mode, "proxy");

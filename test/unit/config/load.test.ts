@@ -261,7 +261,7 @@ test("missing settings are said to be missing", () => {
 for (const [what, change, message] of [
   ["the pool holds the head's address", { pool: "10.0.1.1-10.0.1.9" }, /head's own address/],
   ["the pool is the wrong way round", { pool: "10.0.1.9-10.0.1.2" }, /not a range/],
-  ["the pool reaches the broadcast address", { pool: "10.0.1.9-10.0.1.255" }, /no host address/],
+  ["the pool reaches the broadcast address", { pool: "10.0.1.9-10.0.1.255" }, /network or broadcast address/],
   ["the subnet has host bits", { subnet: "10.0.1.1/24" }, /not a subnet/],
   ["the router is elsewhere", { router: "10.9.9.9" }, /outside/],
   [
@@ -269,7 +269,7 @@ for (const [what, change, message] of [
     { stateDirectory: "/srv/provision/shared/state" },
     /nodes could write/,
   ],
-  ["a kernel argument is two", { kernelArguments: ["quiet splash"] }, /one word/],
+  ["a kernel argument is two", { kernelArguments: ["quiet splash"] }, /one kernel argument/],
   ["a key is no key", { authorizedKeys: ["hello"] }, /public key/],
 ] as const) {
   test(`refused: ${what}`, () => {
@@ -335,7 +335,7 @@ for (const [what, change, message] of [
     /fd77::2 is not an address of eth1, which has fd77::1\/64/,
   ],
   ["an interface without an address", { interface: "eth2" }, /eth2, which has no address/],
-  ["a subnet of another size", { subnet: "10.0.0.0/16" }, /size/],
+  ["a subnet of another size", { subnet: "10.0.0.0/16" }, /prefix length/],
 ] as const) {
   test(`does not fit the machine: ${what}`, () => {
     const config = parseConfig(JSON.stringify({ ...sound, ...change }), "head.yaml");

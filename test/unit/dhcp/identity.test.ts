@@ -240,7 +240,7 @@ test("identifiers of two nodes: neither is guessed, nothing is answered, both ar
   const outcome = scene.send(ask("DISCOVER", request));
   assert.equal(brief(outcome), "ignore conflict");
   const message =
-    `52:54:00:00:00:99 is not guessed to be any of them: MAC 52:54:00:00:00:99 is n1's, UUID ${uuidTwo} is n2's, ` +
+    `cannot identify 52:54:00:00:00:99 because it matches more than one node: MAC 52:54:00:00:00:99 belongs to n1, UUID ${uuidTwo} belongs to n2, ` +
     "switch port sw1/ge-0/0/7 is n2's";
   assert.deepEqual(
     outcome.events.map((event) => [event.kind, event.nodeId, event.kind === "refused" ? event.message : ""]),
@@ -265,7 +265,7 @@ test("one MAC with the UUIDs of two live machines is nobody; with one that was e
   assert.equal(brief(refused), "ignore conflict");
   assert.match(
     JSON.stringify(refused.events),
-    /two machines have the MAC 52:54:00:00:00:99.*neither is guessed to be n1/,
+    /two machines use the MAC 52:54:00:00:00:99.*neither is accepted as n1/,
   );
   assert.equal(brief(scene.at(61).send(one)), "ignore conflict", "the first neither");
   assert.equal(brief(scene.at(700).send(two)), "OFFER 10.77.0.11", "the other has been gone for long");

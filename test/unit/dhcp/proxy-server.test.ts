@@ -167,7 +167,7 @@ test("two machines with one node's MAC are reported, and neither is told what to
   for (const board of [1, 2, 1]) wires.get(67)?.receive(ask("DISCOVER", machine(board)));
   wires.get(4011)?.receive(ask("REQUEST", machine(1)));
   assert.deepEqual([wires.get(67)?.sent.length, wires.get(4011)?.sent.length], [1, 0]);
-  assert.match(events.find((event) => event.kind === "refused")?.message ?? "", /two machines have the MAC/);
+  assert.match(events.find((event) => event.kind === "refused")?.message ?? "", /two machines use the MAC/);
 });
 
 test("a machine of another network is answered on neither port, however it says where it is", async () => {

@@ -152,7 +152,7 @@ test("what points to two nodes is nobody: no answer, and both are told which say
   scene.nodes.push(node({ macs: [portMac] }), node({ uuid }, 2));
   const decision = scene.send(solicit(uuidDuid(uuid)), shown);
   assert.equal(brief6(decision), "ignore conflict");
-  const message = `${portMac} is not guessed to be any of them: MAC ${portMac} is n1's, UUID ${uuid} is n2's`;
+  const message = `cannot identify ${portMac} because it matches more than one node: MAC ${portMac} belongs to n1, UUID ${uuid} belongs to n2`;
   assert.deepEqual(
     decision.events.map((event) => [event.nodeId, event.kind === "refused" && event.message]),
     [
@@ -182,7 +182,7 @@ test("one MAC with the UUIDs of two live machines is nobody, by IPv6 as by IPv4"
   assert.match(brief6(scene.send(solicit(uuidDuid(smbiosOrder), ...firmware("PXE")), shown)), /^ADVERTISE/);
   const second = scene.send(solicit(uuidDuid(otherUuid)), shown);
   assert.equal(brief6(second), "ignore conflict");
-  assert.match(JSON.stringify(second.events), /two machines have the MAC 52:54:00:77:0a:01/);
+  assert.match(JSON.stringify(second.events), /two machines use the MAC 52:54:00:77:0a:01/);
   scene.nowMs = 700_000;
   assert.match(brief6(scene.send(solicit(uuidDuid(otherUuid)), shown)), /^ADVERTISE/);
 });

@@ -212,10 +212,10 @@ nodes:
       /^c\.yaml:3:7: groups\.a\.groups: inherits from itself: a > b > a$/,
       /^c\.yaml:3:20: groups\.a\.image: there is no image none-such/,
       /^c\.yaml:4:\d+: groups\.b\.settings\.bonds/,
-      /^c\.yaml:6:40: nodes\.n\[1-3\]\.ip: n2: 10\.0\.1\.200 lies in the pool/,
+      /^c\.yaml:6:40: nodes\.n\[1-3\]\.ip: n2: 10\.0\.1\.200 is in the DHCP pool/,
       /^c\.yaml:6:\d+: nodes\.n\[1-3\]\.groups: n1: there is no group nowhere$/,
-      /^c\.yaml:7:\d+: nodes\.n4\.macs\.0: MAC 52:54:00:00:00:02 is n2's already$/,
-      /^c\.yaml:7:\d+: nodes\.n4\.ip: 10\.0\.9\.1 is no host address/,
+      /^c\.yaml:7:\d+: nodes\.n4\.macs\.0: MAC 52:54:00:00:00:02 is already used by n2$/,
+      /^c\.yaml:7:\d+: nodes\.n4\.ip: 10\.0\.9\.1 is not a host address/,
       /^c\.yaml:7:\d+: nodes\.n4\.kernelArguments: /,
     ])
       assert.ok(
@@ -233,7 +233,7 @@ nodes:
     const copy = `  n10: {macs: [52:54:00:00:00:10], ip: 10.0.1.20, machineId: ${machineId}}\n`;
     assert.match(
       (await faultsOf(inventory.plan(described(text + copy)))).join("\n"),
-      /n10\.machineId: machine id \w+ is n9's already$/,
+      /n10\.machineId: machine id \w+ is already used by n9$/,
     );
   });
 
@@ -349,7 +349,7 @@ describe("the history", () => {
     );
     await assert.rejects(inventory.rollback({ to: 1, force: true }), {
       code: "not-found",
-      message: /2 to 5 are kept/,
+      message: /the history covers 2 to 5/,
     });
     await assert.rejects(inventory.rollback({ to: 6, force: true }), { code: "not-found" });
     await inventory.rollback({ to: 2, force: true });

@@ -79,9 +79,9 @@ test("beside another DHCP server no address is made up: it is told, or what the 
   const options = { site, discovered: [seen, discoveredMachine("52:54:00:00:00:08", 2)] };
   const { inventory, directory, database } = await openInventory(temporaryDirectory(t), options);
   t.after(() => database.close());
-  assert.match((await faultsOf(inventory.addNodes({ range: "n1" })))[0] ?? "", /^--ip: is needed/);
+  assert.match((await faultsOf(inventory.addNodes({ range: "n1" })))[0] ?? "", /^--ip: is required in proxy mode/);
   const unseen = inventory.addNodes({ range: "n1", fromDiscovered: ["52:54:00:00:00:08"] });
-  assert.match((await faultsOf(unseen))[0] ?? "", /^--ip: is needed/);
+  assert.match((await faultsOf(unseen))[0] ?? "", /^--ip: is required in proxy mode/);
   await inventory.addNodes({ range: "n1", fromDiscovered: ["52:54:00:00:00:07"] });
   assert.equal(directory.byName("n1")?.ip, "10.0.1.57");
   await inventory.addNodes({ range: "n2", ip: "10.0.1.201", macs: ["52:54:00:00:00:09"] });
@@ -104,12 +104,12 @@ test("every fault of a request is reported, and nothing is changed", async (t) =
   );
   for (const expected of [
     /^--mac: "nonsense" is not a MAC/,
-    /^--ip: 10\.0\.1\.249 lies in the pool/,
-    /^--group: there is no group gpu; there is compute/,
+    /^--ip: 10\.0\.1\.249 is in the DHCP pool/,
+    /^--group: there is no group gpu; existing groups: compute/,
     /^--image: there is no image arch/,
     /^--kernel-argument: "two words"/,
     /^--kernel-argument: .*iPXE would expand/,
-    /^name: there already: n1/,
+    /^name: already in the inventory: n1/,
   ]) {
     assert.ok(
       faults.some((fault) => expected.test(fault)),
@@ -123,16 +123,16 @@ for (const [what, request, expected] of [
   [
     "a MAC that another node has",
     { range: "n2", macs: ["52-54-00-00-00-01"] },
-    /MAC 52:54:00:00:00:01 of n2 is n1's already/,
+    /MAC 52:54:00:00:00:01 of n2 is already used by n1/,
   ],
   [
     "an address that another node has",
     { range: "n2", ip: "10.0.1.11" },
-    /address 10\.0\.1\.11 of n2 is n1's already/,
+    /address 10\.0\.1\.11 of n2 is already used by n1/,
   ],
   ["the head's address", { range: "n2", ip: "10.0.1.1" }, /head's own/],
-  ["an address outside the subnet", { range: "n2", ip: "10.0.2.11" }, /no host address of 10\.0\.1\.0\/24/],
-  ["the broadcast address", { range: "n2", ip: "10.0.1.255" }, /no host address/],
+  ["an address outside the subnet", { range: "n2", ip: "10.0.2.11" }, /not a host address in 10\.0\.1\.0\/24/],
+  ["the broadcast address", { range: "n2", ip: "10.0.1.255" }, /not a host address/],
   [
     "one MAC for two nodes",
     { range: "n[2-3]", macs: ["52:54:00:00:00:02"] },
@@ -144,7 +144,7 @@ for (const [what, request, expected] of [
     /2 values for 3 nodes/,
   ],
   ["a MAC twice on one node", { range: "n2", macs: ["52:54:00:00:00:02", "52:54:00:00:00:02"] }, /twice/],
-  ["more nodes than addresses", { range: "n[1-300]x" }, /free addresses outside the pool, 300 are needed/],
+  ["more nodes than addresses", { range: "n[1-300]x" }, /too few free addresses .* 300 needed/],
   ["a malformed range", { range: "n[1-" }, /./],
   ["a name that is a path", { range: "../etc" }, /./],
   ["a group address as MAC", { range: "n2", macs: ["01:00:5e:00:00:01"] }, /not a MAC/],
@@ -200,7 +200,7 @@ test("a loader is set for a node and for a group, taken away again, and no word 
     directory.nodes().map((node) => node.loader),
     [undefined, "grub"],
   );
-  const wrong = /^--loader: "lilo" is none of ipxe, grub/;
+  const wrong = /^--loader: "lilo" is not a loader; expected one of ipxe, grub/;
   const all = { loader: "lilo", image: "arch" };
   for (const refused of [
     inventory.addNodes({ range: "n3", ...all }),
@@ -233,11 +233,11 @@ test("set adds ports, renames, clears an image, and tells what was so already", 
   assert.deepEqual(answer.unchanged, ["n2"]);
   assert.match(
     (await faultsOf(inventory.setNodes({ range: "n2,login", rename: "x" }))).join(),
-    /cannot have one name/,
+    /only one node can be renamed/,
   );
   assert.match(
     (await faultsOf(inventory.setNodes({ range: "n2", rename: "all" }))).join(),
-    /"all" is no name for a node/,
+    /"all" is not a valid node name/,
   );
   assert.match((await faultsOf(inventory.setNodes({ range: "n2" }))).join(), /nothing to set/);
 });
@@ -267,19 +267,19 @@ test("discovered machines become nodes in the order seen, or by their MAC", asyn
   t.after(() => database.close());
   assert.match(
     (await faultsOf(inventory.addNodes({ range: "n1", fromDiscovered: true }))).join(),
-    /2 unknown machines were seen, name one/,
+    /2 machines were discovered; specify one/,
   );
   await inventory.addNodes({ range: "n1", fromDiscovered: ["52:54:00:00:00:0B"] });
   assert.equal(directory.byMac("52:54:00:00:00:0b" as never)?.name, "n1");
   assert.match(
     (await faultsOf(inventory.addNodes({ range: "n2", fromDiscovered: ["52:54:00:00:00:0b"] }))).join(),
-    /n1's already/,
+    /already used by n1/,
   );
   await inventory.addNodes({ range: "n2", fromDiscovered: true });
   assert.equal(directory.byMac("52:54:00:00:00:0a" as never)?.name, "n2");
   assert.match(
     (await faultsOf(inventory.addNodes({ range: "n3", fromDiscovered: true }))).join(),
-    /0 unknown machines were seen/,
+    /too few discovered machines: 0 found/,
   );
 });
 
@@ -331,9 +331,9 @@ test("addresses are of any network; those chosen are of the wire where the machi
   await inventory.addNodes({ range: "c1" });
   assert.deepEqual(ipsOf().slice(4), ["10.0.4.5", "10.0.4.6", "10.0.1.3"], "else of the head's own wire");
   for (const [ip, message] of [
-    ["10.0.2.5", /in the pool 10\.0\.2\.5-10\.0\.2\.6/],
+    ["10.0.2.5", /in the DHCP pool 10\.0\.2\.5-10\.0\.2\.6/],
     ["10.0.4.1", /router/],
-    ["10.0.5.1", /no host address of 10\.0\.1\.0\/29, 10\.0\.2\.0\/29, 10\.0\.3\.0\/29, 10\.0\.4\.0\/29/],
+    ["10.0.5.1", /not a host address in 10\.0\.1\.0\/29, 10\.0\.2\.0\/29, 10\.0\.3\.0\/29, 10\.0\.4\.0\/29/],
   ] as const) {
     await assert.rejects(inventory.addNodes({ range: "d1", ip }), (error) => {
       assert.ok(error instanceof AppError);
@@ -345,7 +345,7 @@ test("addresses are of any network; those chosen are of the wire where the machi
     assert.ok(error instanceof AppError);
     assert.match(
       error.faults[0]?.message ?? "",
-      /10\.0\.1\.0\/29 has 3 free addresses outside the pool, 9 are needed/,
+      /10\.0\.1\.0\/29 has too few free addresses outside the DHCP pool: 3 free, 9 needed/,
     );
     return true;
   });
@@ -416,16 +416,16 @@ test("identifiers and options that are wrong or another's are all told at once, 
   );
   assert.deepEqual(faults.toSorted(), [
     '--client-id: "zz" is not a client identifier such as 01:52:54:00:aa:00:01 or text:rack1-node1',
-    "--client-id: client identifier 6f:6e:65 of n2 is n1's already",
+    "--client-id: client identifier 6f:6e:65 of n2 is already used by n1",
     "--option: 224=hex:02: set twice",
     "--option: lease-time cannot be set: it comes from the network's leaseSeconds setting",
     '--option: ntp-servers: invalid value "10.0.1"; expected an IPv4 address (or several, comma-separated), or a raw value (hex:…, text:… or ip:…)',
     "--relay-port: one value for 2 nodes; write sw1/eth1+ to count up",
-    `--uuid: UUID ${uuids[0]} of n2 is n1's already`,
+    `--uuid: UUID ${uuids[0]} of n2 is already used by n1`,
   ]);
   assert.match(
     (await faultsOf(inventory.addNodes({ range: "n[2-3]", uuid: uuids[1] })))[0] ?? "",
-    /one for each with commas/,
+    /one for each node, separated by commas/,
   );
   assert.equal(directory.nodes().length, 1);
 });
@@ -443,7 +443,7 @@ for (const [what, identity] of [
     const before = directory.nodes();
     for (const dryRun of [true, false]) {
       const faults = await faultsOf(inventory.setNodes({ range: "n2", ...identity, dryRun }));
-      assert.match(faults.join("\n"), new RegExp(`${what} .* of n2 is n1's already$`));
+      assert.match(faults.join("\n"), new RegExp(`${what} .* of n2 is already used by n1$`));
     }
     assert.deepEqual(directory.nodes(), before);
   });

@@ -125,15 +125,15 @@ test("a change of a group is checked for every node that inherits from it, and r
       }),
     ),
     [
-      '--setting: "nonsense" is no setting (provision help settings)',
-      "n[1-9]: bonds.bond0.ports: there is no interface eth1; described is eth0",
-      "group rack1: vlans.v1: has no parent: say on which interface, bond or bridge it is (n[1-9])",
+      '--setting: "nonsense" is not a known setting (see provision help settings)',
+      "n[1-9]: bonds.bond0.ports: there is no interface eth1; defined interfaces: eth0",
+      "group rack1: vlans.v1: has no parent; set parent to an interface, bond or bridge (n[1-9])",
     ],
   );
   assert.equal(directory.group("rack1"), before);
   assert.deepEqual(await faultsOf(inventory.setNodes({ range: "n1", groups: [] })), [
-    "n1: bonds.bond0.ports: there is no interface eth0; described are none",
-    "n1: bonds.bond0.ports: there is no interface eth1; described are none",
+    "n1: bonds.bond0.ports: there is no interface eth0; defined interfaces: none",
+    "n1: bonds.bond0.ports: there is no interface eth1; defined interfaces: none",
   ]);
 });
 
@@ -151,7 +151,7 @@ test("groups that inherit from themselves, from nobody, or are still inherited f
   assert.deepEqual(await faultsOf(inventory.addGroup({ name: "c", groups: ["c"] })), [
     "group c: groups: inherits from itself: c > c",
   ]);
-  await assert.rejects(inventory.removeGroup({ name: "a" }), /@b still inherits from a/);
+  await assert.rejects(inventory.removeGroup({ name: "a" }), /the group a is still a parent of @b/);
   await inventory.setGroup({ name: "b", groups: [] });
   await inventory.removeGroup({ name: "a" });
   assert.equal(directory.group("a"), undefined);
@@ -173,7 +173,7 @@ test("a node whose settings are at fault can be given another image all the same
   await later.inventory.setNodes({ range: "n1", image: "debian-13" });
   assert.equal(later.directory.byName("n1")?.image, "debian-13");
   assert.deepEqual(await faultsOf(later.inventory.setNodes({ range: "n1", settings: ["root=ram"] })), [
-    "n1: interfaces.eth1.addresses: 10.2.0.1/24 is of the network 10.0.0.0/8: write 10.2.0.1/8",
+    "n1: interfaces.eth1.addresses: 10.2.0.1/24 is in the network 10.0.0.0/8 but has a different prefix length; use 10.2.0.1/8",
   ]);
   assert.equal(directory.byName("n1")?.image, undefined);
 });
@@ -276,13 +276,13 @@ test("faults of flags, all of them, with what was written", async () => {
     unset: ["nothing"],
   });
   assert.deepEqual(faults, [
-    '--unset: "nothing" is no setting (provision help settings)',
-    '--setting: "bonds.bond0" is not PATH=VALUE',
-    '--setting: "bond.x" is no setting (provision help settings)',
-    "--setting interfaces.eth0.mtu: expected an MTU, 68 to 65535",
+    '--unset: "nothing" is not a known setting (see provision help settings)',
+    '--setting: "bonds.bond0" is not of the form PATH=VALUE',
+    '--setting: "bond.x" is not a known setting (see provision help settings)',
+    "--setting interfaces.eth0.mtu: expected an MTU from 68 to 65535",
     "--setting bonds.bond0.mode: expected balance-rr, active-backup, balance-xor, broadcast, 802.3ad, balance-tlb, balance-alb",
-    "--setting disks.a: expected path, serial, model …",
-    '--setting files./x/../y: "/x/../y" is not a clean absolute path: no `.`, `..`, `//` or control characters in it, and no / at its end',
+    "--setting disks.a: expected a map with keys such as path, serial, model",
+    '--setting files./x/../y: "/x/../y" is not a normalized absolute path (no `.`, `..`, `//`, control characters or trailing slash)',
   ]);
 });
 
@@ -353,7 +353,7 @@ test("an address that is another's by a setting cannot be a node's own", async (
   await inventory.addNodes({ range: "n1", settings });
   await inventory.addNodes({ range: "n2" });
   assert.deepEqual(await faultsOf(inventory.setNodes({ range: "n2", ip: "10.0.1.50" })), [
-    "n1: interfaces.eth1.addresses: 10.0.1.50 would be the address of n[1-2]",
+    "n1: interfaces.eth1.addresses: 10.0.1.50 would be assigned to more than one node: n[1-2]",
   ]);
 });
 
@@ -394,7 +394,7 @@ test("settings that were right when they were set are told where the site, or a 
   assert.deepEqual((await second.inventory.faults()).map(toErrorDetail), [
     {
       place: "n2: interfaces.eth2.addresses",
-      message: "10.0.1.99/24 lies in the pool 10.0.1.90-10.0.1.120 of unknown machines",
+      message: "10.0.1.99/24 is in the DHCP pool 10.0.1.90-10.0.1.120, which is reserved for unknown machines",
     },
     { place: "group rack1: files./etc/motd", message: "motd.hbs:3: no {{colour}} (n2)" },
   ]);

@@ -80,7 +80,7 @@ test("words for lists", () => {
   assert.equal(jobsWord({ drained: { ...said, evicts: false }, blocked: true, settled: true }), "drained");
   assert.equal(jobsWord({ blocked: true, limit: 3 }), "blocked");
   assert.equal(jobsWord({ limit: 3 }), "at most 3");
-  assert.equal(changeText({ kind: "limit", limit: 1 }), "1 job of others at most");
+  assert.equal(changeText({ kind: "limit", limit: 1 }), "accepts at most 1 job from other nodes");
 });
 
 test("a limit is what gossip can tell", () => {

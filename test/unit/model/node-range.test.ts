@@ -86,12 +86,12 @@ describe("unknown names", () => {
     assert.equal(refusal(() => expandRange("all&n9", rack)).message, "no such node: n9");
   });
   const hints: readonly (readonly [string, string | undefined])[] = [
-    ["n1", "n001, the nearest name that there is"],
-    ["N001", "n001, the nearest name that there is"],
-    ["m001", "n001, the nearest name that there is"],
-    ["@computer", "@compute, the nearest name that there is"],
-    ["compute", "@compute, which is a group"],
-    ["n001-n003", "n[001-003], as ranges are written"],
+    ["n1", "n001 (the closest existing name)"],
+    ["N001", "n001 (the closest existing name)"],
+    ["m001", "n001 (the closest existing name)"],
+    ["@computer", "@compute (the closest existing name)"],
+    ["compute", "@compute (groups are written with @)"],
+    ["n001-n003", "n[001-003] (ranges are written with brackets)"],
     ["storage", undefined],
   ];
   for (const [range, hint] of hints) {
@@ -116,7 +116,7 @@ describe("malformed ranges", () => {
     ["n1-n3]", 6, 'expected "," or the end of the range, found "]"'],
     ["n[1-3]]", 7, 'found "]"'],
     ["@", 2, "expected the name of a group"],
-    ["all,-n5", 5, "to leave nodes out, write !n5"],
+    ["all,-n5", 5, "to exclude a node, write !n5"],
     ["n1 n2", 4, 'expected "," or the end of the range, found "n"'],
     ["n*", 2, 'found "*"'],
     ["n1&", 4, "expected a node"],
@@ -134,7 +134,7 @@ describe("malformed ranges", () => {
   }
   it("only exclusions", () => {
     const error = refusal(() => expandNewNames("!n5"));
-    assert.match(error.message, /nothing to take !n5 from; all but that is all,!n5/);
+    assert.match(error.message, /!n5 only excludes nodes; to select all other nodes, write all,!n5/);
   });
   it("a long range is shown only around the fault", () => {
     const error = refusal(() => expandNewNames(`${"n1,".repeat(100)}?${",n2".repeat(100)}`));
@@ -158,12 +158,12 @@ describe("names for new nodes", () => {
     it(`${range} cannot name any`, () => {
       const error = refusal(() => expandNewNames(range));
       assert.equal(error.code, "invalid");
-      assert.match(error.message, /cannot name new ones/);
+      assert.match(error.message, /cannot be used to name new ones/);
     });
   }
   it("must be host name labels; the wrong ones are named", () => {
     const error = refusal(() => expandNewNames("n1,N[2-3],n_4,n-"));
-    assert.equal(error.message, "not a host name: n_4,n-,N[2-3]");
+    assert.equal(error.message, "not a valid host name: n_4,n-,N[2-3]");
   });
 });
 

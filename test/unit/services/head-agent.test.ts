@@ -25,7 +25,7 @@ test("without a C compiler the head has no agent, says what to do, and stops as 
   await agent.start();
   await new Promise(setImmediate);
   assert.deepEqual(agent.status(), { state: "failed", detail: fault, counters: { restarts: 0 } });
-  assert.match(logged.join(""), /the head has no agent/);
+  assert.match(logged.join(""), /cannot start the head's agent/);
   assert.match(logged.join(""), /run scripts\/setup/);
   assert.equal(existsSync(join(directory, "native")), false);
   await agent.stop();

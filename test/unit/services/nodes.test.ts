@@ -151,5 +151,5 @@ test("advice names a flag only after the flag adapter", async (t) => {
   const [error] = await errorsOf(
     commands.setNodes({ range: "n1", settings: ["interfaces.eth0.mac=52:54:00:00:00:09"] }),
   );
-  assert.match(error?.message ?? "", /--add-mac makes it one$/);
+  assert.match(error?.message ?? "", /add it with --add-mac$/);
 });

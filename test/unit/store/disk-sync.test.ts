@@ -75,10 +75,10 @@ test("once the disk has failed nothing is said to be kept any more, whichever wa
       const { sync, disk, times } = driven(t, { cores });
       await times(before);
       disk.fault = new Error("EIO: i/o error, fdatasync");
-      await assert.rejects(sync.sync(), /the disk of the database failed: EIO/);
+      await assert.rejects(sync.sync(), /cannot flush the database to disk: EIO/);
       disk.fault = undefined;
-      await assert.rejects(sync.sync(), /the disk of the database failed: EIO/);
-      assert.throws(() => sync.check(), /the disk of the database failed/);
+      await assert.rejects(sync.sync(), /cannot flush the database to disk: EIO/);
+      assert.throws(() => sync.check(), /cannot flush the database to disk/);
       await sync.close();
     }),
     { numRuns: 30 },

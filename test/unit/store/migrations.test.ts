@@ -147,7 +147,7 @@ test("leases of a former database are in their own file then; of those that are 
   assert.deepEqual(await leases(), [renewed, guest]);
 });
 
-test("a database that cannot be brought up to date stays what it was", async (t) => {
+test("a database that cannot migrate the database to this version stays what it was", async (t) => {
   const state = temporaryDirectory(t);
   await writeFormer(state);
   const schema = (): unknown => {
@@ -160,7 +160,7 @@ test("a database that cannot be brought up to date stays what it was", async (t)
   };
   const former = schema();
   writeFileSync(join(state, "leases.log"), "of somebody else\n");
-  await assert.rejects(openInventory(state), /cannot be brought up to date: cannot read .*leases\.log/);
+  await assert.rejects(openInventory(state), /cannot migrate the database to this version: cannot read .*leases\.log/);
   assert.deepEqual(schema(), former);
   rmSync(join(state, "leases.log"));
   const { database, directory } = await openInventory(state);

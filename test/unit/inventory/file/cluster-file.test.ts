@@ -86,23 +86,23 @@ nodes:
 `;
 
 const told = [
-  "c.yaml:1:1: version: expected version: 1, the form of this file",
-  "c.yaml:2:1: colour: there is no such key: version, groups and nodes there are",
-  `c.yaml:4:3: groups.Compute: "Compute" is no name for a group: lower-case letters, digits, inner hyphens, not "all"`,
+  "c.yaml:1:1: version: expected version: 1 (the version of the cluster file format)",
+  "c.yaml:2:1: colour: unknown key; valid keys are version, groups and nodes",
+  `c.yaml:4:3: groups.Compute: "Compute" is not a valid group name: use up to 63 lower-case letters, digits and hyphens, with no hyphen at either end; "all" is reserved`,
   "c.yaml:4:13: groups.Compute.image: expected text; put it in quotes if it looks like a number",
   "c.yaml:6:5: groups.gpu.loader: expected ipxe, grub, shim, pxelinux",
-  "c.yaml:7:5: groups.gpu.kernelArgument: there is no such key: groups, image, loader, kernelArguments, options, settings there are",
+  "c.yaml:7:5: groups.gpu.kernelArgument: unknown key; valid keys are groups, image, loader, kernelArguments, options, settings",
   "c.yaml:8:15: groups.gpu.options.ntp-server: unknown DHCP option ntp-server (did you mean ntp-servers?); an option can also be given by its number",
   "c.yaml:8:51: groups.gpu.options.ntp-servers: is set twice, by name and by number",
   "c.yaml:11:17: groups.gpu.settings.bonds.bond0.mode: expected balance-rr, active-backup, balance-xor, broadcast, 802.3ad, balance-tlb, balance-alb",
   `c.yaml:14:12: nodes.n[1-3].macs.0: "52:54:00:00:00:0g" is not a MAC address such as 52:54:00:12:34:56`,
   "c.yaml:15:5: nodes.n[1-3].ip: one value for 3 nodes; write 10.0.1.1+ to count up",
-  "c.yaml:16:5: nodes.n[1-3].machineId: is one node's, not a range's",
-  "c.yaml:17:3: nodes.n3: n3 is in n[1-3] already",
+  "c.yaml:16:5: nodes.n[1-3].machineId: can be set only for a single node, not for a range",
+  "c.yaml:17:3: nodes.n3: n3 is already defined by the entry n[1-3]",
   'c.yaml:17:8: nodes.n3.ip: "10.0.1.300" is not an IPv4 address such as 10.0.1.1',
   `c.yaml:18:3: nodes.n[4-: malformed node range: expected a number, found the end at character 5`,
-  "c.yaml:19:3: nodes.n_7: not a host name: n_7",
-  "c.yaml:20:3: nodes.n8: expected what the node has",
+  "c.yaml:19:3: nodes.n_7: not a valid host name: n_7",
+  "c.yaml:20:3: nodes.n8: expected a map of node fields, such as macs or ip",
 ];
 
 describe("a faulty cluster file", () => {
@@ -111,13 +111,13 @@ describe("a faulty cluster file", () => {
   });
 
   for (const { text, faults } of [
-    { text: "", faults: ["c.yaml:1:1: expected version, groups and nodes"] },
-    { text: "- a\n", faults: ["c.yaml:1:1: expected version, groups and nodes"] },
-    { text: "version: 1\nnodes: [a]\n", faults: ["c.yaml:2:1: nodes: expected entries by name"] },
+    { text: "", faults: ["c.yaml:1:1: expected a map with the keys version, groups and nodes"] },
+    { text: "- a\n", faults: ["c.yaml:1:1: expected a map with the keys version, groups and nodes"] },
+    { text: "version: 1\nnodes: [a]\n", faults: ["c.yaml:2:1: nodes: expected a map keyed by name"] },
     { text: "version: 1\nnodes:\n  n1: {}\n  n1: {}\n", faults: ["c.yaml:4: Map keys must be unique"] },
     {
       text: "version: 1\nnodes:\n  __proto__: {ip: 10.0.1.1}\n",
-      faults: ["c.yaml:3:3: nodes.__proto__: not a host name: __proto__"],
+      faults: ["c.yaml:3:3: nodes.__proto__: not a valid host name: __proto__"],
     },
   ]) {
     it(`${JSON.stringify(text)} is refused`, () => {

@@ -107,7 +107,7 @@ describe("a machine called all", () => {
   it("is not taken over: the word stands for every node", () => {
     const { description, leftOut } = importCsv("name,ip\nALL,10.0.1.1\n", "nodes.csv");
     assert.deepEqual(description.nodes, []);
-    assert.match(leftOut[0]?.why ?? "", /^is no name for a node: .*not "all"$/);
+    assert.match(leftOut[0]?.why ?? "", /^is not a valid node name: .*"all" is reserved$/);
   });
 });
 
@@ -128,7 +128,7 @@ n1,52:54:00:00:01:01,10.0.1.1,52:54:00:00:02:01,10.9.1.1,compute,gpu,text:one,te
   it("gives it the first of what it has one of, and names the others", () => {
     assert.equal(description.nodes[0]?.ip, "10.0.1.1");
     assert.deepEqual(description.nodes[0].options?.map(optionText), ["224=hex:01"]);
-    const why = "is another than an earlier column's, and a node has one";
+    const why = "conflicts with an earlier column; a node can have only one value for this field";
     assert.deepEqual(leftOut, [
       { line: 2, what: "10.9.1.1", why },
       { line: 2, what: "224=hex:02", why },

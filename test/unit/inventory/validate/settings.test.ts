@@ -90,17 +90,17 @@ test("ports of bonds and bridges", () => {
       bridges: { br0: { ports: ["eth1", "br1"] }, br1: {} },
     }),
     [
-      "bonds.eth2: is the name of an interface already",
-      "interfaces.both: says in 2 ways which port it is: mac; pci. Keep one",
-      "interfaces.none: which port is it? say mac, or card and port, or pci",
-      "interfaces.half: which port of the card znyx? say port",
-      "bonds.bond0.ports: there is no interface eth9; described are eth0, eth1, eth2, both, none, half",
-      "bonds.bond0.ports: names eth0 twice",
-      "bonds.bond2: has no ports",
-      "bonds.bond3.ports: br0 is a bridge: only interfaces are ports of bonds",
-      "bridges.br0.ports: br1 is a bridge: a bridge is no port of a bridge",
-      "bonds.bond1.ports: eth0 is a port of bond0 already",
-      "bridges.br0.ports: eth1 is a port of bond1 already",
+      "bonds.eth2: this name is already used by an interface",
+      "interfaces.both: identifies the NIC in 2 ways (mac; pci); use only one",
+      "interfaces.none: does not identify a NIC; set mac, or card and port, or pci",
+      "interfaces.half: sets card znyx without port; set port to the number of the NIC on that card",
+      "bonds.bond0.ports: there is no interface eth9; defined interfaces: eth0, eth1, eth2, both, none, half",
+      "bonds.bond0.ports: lists eth0 twice",
+      "bonds.bond2: has no members; set ports or pairs",
+      "bonds.bond3.ports: br0 is a bridge: only interfaces can be members of a bond",
+      "bridges.br0.ports: br1 is a bridge: a bridge cannot be a member of another bridge",
+      "bonds.bond1.ports: eth0 is already a member of bond0",
+      "bridges.br0.ports: eth1 is already a member of bond1",
     ],
   );
 });
@@ -121,10 +121,10 @@ test("a port is named once, and has neither addresses nor VLANs beside its bond"
       },
     }),
     [
-      "interfaces.twin: is the same port as eth0: port 1 of onboard",
-      "vlans.v3.id: 7 on bond0 is v2 already",
-      "interfaces.eth1.addresses: is a port of bond0, which has the addresses",
-      "vlans.v1.parent: eth0 is a port of bond0: put the VLAN on bond0",
+      "interfaces.twin: refers to the same NIC as eth0: port 1 of onboard",
+      "vlans.v3.id: VLAN ID 7 on bond0 is already used by v2",
+      "interfaces.eth1.addresses: cannot be set on a member of bond0; set addresses and routes on bond0",
+      "vlans.v1.parent: eth0 is a member of bond0; put the VLAN on bond0",
     ],
   );
 });
@@ -143,13 +143,13 @@ test("VLANs without a parent or on another VLAN, and links that are made of them
       bridges: { br0: { ports: ["v3"] } },
     }),
     [
-      "vlans.v1: has no parent: say on which interface, bond or bridge it is",
-      "vlans.v1: has no id: say its number, 1 to 4094",
+      "vlans.v1: has no parent; set parent to an interface, bond or bridge",
+      "vlans.v1: has no id; set id to a VLAN ID from 1 to 4094",
       "vlans.v2.parent: there is no interface, bond or bridge eth7",
       "vlans.v4.parent: there is no interface, bond or bridge v4",
       "vlans.v5.parent: there is no interface, bond or bridge v3",
-      "vlans.v3.parent: is made of itself: v3 > br0 > v3",
-      "vlans.v4.parent: is made of itself: v4 > v4",
+      "vlans.v3.parent: forms a dependency loop: v3 > br0 > v3",
+      "vlans.v4.parent: forms a dependency loop: v4 > v4",
     ],
   );
 });
@@ -208,15 +208,15 @@ test("addresses that a machine cannot have, and routes that leave its networks",
       },
     }),
     [
-      "interfaces.eth0.addresses: none stands alone: it says that there is no address",
-      "interfaces.eth1.addresses: 10.2.0.0/24 is no host address of its own network 10.2.0.0/24",
-      "interfaces.eth1.addresses: 127.0.0.1/8 is no address of a machine on a network",
-      "interfaces.eth1.routes: 10.9.0.1 is outside the link's networks: 10.2.0.0/24, 10.3.0.1/24, 127.0.0.1/8, 10.0.1.201/24, 10.0.1.77/16",
-      "interfaces.eth1.routes: 10.8.0.0/16 and fd77::1 are not of one family",
-      "interfaces.eth2.routes: 10.3.0.1 is the link's own address",
-      "interfaces.eth2.addresses: 10.3.0.1 is eth1's already",
-      "interfaces.eth1.addresses: 10.0.1.201/24 lies in the pool 10.0.1.200-10.0.1.250 of unknown machines",
-      "interfaces.eth1.addresses: 10.0.1.77/16 is of the network 10.0.1.0/24: write 10.0.1.77/24",
+      "interfaces.eth0.addresses: none cannot be combined with other addresses",
+      "interfaces.eth1.addresses: 10.2.0.0/24 is the network or broadcast address of 10.2.0.0/24",
+      "interfaces.eth1.addresses: 127.0.0.1/8 is a reserved, loopback or multicast address",
+      "interfaces.eth1.routes: the gateway 10.9.0.1 is outside this interface's networks: 10.2.0.0/24, 10.3.0.1/24, 127.0.0.1/8, 10.0.1.201/24, 10.0.1.77/16",
+      "interfaces.eth1.routes: 10.8.0.0/16 and fd77::1 must both be IPv4 or both be IPv6",
+      "interfaces.eth2.routes: the gateway 10.3.0.1 is this interface's own address",
+      "interfaces.eth2.addresses: 10.3.0.1 is already assigned to eth1",
+      "interfaces.eth1.addresses: 10.0.1.201/24 is in the DHCP pool 10.0.1.200-10.0.1.250, which is reserved for unknown machines",
+      "interfaces.eth1.addresses: 10.0.1.77/16 is in the network 10.0.1.0/24 but has a different prefix length; use 10.0.1.77/24",
     ],
   );
 });
@@ -234,9 +234,9 @@ test("no link has a larger MTU than what it lies on", () => {
       bridges: { br0: { ports: ["eth0", "v1", "v2"], mtu: 9000 }, br1: { ports: ["eth2"], mtu: 1500 } },
     }),
     [
-      "vlans.v3.mtu: 9000 is more than eth2 carries: 1500",
-      "bridges.br0.mtu: 9000 is more than eth0 carries: 1500",
-      "bridges.br0.mtu: 9000 is more than v2 carries: 4000",
+      "vlans.v3.mtu: 9000 exceeds the MTU of eth2 (1500)",
+      "bridges.br0.mtu: 9000 exceeds the MTU of eth0 (1500)",
+      "bridges.br0.mtu: 9000 exceeds the MTU of v2 (4000)",
     ],
   );
 });
@@ -244,8 +244,8 @@ test("no link has a larger MTU than what it lies on", () => {
 test("the node's own address is on some link, and its ports are its own", () => {
   const faults = faultsOf({ interfaces: { eth0: { mac: "52:54:00:00:00:99", addresses: ["10.2.0.1/24"] } } });
   assert.deepEqual(faults, [
-    "interfaces.eth0.mac: 52:54:00:00:00:99 is no port of the node's: --add-mac makes it one",
-    "interfaces.eth0.addresses: no link has the node's own address: on one of them say dhcp, or no addresses at all",
+    "interfaces.eth0.mac: 52:54:00:00:00:99 is not one of the node's MAC addresses; add it with --add-mac",
+    "interfaces.eth0.addresses: no interface has the node's inventory address; on one interface, bond, VLAN or bridge, add dhcp to addresses or leave addresses unset",
   ]);
   assert.deepEqual(
     faultsOf({ interfaces: { eth0: { mac: "52:54:00:00:00:01", addresses: ["10.0.1.11/24"] } } }),
@@ -266,22 +266,22 @@ test("arrays too small for their level, disks used twice, sizes that do not add 
       },
     }),
     [
-      "arrays.r5.disks: RAID 5 takes 3 disks at least, these are 2",
-      "arrays.r6.disks: RAID 6 takes 4 disks at least, these are 3",
-      'arrays.r6.scrub: "weekly" is no cron expression such as 0 3 * * 0',
-      "arrays.r6.chunk: 65KiB is no power of two from 4KiB on, such as 64KiB",
-      "arrays.r1.disks: there is no disk nosuch in disks, only a, b, three",
-      "arrays.r1.spares: a is a member already",
-      "arrays.r1.chunk: RAID 1 has no chunks",
-      "arrays.r0.disks: names a twice",
-      "arrays.r0.disks: RAID 0 takes 2 disks at least, these are 1",
-      "arrays.r0.spares: RAID 0 has no use for spares",
-      "arrays.r0.scrub: RAID 0 has nothing to check against",
-      "arrays.empty: has no level: say 0, 1, 5, 6 or 10",
+      "arrays.r5.disks: RAID 5 needs at least 3 disks, found 2",
+      "arrays.r6.disks: RAID 6 needs at least 4 disks, found 3",
+      'arrays.r6.scrub: "weekly" is not a cron expression such as 0 3 * * 0',
+      "arrays.r6.chunk: 65KiB is not a valid chunk size; expected a power of two of at least 4KiB, such as 64KiB",
+      "arrays.r1.disks: there is no disk selector nosuch under disks; defined selectors: a, b, three",
+      "arrays.r1.spares: a is already a member of the array",
+      "arrays.r1.chunk: RAID 1 does not use a chunk size",
+      "arrays.r0.disks: lists a twice",
+      "arrays.r0.disks: RAID 0 needs at least 2 disks, found 1",
+      "arrays.r0.spares: RAID 0 does not support spares",
+      "arrays.r0.scrub: RAID 0 has no redundancy, so it cannot be scrubbed",
+      "arrays.empty: has no RAID level; set level to 0, 1, 5, 6 or 10",
       "arrays.empty: has no disks",
-      "arrays.r1.disks: a is used twice: the array r5 takes all of it",
-      "arrays.r0.disks: a is used twice: the array r5 takes all of it",
-      "arrays.r0.spares: b is used twice: the array r5 takes all of it",
+      "arrays.r1.disks: a is used twice: the array r5 already uses the whole disk",
+      "arrays.r0.disks: a is used twice: the array r5 already uses the whole disk",
+      "arrays.r0.spares: b is used twice: the array r5 already uses the whole disk",
     ],
   );
   const shares = (...sizes: string[]): string[] =>
@@ -293,16 +293,16 @@ test("arrays too small for their level, disks used twice, sizes that do not add 
   assert.deepEqual(shares("50%", "50%"), []);
   assert.deepEqual(shares("10GB", "rest"), []);
   assert.deepEqual(shares("60%", "50%"), [
-    "arrays.a1.disks: the shares of three are more than all of it: 60% + 50%",
+    "arrays.a1.disks: the array sizes on three add up to more than the whole disk: 60% + 50%",
   ]);
   assert.deepEqual(shares("100%", "rest"), [
-    "arrays.a1.disks: the shares of three are more than all of it: 100% + rest",
+    "arrays.a1.disks: the array sizes on three add up to more than the whole disk: 100% + rest",
   ]);
   assert.deepEqual(shares("10GB", "9GB"), [
-    "arrays.a1.disks: the shares of three are more than it has: 10GB + 9GB of 18GB",
+    "arrays.a1.disks: the array sizes on three exceed the disk size: 10GB + 9GB of 18GB",
   ]);
   assert.deepEqual(shares("rest", "rest"), [
-    "arrays.a1.disks: three has one rest, and the array a0 takes it",
+    "arrays.a1.disks: only one array can have size rest on three, and the array a0 already does",
   ]);
 });
 
@@ -318,10 +318,10 @@ test("selectors that mean nothing, or the same disk", () => {
       },
     }),
     [
-      "disks.any: says of no disk that it is meant: path, serial, model, size, bus or rotational",
-      "disks.a.count: 2 disks cannot have one serial",
-      "disks.b: means the same disks as a",
-      "disks.d: means the same disks as c",
+      "disks.any: has no selection criteria; set path, serial, model, size, bus or rotational",
+      "disks.a.count: 2 disks cannot have the same serial",
+      "disks.b: selects the same disks as a",
+      "disks.d: selects the same disks as c",
     ],
   );
 });
@@ -345,24 +345,24 @@ test("file systems: one on each array and disk, not over what the system needs",
       },
     }),
     [
-      "filesystems.b.on: a is used twice: the array m takes all of it",
-      "filesystems./: / cannot be mounted over: it is the root itself",
-      "filesystems./usr/lib/x: /usr/lib/x cannot be mounted over: the image has its programs there",
-      "filesystems./usr/lib/x.on: the array m carries / already",
-      "filesystems./usr/local: /usr/local cannot be mounted over: the image has its programs there",
-      "filesystems./usr/local.on: the array m carries / already",
-      "filesystems./usr/local/bin: /usr/local/bin cannot be mounted over: the image has its programs there",
-      "filesystems./usr/local/bin.on: the array m carries / already",
-      "filesystems./usr/local/share.on: the array m carries / already",
-      "filesystems./a: swap is not mounted: give it a name instead of a mount point",
+      "filesystems.b.on: a is used twice: the array m already uses the whole disk",
+      "filesystems./: / cannot be used as a mount point: it is the root file system",
+      "filesystems./usr/lib/x: /usr/lib/x cannot be used as a mount point: it holds the image's programs and libraries",
+      "filesystems./usr/lib/x.on: the array m is already used by the file system /",
+      "filesystems./usr/local: /usr/local cannot be used as a mount point: it holds the image's programs and libraries",
+      "filesystems./usr/local.on: the array m is already used by the file system /",
+      "filesystems./usr/local/bin: /usr/local/bin cannot be used as a mount point: it holds the image's programs and libraries",
+      "filesystems./usr/local/bin.on: the array m is already used by the file system /",
+      "filesystems./usr/local/share.on: the array m is already used by the file system /",
+      "filesystems./a: swap is not mounted; use a name instead of a mount point",
       "filesystems./a.on: there is no array none",
       "filesystems.b: ext4 needs a mount point such as /b",
-      "filesystems./c: has no type: say ext4, xfs, btrfs or swap",
-      "filesystems./c: lies on nothing: say on: {array: NAME} or on: {disk: NAME}",
-      "filesystems./d.on: three means 3 disks, a file system lies on one",
-      "filesystems./d.label: much-too-long has 13 characters, xfs takes 12",
-      "filesystems.swap.mode: swap has no permissions",
-      "filesystems.swap.on: there is no disk nosuch in disks",
+      "filesystems./c: has no type; set type to ext4, xfs, btrfs or swap",
+      "filesystems./c: has no device; set on: {array: NAME} or on: {disk: NAME}",
+      "filesystems./d.on: three selects 3 disks, but a file system needs a single disk or an array",
+      "filesystems./d.label: much-too-long has 13 characters; xfs allows at most 12",
+      "filesystems.swap.mode: cannot be set for swap",
+      "filesystems.swap.on: there is no disk selector nosuch under disks",
     ],
   );
 });
@@ -386,16 +386,16 @@ test("files and services that would keep a node from its head", () => {
       services: { "provision-agent.service": "off" },
     }),
     [
-      "files./etc/motd: says neither template nor content",
-      "files./etc/motd/more: says in two ways what is in it: template; content. Keep one",
-      "files./etc/motd/more: lies in /etc/motd, which is a file",
-      "files./etc/machine-id: cannot be set: Provision makes it for each node",
-      "files./data/x: would not be seen: /data is mounted over it",
-      "files./proc/x: cannot be set: it is the kernel's",
-      "files./run/x: would not be seen: /run is mounted over it",
-      "files./tmp/x/y: would not be seen: /tmp is mounted over it",
-      "files./shared/x: would not be seen: /shared is mounted over it",
-      "services.provision-agent.service: cannot be off: the head would take the node for lost",
+      "files./etc/motd: needs either template or content",
+      "files./etc/motd/more: sets both template and content; use only one",
+      "files./etc/motd/more: is inside /etc/motd, which is defined as a file",
+      "files./etc/machine-id: cannot be set: Provision generates this file for each node",
+      "files./data/x: would be hidden by the file system mounted at /data",
+      "files./proc/x: cannot be set: the kernel manages this path",
+      "files./run/x: would be hidden by the file system mounted at /run",
+      "files./tmp/x/y: would be hidden by the file system mounted at /tmp",
+      "files./shared/x: would be hidden by the file system mounted at /shared",
+      "services.provision-agent.service: cannot be turned off: without the agent, the head would report the node as lost",
     ],
   );
 });
@@ -415,11 +415,11 @@ test("a group's fault is told once, as the group's, with the nodes that have it"
   const nodes = [1, 2, 3].map((index) => nodeOf(index, undefined, "compute"));
   const right = nodeOf(4, { bonds: { bond0: null } }, "compute");
   assert.deepEqual(faultsIn([...nodes, right], compute, rack), [
-    "group rack1: bonds.bond0.ports: there is no interface eth9; described are eth0, eth1, eth2 (n[001-003])",
+    "group rack1: bonds.bond0.ports: there is no interface eth9; defined interfaces: eth0, eth1, eth2 (n[001-003])",
   ]);
   const own = [1, 2].map((index) => nodeOf(index, { bonds: { bond0: { ports: ["eth8"] } } }, "compute"));
   assert.deepEqual(faultsIn(own, compute, rack), [
-    "n[001-002]: bonds.bond0.ports: there is no interface eth8; described are eth0, eth1, eth2",
+    "n[001-002]: bonds.bond0.ports: there is no interface eth8; defined interfaces: eth0, eth1, eth2",
   ]);
 });
 
@@ -427,11 +427,11 @@ test("one address for two nodes, whoever says it", () => {
   const eth1 = { eth0: ports.eth0, eth1: { ...ports.eth1, addresses: ["10.2.0.1/24"] } };
   const group: Group = { name: "g", kernelArguments: [], settings: { interfaces: eth1 } };
   assert.deepEqual(faultsIn([nodeOf(1, undefined, "g"), nodeOf(2, undefined, "g")], group), [
-    "group g: interfaces.eth1.addresses: 10.2.0.1 would be the address of n[001-002] (n[001-002])",
+    "group g: interfaces.eth1.addresses: 10.2.0.1 would be assigned to more than one node: n[001-002] (n[001-002])",
   ]);
   const theirs = { eth0: ports.eth0, eth1: { ...ports.eth1, addresses: ["10.0.1.12/24"] } };
   assert.deepEqual(faultsIn([nodeOf(1, { interfaces: theirs }), nodeOf(2, undefined)]), [
-    "n001: interfaces.eth1.addresses: 10.0.1.12 would be the address of n[001-002]",
+    "n001: interfaces.eth1.addresses: 10.0.1.12 would be assigned to more than one node: n[001-002]",
   ]);
 });
 
@@ -515,7 +515,7 @@ test("a port that no bond is said to have is left to boot by; of 31 bits both ad
   assert.deepEqual(faultsOf({ interfaces: { eth0: ports.eth0, eth1 } }), []);
   const own = { eth0: { ...ports.eth0, addresses: ["10.0.1.11/24"] } };
   assert.deepEqual(faultsIn([nodeOf(1, { interfaces: own }), nodeOf(2, { interfaces: own })]), [
-    "n002: interfaces.eth0.addresses: no link has the node's own address: on one of them say dhcp, or no addresses at all",
-    "n002: interfaces.eth0.addresses: 10.0.1.11 would be the address of n[001-002]",
+    "n002: interfaces.eth0.addresses: no interface has the node's inventory address; on one interface, bond, VLAN or bridge, add dhcp to addresses or leave addresses unset",
+    "n002: interfaces.eth0.addresses: 10.0.1.11 would be assigned to more than one node: n[001-002]",
   ]);
 });

@@ -23,19 +23,19 @@ test("every fault of a bond's options is told", () => {
     num_grat_arp: 256,
   };
   assert.deepEqual(bondOptionFaults({ options }, ports).map(formatError), [
-    "mode: is a field of the bond itself",
-    "active_slave: is a state and no setting: `primary` says which port is preferred",
-    "ns_ip6_target: cannot be set: the driver has no file for it, and systemd-networkd no word",
-    "miimmon: no option of the bonding driver",
+    "mode: must be set on the bond itself, not in its options",
+    "active_slave: is runtime state and cannot be configured; use `primary` to set the preferred NIC",
+    "ns_ip6_target: is not supported: it cannot be set through sysfs or systemd-networkd",
+    "miimmon: is not an option of the bonding driver",
     "arp_ip_target: not a list of up to 16 IPv4 addresses: 10.0.0.1,10.0.0.256",
-    "primary: not a port of the bond: zn9",
-    "lacp_rate: goes with 802.3ad, not with active-backup",
+    "primary: expected a member of the bond, found zn9",
+    "lacp_rate: is not supported in mode active-backup, only in 802.3ad",
     "ad_actor_system: not a MAC address: nobody",
     "xmit_hash_policy: not one of layer2, layer3+4, layer2+3, encap2+3, encap3+4, vlan+srcmac: layer9",
     "num_grat_arp: not a number from 0 to 255: 256",
-    "arp_interval: not together with miimon: ports are watched in one of the two ways",
-    "updelay: goes with miimon, not with arp_interval",
-    "peer_notif_delay: goes with miimon, not with arp_interval",
+    "arp_interval: cannot be combined with miimon: a bond uses either ARP or MII link monitoring",
+    "updelay: requires miimon and cannot be combined with arp_interval",
+    "peer_notif_delay: requires miimon and cannot be combined with arp_interval",
   ]);
 });
 
@@ -61,6 +61,6 @@ test("what a mode does not take is a fault there and nowhere else", () => {
   ] as const) {
     const [fault] = bondOptionFaults({ mode, options: { [option]: value } }, ports);
     assert.deepEqual(fault?.path, [option]);
-    assert.match(fault.message, /^goes with .*, not with /);
+    assert.match(fault.message, /^is not supported in mode .*, only in /);
   }
 });

@@ -206,7 +206,7 @@ test("all faults are told at once, in the words of the one who wrote them", () =
   const messages = read.faults.map(formatError);
   assert.ok(
     messages.includes(
-      'interfaces.averyveryverylongname: "averyveryverylongname" has 21 characters, Linux allows 15',
+      'interfaces.averyveryverylongname: "averyveryverylongname" has 21 characters; Linux allows at most 15 in an interface name',
     ),
   );
   assert.ok(messages.some((text) => text.startsWith("bonds.bond0.mode: expected balance-rr, active-backup")));
