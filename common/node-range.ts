@@ -84,7 +84,10 @@ class Parser {
     } while (this.#take(","));
     if (this.#at < this.#text.length) this.#fail('"," or the end of the range');
     if (items.length > 0 && items.every((item) => item.remove)) {
-      this.#refuse(`${this.#text.trim()} only excludes nodes; to select all other nodes, write all,${this.#text.trim()}`, 0);
+      this.#refuse(
+        `${this.#text.trim()} only excludes nodes; to select all other nodes, write all,${this.#text.trim()}`,
+        0,
+      );
     }
     return items;
   }

@@ -77,7 +77,10 @@ function parseCommon(flags: CommonFlags & UnsetFlags, report: Report): CommonFie
   if (loader !== undefined) {
     fields.loader = parseLoaderKind(loader) ?? null;
     if (fields.loader === null && loader !== "")
-      report(["loader"], `${JSON.stringify(loader)} is not a loader; expected one of ${loaderKinds.join(", ")}`);
+      report(
+        ["loader"],
+        `${JSON.stringify(loader)} is not a loader; expected one of ${loaderKinds.join(", ")}`,
+      );
   }
   if (kernelArguments !== undefined) fields.kernelArguments = kernelArguments;
   if (options !== undefined) fields.options = parseOptions(options, report);
@@ -94,7 +97,8 @@ function parseCommon(flags: CommonFlags & UnsetFlags, report: Report): CommonFie
 function parseDiscovered(texts: readonly string[], report: Report): Mac[] {
   return texts.flatMap((text) => {
     const mac = parseMac(text);
-    if (mac === undefined) report(["fromDiscovered"], `${text} is not the MAC address of a discovered machine`);
+    if (mac === undefined)
+      report(["fromDiscovered"], `${text} is not the MAC address of a discovered machine`);
     return mac ?? [];
   });
 }

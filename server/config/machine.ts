@@ -119,5 +119,8 @@ export function checkMachine(config: Config, machine: MachineNetwork): void {
   const faults = machineFaults(config, machine);
   if (faults.length === 0) return;
   const hint = addressCommand(config, faults);
-  throw new AppError("invalid", `${config.file} does not match the network configuration of this machine`, { faults, hint });
+  throw new AppError("invalid", `${config.file} does not match the network configuration of this machine`, {
+    faults,
+    hint,
+  });
 }

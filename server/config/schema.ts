@@ -38,7 +38,9 @@ const domainName = z
     "expected a lower-case domain name such as cluster.lan",
   );
 /** One word of a kernel command line: white space and control characters would make it two, or break a boot script. */
-const kernelArgument = z.string().regex(/^[!-~]+$/, "expected one kernel argument: printable ASCII without spaces");
+const kernelArgument = z
+  .string()
+  .regex(/^[!-~]+$/, "expected one kernel argument: printable ASCII without spaces");
 const publicKey = z
   .string()
   .regex(
@@ -68,7 +70,10 @@ const pool = z
       return [];
     }),
   );
-const leaseSeconds = z.int().min(60, "must be at least 60 seconds").max(31_536_000, "must be at most 31536000 seconds (one year)");
+const leaseSeconds = z
+  .int()
+  .min(60, "must be at least 60 seconds")
+  .max(31_536_000, "must be at most 31536000 seconds (one year)");
 
 const optionItem = z.union([z.string(), z.number(), z.boolean()]);
 /** Options by name or number; a list as YAML has it is the same as one with commas. */
@@ -165,7 +170,11 @@ export const configSchema = z.strictObject({
         .min(1, "must be at least 1")
         .max(100_000, "must be at most 100000")
         .default(64),
-      cacheMebibytes: z.int("expected a size in MiB").min(0, "must be at least 0").max(1_048_576, "must be at most 1048576 (1 TiB)").default(256),
+      cacheMebibytes: z
+        .int("expected a size in MiB")
+        .min(0, "must be at least 0")
+        .max(1_048_576, "must be at most 1048576 (1 TiB)")
+        .default(256),
     })
     .prefault({}),
   nfs: z
@@ -232,7 +241,8 @@ function* modeClashes({ dhcp, ipv6 }: Sound, hasPool: boolean): Generator<Valida
   if (dhcp?.mode === "proxy" && hasPool) {
     yield {
       path: ["pool"],
-      message: "cannot be used with dhcp.mode proxy, in which another DHCP server assigns the addresses; remove this key",
+      message:
+        "cannot be used with dhcp.mode proxy, in which another DHCP server assigns the addresses; remove this key",
     };
   }
 }

@@ -56,7 +56,8 @@ function entriesOf(values: ConfigValues): Entry[] {
     {
       key: "interface",
       value: values.interface,
-      comment: "The network interface that faces the nodes. The head serves DHCP, TFTP and HTTP on this interface only.",
+      comment:
+        "The network interface that faces the nodes. The head serves DHCP, TFTP and HTTP on this interface only.",
     },
     { key: "address", value: values.address, comment: "The head's IPv4 address on that interface." },
     { key: "subnet", value: values.subnet, comment: "The IPv4 subnet of that interface, in CIDR notation." },
@@ -64,18 +65,20 @@ function entriesOf(values: ConfigValues): Entry[] {
       key: "dhcp",
       value: values.dhcpMode === undefined ? undefined : { mode: values.dhcpMode },
       fallback: { mode: "server", probe: "auto", broadcast: "asked" },
-      comment: "mode: `server` assigns the addresses on this network. `proxy` leaves that to another DHCP server and sends\n" +
-"  only the boot information (proxyDHCP).\n" +
-"probe: `auto` checks that a pool address is unused before offering it. `off` skips the check.\n" +
-"broadcast: `asked` broadcasts a reply only if the client sets the DHCP broadcast flag. `always` broadcasts to\n" +
-"  every client that has no address yet, for firmware that needs a broadcast but does not set the flag.",
+      comment:
+        "mode: `server` assigns the addresses on this network. `proxy` leaves that to another DHCP server and sends\n" +
+        "  only the boot information (proxyDHCP).\n" +
+        "probe: `auto` checks that a pool address is unused before offering it. `off` skips the check.\n" +
+        "broadcast: `asked` broadcasts a reply only if the client sets the DHCP broadcast flag. `always` broadcasts to\n" +
+        "  every client that has no address yet, for firmware that needs a broadcast but does not set the flag.",
     },
     {
       key: "pool",
       value: values.pool,
       fallback: "10.0.1.200-10.0.1.250",
-      comment: "The address range, or list of ranges, for machines that are not in the inventory. It must not contain a node's\n" +
-"address. Required when dhcp.mode is `server`; not allowed when it is `proxy`.",
+      comment:
+        "The address range, or list of ranges, for machines that are not in the inventory. It must not contain a node's\n" +
+        "address. Required when dhcp.mode is `server`; not allowed when it is `proxy`.",
     },
     {
       key: "leaseSeconds",
@@ -99,59 +102,68 @@ function entriesOf(values: ConfigValues): Entry[] {
     {
       key: "networks",
       value: undefined,
-      fallback: [{ subnet: "10.0.2.0/24", pool: "10.0.2.200-10.0.2.250", router: "10.0.2.1", sharedNetwork: "rack2" }],
-      comment: "Additional subnets, behind DHCP relays or on the local segment. Each needs a subnet and may have its own pool,\n" +
-"router and DHCP options. dns, domain and leaseSeconds default to the global values.\n" +
-"Subnets with the same `sharedNetwork` are on one L2 segment. The local segment is named after the interface\n" +
-"(e.g. eth1). A subnet without `sharedNetwork` is on a segment of its own, behind a relay.\n" +
-"`wire` is accepted as an alias of `sharedNetwork`.",
+      fallback: [
+        { subnet: "10.0.2.0/24", pool: "10.0.2.200-10.0.2.250", router: "10.0.2.1", sharedNetwork: "rack2" },
+      ],
+      comment:
+        "Additional subnets, behind DHCP relays or on the local segment. Each needs a subnet and may have its own pool,\n" +
+        "router and DHCP options. dns, domain and leaseSeconds default to the global values.\n" +
+        "Subnets with the same `sharedNetwork` are on one L2 segment. The local segment is named after the interface\n" +
+        "(e.g. eth1). A subnet without `sharedNetwork` is on a segment of its own, behind a relay.\n" +
+        "`wire` is accepted as an alias of `sharedNetwork`.",
     },
     {
       key: "options",
       value: undefined,
       fallback: { "ntp-servers": "10.0.1.1" },
-      comment: "DHCP options for all clients, by name or number. A network, group or node can override them.\n" +
-"See: provision help options",
+      comment:
+        "DHCP options for all clients, by name or number. A network, group or node can override them.\n" +
+        "See: provision help options",
     },
     {
       key: "authoritative",
       value: undefined,
       fallback: true,
-      comment: "Whether to reject (DHCPNAK) a request for an address that the head did not assign to that client.\n" +
-"Set to false if another DHCP server serves the same networks.",
+      comment:
+        "Whether to reject (DHCPNAK) a request for an address that the head did not assign to that client.\n" +
+        "Set to false if another DHCP server serves the same networks.",
     },
     {
       key: "ipv6",
       value: values.ipv6,
       fallback: { address: "fd77::1", dns: [] },
-      comment: "Enables DHCPv6, for firmware that boots over IPv6. If unset, DHCPv6 is off. Not allowed when dhcp.mode is `proxy`.\n" +
-"address: the head's IPv6 address on the interface. Its /64 prefix is the nodes' network.\n" +
-"dns: the IPv6 addresses of the nodes' DNS servers.",
+      comment:
+        "Enables DHCPv6, for firmware that boots over IPv6. If unset, DHCPv6 is off. Not allowed when dhcp.mode is `proxy`.\n" +
+        "address: the head's IPv6 address on the interface. Its /64 prefix is the nodes' network.\n" +
+        "dns: the IPv6 addresses of the nodes' DNS servers.",
     },
     {
       key: "unknownMachines",
       value: values.unknownMachines,
       fallback: "wait",
-      comment: "What the head gives to a machine that is not in the inventory:\n" +
-"  wait     a pool address, and a boot loader that waits until the machine is added as a node\n" +
-"  address  a pool address only\n" +
-"  ignore   nothing",
+      comment:
+        "What the head gives to a machine that is not in the inventory:\n" +
+        "  wait     a pool address, and a boot loader that waits until the machine is added as a node\n" +
+        "  address  a pool address only\n" +
+        "  ignore   nothing",
     },
     {
       key: "image",
       value: values.image,
       fallback: "debian-13",
-      comment: "The default image, for nodes that do not set one or inherit one from a group: NAME, NAME:TAG or NAME@VERSION.",
+      comment:
+        "The default image, for nodes that do not set one or inherit one from a group: NAME, NAME:TAG or NAME@VERSION.",
     },
     {
- key: "images",
- value: undefined,
- fallback: { "debian-13": { schedule: "0 3 * * 0", tag: "current", keep: 3 } },
- comment: "Images to rebuild on a schedule, by name. By default, none are rebuilt.\n" +
-"schedule: when to build, as a cron expression.\n" +
-"tag: the tag that moves to the new version after a successful build.\n" +
-"keep: the number of untagged versions to retain.",
-},
+      key: "images",
+      value: undefined,
+      fallback: { "debian-13": { schedule: "0 3 * * 0", tag: "current", keep: 3 } },
+      comment:
+        "Images to rebuild on a schedule, by name. By default, none are rebuilt.\n" +
+        "schedule: when to build, as a cron expression.\n" +
+        "tag: the tag that moves to the new version after a successful build.\n" +
+        "keep: the number of untagged versions to retain.",
+    },
     {
       key: "imageStore",
       value: values.imageStore,
@@ -168,8 +180,9 @@ function entriesOf(values: ConfigValues): Entry[] {
       key: "socket",
       value: values.socket,
       fallback: "/run/provision/api.sock",
-      comment: "The Unix socket through which the provision command reaches the running head.\n" +
-"Only root and members of the group `provision` can use it.",
+      comment:
+        "The Unix socket through which the provision command reaches the running head.\n" +
+        "Only root and members of the group `provision` can use it.",
     },
     {
       key: "sharedDirectory",
@@ -181,13 +194,14 @@ function entriesOf(values: ConfigValues): Entry[] {
       key: "loader",
       value: values.loader,
       fallback: "ipxe",
-      comment: "The default boot loader, with the Debian packages that it needs:\n" +
-"  ipxe      BIOS and UEFI (ipxe)\n" +
-"  grub      UEFI (grub-efi-amd64-bin)\n" +
-"  shim      UEFI with Secure Boot (shim-signed, grub-efi-amd64-signed)\n" +
-"  pxelinux  BIOS (pxelinux, syslinux-common)\n" +
-"A machine gets iPXE if the chosen loader is not available for its firmware. Instead of shim, UEFI machines on\n" +
-"arm64 or with HTTP boot get unsigned GRUB.",
+      comment:
+        "The default boot loader, with the Debian packages that it needs:\n" +
+        "  ipxe      BIOS and UEFI (ipxe)\n" +
+        "  grub      UEFI (grub-efi-amd64-bin)\n" +
+        "  shim      UEFI with Secure Boot (shim-signed, grub-efi-amd64-signed)\n" +
+        "  pxelinux  BIOS (pxelinux, syslinux-common)\n" +
+        "A machine gets iPXE if the chosen loader is not available for its firmware. Instead of shim, UEFI machines on\n" +
+        "arm64 or with HTTP boot get unsigned GRUB.",
     },
     {
       key: "loaderDirectory",
@@ -199,8 +213,9 @@ function entriesOf(values: ConfigValues): Entry[] {
       key: "raspberryPiDirectory",
       value: values.raspberryPiDirectory,
       fallback: "/srv/provision/raspberry-pi",
-      comment: "The directory with the Raspberry Pi boot files (bootcode.bin, SERIAL/start4.elf, ...), served over TFTP.\n" +
-"If unset, Raspberry Pis cannot boot from the head.",
+      comment:
+        "The directory with the Raspberry Pi boot files (bootcode.bin, SERIAL/start4.elf, ...), served over TFTP.\n" +
+        "If unset, Raspberry Pis cannot boot from the head.",
     },
     {
       key: "authorizedKeys",
@@ -212,36 +227,41 @@ function entriesOf(values: ConfigValues): Entry[] {
       key: "kernelArguments",
       value: values.kernelArguments,
       fallback: [],
-      comment: "Kernel arguments for every node, one per list item. They follow the image's and precede those of groups and nodes.",
+      comment:
+        "Kernel arguments for every node, one per list item. They follow the image's and precede those of groups and nodes.",
     },
     {
- key: "templates",
- value: undefined,
- fallback: "/etc/provision/templates",
- comment: "The directory with your own Handlebars templates (NAME.hbs), for the `files` setting of nodes and groups.\n" +
-"If unset, files can only have inline content.",
-},
+      key: "templates",
+      value: undefined,
+      fallback: "/etc/provision/templates",
+      comment:
+        "The directory with your own Handlebars templates (NAME.hbs), for the `files` setting of nodes and groups.\n" +
+        "If unset, files can only have inline content.",
+    },
     {
       key: "boot",
       value: undefined,
       fallback: { concurrent: 64, cacheMebibytes: 256 },
-      comment: "concurrent: the number of machines that can download a kernel and initrd at the same time; the rest are queued.\n" +
-"  At 20 MB/s each, 64 machines saturate a 10 Gb/s link. On a 1 Gb/s link each of them gets 1.8 MB/s.\n" +
-"cacheMebibytes: the size of the in-memory cache for boot files, in MiB.",
+      comment:
+        "concurrent: the number of machines that can download a kernel and initrd at the same time; the rest are queued.\n" +
+        "  At 20 MB/s each, 64 machines saturate a 10 Gb/s link. On a 1 Gb/s link each of them gets 1.8 MB/s.\n" +
+        "cacheMebibytes: the size of the in-memory cache for boot files, in MiB.",
     },
     {
       key: "tftp",
       value: values.tftpSinglePort === undefined ? undefined : { singlePort: values.tftpSinglePort },
       fallback: { singlePort: false },
-      comment: "singlePort: send TFTP data from the port that receives the requests (ports.tftp) instead of from other UDP ports.\n" +
-"  Use this if a firewall allows only that port.",
+      comment:
+        "singlePort: send TFTP data from the port that receives the requests (ports.tftp) instead of from other UDP ports.\n" +
+        "  Use this if a firewall allows only that port.",
     },
     {
       key: "nfs",
       value: values.nfsBackend === undefined ? undefined : { backend: values.nfsBackend },
       fallback: { backend: "auto" },
-      comment: "backend: the NFS server to run: `kernel`, `ganesha`, `auto` (the kernel server if available, otherwise Ganesha),\n" +
-"  or `none` (you export the directories yourself).",
+      comment:
+        "backend: the NFS server to run: `kernel`, `ganesha`, `auto` (the kernel server if available, otherwise Ganesha),\n" +
+        "  or `none` (you export the directories yourself).",
     },
     {
       key: "cluster",
@@ -250,15 +270,17 @@ function entriesOf(values: ConfigValues): Entry[] {
           ? undefined
           : { ...cluster, rootJobs: values.rootJobs ?? false, agent: values.headAgent ?? true },
       fallback: cluster,
-      comment: "users: the range of UIDs that can run jobs on other nodes with mexec and mpmake.\n" +
-"rootJobs: whether root can also run jobs on other nodes.\n" +
-"agent: whether the head runs an agent. If false, mexec, mpmake and mon do not work on the head.",
+      comment:
+        "users: the range of UIDs that can run jobs on other nodes with mexec and mpmake.\n" +
+        "rootJobs: whether root can also run jobs on other nodes.\n" +
+        "agent: whether the head runs an agent. If false, mexec, mpmake and mon do not work on the head.",
     },
     {
       key: "ports",
       value: values.ports === undefined ? undefined : ports,
       fallback: ports,
-      comment: "The ports that the head listens on. Firmware expects 67 (dhcp), 4011 (bootServer, the PXE boot server) and 69 (tftp).",
+      comment:
+        "The ports that the head listens on. Firmware expects 67 (dhcp), 4011 (bootServer, the PXE boot server) and 69 (tftp).",
     },
   ];
 }

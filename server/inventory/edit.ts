@@ -64,7 +64,8 @@ export async function editNodes(
   validateGroupNames(request, view, report);
   const editCommon = commonEditor(request, view, report);
   if (request.rename !== undefined) {
-    if (nodes.length !== 1) report(["rename"], `only one node can be renamed at a time, but the range has ${nodes.length}`);
+    if (nodes.length !== 1)
+      report(["rename"], `only one node can be renamed at a time, but the range has ${nodes.length}`);
     const message = nameError("node", request.rename);
     if (message !== undefined) report(["rename"], message);
   }
@@ -147,21 +148,21 @@ function discoveredMacs(
     .filter((mac) => view.directory.byMac(mac) === undefined);
   if (wanted === true) {
     if (unknown.length < count)
-      report(
-        [],
-        `too few discovered machines: ${unknown.length} found, ${count} needed`,
-      );
+      report([], `too few discovered machines: ${unknown.length} found, ${count} needed`);
     else if (count === 1 && unknown.length > 1)
       report([], `${unknown.length} machines were discovered; specify one of ${unknown.join(", ")}`);
     return unknown.slice(0, count);
   }
-  if (wanted.length !== count) report([], `expected one MAC address per node (${count}), found ${wanted.length}`);
+  if (wanted.length !== count)
+    report([], `expected one MAC address per node (${count}), found ${wanted.length}`);
   return wanted.filter((mac, index) => {
     if (unknown.includes(mac)) return true;
     const owner = view.directory.byMac(mac);
     report(
       [String(index)],
-      owner === undefined ? `${mac} is not the MAC address of a discovered machine` : `${mac} is already used by ${owner.name}`,
+      owner === undefined
+        ? `${mac} is not the MAC address of a discovered machine`
+        : `${mac} is already used by ${owner.name}`,
     );
     return false;
   });
@@ -176,7 +177,10 @@ function validateGroupNames(
     if (directory.group(group) !== undefined) continue;
     const known = directory.groups().map(({ name }) => name);
     const existing = `existing groups: ${known.join(", ") || "none"}`;
-    report(["groups"], `there is no group ${group}; ${existing} (create it with provision add-group ${group})`);
+    report(
+      ["groups"],
+      `there is no group ${group}; ${existing} (create it with provision add-group ${group})`,
+    );
   }
 }
 

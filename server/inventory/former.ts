@@ -70,8 +70,12 @@ async function nodesOf(
 
 function checkFormer(to: number, faults: readonly ValidationError[]): void {
   if (faults.length === 0) return;
-  throw new AppError("conflict", `cannot roll back to change ${to}: that inventory is not valid with the current configuration and images`, {
-    faults,
-    hint: "run provision export, edit the file, then run provision apply",
-  });
+  throw new AppError(
+    "conflict",
+    `cannot roll back to change ${to}: that inventory is not valid with the current configuration and images`,
+    {
+      faults,
+      hint: "run provision export, edit the file, then run provision apply",
+    },
+  );
 }

@@ -108,7 +108,10 @@ function parseList<T>(text: string, kind: Kind<T>, report: Report): readonly T[]
 export function inTextNotation(message: string): string {
   return message
     .replace(/^(one value for \d+ nodes); use a sequence from (.*)$/, "$1; write $2+ to count up")
-    .replace(/^(one value for \d+ nodes); list one for each node$/, "$1; list one for each node, separated by commas")
+    .replace(
+      /^(one value for \d+ nodes); list one for each node$/,
+      "$1; list one for each node, separated by commas",
+    )
     .replace(/^the sequence from (.*) (runs out of values)/, "$1+ $2");
 }
 

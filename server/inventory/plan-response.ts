@@ -112,9 +112,13 @@ export function checkPlan(
     });
   }
   if (answer.protected.length === 0 || force === true || dryRun === true) return;
-  throw new AppError("conflict", `this change would remove nodes that are up: ${foldNames(answer.protected)}`, {
-    hint: "shut them down first, or force the removal",
-  });
+  throw new AppError(
+    "conflict",
+    `this change would remove nodes that are up: ${foldNames(answer.protected)}`,
+    {
+      hint: "shut them down first, or force the removal",
+    },
+  );
 }
 
 /** One line a value, for people: `n001: settings.bonds.bond0.mode "active-backup" -> "802.3ad"`. */

@@ -180,5 +180,8 @@ function checkIdentity(desired: DescribedNode, before: ClusterNode | undefined, 
   if (before === undefined) return;
   const { name, sshHostKey } = desired;
   if (sshHostKey !== undefined && sshHostKey.publicKey.trim() !== before.sshPublicKey.trim())
-    report(["node", name, "sshHostKey"], `${before.name} already has a different SSH host key, which cannot be changed; remove sshHostKey from this entry`);
+    report(
+      ["node", name, "sshHostKey"],
+      `${before.name} already has a different SSH host key, which cannot be changed; remove sshHostKey from this entry`,
+    );
 }

@@ -39,7 +39,11 @@ export class ByteReader {
 
   #take(length: number): number {
     if (length < 0 || this.remaining < length) {
-      throw new DecodeError("truncated", this.#offset, `expected ${length} more bytes, found ${this.remaining}`);
+      throw new DecodeError(
+        "truncated",
+        this.#offset,
+        `expected ${length} more bytes, found ${this.remaining}`,
+      );
     }
     const at = this.#offset;
     this.#offset += length;

@@ -34,10 +34,14 @@ export function expandRange(text: string, lookup: RangeLookup): readonly string[
 export function expandNewNames(text: string): readonly string[] {
   const names = evaluate(text, (operand) => {
     if (operand.kind === "names") return operand.names;
-    throw new AppError("invalid", `${operand.text} selects existing nodes and cannot be used to name new ones`, {
-      faults: [{ path: ["range"], message: `${operand.text} cannot name new nodes` }],
-      hint: "list the new names, for example n[001-014]",
-    });
+    throw new AppError(
+      "invalid",
+      `${operand.text} selects existing nodes and cannot be used to name new ones`,
+      {
+        faults: [{ path: ["range"], message: `${operand.text} cannot name new nodes` }],
+        hint: "list the new names, for example n[001-014]",
+      },
+    );
   });
   const wrong = names.filter((name) => !isNodeName(name));
   if (wrong.length > 0) {
@@ -94,7 +98,8 @@ function nodeHint(unknown: Unknown, lookup: RangeLookup): string | undefined {
   if (first === undefined) return undefined;
   // xCAT's way of writing a range is a well-formed host name, so only its absence tells.
   const bare = /^(?<stem>.*?)(?<from>\d+)-\k<stem>(?<to>\d+)$/.exec(first)?.groups;
-  if (bare !== undefined) return `${bare["stem"]}[${bare["from"]}-${bare["to"]}] (ranges are written with brackets)`;
+  if (bare !== undefined)
+    return `${bare["stem"]}[${bare["from"]}-${bare["to"]}] (ranges are written with brackets)`;
   if (lookup.group(first) !== undefined) return `@${first} (groups are written with @)`;
   const near = nearestName(first, lookup.all());
   return near === undefined ? undefined : `${near} (the closest existing name)`;

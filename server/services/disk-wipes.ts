@@ -26,8 +26,7 @@ export class DiskWipeService {
     const dryRun = request.dryRun === true;
     if (request.cancel === true) {
       const disks = wipeOrders.pending(node.id)?.disks ?? [];
-      if (disks.length === 0)
-        throw new AppError("not-found", `no disk wipe is pending on ${node.name}`);
+      if (disks.length === 0) throw new AppError("not-found", `no disk wipe is pending on ${node.name}`);
       if (!dryRun && (await wipeOrders.cancel(node.id)))
         record(deps, node, { change: "wipe-cancelled", message: "the pending disk wipe was cancelled" });
       return { node: node.name, dryRun, cancelled: true, disks: [] };
@@ -85,7 +84,8 @@ function chosenDisks(known: readonly DiskContent[], wanted: readonly string[], n
       .filter(({ serial, path }) => serial === undefined && path === undefined)
       .map(({ name }) => ({
         path: [name],
-        message: "has neither a serial number nor a /dev/disk/by-path name, so it cannot be identified reliably after a reboot",
+        message:
+          "has neither a serial number nor a /dev/disk/by-path name, so it cannot be identified reliably after a reboot",
       })),
   ];
   if (faults.length > 0) throw new AppError("invalid", "no disk wipe was scheduled", { faults });

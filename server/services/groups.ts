@@ -91,6 +91,8 @@ function checkUnused(name: string, directory: Directory): void {
     .flatMap((group) => (group.groups?.includes(name) === true ? [group.name] : []));
   if (children.length > 0) {
     const hint = `change the parents of the group ${children[0]}`;
-    throw new AppError("conflict", `the group ${name} is still a parent of ${foldNames(children, "@")}`, { hint });
+    throw new AppError("conflict", `the group ${name} is still a parent of ${foldNames(children, "@")}`, {
+      hint,
+    });
   }
 }

@@ -114,7 +114,10 @@ export class HeadAgent {
     }
     const { mode } = statSync(config.stateDirectory);
     if ((mode & 0o001) === 0)
-      log.warn({ fix: `chmod o+x ${config.stateDirectory}` }, "only root can run mexec on the head, because other users cannot access the state directory");
+      log.warn(
+        { fix: `chmod o+x ${config.stateDirectory}` },
+        "only root can run mexec on the head, because other users cannot access the state directory",
+      );
     return program;
   }
 
@@ -160,7 +163,8 @@ export class HeadAgent {
     const credentialDigest = createHash("sha256").update(publicKey).digest("hex");
     const asked = { credentialDigest, publicKey, nowMs: clock.nowMs() };
     const certified = await registry.certify({ id: 0, name, ip: config.address }, asked);
-    if (certified === undefined) throw new Error("could not issue a certificate for the head's agent: its key was rejected");
+    if (certified === undefined)
+      throw new Error("could not issue a certificate for the head's agent: its key was rejected");
     return { ...certified, key: pair.privateKey.export({ type: "pkcs8", format: "pem" }) };
   }
 
@@ -196,7 +200,10 @@ export class HeadAgent {
 
   /** The head serves on. */
   #give(reason: string): void {
-    this.#deps.log.error({ reason }, "cannot start the head's agent; mexec, mpmake and mon are unavailable on the head");
+    this.#deps.log.error(
+      { reason },
+      "cannot start the head's agent; mexec, mpmake and mon are unavailable on the head",
+    );
     this.#tell("failed", reason);
   }
 }

@@ -39,7 +39,10 @@ export function createImageSchedules(deps: ImageSchedulesDeps): {
       await deps.images.collect({ name: image, keep });
     } catch (error) {
       if (end.signal.aborted) return;
-      log.error({ image, error: messageOf(error) }, "the scheduled image build failed; nodes continue to boot the previous version");
+      log.error(
+        { image, error: messageOf(error) },
+        "the scheduled image build failed; nodes continue to boot the previous version",
+      );
     }
   };
   return {

@@ -59,7 +59,7 @@ describe("by DHCPv6 a machine is its node", () => {
     assert.equal((await offeredTo("n002"))["mac"], client.mac);
     await second.stop();
     const third = await ask(client, duidOfUuid(uuid));
-    const said = `UUID ${uuid} is n001's, switch port ${port} is n002's`;
+    const said = `UUID ${uuid} belongs to n001, switch port ${port} belongs to n002`;
     await until("why says so", async () => {
       const { stdout } = await head.provision("why", "n002");
       return stdout.includes(said) ? stdout : undefined;

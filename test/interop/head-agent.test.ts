@@ -167,9 +167,7 @@ describe("the head as a member of its cluster", { timeout: 120_000 }, () => {
     const [first] = agentProcesses();
     assert.ok(first);
     process.kill(first, "SIGKILL");
-    await until("a word of its end", () =>
-      /the head's agent exited; restarting it/.test(head.said()),
-    );
+    await until("a word of its end", () => /the head's agent exited; restarting it/.test(head.said()));
     await until("another agent", () => agentProcesses().length > 1 && !agentProcesses().includes(first));
     await until("n001 alive again", () => knows("n001"));
     assert.equal((await run("mexec", "-n", "n001", "true")).exitCode, 0);

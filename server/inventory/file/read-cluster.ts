@@ -32,7 +32,10 @@ export type ClusterText = Pick<ReadCluster, "description" | "faults">;
 
 const entries = z.record(z.string(), z.unknown(), "expected a map keyed by name");
 const fileSchema = z.strictObject({
-  version: z.literal(clusterFileVersion, `expected version: ${clusterFileVersion} (the version of the cluster file format)`),
+  version: z.literal(
+    clusterFileVersion,
+    `expected version: ${clusterFileVersion} (the version of the cluster file format)`,
+  ),
   groups: entries.nullable().exactOptional(),
   nodes: entries.nullable().exactOptional(),
 });
@@ -100,7 +103,8 @@ function readFile(
     if (issue.code === "unrecognized_keys")
       for (const key of issue.keys)
         add([...path, key], "unknown key; valid keys are version, groups and nodes");
-    else add(path, path.length === 0 ? "expected a map with the keys version, groups and nodes" : issue.message);
+    else
+      add(path, path.length === 0 ? "expected a map with the keys version, groups and nodes" : issue.message);
   }
   // Use the raw input: zod drops a `__proto__` key, which must be reported too.
   const sound = (part: unknown): Record<string, unknown> =>
@@ -108,7 +112,10 @@ function readFile(
   return { groups: sound(given.groups), nodes: sound(given.nodes) };
 }
 
-function namesOf(range: string, report: (path: readonly string[], message: string) => void): readonly string[] {
+function namesOf(
+  range: string,
+  report: (path: readonly string[], message: string) => void,
+): readonly string[] {
   try {
     return expandNewNames(range);
   } catch (error) {
@@ -191,8 +198,10 @@ function nodesOfEntry(names: readonly string[], value: unknown, report: Report):
   if (names.length === 0) return [];
   const { machineId, sshHostKey } = entry;
   const fields = readPerNodeFields(entry, names.length, report);
-  if (names.length > 1 && machineId !== undefined) report(["machineId"], "can be set only for a single node, not for a range");
-  if (names.length > 1 && sshHostKey !== undefined) report(["sshHostKey"], "can be set only for a single node, not for a range");
+  if (names.length > 1 && machineId !== undefined)
+    report(["machineId"], "can be set only for a single node, not for a range");
+  if (names.length > 1 && sshHostKey !== undefined)
+    report(["sshHostKey"], "can be set only for a single node, not for a range");
   const values = sharedValues(entry, report);
   const groups = unique(entry.groups ?? []);
   return names.map((name, at) => ({

@@ -135,7 +135,8 @@ function routeFault(
     return `${to} and ${via} must both be IPv4 or both be IPv6`;
   if (!isIpv4(gateway) || hasMore) return undefined;
   const own = said.filter(({ ip }) => isIpv4(ip));
-  if (own.some((address) => address.ip === gateway)) return `the gateway ${via} is this interface's own address`;
+  if (own.some((address) => address.ip === gateway))
+    return `the gateway ${via} is this interface's own address`;
   return own.some((address) => contains(address, gateway))
     ? undefined
     : `the gateway ${via} is outside this interface's networks: ${own.map(({ text }) => text).join(", ") || "none"}`;

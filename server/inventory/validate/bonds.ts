@@ -13,7 +13,10 @@ export function checkBond(
     report(path, "sets both ports and pairs; use only one");
   else if (ports.length === 0) report(path, "has no members; set ports or pairs");
   if (bond.lacpFallback !== undefined && bond.mode !== "802.3ad")
-    report([...path, "lacpFallback"], `is not supported in mode ${bond.mode ?? "active-backup"}, only in 802.3ad`);
+    report(
+      [...path, "lacpFallback"],
+      `is not supported in mode ${bond.mode ?? "active-backup"}, only in 802.3ad`,
+    );
   for (const error of bondOptionFaults(bond, ports)) {
     report([...path, "options", ...error.path], error.message);
   }

@@ -53,7 +53,8 @@ export function addressError(ip: Ipv4, site: Site): string | undefined {
   const network = networkOf(ip, site.networks);
   if (network === undefined) return `${ip} is not a host address in ${subnetsText(site.networks)}`;
   const pool = poolOf(ip, network);
-  if (pool !== undefined) return `${ip} is in the DHCP pool ${formatIpv4Range(pool)}, which is reserved for unknown machines`;
+  if (pool !== undefined)
+    return `${ip} is in the DHCP pool ${formatIpv4Range(pool)}, which is reserved for unknown machines`;
   if (ip === site.address) return `${ip} is the head's own address`;
   return ip === network.router ? `${ip} is the router's address` : undefined;
 }
@@ -69,7 +70,10 @@ export function validateValues(
   for (const value of kernelArguments) {
     // Anything else would break a boot script.
     if (!/^[!-~]+$/.test(value))
-      report(["kernelArguments"], `${JSON.stringify(value)} is not a single kernel argument: use printable ASCII without spaces`);
+      report(
+        ["kernelArguments"],
+        `${JSON.stringify(value)} is not a single kernel argument: use printable ASCII without spaces`,
+      );
     else if (value.includes("${")) report(["kernelArguments"], `${value}: iPXE would expand \${…}`);
   }
 }

@@ -88,7 +88,8 @@ function checkArray(
       `RAID ${level} needs at least ${fewestMembers[level]} disks, found ${members}`,
     );
   if (level === 0 && spares.length > 0) report([...path, "spares"], "RAID 0 does not support spares");
-  if (level === 0 && scrub !== undefined) report([...path, "scrub"], "RAID 0 has no redundancy, so it cannot be scrubbed");
+  if (level === 0 && scrub !== undefined)
+    report([...path, "scrub"], "RAID 0 has no redundancy, so it cannot be scrubbed");
   if (scrub !== undefined && calendarOf(scrub) === undefined)
     report([...path, "scrub"], `${JSON.stringify(scrub)} is not a cron expression such as 0 3 * * 0`);
   if (chunk !== undefined) checkChunk(chunk, level, path, report);
@@ -123,7 +124,10 @@ function checkChunk(chunk: string, level: RaidArray["level"], path: readonly str
   const bytes = parseSize(chunk) ?? 0;
   if (level === 1) report([...path, "chunk"], "RAID 1 does not use a chunk size");
   else if (bytes < 4096 || !Number.isInteger(Math.log2(bytes)))
-    report([...path, "chunk"], `${chunk} is not a valid chunk size; expected a power of two of at least 4KiB, such as 64KiB`);
+    report(
+      [...path, "chunk"],
+      `${chunk} is not a valid chunk size; expected a power of two of at least 4KiB, such as 64KiB`,
+    );
 }
 
 function usesOf({ arrays, filesystems }: EffectiveSettings): [string, Use][] {
@@ -155,7 +159,8 @@ function checkUses(
         report(use.path, `${disk} is used twice: ${whole.by} already uses the whole disk`);
     }
     const rests = uses.filter((use) => use.size === "rest");
-    for (const use of rests.slice(1)) report(use.path, `only one array can have size rest on ${disk}, and ${rests[0]?.by} already does`);
+    for (const use of rests.slice(1))
+      report(use.path, `only one array can have size rest on ${disk}, and ${rests[0]?.by} already does`);
   }
   const shares = uses.map((use) => use.size ?? "");
   const percent = shares.reduce((sum, size) => sum + (size.endsWith("%") ? Number(size.slice(0, -1)) : 0), 0);
@@ -164,7 +169,10 @@ function checkUses(
   const last = uses.at(-1)?.path ?? [];
   const words = shares.filter((size) => size !== "" && size !== "rest").join(" + ");
   if (percent > 100 || (percent === 100 && (bytes > 0 || shares.includes("rest"))))
-    report(last, `the array sizes on ${disk} add up to more than the whole disk: ${shares.filter(Boolean).join(" + ")}`);
+    report(
+      last,
+      `the array sizes on ${disk} add up to more than the whole disk: ${shares.filter(Boolean).join(" + ")}`,
+    );
   else if (largest !== undefined && bytes + (largest * percent) / 100 > largest)
     report(last, `the array sizes on ${disk} exceed the disk size: ${words} of ${selector?.size}`);
 }

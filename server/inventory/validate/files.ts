@@ -27,7 +27,10 @@ export function checkFiles(settings: EffectiveSettings, report: Report): void {
     if (mount !== undefined) report(path, `would be hidden by the file system mounted at ${mount}`);
   }
   if (settings.services?.[agentUnit] === "off")
-    report(["services", agentUnit], "cannot be turned off: without the agent, the head would report the node as lost");
+    report(
+      ["services", agentUnit],
+      "cannot be turned off: without the agent, the head would report the node as lost",
+    );
 }
 
 /** `/a/b/c`: `/a/b`, `/a`. */

@@ -22,7 +22,8 @@ export function checkFileSystems(settings: EffectiveSettings, report: Report): v
     const carrier = on === undefined ? undefined : "array" in on ? `array ${on.array}` : undefined;
     const other = carrier === undefined ? undefined : carriers.get(carrier);
     if (carrier !== undefined && other === undefined) carriers.set(carrier, name);
-    if (other !== undefined) report([...path, "on"], `the ${carrier} is already used by the file system ${other}`);
+    if (other !== undefined)
+      report([...path, "on"], `the ${carrier} is already used by the file system ${other}`);
     if (label === undefined) continue;
     const owner = labels.get(label);
     if (owner === undefined) labels.set(label, name);

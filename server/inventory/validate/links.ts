@@ -91,7 +91,8 @@ function checkWay(name: string, { mac, card, port, pci }: Interface, report: Rep
   if (ways.length === 0) report(path, "does not identify a NIC; set mac, or card and port, or pci");
   if (ways.length > 1)
     report(path, `identifies the NIC in ${ways.length} ways (${ways.join("; ")}); use only one`);
-  if (card !== undefined && port === undefined) report(path, `sets card ${card} without port; set port to the number of the NIC on that card`);
+  if (card !== undefined && port === undefined)
+    report(path, `sets card ${card} without port; set port to the number of the NIC on that card`);
   if (card === undefined && port !== undefined) report([...path, "port"], "requires card to be set as well");
 }
 

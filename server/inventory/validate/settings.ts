@@ -57,7 +57,9 @@ function siteFault(address: SaidAddress, { networks, address: head }: CheckedSit
   if (ip === head) return "is the head's own address";
   if (ip === network.router) return "is the router's address";
   const pool = poolOf(ip, network);
-  return pool === undefined ? undefined : `is in the DHCP pool ${formatIpv4Range(pool)}, which is reserved for unknown machines`;
+  return pool === undefined
+    ? undefined
+    : `is in the DHCP pool ${formatIpv4Range(pool)}, which is reserved for unknown machines`;
 }
 
 /** The node that has the settings. */
@@ -70,7 +72,10 @@ export function checkMachine(settings: EffectiveSettings, machine: CheckedMachin
   const macs = new Set(machine.macs);
   for (const [name, { mac }] of entriesOf(settings.interfaces)) {
     if (mac !== undefined && !macs.has(mac.toLowerCase()))
-      report(["interfaces", name, "mac"], `${mac} is not one of the node's MAC addresses; add it to the node`);
+      report(
+        ["interfaces", name, "mac"],
+        `${mac} is not one of the node's MAC addresses; add it to the node`,
+      );
   }
   checkBootPort(settings, machine, report);
   checkOwnAddress(settings, machine, report);
@@ -113,5 +118,8 @@ function checkOwnAddress(settings: EffectiveSettings, { ip }: CheckedMachine, re
       addresses.some((text) => text.startsWith(`${ip}/`)),
   );
   if (!has)
-    report(first.path, "no interface has the node's inventory address; on one interface, bond, VLAN or bridge, add dhcp to addresses or leave addresses unset");
+    report(
+      first.path,
+      "no interface has the node's inventory address; on one interface, bond, VLAN or bridge, add dhcp to addresses or leave addresses unset",
+    );
 }

@@ -37,7 +37,10 @@ export function readBondOptions(
     if (value === undefined)
       faults.push({ path: [row.name], message: `expected ${wantedText(row.value)}, found ${shown(given)}` });
     else if (row.modes?.includes(mode) === false)
-      faults.push({ path: [row.name], message: `is not supported in mode ${mode}, only in ${row.modes.join(", ")}` });
+      faults.push({
+        path: [row.name],
+        message: `is not supported in mode ${mode}, only in ${row.modes.join(", ")}`,
+      });
     else settings.push(settingOf(row, value));
   }
   faults.push(...faultsBetween(settings));
@@ -158,7 +161,8 @@ function faultsBetween(settings: readonly BondSetting[]): ValidationError[] {
 
 function unknownText(option: string): string {
   if (option === "mode") return "must be set on the bond itself, not in its options";
-  if (option === "active_slave") return "is runtime state and cannot be configured; use `primary` to set the preferred NIC";
+  if (option === "active_slave")
+    return "is runtime state and cannot be configured; use `primary` to set the preferred NIC";
   if (option === "ns_ip6_target" || option === "coupled_control")
     return "is not supported: it cannot be set through sysfs or systemd-networkd";
   return "is not an option of the bonding driver";

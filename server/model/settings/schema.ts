@@ -44,7 +44,9 @@ function whole(least: number, most: number, what: string) {
 function thing<T extends z.ZodRawShape>(fields: T) {
   return z.strictObject(fields, {
     error: ({ code }) =>
-      code === "invalid_type" ? `expected a map with keys such as ${Object.keys(fields).slice(0, 3).join(", ")}` : undefined,
+      code === "invalid_type"
+        ? `expected a map with keys such as ${Object.keys(fields).slice(0, 3).join(", ")}`
+        : undefined,
   });
 }
 

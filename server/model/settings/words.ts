@@ -29,10 +29,12 @@ export function parseGateway(text: string): Ip | undefined {
 
 /** What is wrong with the name of a network interface in Linux (dev_valid_name() in net/core/dev.c), or would be with its files below /proc/sys. */
 export function linkNameFault(name: string): string | undefined {
-  if (name.length > 15) return `${JSON.stringify(name)} has ${name.length} characters; Linux allows at most 15 in an interface name`;
+  if (name.length > 15)
+    return `${JSON.stringify(name)} has ${name.length} characters; Linux allows at most 15 in an interface name`;
   if (!/^[A-Za-z][A-Za-z0-9_.-]*$/.test(name))
     return `${JSON.stringify(name)} is not a valid interface name: start with a letter, then use letters, digits, dots, underscores or hyphens`;
-  if (name === "lo" || name === "all" || name === "default") return `the interface name ${name} is reserved by Linux`;
+  if (name === "lo" || name === "all" || name === "default")
+    return `the interface name ${name} is reserved by Linux`;
   return undefined;
 }
 

@@ -35,7 +35,10 @@ describe("which configuration", () => {
     const { status, stderr } = await provision(["list-nodes"], {
       env: { PROVISION_CONFIG: "/nonexistent.yaml" },
     });
-    assert.equal(stderr, "provision: the configuration file /nonexistent.yaml does not exist\ntry: provision init\n");
+    assert.equal(
+      stderr,
+      "provision: the configuration file /nonexistent.yaml does not exist\ntry: provision init\n",
+    );
     assert.equal(status, 1);
   });
 

@@ -140,7 +140,11 @@ test("further networks take from the head what they do not say, and have a wire 
 test("wire is an alias of sharedNetwork", () => {
   const withKeys = (keys: object): string =>
     JSON.stringify({ ...sound, networks: [{ subnet: "10.0.2.0/24", ...keys }] });
-  for (const keys of [{ sharedNetwork: "rack2" }, { wire: "rack2" }, { sharedNetwork: "rack2", wire: "rack2" }])
+  for (const keys of [
+    { sharedNetwork: "rack2" },
+    { wire: "rack2" },
+    { sharedNetwork: "rack2", wire: "rack2" },
+  ])
     assert.equal(parseConfig(withKeys(keys), "head.yaml").networks[1]?.wire, "rack2");
   for (const key of ["sharedNetwork", "wire"]) {
     assert.deepEqual(

@@ -241,7 +241,7 @@ test("identifiers of two nodes: neither is guessed, nothing is answered, both ar
   assert.equal(brief(outcome), "ignore conflict");
   const message =
     `cannot identify 52:54:00:00:00:99 because it matches more than one node: MAC 52:54:00:00:00:99 belongs to n1, UUID ${uuidTwo} belongs to n2, ` +
-    "switch port sw1/ge-0/0/7 is n2's";
+    "switch port sw1/ge-0/0/7 belongs to n2";
   assert.deepEqual(
     outcome.events.map((event) => [event.kind, event.nodeId, event.kind === "refused" ? event.message : ""]),
     [

@@ -79,7 +79,10 @@ test("beside another DHCP server no address is made up: it is told, or what the 
   const options = { site, discovered: [seen, discoveredMachine("52:54:00:00:00:08", 2)] };
   const { inventory, directory, database } = await openInventory(temporaryDirectory(t), options);
   t.after(() => database.close());
-  assert.match((await faultsOf(inventory.addNodes({ range: "n1" })))[0] ?? "", /^--ip: is required in proxy mode/);
+  assert.match(
+    (await faultsOf(inventory.addNodes({ range: "n1" })))[0] ?? "",
+    /^--ip: is required in proxy mode/,
+  );
   const unseen = inventory.addNodes({ range: "n1", fromDiscovered: ["52:54:00:00:00:08"] });
   assert.match((await faultsOf(unseen))[0] ?? "", /^--ip: is required in proxy mode/);
   await inventory.addNodes({ range: "n1", fromDiscovered: ["52:54:00:00:00:07"] });
@@ -131,7 +134,11 @@ for (const [what, request, expected] of [
     /address 10\.0\.1\.11 of n2 is already used by n1/,
   ],
   ["the head's address", { range: "n2", ip: "10.0.1.1" }, /head's own/],
-  ["an address outside the subnet", { range: "n2", ip: "10.0.2.11" }, /not a host address in 10\.0\.1\.0\/24/],
+  [
+    "an address outside the subnet",
+    { range: "n2", ip: "10.0.2.11" },
+    /not a host address in 10\.0\.1\.0\/24/,
+  ],
   ["the broadcast address", { range: "n2", ip: "10.0.1.255" }, /not a host address/],
   [
     "one MAC for two nodes",

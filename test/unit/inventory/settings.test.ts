@@ -394,7 +394,8 @@ test("settings that were right when they were set are told where the site, or a 
   assert.deepEqual((await second.inventory.faults()).map(toErrorDetail), [
     {
       place: "n2: interfaces.eth2.addresses",
-      message: "10.0.1.99/24 is in the DHCP pool 10.0.1.90-10.0.1.120, which is reserved for unknown machines",
+      message:
+        "10.0.1.99/24 is in the DHCP pool 10.0.1.90-10.0.1.120, which is reserved for unknown machines",
     },
     { place: "group rack1: files./etc/motd", message: "motd.hbs:3: no {{colour}} (n2)" },
   ]);

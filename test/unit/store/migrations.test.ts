@@ -160,7 +160,10 @@ test("a database that cannot migrate the database to this version stays what it 
   };
   const former = schema();
   writeFileSync(join(state, "leases.log"), "of somebody else\n");
-  await assert.rejects(openInventory(state), /cannot migrate the database to this version: cannot read .*leases\.log/);
+  await assert.rejects(
+    openInventory(state),
+    /cannot migrate the database to this version: cannot read .*leases\.log/,
+  );
   assert.deepEqual(schema(), former);
   rmSync(join(state, "leases.log"));
   const { database, directory } = await openInventory(state);

@@ -150,7 +150,8 @@ function readRow({ line, cells }: Row, kinds: readonly (string | undefined)[], n
     );
   const name = notes.nodeName(line, hostName);
   if (name === undefined) return undefined;
-  if (notes.node(name) !== undefined) return notes.leave(line, hostName, "this node is already defined on an earlier line");
+  if (notes.node(name) !== undefined)
+    return notes.leave(line, hostName, "this node is already defined on an earlier line");
   if (options.length > 0) node.options = options.sort((left, right) => left.code - right.code);
   notes.setNode({ ...node, name });
   return undefined;

@@ -37,7 +37,8 @@ export function parseDhcpd(text: string, file: string): readonly Statement[] {
           throw malformed(file, words[0]?.line ?? token.line, "a statement does not end with ;");
         return found;
       } else {
-        if (depth >= deepest) throw malformed(file, token.line, `blocks are nested more than ${deepest} levels deep`);
+        if (depth >= deepest)
+          throw malformed(file, token.line, `blocks are nested more than ${deepest} levels deep`);
         const opened = token.line;
         at += 1;
         const block = statements(depth + 1);

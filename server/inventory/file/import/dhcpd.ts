@@ -31,7 +31,11 @@ function read(statement: Statement, around: Around, notes: ImportNotes): void {
     return undefined;
   }
   if (keyword === "include")
-    return notes.leave(line, shown(words), "refers to another file, which is not read; import that file separately");
+    return notes.leave(
+      line,
+      shown(words),
+      "refers to another file, which is not read; import that file separately",
+    );
   if (keyword === "option" && around.place === "group") return readGroupOption(statement, around, notes);
   return leaveBlock(statement, reasonOf(keyword, around.place), notes);
 }
@@ -82,7 +86,8 @@ function readHost(statement: Statement, { groups }: Around, notes: ImportNotes):
   const { line, words, block = [] } = statement;
   const name = notes.nodeName(line, words[1]?.text ?? "");
   if (name === undefined) return leaveBlock(statement, "the host name is not a valid node name", notes);
-  if (notes.node(name) !== undefined) return notes.leave(line, shown(words), `the host ${name} is already defined earlier in the file`);
+  if (notes.node(name) !== undefined)
+    return notes.leave(line, shown(words), `the host ${name} is already defined earlier in the file`);
   const node: { -readonly [Key in keyof DescribedNode]: DescribedNode[Key] } = {
     name,
     macs: [],
@@ -112,7 +117,8 @@ function readHostStatement(
   switch (words[0]?.text.toLowerCase()) {
     case "hardware": {
       const mac = parseMac(values[1]?.text ?? "");
-      if (values[0]?.text.toLowerCase() !== "ethernet" || mac === undefined) return "is not a valid Ethernet MAC address";
+      if (values[0]?.text.toLowerCase() !== "ethernet" || mac === undefined)
+        return "is not a valid Ethernet MAC address";
       node.macs = [...node.macs, mac];
       return undefined;
     }
@@ -147,7 +153,9 @@ function readHostOption(
   const [, name, value] = statement.words;
   if (name?.text === "host-name") {
     const hostName = value?.text.split(".")[0]?.toLowerCase();
-    return hostName === node.name ? undefined : `the head always sends the node name (${node.name}) as the host name`;
+    return hostName === node.name
+      ? undefined
+      : `the head always sends the node name (${node.name}) as the host name`;
   }
   if (name?.text === "dhcp-client-identifier") {
     const id = parseClientId(value?.quoted === true ? `text:${value.text}` : (value?.text ?? ""));

@@ -97,7 +97,8 @@ function readItem(line: number, item: string, draft: Draft, notes: ImportNotes):
       "not needed: a node is always matched by its MAC addresses, whatever client identifier it sends",
     );
   else if (item.startsWith("id:")) addClientId(line, item, draft, notes);
-  else if (item.startsWith("tag:")) notes.leave(line, item, "conditions are not supported; the node is imported without this one");
+  else if (item.startsWith("tag:"))
+    notes.leave(line, item, "conditions are not supported; the node is imported without this one");
   else if (item.startsWith("["))
     notes.leave(line, item, "a node's IPv6 address is derived from the network prefix and its MAC address");
   else if (/^(?:infinite|deprecated|\d+[smhdw]?)$/i.test(item))
@@ -171,10 +172,19 @@ function readOption({ line, value }: Directive, what: string, notes: ImportNotes
   const tags = items.flatMap((item) => /^(?:tag|net):(?<tag>.+)$/.exec(item)?.groups?.["tag"] ?? []);
   const [given = "", ...values] = items.filter((item) => !/^(?:tag|net):/.test(item));
   const [tag] = tags;
-  if (tag === undefined) return notes.leave(line, what, "applies to all clients; set it under options in the head's configuration");
+  if (tag === undefined)
+    return notes.leave(
+      line,
+      what,
+      "applies to all clients; set it under options in the head's configuration",
+    );
   const group = tag.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-");
   if (tags.length > 1 || tag.startsWith("!") || !notes.hasGroup(group))
-    return notes.leave(line, what, "an option is imported only if it has exactly one tag, not negated, that a dhcp-host line sets");
+    return notes.leave(
+      line,
+      what,
+      "an option is imported only if it has exactly one tag, not negated, that a dhcp-host line sets",
+    );
   const plain = given.replace(/^option:/, "");
   if (/^(?:option6:|encap:|vi-encap:|vendor:)/.test(given))
     return notes.leave(line, what, "DHCPv6, encapsulated and vendor options cannot be imported");

@@ -75,7 +75,11 @@ export class ImportNotes {
       .replaceAll(/[^a-z0-9]+/g, "-")
       .replaceAll(/^-|-$/g, "");
     if (!isNodeName(name) || name === "all") {
-      this.leave(line, text, "is not a valid group name: use up to 63 lower-case letters, digits and hyphens; \"all\" is reserved");
+      this.leave(
+        line,
+        text,
+        'is not a valid group name: use up to 63 lower-case letters, digits and hyphens; "all" is reserved',
+      );
       return undefined;
     }
     if (name !== text) this.leave(line, text, `the group is renamed to ${name}`);

@@ -57,8 +57,10 @@ const reasons: Readonly<Record<string, string>> = {
   "cluster name": "Provision has no cluster names; use a group instead",
   "ipxe template": "not needed: the head generates the boot loader scripts",
   grub: "not needed: the head generates the boot loader scripts",
-  "runtime overlay": "Warewulf overlays are not imported; define files under settings.files, which are rendered when a node boots",
-  "system overlay": "Warewulf overlays are not imported; define files under settings.files, which are rendered when a node boots",
+  "runtime overlay":
+    "Warewulf overlays are not imported; define files under settings.files, which are rendered when a node boots",
+  "system overlay":
+    "Warewulf overlays are not imported; define files under settings.files, which are rendered when a node boots",
   "kernel version": "nodes boot the kernel of their image",
   "kernel override": "nodes boot the kernel of their image",
   init: "nodes run the init program of their image",
@@ -97,7 +99,13 @@ function sharedValues(
     leave(reading, [...path, key], why ?? "is not a Warewulf 4 key that the importer recognizes", value);
   }
   const kernel = asEntry(entry["kernel"]) ?? {};
-  leaveUnknown(reading, [...path, "kernel"], kernel, new Set(["args"]), "nodes boot the kernel of their image");
+  leaveUnknown(
+    reading,
+    [...path, "kernel"],
+    kernel,
+    new Set(["args"]),
+    "nodes boot the kernel of their image",
+  );
   const args = [entry["kernel args"], kernel["args"]]
     .flat()
     .flatMap((value) => (isEmpty(value) ? [] : textOf(value).split(/\s+/)));
@@ -121,7 +129,8 @@ function readProfile(reading: Reading, name: string, entry: Entry, groupOf: Map<
   const path = ["nodeprofiles", name];
   const group = reading.notes.groupName(lineOf(reading, path), name);
   if (group === undefined) return;
-  if (reading.notes.hasGroup(group)) return leave(reading, path, `the group ${group} is already defined earlier in the file`);
+  if (reading.notes.hasGroup(group))
+    return leave(reading, path, `the group ${group} is already defined earlier in the file`);
   groupOf.set(name, group);
   reading.notes.setGroup({ name: group, ...sharedValues(reading, path, entry) });
 }
@@ -137,7 +146,8 @@ function readNode(reading: Reading, { name: hostName, entry, profiles, groupOf }
   const path = ["nodes", hostName];
   const name = reading.notes.nodeName(lineOf(reading, path), hostName);
   if (name === undefined) return;
-  if (reading.notes.node(name) !== undefined) return leave(reading, path, `the node ${name} is already defined earlier in the file`);
+  if (reading.notes.node(name) !== undefined)
+    return leave(reading, path, `the node ${name} is already defined earlier in the file`);
   const order = profilesOf(reading, path, entry, profiles);
   const layers = [
     ...order.flatMap((profile) => {
@@ -299,12 +309,24 @@ const known = new Set([
 function leaveFields(reading: Reading, device: Device, isPrimary: boolean): void {
   for (const [key, { value, path }] of device) {
     if (key === "ip6addr" || key === "ipaddr6")
-      leave(reading, path, "a node's IPv6 address is derived from the network prefix and its MAC address", value);
+      leave(
+        reading,
+        path,
+        "a node's IPv6 address is derived from the network prefix and its MAC address",
+        value,
+      );
     else if (key === "tags")
-      leaveUnknown(reading, path, asEntry(value) ?? {}, new Set(), "tags on network devices are not supported");
+      leaveUnknown(
+        reading,
+        path,
+        asEntry(value) ?? {},
+        new Set(),
+        "tags on network devices are not supported",
+      );
     else if (key === "onboot" && textOf(value) === "false")
       leave(reading, path, "every configured interface is brought up at boot", value);
-    else if (!known.has(key)) leave(reading, path, "is not a Warewulf 4 key that the importer recognizes", value);
+    else if (!known.has(key))
+      leave(reading, path, "is not a Warewulf 4 key that the importer recognizes", value);
     else if (isPrimary && (key === "netmask" || key === "prefix" || key === "gateway" || key === "mtu"))
       leave(
         reading,

@@ -209,7 +209,9 @@ test("all faults are told at once, in the words of the one who wrote them", () =
       'interfaces.averyveryverylongname: "averyveryverylongname" has 21 characters; Linux allows at most 15 in an interface name',
     ),
   );
-  assert.ok(messages.some((text) => text.startsWith("bonds.bond0.mode: expected balance-rr, active-backup")));
+  assert.ok(
+    messages.some((text) => text.startsWith("bonds.bond0.mode: expected one of balance-rr, active-backup")),
+  );
 });
 
 function put(target: Record<string, unknown>, [key = "", ...rest]: readonly string[], value: unknown): void {
