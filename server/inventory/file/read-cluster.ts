@@ -72,8 +72,8 @@ export function readCluster(text: string, file: string): ReadCluster {
   const placed = ({ path: [kind, name = "", ...path], message }: ValidationError): ValidationError => {
     const entry = kind === "group" ? ["groups", name] : ["nodes", entryOf.get(name) ?? name];
     // The node is not to be seen in the name of a range.
-    const text = entry[1] === name ? message : `${name}: ${message}`;
-    return placedAt(yaml, file, [...entry, ...path], text);
+    const detail = entry[1] === name ? message : `${name}: ${message}`;
+    return placedAt(yaml, file, [...entry, ...path], detail);
   };
   return { description: { groups, nodes }, faults, placed };
 }

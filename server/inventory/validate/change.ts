@@ -74,7 +74,8 @@ export function validateValues(
         ["kernelArguments"],
         `${JSON.stringify(value)} is not a single kernel argument: use printable ASCII without spaces`,
       );
-    else if (value.includes("${")) report(["kernelArguments"], `${value}: iPXE would expand \${…}`);
+    else if (value.includes("${"))
+      report(["kernelArguments"], `${value}: must not contain \${…}, which iPXE would expand`);
   }
 }
 
