@@ -296,7 +296,7 @@ test("groups: added, set, and kept while they have nodes", async (t) => {
   await inventory.addGroup({ name: "gpu", image: "debian-13", kernelArguments: ["iommu=pt"] });
   await inventory.addNodes({ range: "n1", groups: ["gpu"] });
   assert.match((await faultsOf(inventory.addGroup({ name: "gpu" }))).join(), /already/);
-  assert.match((await faultsOf(inventory.removeGroup({ name: "gpu" }))).join(), /still has n1/);
+  assert.match((await faultsOf(inventory.removeGroup({ name: "gpu" }))).join(), /still has members: n1/);
   await assert.rejects(inventory.setGroup({ name: "nope" }), {
     message: "there is no group nope",
     hint: "provision add-group nope",
@@ -424,7 +424,7 @@ test("identifiers and options that are wrong or another's are all told at once, 
   assert.deepEqual(faults.toSorted(), [
     '--client-id: "zz" is not a client identifier such as 01:52:54:00:aa:00:01 or text:rack1-node1',
     "--client-id: client identifier 6f:6e:65 of n2 is already used by n1",
-    "--option: 224=hex:02: set twice",
+    "--option: 224=hex:02: this option is set twice",
     "--option: lease-time cannot be set: it comes from the network's leaseSeconds setting",
     '--option: ntp-servers: invalid value "10.0.1"; expected an IPv4 address (or several, comma-separated), or a raw value (hex:…, text:… or ip:…)',
     "--relay-port: one value for 2 nodes; write sw1/eth1+ to count up",

@@ -280,7 +280,7 @@ test("faults of flags, all of them, with what was written", async () => {
     '--setting: "bonds.bond0" is not of the form PATH=VALUE',
     '--setting: "bond.x" is not a known setting (see provision help settings)',
     "--setting interfaces.eth0.mtu: expected an MTU from 68 to 65535",
-    "--setting bonds.bond0.mode: expected balance-rr, active-backup, balance-xor, broadcast, 802.3ad, balance-tlb, balance-alb",
+    "--setting bonds.bond0.mode: expected one of balance-rr, active-backup, balance-xor, broadcast, 802.3ad, balance-tlb, balance-alb",
     "--setting disks.a: expected a map with keys such as path, serial, model",
     '--setting files./x/../y: "/x/../y" is not a normalized absolute path (no `.`, `..`, `//`, control characters or trailing slash)',
   ]);
