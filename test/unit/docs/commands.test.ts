@@ -19,7 +19,9 @@ function subcommand(parent: Command, name: string | undefined): Command | undefi
 /** Splits a command line into arguments, up to a comment, a shell operator, `--` or following prose. */
 function argumentsOf(line: string): string[] {
   const unquoted = line.replaceAll(/'[^']*'|"[^"]*"/g, "QUOTED");
-  return (unquoted.split(/ #|, |[|;)>]|&&| --(?: |$)| {2,}(?![ -])/)[0] ?? "").split(" ").filter(Boolean);
+  return (unquoted.split(/ #|, |(?<=\w)\.(?: |$)|[|;)>]|&&| --(?: |$)| {2,}(?![ -])/)[0] ?? "")
+    .split(" ")
+    .filter(Boolean);
 }
 
 /** Returns the arguments of every `provision` command on a page. An inline span with a flag may omit `provision`. */

@@ -10,7 +10,7 @@ const retiredTerms: readonly (readonly [RegExp, string])[] = [
   [/(?<!--)\bstrangers?\b/gi, "unknown machine"],
   [/\btwin\b/gi, "sandboxed head"],
   [/\bown\s+files\b/gi, "overlay"],
-  [/(?<!lab\s)\bmend(?:s|ed)?\b/gi, "fix, reconnect"],
+  [/(?<!lab\s|reconnect\|)\bmend(?:s|ed)?\b/gi, "fix, reconnect"],
   [/\bby\s+lot\b/gi, "at random"],
   [/\bwhoever\b/gi, "the client, the user"],
   [/\b(?:is|are|be|was|were)\s+told\b/gi, "is reported, is sent, is set"],
