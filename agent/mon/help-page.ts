@@ -3,10 +3,10 @@ import type { Canvas } from "./canvas.ts";
 /** What the keys do and the signs mean: the page behind `h`, and a part of `mon --help`. */
 export const helpLines: readonly string[] = [
   "Charts",
-  "  l  load: runnable tasks per core of standard speed",
+  "  l  load: runnable tasks per core, divided by the core's speed (see s)",
   "  m  memory in GiB: solid is used, + is free; the full bar is the total",
   "  u  utilisation: percentage of CPU time in use",
-  "  s  speed of one core (1 is the reference); x4 means four cores",
+  "  s  speed of one core (1 is a 2.3 GHz Xeon from 2017); x4 means four cores",
   "",
   "Bars",
   "  # or full blocks    local work",

@@ -98,7 +98,7 @@ export function stepText(step: Step): string {
       return `add a partition for ${step.unit} to ${step.disk.name}`;
     }
     case "settle": {
-      return `mark partition ${step.partition} of ${step.unit} as complete`;
+      return `mark new partition ${step.partition} as set up for ${step.unit}`;
     }
     case "stop": {
       return `stop incomplete array ${step.device}`;

@@ -62,7 +62,7 @@ export async function overlayOf(
   if (deps.credentials.stateOfBoot(node, nonce) === "spent") {
     throw new AppError(
       "forbidden",
-      "the overlay of this boot is no longer available because its boot token has been used; reboot the node",
+      "the node's overlay cannot be downloaded again because the one-time boot token has already been used; reboot the node",
     );
   }
   return await deps.overlay(node, deps.credentials.tokenOf(node, nonce));

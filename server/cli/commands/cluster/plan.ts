@@ -20,7 +20,10 @@ The file describes the whole inventory, so nodes and groups that are not in it w
 
 Values use the same syntax as add-node and add-group; a trailing + increments the value for each node in the range. A node without ip keeps its current address, or gets the lowest free one. If a new node has the MAC address of a removed node, the change is treated as a rename.`,
   examples: [
-    ["provision plan cluster.yaml", "show the changes; use provision export to create the first file"],
+    [
+      "provision plan cluster.yaml",
+      "show what apply would change; to create cluster.yaml, use provision export",
+    ],
     ["provision plan cluster.yaml --json", "print the plan as JSON, including the hash for apply --plan"],
   ],
 };

@@ -222,7 +222,7 @@ const downText: CommandText = {
   description: `Stops the lab's machines and head, and removes its network namespace, interfaces and files. Also cleans up after a crash. Does nothing if the lab does not exist. Images are kept.`,
   examples: [
     ["sudo provision lab down", "remove the unnamed lab"],
-    ["sudo provision lab down --name second", "remove the lab named second"],
+    ["sudo provision lab down --name second", 'remove the lab named "second"'],
   ],
 };
 
