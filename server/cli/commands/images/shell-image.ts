@@ -18,8 +18,8 @@ The next build-image does not include changes made here. Put permanent changes i
       "try out a change; exit offers to save it, exit 1 discards it",
     ],
     [
-      "echo 'apt-get install -y htop' | sudo provision shell-image debian-13 --yes",
-      "install a package from a script",
+      "echo 'echo Lab rack >/etc/motd' | sudo provision shell-image debian-13 --yes",
+      "change a file from a script",
     ],
   ],
   exitStatus: [
