@@ -148,6 +148,7 @@ describe("provision init", { concurrency: 2 }, () => {
     assert.equal(statSync(file).mode & 0o777, 0o644);
     for (const made of ["state/provision.db", "images", "shared"])
       assert.ok(existsSync(join(directory, made)), made);
+    assert.equal(statSync(join(directory, "shared")).mode & 0o7777, 0o1777);
 
     writeFileSync(file, `${readFileSync(file, "utf8")}# mine\n`);
     const again = await provision(words);

@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
 import { parseConfig } from "../../../config/load.ts";
@@ -218,9 +218,12 @@ function check(content: string, file: string): Config {
 }
 
 async function write(run: Run<Options>, config: Config, content: string): Promise<void> {
-  for (const directory of [dirname(config.file), config.imageStore, config.sharedDirectory]) {
+  for (const directory of [dirname(config.file), config.imageStore]) {
     mkdirSync(directory, { recursive: true });
   }
+  // Every user may write to a new shared directory, as to /tmp. An existing one keeps its mode.
+  if (mkdirSync(config.sharedDirectory, { recursive: true }) !== undefined)
+    chmodSync(config.sharedDirectory, 0o1777);
   mkdirSync(config.stateDirectory, { recursive: true, mode: 0o755 });
   // Where a head runs, or the inventory does not fit, the former configuration stays.
   const { openCore } = await import("../../../core.ts");
