@@ -79,7 +79,7 @@ export class ImageLibrary {
         "invalid",
         `specify which version or tag of ${reference} to remove, as NAME@VERSION or NAME:TAG`,
         {
-          hint: `provision list-images, or provision collect-images ${reference}`,
+          hint: `list the versions with provision list-images, or remove old ones with provision collect-images ${reference}`,
         },
       );
     }
@@ -92,7 +92,7 @@ export class ImageLibrary {
       throw new AppError("conflict", `${nameOf(image)} is in use: ${reasons.join("; ")}`, {
         hint:
           users.length > 0
-            ? "assign another image to these users first, and reboot the nodes that are running this version"
+            ? "first select another image wherever this version is used, and reboot the nodes that are running it"
             : `promote another version, or remove the tag: provision remove-image ${image.name}:${image.tags[0]}`,
       });
     }
@@ -163,7 +163,7 @@ export class ImageLibrary {
     const users = usersText(uses.ofReference(`${name}:${tag}`));
     if (users.length > 0) {
       throw new AppError("conflict", `${name}:${tag} is in use: ${users.join("; ")}`, {
-        hint: "assign another image to these users first (provision set-group, provision set-node)",
+        hint: "first select another image wherever this tag is used (provision set-group, provision set-node)",
       });
     }
     if (!dryRun) removeTag(store, name, tag, clock.nowMs());

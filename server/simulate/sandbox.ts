@@ -117,7 +117,7 @@ async function prepareStore(
         "not-found",
         "cannot simulate nodes from the inventory: no head is configured on this machine",
         {
-          hint: "provision init, or simulate generated nodes: provision simulate --nodes 100",
+          hint: "configure a head with provision init, or simulate generated nodes: provision simulate --nodes 100",
         },
       );
     }

@@ -99,7 +99,7 @@ describe("where no head runs", { concurrency: 2 }, () => {
   it("events --follow has nothing to follow", async (context) => {
     const head = headDirectory(context);
     const { status, stderr } = await provision(["events", "--follow", "--config", head.config]);
-    assert.match(stderr, /^provision: no head is running, .*\ntry: provision serve; /);
+    assert.match(stderr, /^provision: no head is running, .*\ntry: start the head with provision serve, /);
     assert.equal(status, 1);
   });
 

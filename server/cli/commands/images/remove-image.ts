@@ -7,7 +7,7 @@ const text: CommandText = {
   summary: "remove an image version or a tag",
   description: `Removes a version (NAME@VERSION) from the image store, or removes only a tag (NAME:TAG).
 
-A version cannot be removed while it has a tag, while the configuration file, a group or a node refers to it, or while a node is running it, because that node would lose its root file system. The error lists these users.`,
+A version cannot be removed while it has a tag, while the configuration file, a group or a node refers to it, or while a node is running it, because that node would lose its root file system. The error lists what still uses the version.`,
   examples: [
     ["provision remove-image debian-13@20261122-3f9a1c04", "remove one version"],
     ["provision remove-image debian-13:canary", "remove the tag and keep the version"],

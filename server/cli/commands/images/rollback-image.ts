@@ -8,7 +8,7 @@ const text: CommandText = {
   description: `Points "current", or another tag, back at the version it had before. Each further rollback goes back one more version; removed versions are skipped. Nodes get the version at their next boot.`,
   examples: [
     ["provision rollback-image debian-13", "return to the previous version"],
-    ["provision rollback-image debian-13 --dry-run", "show which version that would be"],
+    ["provision rollback-image debian-13 --dry-run", "show which version a rollback would restore"],
     ["provision rollback-image debian-13 --tag canary", "roll back the canary tag"],
   ],
 };

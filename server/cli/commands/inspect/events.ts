@@ -61,7 +61,7 @@ async function follow(run: Run<Options>, range: string | undefined): Promise<voi
   const { socket } = run.config();
   if (!(await headListens(socket))) {
     throw new AppError("unavailable", "no head is running, so there are no new events to follow", {
-      hint: "provision serve; or omit --follow to print past events",
+      hint: "start the head with provision serve, or omit --follow to print past events",
     });
   }
   const head = new HeadClient(socket, run.context.interrupt());

@@ -10,8 +10,11 @@ const text: CommandText = {
   description: `Lists machines that requested an IP address or a network boot but are not in the inventory, in the order of discovery. add-node --from-discovered uses the same order, so you can number a rack by powering on its machines one at a time.`,
   examples: [
     ["provision list-discovered", "list all unknown machines"],
-    ["provision add-node n015 --from-discovered", "add the first one as n015"],
-    ["provision add-node n016 --from-discovered=52:54:00:aa:00:07", "add a specific one as n016"],
+    ["provision add-node n015 --from-discovered", "add the first discovered machine as n015"],
+    [
+      "provision add-node n016 --from-discovered=52:54:00:aa:00:07",
+      "add the machine with this MAC address as n016",
+    ],
   ],
 };
 
