@@ -71,7 +71,7 @@ export function addImport(program: Command, context: CliContext): void {
       if (json) run.json({ cluster, leftOut });
       else {
         for (const { line, what, why } of leftOut)
-          run.terminal.err(`${shownAs}:${line}: not imported: ${what}: ${why}`);
+          run.terminal.err(`${shownAs}:${line}: warning: ${what}: ${why}`);
         if (output === undefined && !isRefused) run.terminal.out(cluster.trimEnd());
       }
       if (output !== undefined && !isRefused) {
