@@ -13,6 +13,9 @@ const console = [
 
 /** What makes a boot bearable where every instruction is emulated; real machines do not care. */
 const emulated = [
+  // QEMU 7.2 can leave garbage in EFLAGS after CMPXCHG16B, which the slab allocator uses; an interrupt at that moment
+  // causes a double fault. This hides the instruction from the kernel only, so x86-64-v2 programs still run.
+  "clearcpuid=cx16",
   "mitigations=off",
   "audit=0",
   "init_on_alloc=0",

@@ -99,6 +99,11 @@ test("a machine with BIOS and one with UEFI are up", async (t) => {
   }
 });
 
+test("an emulated node's kernel does not use CMPXCHG16B, which QEMU 7.2 gets wrong", async () => {
+  const flags = (await on("n001", "grep -m1 ^flags /proc/cpuinfo")).split(/\s+/);
+  assert.equal(flags.includes("cx16"), (await status()).accelerator === "kvm");
+});
+
 test("a lab that is up is not made twice", async () => {
   const second = await lab("up");
   assert.equal(second.exitCode, 1);

@@ -40,7 +40,7 @@ ifconf --configurator dhcp net0 || shell
 chain tftp://\${next-server}/\${filename} || shell
 `;
 
-/** Switches it on; it ends when it is switched off, or with the rack. */
+/** Starts the machine, which runs until it is switched off or the rack ends. See `server/lab/kernel-arguments.ts` for why it lacks cx16. */
 export async function startFirmwareMachine(
   rack: Rack,
   machine: FirmwareMachine,
@@ -71,7 +71,7 @@ function biosWords(mac: string, directory: string): string[] {
   const script = join(directory, "plain.ipxe");
   writeFileSync(script, plainRom);
   return [
-    "-machine pc,graphics=off",
+    "-machine pc,graphics=off -cpu qemu64,-cx16",
     `-kernel /usr/lib/ipxe/ipxe.lkrn -initrd ${script}`,
     `-device e1000,netdev=net0,mac=${mac},romfile=`,
   ];
@@ -88,7 +88,7 @@ function uefiWords(mac: string, boots: "pxe" | "pxe6" | "secure" | "http", direc
       ? "-machine q35,smm=on -global driver=cfi.pflash01,property=secure,value=on"
       : "-machine q35";
   return [
-    `${machine} -cpu max,-la57`,
+    `${machine} -cpu max,-la57,-cx16`,
     `-drive if=pflash,format=raw,unit=0,readonly=on,file=${boots === "secure" ? secureCode : uefiCode}`,
     `-drive if=pflash,format=raw,unit=1,file=${variables}`,
     ...off.map((name) => `-fw_cfg name=opt/org.tianocore/${name},string=n`),

@@ -77,7 +77,7 @@ export async function runInGuest(
     await lay(files);
     await execa("bash", ["-c", packing, "pack", image.root, files]);
     const words = ["-kernel", image.kernel, "-initrd", path.join(directory, "initrd")];
-    const kernel = ["-append", "rdinit=/init console=ttyS0 quiet mitigations=off"];
+    const kernel = ["-append", "rdinit=/init console=ttyS0 quiet mitigations=off clearcpuid=cx16"];
     const { stdout } = await execa("qemu-system-x86_64", [...guest.split(" "), ...words, ...kernel], {
       timeout: timeoutMs,
       stdin: "ignore",
