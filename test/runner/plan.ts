@@ -87,7 +87,9 @@ export function planRun(files: readonly string[], { patterns, full }: Selection)
     ...images,
     ...staticChecks,
     ...tests.filter(({ name }) => name !== storm),
-    ...tests.filter(({ name }) => name === storm).map((job) => Object.assign(job, { cores: Infinity })),
+    ...tests
+      .filter(({ name }) => name === storm)
+      .map((job) => Object.assign(job, { step: "boot storm", cores: Infinity })),
   ];
   const wanted = (jobs: readonly Job[]): readonly Job[] =>
     full || jobs.every(isLong) ? jobs : jobs.filter((job) => !isLong(job));
