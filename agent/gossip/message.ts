@@ -66,7 +66,7 @@ export class DecodeError extends Error {
   }
 }
 
-const decodeTexts: Readonly<Record<DecodeCode, string>> = {
+export const decodeTexts: Readonly<Record<DecodeCode, string>> = {
   size: "its length does not match its header",
   version: "unsupported protocol version",
   key: "signed with an unknown or retired key",

@@ -1,13 +1,8 @@
 import type { Refusal } from "./gossip.ts";
+import { decodeTexts } from "./message.ts";
 
 const texts: Readonly<Record<Refusal, string>> = {
-  size: "its length does not match its header",
-  version: "unsupported protocol version",
-  key: "signed with an unknown or retired key",
-  forged: "authentication failed: not signed with the cluster key",
-  flags: "unknown flags",
-  entry: "invalid load entry",
-  verdict: "unknown type of failure report",
+  ...decodeTexts,
   misdirected: "addressed to another cluster member",
   "unknown sender": "the sender is not a cluster member",
   replayed: "replayed or out of order",
