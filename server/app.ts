@@ -22,6 +22,7 @@ import { debianLoaderDirectories } from "./model/arch.ts";
 import type { HeadFault } from "./model/head-fault.ts";
 import type { ClusterNode } from "./model/node.ts";
 import type { DeviceAddress } from "./net/device-socket.ts";
+import { RivalWatch } from "./net/port-rivals.ts";
 import { createNfsServer, type NfsServer } from "./nfs/server.ts";
 import { overlayArchive } from "./nodeconfig/overlay.ts";
 import { createBackupSchedule } from "./services/backup-schedule.ts";
@@ -62,7 +63,7 @@ export async function createHead(
       tftpPart(core, log),
       dhcp6Part(core, network.macs[config.interface], log),
       proxyDhcpPart(core, log),
-      ...(dhcp === undefined ? [] : [dhcpPart(config, dhcp)]),
+      ...(dhcp === undefined ? [] : [dhcpPart(config, dhcp, log)]),
       ...(config.cluster.agent ? [agentPart(core, searchPath, log)] : []),
     ],
     log,
@@ -254,7 +255,12 @@ function proxyDhcpPart({ config, loaderFor, urls, directory, tracker }: Core, lo
   const detail =
     endpoint(config, ports.bootServer) +
     (mode === "proxy" ? `, and port ${ports.dhcp} (boot information only, no addresses)` : "");
-  return { name: "proxy-dhcp", ...server, status: () => ({ detail, counters: server.counters() }) };
+  const part: Part = {
+    name: "proxy-dhcp",
+    ...server,
+    status: () => ({ detail, counters: server.counters() }),
+  };
+  return mode === "proxy" ? watchingRivals(part, config, log) : part;
 }
 
 /** Creates the DHCP server that assigns addresses. There is none in proxy mode. */
@@ -273,11 +279,35 @@ function createAddressServer(
   });
 }
 
-function dhcpPart(config: Config, server: DhcpServer): Part {
-  return {
+function dhcpPart(config: Config, server: DhcpServer, log: Log): Part {
+  const part: Part = {
     name: "dhcp",
     ...server,
     status: () => ({ detail: endpoint(config, config.ports.dhcp), counters: server.counters() }),
+  };
+  return watchingRivals(part, config, log);
+}
+
+/** Adds to a component's status whether another process serves the DHCP port on the interface. */
+function watchingRivals(part: Part, config: Config, log: Log): Part {
+  const watch = new RivalWatch({ device: config.interface, port: config.ports.dhcp }, log);
+  return {
+    ...part,
+    start: async () => {
+      await part.start();
+      watch.start();
+    },
+    stop: async () => {
+      watch.stop();
+      await part.stop();
+    },
+    status: () => {
+      const status = part.status?.() ?? { detail: "" };
+      const { rival } = watch;
+      if (rival === undefined) return status;
+      const detail = `${status.detail}; ${rival.message}`;
+      return rival.isCertain ? { ...status, detail, state: "failed" } : { ...status, detail };
+    },
   };
 }
 

@@ -5,6 +5,7 @@ import { readMachineNetwork } from "../config/machine.ts";
 import { AppError, messageOf } from "../lib/errors.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import { deviceTcpListener, deviceUdpSocket } from "../net/device-socket.ts";
+import { udpListeners } from "../net/udp-listeners.ts";
 import type { HeadFacts, PortFact } from "./head-checks.ts";
 import type { MachineFacts } from "./machine-checks.ts";
 
@@ -28,6 +29,7 @@ export async function readHeadFacts(
     fileExists: existsSync,
     freeBytes,
     ports: await Promise.all(portsOf(config).map((port) => tryPort(config, port))),
+    dhcpListeners: await udpListeners(config.ports.dhcp),
   };
 }
 

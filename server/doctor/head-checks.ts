@@ -4,6 +4,8 @@ import { addressCommand, type MachineNetwork, machineFaults } from "../config/ma
 import { type AppError, type ErrorDetail, messageOf } from "../lib/errors.ts";
 import type { StatusResponse } from "../model/responses.ts";
 import type { ImageVersion } from "../model/image.ts";
+import { rivalAmong } from "../net/port-rivals.ts";
+import type { UdpListener } from "../net/udp-listeners.ts";
 import { type Check, fail, ok, warn } from "./check.ts";
 import type { DhcpSearch } from "./other-servers.ts";
 
@@ -19,6 +21,8 @@ export type HeadFacts = {
   /** Free bytes where a directory is or would be; undefined: unknown. */
   freeBytes: (directory: string) => number | undefined;
   ports: readonly PortFact[];
+  /** The sockets on the DHCP port, which the head shares with the servers of other interfaces. */
+  dhcpListeners?: readonly UdpListener[];
   /** DHCP servers that answered on the nodes' network; undefined: they were not to be asked. */
   otherServers?: DhcpSearch;
   /** What the head, or the store where no head runs, says of itself. */
@@ -138,10 +142,16 @@ function nfsCheck({ nfs }: HeadFacts): Check {
   );
 }
 
-function portChecks(config: Config, { ports, nfs, store }: HeadFacts): readonly Check[] {
+function portChecks(config: Config, { ports, nfs, store, dhcpListeners = [] }: HeadFacts): readonly Check[] {
   const head = "status" in store && store.status.running ? store.status : undefined;
   return ports.map(({ service, port, problem }) => {
     const name = `port ${port}`;
+    const listeners = port === config.ports.dhcp ? dhcpListeners : [];
+    const rival = rivalAmong(listeners, { device: config.interface, port }, head?.pid);
+    if (rival !== undefined && (problem === undefined || head !== undefined)) {
+      const fix = `configure that server to ignore ${config.interface}`;
+      return (rival.isCertain ? fail : warn)(name, rival.message, fix);
+    }
     if (problem === undefined) return ok(name, `available for ${service}`);
     const part = head?.parts.find((candidate) => candidate.name === service);
     if (part?.state === "running") return ok(name, `in use by the head for ${service}`);

@@ -5,6 +5,7 @@ import { type Ipv4, ipv4ToNumber } from "../lib/ipv4.ts";
 import { type Ipv6, ipv6ToBytes } from "../lib/ipv6.ts";
 import { type Libc, errnoName, lastErrno, sharedLibc } from "./libc.ts";
 import { ownerOfPort } from "./port-owner.ts";
+import { udpListenersSync } from "./udp-listeners.ts";
 import {
   AF_INET,
   AF_INET6,
@@ -85,7 +86,6 @@ function openBound(libc: Libc, type: number, place: DeviceAddress): number {
   const family = isIpv6(place.address) ? AF_INET6 : AF_INET;
   const fd = libc.socket(family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   check(libc, fd, undefined, "socket", place);
-  // Not for UDP's servers: it would let a second DHCP server share the port and take half of the packets.
   if (type === SOCK_STREAM || place.isShared === true) setInteger(libc, fd, SO_REUSEADDR, 1, place);
   const device = Buffer.from(`${place.device}\0`);
   check(
@@ -102,8 +102,34 @@ function openBound(libc: Libc, type: number, place: DeviceAddress): number {
     setInteger(libc, fd, IPV6_FREEBIND, 1, place, IPPROTO_IPV6);
   }
   const address = socketAddress(place);
-  check(libc, libc.bind(fd, address, address.length), fd, "bind", place);
+  const bind = (): number => libc.bind(fd, address, address.length);
+  if (type === SOCK_DGRAM && isSharedWithOtherInterfaces(place)) bindBesideOthers(libc, fd, bind, place);
+  else check(libc, bind(), fd, "bind", place);
   return fd;
+}
+
+/** Only privileged ports are shared: on any other, every local user could bind the port and take its requests. */
+function isSharedWithOtherInterfaces({ address, port, isShared }: DeviceAddress): boolean {
+  return isShared !== true && (address === "0.0.0.0" || address === "::") && port > 0 && port < 1024;
+}
+
+/**
+ * Binds a wildcard port that the servers of other interfaces need too. dnsmasq, as libvirt starts it, binds the port
+ * before it selects its interface, which succeeds only if both sockets have SO_REUSEADDR. The option is set after the
+ * first attempt, so that a server on the same interface is still an error.
+ */
+function bindBesideOthers(libc: Libc, fd: number, bind: () => number, place: DeviceAddress): void {
+  const isBound = bind() === 0;
+  const failure = errnoName(lastErrno(libc));
+  setInteger(libc, fd, SO_REUSEADDR, 1, place);
+  if (isBound) return;
+  const listeners = failure === "EADDRINUSE" ? udpListenersSync(place.port) : [];
+  const rival = listeners.find(({ device }) => device === place.device);
+  const unbound = listeners.find(({ device }) => device === undefined);
+  if (rival === undefined && unbound !== undefined && bind() === 0) return;
+  libc.close(fd);
+  const holder = rival ?? unbound;
+  throw holder?.pid === undefined ? socketError(failure, "bind", place) : portInUse(place.port, holder.owner);
 }
 
 /** struct sockaddr_in (ip(7)) or sockaddr_in6 (ipv6(7)): the family in host order, the rest in network order. */
@@ -158,16 +184,7 @@ function check(libc: Libc, result: number, fd: number | undefined, call: string,
 
 function socketError(name: string, call: string, place: DeviceAddress): AppError {
   const where = `${place.address}:${place.port} on ${place.device}`;
-  if (name === "EADDRINUSE") {
-    const owner = ownerOfPort(place.port);
-    return new AppError(
-      "environment",
-      `port ${place.port} is already in use${owner === undefined ? "" : ` by ${owner}`}`,
-      {
-        hint: `stop the process that uses it, or set a different port in the configuration`,
-      },
-    );
-  }
+  if (name === "EADDRINUSE") return portInUse(place.port, ownerOfPort(place.port));
   if (name === "EPERM" || name === "EACCES") {
     return new AppError("environment", `not allowed to open ${where}: ${name}`, {
       hint: "run as root, or grant CAP_NET_BIND_SERVICE and CAP_NET_RAW",
@@ -179,4 +196,11 @@ function socketError(name: string, call: string, place: DeviceAddress): AppError
     return new AppError("environment", `${place.address} is not an address of this machine`);
   }
   return new AppError("environment", `cannot open ${where}: ${call}: ${name}`);
+}
+
+function portInUse(port: number, owner: string | undefined): AppError {
+  const by = owner === undefined ? "" : ` by ${owner}`;
+  return new AppError("environment", `port ${port} is already in use${by}`, {
+    hint: "stop the process that uses it, or set a different port in the configuration",
+  });
 }

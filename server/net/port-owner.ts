@@ -5,9 +5,7 @@ import { readdirSync, readFileSync, readlinkSync } from "node:fs";
  * in /proc/*\/fd (proc(5)). Undefined when none is found or its descriptors may not be read.
  */
 export function ownerOfPort(port: number): string | undefined {
-  const inodes = new Set(
-    ["tcp", "tcp6", "udp", "udp6"].flatMap((table) => inodesOf(`/proc/net/${table}`, port)),
-  );
+  const inodes = new Set(socketsOnPort(port, ["tcp", "tcp6", "udp", "udp6"]));
   if (inodes.size === 0) return undefined;
   for (const pid of readdirSync("/proc")) {
     if (/^\d+$/.test(pid) && holdsAny(pid, inodes)) {
@@ -15,6 +13,11 @@ export function ownerOfPort(port: number): string | undefined {
     }
   }
   return undefined;
+}
+
+/** Returns the inodes of the sockets on a local port, from the given tables of /proc/net. */
+export function socketsOnPort(port: number, tables: readonly string[]): string[] {
+  return tables.flatMap((table) => inodesOf(`/proc/net/${table}`, port));
 }
 
 function inodesOf(table: string, port: number): string[] {

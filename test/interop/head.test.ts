@@ -13,6 +13,7 @@ import type {
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
 import { createRack, type Rack, type RackOptions } from "../support/netns.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
+import { leaseByUdhcpc } from "../support/udhcpc.ts";
 import { until } from "../support/until.ts";
 import { seededBytes } from "../support/seed.ts";
 
@@ -31,40 +32,15 @@ async function rackWithHead(
   return { rack, head };
 }
 
-/** Asks for an address as udhcpc does: one lease, then it ends. */
-async function askForAddress(rack: Rack, client: string, tries = 30): Promise<string> {
-  const host = rack.client(client);
-  const { stdout, stderr } = await rack.exec(
-    host,
-    [
-      "busybox",
-      "udhcpc",
-      "-i",
-      host.device,
-      "-n",
-      "-q",
-      "-f",
-      "-t",
-      String(tries),
-      "-T",
-      "1",
-      "-s",
-      "/bin/true",
-    ],
-    { reject: false },
-  );
-  return /lease of ([\d.]+) obtained/.exec(stdout + stderr)?.[1] ?? "";
-}
-
 test("a machine added while the head runs is served by the next packet, by DHCP and HTTP", async (t) => {
   const { rack, head } = await rackWithHead(t, {
     clients: [{ name: "a" }, { name: "b", address: "10.77.0.5/24" }],
   });
   await head.start();
-  assert.match(await askForAddress(rack, "a"), /^10\.77\.0\.2(?:0\d|[1-4]\d|50)$/);
+  assert.match(await leaseByUdhcpc(rack, "a"), /^10\.77\.0\.2(?:0\d|[1-4]\d|50)$/);
   const added = await head.provision("add-node", "n001", "--mac", rack.client("a").mac, "--ip", "10.77.0.11");
   assert.equal(added.exitCode, 0, added.stderr);
-  assert.equal(await askForAddress(rack, "a"), "10.77.0.11");
+  assert.equal(await leaseByUdhcpc(rack, "a"), "10.77.0.11");
   const url = `http://10.77.0.1:8080/boot/${rack.client("a").mac.replaceAll(":", "-")}/script.ipxe`;
   const { stdout } = await rack.exec(rack.client("b"), ["curl", "-sS", "-m", "60", url]);
   assert.match(stdout, /n001 needs image debian-13, which/);
@@ -100,7 +76,7 @@ test("curl gets loaders whole and by ranges, and a resumed download is the same 
 test("kill -9 loses no lease and no change, and the NFS server goes on under the next head", async (t) => {
   const { rack, head } = await rackWithHead(t, { clients: ["a"] });
   await head.start();
-  const address = await askForAddress(rack, "a");
+  const address = await leaseByUdhcpc(rack, "a");
   assert.notEqual(address, "");
   const added = await head.provision(
     "add-node",
@@ -125,7 +101,7 @@ test("kill -9 loses no lease and no change, and the NFS server goes on under the
   assert.equal(await nfsPid(rack), serverBefore, "the next head has taken it over");
   const leases = JSON.parse((await head.provision("list-leases", "--json")).stdout) as LeasesResponse;
   assert.ok(leases.leases.some((lease) => lease.ip === address && lease.mac === rack.client("a").mac));
-  assert.equal(await askForAddress(rack, "a"), address);
+  assert.equal(await leaseByUdhcpc(rack, "a"), address);
   await head.stop();
   assert.equal(await nfsPid(rack), "", "a head that stops in order leaves nothing running");
 });
@@ -181,8 +157,8 @@ test("a head with three interfaces that serves one is silent on the other two, w
   await rack.exec(c, ["ip", "route", "add", "10.77.0.0/24", "via", "10.79.0.1"]);
   const curl = (url: string) => rack.exec(c, ["curl", "-sS", "-m", "3", url], { reject: false });
   const [onBr1, onBr2, wrongSide] = await Promise.all([
-    askForAddress(rack, "b", 3),
-    askForAddress(rack, "c", 3),
+    leaseByUdhcpc(rack, "b", 3),
+    leaseByUdhcpc(rack, "c", 3),
     curl("tftp://10.77.0.1/undionly.kpxe"),
     curl("tftp://10.79.0.1/undionly.kpxe"),
     curl("http://10.79.0.1:8080/boot/52-54-00-77-00-01/script.ipxe"),
@@ -190,7 +166,7 @@ test("a head with three interfaces that serves one is silent on the other two, w
   assert.deepEqual([onBr1, onBr2], ["", ""]);
   assert.notEqual(wrongSide.exitCode, 0);
   // It does answer where it was told to.
-  assert.notEqual(await askForAddress(rack, "a"), "");
+  assert.notEqual(await leaseByUdhcpc(rack, "a"), "");
   for (const { child } of captures) child.kill("SIGINT");
   for (const { child, device, file } of captures) {
     await child;
@@ -355,10 +331,10 @@ test("a full disk: no ACK is sent for a lease that cannot be written, and there 
       reject: false,
     });
   await inside(`dd if=/dev/zero of=${state}/filler bs=4k 2>/dev/null`);
-  assert.equal(await askForAddress(rack, "a", 3), "", said);
+  assert.equal(await leaseByUdhcpc(rack, "a", 3), "", said);
   await until("the head logs the failed write", () => /full|SQLITE_FULL|disk|cannot save/i.test(said));
   await inside(`rm ${state}/filler`);
-  assert.notEqual(await askForAddress(rack, "a"), "");
+  assert.notEqual(await leaseByUdhcpc(rack, "a"), "");
   child.kill("SIGTERM");
   await child;
 });
