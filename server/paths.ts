@@ -42,3 +42,6 @@ export const workerEntryPoints = {
 export function templateDirectory(name: string): string {
   return join(root, "templates", name);
 }
+
+/** The Vagrantfile, its support files, example cluster files and the definition of the head's box. */
+export const vagrantDirectory: string = join(root, "vagrant");

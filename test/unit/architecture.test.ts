@@ -90,6 +90,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
 
   "server/doctor": server("model", "config", "net"),
   "server/lab": server("model", "config", "net", "system"),
+  "server/vagrant": server("model", "config", "system", "inventory", "image", "lab"),
   "server/simulate": server("model", "config", "net", "system", "dhcp", "tftp"),
 
   "server/core.ts": server(...belowApp),
