@@ -1,18 +1,42 @@
-import { dirname, join } from "node:path";
-import packageFile from "../package.json" with { type: "json" };
+import { existsSync, readFileSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
 
 // Locations of the files that are installed with Provision. No other module derives a path from its own location.
 
-const root = dirname(import.meta.dirname);
+/** The top of the checkout or the package. This module runs from `server/` or, bundled, from `bundle/` below it. */
+export const installationRoot: string = dirname(import.meta.dirname);
+
+const root = installationRoot;
+const isBundled = import.meta.filename.endsWith(".js");
+
+/** How this copy of Provision was installed. Only the Debian package has no sources. */
+export const installation: "checkout" | "npm" | "deb" = existsSync(join(root, "server"))
+  ? basename(dirname(root)) === "node_modules"
+    ? "npm"
+    : "checkout"
+  : "deb";
 
 /** Provision's version, from package.json. */
-export const provisionVersion: string = packageFile.version;
+export const provisionVersion: string = (
+  JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { version: string }
+).version;
 
-/** The pinned Node that scripts/setup installs. Child processes run on it, and it is copied into node images. */
-export const pinnedNode: string = join(root, ".node/bin/node");
+const ownNode = join(root, ".node/bin/node");
+
+/** The pinned Node. Child processes run on it, and it is copied into node images. With npm, it is a dependency that runs this process. */
+export const pinnedNode: string = existsSync(ownNode) ? ownNode : process.execPath;
+
+/** Directory of the commands: provision, mon, mexec, mps, mkill and mpmake. */
+export const commandDirectory: string = join(root, "scripts");
 
 /** The `provision` command. */
-export const provisionCommand: string = join(root, "scripts/provision");
+export const provisionCommand: string = join(commandDirectory, "provision");
+
+/** Script that installs Debian packages without starting their services. */
+export const packageInstallScript: string = join(root, "scripts/install-packages");
+
+/** List of the system packages that Provision uses. */
+export const requirementsFile: string = join(root, "packaging/requirements.txt");
 
 /** Directory with one subdirectory for each image definition. */
 export const imageDefinitions: string = join(root, "images");
@@ -23,6 +47,10 @@ export const insideImageScript: string = join(imageDefinitions, "inside.sh");
 /** C sources of mexec, mps, mkill, mpmake and mexecd. */
 export const nativeSources: string = join(root, "agent/native");
 
+/** Those sources, compiled. Only the Debian package has this file. */
+export const prebuiltNativeProgram: string | undefined =
+  installation === "deb" ? join(root, "bundle/native/bin/mexec") : undefined;
+
 /** Entry points of the agent's programs, by the name of their bundle. */
 export const agentEntryPoints = {
   agent: join(root, "agent/main.ts"),
@@ -31,11 +59,25 @@ export const agentEntryPoints = {
   head: join(root, "agent/head-main.ts"),
 } as const;
 
-/** Entry points of the server's worker threads and helper processes. */
+/** Returns the file of an agent program that was bundled in advance, or undefined when running from the sources. */
+export function prebuiltAgentProgram(name: keyof typeof agentEntryPoints): string | undefined {
+  return isBundled ? join(root, "bundle/agent", `${name}.mjs`) : undefined;
+}
+
+/** Returns the name, without extension, that the entry point `source` has in the bundle. `source` is relative to the root. */
+export function bundleName(source: string): string {
+  return source.replace(/\.ts$/, "").replaceAll("/", "-");
+}
+
+function entryPoint(source: string): string {
+  return isBundled ? join(root, "bundle", `${bundleName(source)}.js`) : join(root, source);
+}
+
+/** Entry points of the server's worker threads and helper processes. The packages bundle each of them. */
 export const workerEntryPoints = {
-  clusterFileReader: join(root, "server/inventory/file/read-thread.ts"),
-  labWatchdog: join(root, "server/lab/watchdog.ts"),
-  simulatedClients: join(root, "server/simulate/walker.ts"),
+  clusterFileReader: entryPoint("server/inventory/file/read-thread.ts"),
+  labWatchdog: entryPoint("server/lab/watchdog.ts"),
+  simulatedClients: entryPoint("server/simulate/walker.ts"),
 } as const;
 
 /** Returns the directory of a set of templates, such as `ipxe` or `node`. */

@@ -17,6 +17,14 @@ export function commandTree(): Command {
   });
 }
 
+/** The environment variables that mpmake reads. */
+export const mpmakeVariables: Readonly<Record<string, string>> = {
+  MPMAKE_HOME: "Patterns of targets that are always built locally, separated by spaces.",
+  MPMAKE_SLOTS: "The number of recipe lines that may run on other nodes at once.",
+  MPMAKE_SUMMARY: "If set, prints a summary at the end of the build.",
+  MPMAKE_MAKE: "The make program to run. The default is `make`.",
+};
+
 /** Renders `docs/cli.md`: the help of every command, help topic and job program. */
 export function renderCliPage(): string {
   const program = commandTree();
@@ -49,12 +57,7 @@ export function renderCliPage(): string {
     "`mpmake` takes the arguments of GNU make and has no options of its own. It reads these environment variables:",
     table(
       ["Variable", "Effect"],
-      [
-        ["`MPMAKE_HOME`", "Patterns of targets that are always built locally, separated by spaces."],
-        ["`MPMAKE_SLOTS`", "The number of recipe lines that may run on other nodes at once."],
-        ["`MPMAKE_SUMMARY`", "If set, prints a summary at the end of the build."],
-        ["`MPMAKE_MAKE`", "The make program to run. The default is `make`."],
-      ],
+      Object.entries(mpmakeVariables).map(([name, effect]) => [`\`${name}\``, effect]),
     ),
   ]);
 }
@@ -67,7 +70,7 @@ function commandSections(command: Command): string[] {
   ];
 }
 
-function fullName(command: Command): string {
+export function fullName(command: Command): string {
   return command.parent === null ? command.name() : `${fullName(command.parent)} ${command.name()}`;
 }
 
@@ -76,14 +79,14 @@ function link(text: string, heading: string): string {
 }
 
 /** Unlike `helpInformation`, `outputHelp` includes the examples and the exit statuses. */
-function helpOf(command: Command): string {
+export function helpOf(command: Command): string {
   let text = "";
   command.configureOutput({ writeOut: (part) => (text += part) }).outputHelp();
   return text;
 }
 
 /** Reads a help text from the C source, so that generating the page needs no compiler. */
-function nativeHelp(program: string): string {
+export function nativeHelp(program: string): string {
   const source = readFileSync(new URL("../../agent/native/help.c", import.meta.url), "utf8");
   const literal = String.raw`"(?:[^"\\]|\\.)*"`;
   const literals = new RegExp(String.raw`\b${program}_help\[\] =((?:\s*${literal})+);`).exec(source)?.[1];

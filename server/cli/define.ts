@@ -1,6 +1,6 @@
-import { type Command, InvalidArgumentError, Option } from "commander";
+import { type Command, Option } from "commander";
+import { addGeneralOptions } from "./general-options.ts";
 import { Run, type SharedOptions, type CliContext } from "./run.ts";
-import { type ColorChoice, colorChoices } from "./output/terminal.ts";
 
 /** The help text of a command, apart from its arguments and options. */
 export type CommandText = {
@@ -16,8 +16,6 @@ export type CommandText = {
 
 /** `reads` brings --json, `changes` --dry-run and --json. */
 export type CommandKind = "reads" | "changes" | "other";
-
-const generalOptions = "General options:";
 
 const usualExitStatus: Readonly<Record<CommandKind, readonly string[]>> = {
   reads: [
@@ -60,35 +58,6 @@ export function act<Options extends object>(
     const status = await handler(run, ...(named as string[]));
     if (status !== undefined) context.setExitStatus(status);
   });
-}
-
-/** Adds the options that `provision` and all its commands have. */
-export function addGeneralOptions(command: Command, json: boolean): void {
-  if (json)
-    command.addOption(general("--json", "print JSON; timestamps are milliseconds since the Unix epoch"));
-  command.addOption(
-    general(
-      "--config <file>",
-      "configuration file (default: $PROVISION_CONFIG, then /etc/provision/provision.yaml, then the file of a running lab)",
-    ),
-  );
-  command.addOption(
-    general(
-      "--color <when>",
-      "when to use color: auto, always or never (default: auto, on a terminal unless NO_COLOR is set)",
-    ).argParser(colorChoice),
-  );
-  command.addHelpOption(general("-h, --help", "print this help"));
-}
-
-function colorChoice(value: string): ColorChoice {
-  const choice = colorChoices.find((each) => each === value);
-  if (choice === undefined) throw new InvalidArgumentError(`Expected one of: ${colorChoices.join(", ")}.`);
-  return choice;
-}
-
-function general(flags: string, description: string): Option {
-  return new Option(flags, description).helpGroup(generalOptions);
 }
 
 function endOfHelp(text: CommandText, kind: CommandKind): string {

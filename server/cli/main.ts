@@ -1,7 +1,8 @@
 import { CommanderError } from "commander";
 import { AppError, errnoOf } from "../lib/errors.ts";
+import { commandsNeeded, loadCommands } from "./command-table.ts";
 import { describeError, exitStatusOfError, interruptedStatus } from "./output/problem.ts";
-import { createProgram } from "./program.ts";
+import { createRootCommand } from "./root-command.ts";
 import type { CliContext } from "./run.ts";
 
 let interrupt: AbortController | undefined;
@@ -70,7 +71,11 @@ async function main(words: readonly string[]): Promise<void> {
       process.exitCode = status;
     },
   };
-  const program = createProgram(context);
+  const needed = commandsNeeded(words);
+  const program =
+    needed === "all"
+      ? (await import("./program.ts")).createProgram(context)
+      : createRootCommand(context, await loadCommands(needed));
   try {
     await program.parseAsync(words, { from: "user" });
   } catch (error) {

@@ -6,6 +6,7 @@ import { AppError, messageOf } from "../lib/errors.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import { deviceTcpListener, deviceUdpSocket } from "../net/device-socket.ts";
 import { udpListeners } from "../net/udp-listeners.ts";
+import { readRequirements } from "../system/requirements.ts";
 import type { HeadFacts, PortFact } from "./head-checks.ts";
 import type { MachineFacts } from "./machine-checks.ts";
 
@@ -15,6 +16,7 @@ export function readMachineFacts(searchPath: string): MachineFacts {
     nodeVersion: process.versions.node,
     processStatus: readFileSync("/proc/self/status", "utf8"),
     program: (name) => programIn(searchPath, name),
+    requirements: readRequirements(),
   };
 }
 

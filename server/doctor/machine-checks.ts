@@ -1,3 +1,4 @@
+import type { Requirement } from "../system/requirements.ts";
 import { type Check, fail, ok, warn } from "./check.ts";
 
 /** Facts about the machine that do not depend on the configuration. */
@@ -8,6 +9,7 @@ export type MachineFacts = {
   processStatus: string;
   /** Path of an installed program. */
   program: (name: string) => string | undefined;
+  requirements: readonly Requirement[];
 };
 
 /** Bits of capabilities(7), and what the head needs each for. */
@@ -22,17 +24,6 @@ const capabilities = [
   { name: "CAP_SYS_ADMIN", bit: 21, use: "to run the NFS server and build images" },
 ] as const;
 
-const programs = [
-  {
-    name: "cc",
-    use: "compiling mexec and mpmake for the head and the nodes",
-    fix: "apt-get install gcc libc6-dev",
-  },
-  { name: "mmdebstrap", use: "provision build-image", fix: "apt-get install mmdebstrap" },
-  { name: "mksquashfs", use: "provision build-image", fix: "apt-get install squashfs-tools" },
-  { name: "qemu-system-x86_64", use: "provision lab", fix: "apt-get install qemu-system-x86" },
-] as const;
-
 /** Checks the Node.js version, the capabilities of this process and the installed programs. */
 export function machineChecks(facts: MachineFacts): readonly Check[] {
   return [nodeCheck(facts.nodeVersion), capabilityCheck(facts.processStatus), ...programChecks(facts)];
@@ -41,7 +32,7 @@ export function machineChecks(facts: MachineFacts): readonly Check[] {
 function nodeCheck(version: string): Check {
   return Number(version.split(".")[0]) >= 26
     ? ok("node", `Node ${version}`)
-    : fail("node", `Node ${version} is too old; version 26 or newer is required`, "scripts/setup");
+    : fail("node", `Node ${version} is too old; version 26 or newer is required`, "reinstall Provision");
 }
 
 function capabilityCheck(processStatus: string): Check {
@@ -57,11 +48,17 @@ function capabilityCheck(processStatus: string): Check {
   );
 }
 
-function programChecks({ program }: MachineFacts): readonly Check[] {
-  return programs.map(({ name, use, fix }) => {
-    const path = program(name);
+/** The NFS servers and boot loaders depend on the configuration, and have checks of their own. */
+function programChecks({ program, requirements }: MachineFacts): readonly Check[] {
+  return requirements.flatMap(({ debianPackage, kind, check, use }) => {
+    if (kind === "nfs" || check === undefined || check.startsWith("/")) return [];
+    const path = program(check);
     return path === undefined
-      ? warn(name, `not installed; needed for ${use}`, fix)
-      : ok(name, `${path}, used for ${use}`);
+      ? warn(
+          check,
+          `not installed; needed for ${use}`,
+          `provision setup, or install the package ${debianPackage}`,
+        )
+      : ok(check, `${path}, used for ${use}`);
   });
 }

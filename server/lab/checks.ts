@@ -87,7 +87,7 @@ export function labFaults(needs: LabNeeds, has: LabHost): ValidationError[] {
       : [{ path: ["user"], message: "root is required to create network namespaces and devices; use sudo" }]),
     ...missing.map(({ thing, debianPackage }) => ({
       path: [thing],
-      message: `not found; install the Debian package ${debianPackage} or run scripts/setup`,
+      message: `not found; install the Debian package ${debianPackage} or run provision setup`,
     })),
     ...(has.exists("/dev/net/tun")
       ? []

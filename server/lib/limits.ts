@@ -13,6 +13,8 @@ export const limits = {
 /** Returns "exceeds the limit of 200,000 nodes", for the end of an error message. `unit` is a plural. */
 export function exceedsLimit(limit: number, unit: string): string {
   const amount =
-    unit === "bytes" && limit % mebibyte === 0 ? `${limit / mebibyte} MiB` : `${limit.toLocaleString("en-US")} ${unit}`;
+    unit === "bytes" && limit % mebibyte === 0
+      ? `${limit / mebibyte} MiB`
+      : `${limit.toLocaleString("en-US")} ${unit}`;
   return `exceeds the limit of ${amount}`;
 }

@@ -1,6 +1,6 @@
-import { build, stop } from "esbuild";
+import { readFile } from "node:fs/promises";
 import { AppError, messageOf } from "../lib/errors.ts";
-import { agentEntryPoints } from "../paths.ts";
+import { agentEntryPoints, prebuiltAgentProgram } from "../paths.ts";
 
 export type Bundles = Readonly<Record<keyof typeof agentEntryPoints, Uint8Array>>;
 
@@ -8,10 +8,19 @@ export type Bundles = Readonly<Record<keyof typeof agentEntryPoints, Uint8Array>
 export type NodePrograms = Omit<Bundles, "head"> & { readonly mexec?: Uint8Array };
 
 /**
- * Bundles each agent program into one file for Node 26. The head builds them itself, so agents always match its
- * protocol. They are not minified, so that administrators can read what runs on a node.
+ * Returns each agent program as one file for Node 26. A package brings them, and a checkout builds them here, so agents always
+ * match the head's protocol. They are not minified, so that administrators can read what runs on a node.
  */
 export async function bundlePrograms(): Promise<Bundles> {
+  const prebuilt = (["agent", "storage", "mon", "head"] as const).flatMap(
+    (name) => prebuiltAgentProgram(name) ?? [],
+  );
+  const [agent, storage, mon, head] = await Promise.all(prebuilt.map((file) => readFile(file)));
+  return agent && storage && mon && head ? { agent, storage, mon, head } : buildPrograms();
+}
+
+async function buildPrograms(): Promise<Bundles> {
+  const { build, stop } = await import("esbuild");
   try {
     const { outputFiles } = await build({
       entryPoints: { ...agentEntryPoints },
@@ -23,7 +32,7 @@ export async function bundlePrograms(): Promise<Bundles> {
       target: "node26",
       charset: "utf8",
       logLevel: "silent",
-      // Settings of a tsconfig.json that lies about are none of the agent's business.
+      // Ignores any tsconfig.json in a parent directory.
       tsconfigRaw: {},
     });
     const contentOf = (name: string): Uint8Array => {

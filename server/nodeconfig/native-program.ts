@@ -1,37 +1,28 @@
 import { createHash, randomUUID } from "node:crypto";
-import { mkdir, readdir, readFile, rename, rm, symlink } from "node:fs/promises";
+import { copyFile, mkdir, readdir, readFile, rename, rm, symlink } from "node:fs/promises";
 import { existsSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { execa } from "execa";
 import { AppError, messageOf } from "../lib/errors.ts";
-import { nativeSources } from "../paths.ts";
+import { nativeSources, prebuiltNativeProgram } from "../paths.ts";
 
 /** Static, as nodes have other libraries than the head. */
 const options = ["-std=c11", "-O2", "-Wall", "-Wextra", "-static", "-s"];
 
 /**
- * Compiles agent/native (mexec and its aliases) for this machine's architecture and returns the path. The result is
- * cached in `directory` by the hash of its sources; older builds are removed.
+ * Puts the program of agent/native (mexec and its aliases) for this machine's architecture into `directory` and returns its
+ * path. It is compiled unless the package brings it, and cached by the hash of its inputs; older builds are removed.
  * @throws AppError "environment"
  */
 export async function nativeProgram(directory: string): Promise<string> {
-  const names = (await readdir(nativeSources)).filter((name) => /\.[ch]$/.test(name)).sort();
+  const inputs = prebuiltNativeProgram === undefined ? await sourceFiles() : [prebuiltNativeProgram];
   const digest = createHash("sha256").update(options.join(" "));
-  for (const name of names) digest.update(`${name}\0`).update(await readFile(join(nativeSources, name)));
+  for (const file of inputs) digest.update(`${basename(file)}\0`).update(await readFile(file));
   const program = join(directory, `mexec-${digest.digest("hex").slice(0, 16)}`);
   if (existsSync(program) && existsSync(join(directory, "bin"))) return program;
   await mkdir(directory, { recursive: true });
   const made = join(directory, `.${randomUUID()}`);
-  try {
-    const files = names.filter((name) => name.endsWith(".c"));
-    await execa("cc", [...options, "-o", made, ...files], { cwd: nativeSources });
-  } catch (error) {
-    await rm(made, { force: true });
-    throw new AppError("environment", `cannot compile mexec: ${messageOf(error)}`, {
-      hint: "run scripts/setup, which installs the compiler",
-      cause: error,
-    });
-  }
+  await (prebuiltNativeProgram === undefined ? compile(inputs, made) : copyFile(prebuiltNativeProgram, made));
   await rename(made, program);
   await link(directory, "mpmake/sh", program);
   for (const name of userNames) await link(directory, `bin/${name}`, program);
@@ -40,6 +31,24 @@ export async function nativeProgram(directory: string): Promise<string> {
     if (/^mexec-[0-9a-f]{16}$/.test(name) && older !== program) await rm(older, { force: true });
   }
   return program;
+}
+
+async function sourceFiles(): Promise<string[]> {
+  const names = (await readdir(nativeSources)).filter((name) => /\.[ch]$/.test(name)).sort();
+  return names.map((name) => join(nativeSources, name));
+}
+
+async function compile(sources: readonly string[], output: string): Promise<void> {
+  try {
+    const files = sources.filter((file) => file.endsWith(".c")).map((file) => basename(file));
+    await execa("cc", [...options, "-o", output, ...files], { cwd: nativeSources });
+  } catch (error) {
+    await rm(output, { force: true });
+    throw new AppError("environment", `cannot compile mexec: ${messageOf(error)}`, {
+      hint: "run provision setup, which installs the compiler",
+      cause: error,
+    });
+  }
 }
 
 /** What users call it by. Mpmake finds the shell of its recipes beside the program, as `mpmake/sh`: make has to know it by the name `sh`. */

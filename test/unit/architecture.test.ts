@@ -65,7 +65,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   common: [],
 
   "server/lib": [],
-  "server/paths.ts": ["package.json"],
+  "server/paths.ts": [],
   "server/model": [],
   "server/net": [],
   "server/template": [],
@@ -88,7 +88,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "server/http": server("model", "net", "store", "boot", "tracker", "trust", "services"),
   "server/api": server("model", "store", "inventory", "services", "http", dhcpOptionText),
 
-  "server/doctor": server("model", "config", "net"),
+  "server/doctor": server("model", "config", "net", "system"),
   "server/lab": server("model", "config", "net", "system"),
   "server/vagrant": server("model", "config", "system", "inventory", "image", "lab"),
   "server/simulate": server("model", "config", "net", "system", "dhcp", "tftp"),

@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { parseConfig } from "../../../server/config/load.ts";
 import type { Check } from "../../../server/doctor/check.ts";
 import { type HeadFacts, headChecks } from "../../../server/doctor/head-checks.ts";
+import { readRequirements } from "../../../server/system/requirements.ts";
 import { machineChecks, type MachineFacts } from "../../../server/doctor/machine-checks.ts";
 import type { DhcpSearch } from "../../../server/doctor/other-servers.ts";
 import { AppError } from "../../../server/lib/errors.ts";
@@ -50,6 +51,7 @@ const machine: MachineFacts = {
   nodeVersion: "26.10.0",
   processStatus: "Name:\tnode\nCapEff:\t000001fffeffffff\n",
   program: (name) => `/usr/bin/${name}`,
+  requirements: readRequirements(),
 };
 
 /** Everything as it should be; no head runs. */
@@ -101,7 +103,10 @@ describe("doctor on the machine", () => {
   it("programs that only some commands need are a warning", () => {
     const checks = machineChecks({ ...machine, program: () => undefined });
     const check = find(checks, "mmdebstrap");
-    assert.deepEqual([check.state, check.fix], ["warn", "apt-get install mmdebstrap"]);
+    assert.deepEqual(
+      [check.state, check.fix],
+      ["warn", "provision setup, or install the package mmdebstrap"],
+    );
     assert.equal(find(checks, "qemu-system-x86_64").state, "warn");
   });
 });

@@ -1,30 +1,9 @@
 import type { Command } from "commander";
-import { settableOptionNames } from "../../../dhcp/option-text.ts";
-import { loaderKinds } from "../../../model/arch.ts";
-import { helpTopics } from "../../help-topics.ts";
-
-/** What an argument or a flag's value is completed with, by the name it has in the help. */
-const valueKinds: Readonly<Record<string, string>> = {
-  range: "range",
-  node: "node",
-  groups: "group",
-  group: "group",
-  image: "image",
-  loader: loaderKinds.join(" "),
-  file: "file",
-  path: "file",
-  directory: "directory",
-  format: "warewulf dnsmasq isc csv",
-  when: "auto always never",
-  shell: "bash",
-  option: settableOptionNames()
-    .map((name) => `${name}=`)
-    .join(" "),
-};
+import { argumentValues, optionValues, subcommands } from "./completion-values.ts";
 
 /** Generates the bash completion script from the command tree, so that it is always up to date. */
 export function bashCompletion(program: Command): string {
-  const commands = leaves(program, []);
+  const commands = subcommands(program);
   const words = Map.groupBy(commands, ({ path }) => path.slice(0, -1).join(" "));
   const nextWords = [...words].map(
     ([prefix, list]) => `    "${prefix}") words="${list.map(({ path }) => path.at(-1)).join(" ")}" ;;`,
@@ -34,15 +13,14 @@ export function bashCompletion(program: Command): string {
   );
   const values = commands.flatMap(({ path, command }) =>
     command.options.flatMap((option) => {
-      const kind = valueKinds[/[<[](?<name>[a-z]+)/.exec(option.flags)?.groups?.["name"] ?? ""];
+      const kind = optionValues(option);
       return kind === undefined || option.long === undefined
         ? []
         : [`    "${path.join(" ")} ${option.long}") kind="${kind}" ;;`];
     }),
   );
   const places = commands.map(({ path, command }) => {
-    const argument = command.registeredArguments[0]?.name() ?? "";
-    const kind = argument === "words" ? topics(program) : valueKinds[argument];
+    const kind = argumentValues(program, command);
     return kind === undefined ? "" : `    "${path.join(" ")}") kind="${kind}" ;;\n`;
   });
   const valued = commands.flatMap(({ command }) =>
@@ -54,19 +32,6 @@ export function bashCompletion(program: Command): string {
     values: values.join("\n"),
     places: places.join("").trimEnd(),
     valued: [...new Set(valued)].join("|"),
-  });
-}
-
-function topics(program: Command): string {
-  return [...program.commands.map((command) => command.name()), ...helpTopics.keys()].join(" ");
-}
-
-type Leaf = { path: readonly string[]; command: Command };
-
-function leaves(command: Command, path: readonly string[]): readonly Leaf[] {
-  return command.commands.flatMap((child) => {
-    const childPath = [...path, child.name()];
-    return [{ path: childPath, command: child }, ...leaves(child, childPath)];
   });
 }
 

@@ -1,35 +1,35 @@
 import type { Command } from "commander";
 import { HeadClient, headListens } from "../../client.ts";
 import { bashCompletion } from "./completion-script.ts";
+import { zshCompletion } from "./zsh-completion.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
 import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
-  summary: "print a completion script for bash",
-  description: `Prints a bash script that completes commands and options. While the head is running, it also completes the names of nodes, groups and images.`,
+  summary: "print a completion script for bash or zsh",
+  description: `Prints a script that completes commands and options. While the head is running, it also completes the names of nodes, groups and images. The Debian package and \`provision install\` already install these scripts.`,
   examples: [
     ["source <(provision completion bash)", "enable completion in the current shell"],
     [
       "provision completion bash | sudo tee /etc/bash_completion.d/provision >/dev/null",
       "enable completion in all new shells",
     ],
+    ["source <(provision completion zsh)", "enable completion in the current zsh, after compinit"],
   ],
 };
 
-/** `provision completion bash`; `completion words` is what that script asks. */
+/** `provision completion SHELL`. The scripts call `completion words` for the names of nodes, groups and images. */
 export function addCompletion(program: Command, context: CliContext): void {
-  const command = define(program, "completion", text).argument(
-    "<shell>",
-    "the shell; only bash is supported",
-  );
+  const command = define(program, "completion", text).argument("<shell>", "bash or zsh");
   act(command, text, "other", context, async (run, what = "") => {
     if (what === "bash") run.terminal.out(bashCompletion(program));
+    else if (what === "zsh") run.terminal.out(zshCompletion(program));
     else if (what === "words") await printWords(run);
     else
       throw usageError(
         "",
-        `unsupported shell "${what}"; completion is available only for bash`,
+        `unsupported shell "${what}"; completion is available for bash and zsh`,
         "provision completion bash",
       );
   });

@@ -27,7 +27,7 @@ export function addNodeImageFlags(command: Command): Command {
     )
     .option(
       "--node-binary <file>",
-      "Node.js binary that runs the agent on the nodes; must match --architecture (default: the one installed by scripts/setup)",
+      "Node.js binary that runs the agent on the nodes; must match --architecture (default: the one that Provision runs on)",
     )
     .option("--image-store <directory>", "image store (default: imageStore in the configuration)");
 }

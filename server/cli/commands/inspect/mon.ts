@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { AppError, messageOf } from "../../../lib/errors.ts";
-import { agentEntryPoints, pinnedNode } from "../../../paths.ts";
+import { agentEntryPoints, pinnedNode, prebuiltAgentProgram } from "../../../paths.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 
@@ -27,7 +27,8 @@ export function addMon(program: Command, context: CliContext): void {
     .passThroughOptions();
   act(command, text, "other", context, (_run, ...words) => {
     try {
-      process.execve?.(pinnedNode, [pinnedNode, agentEntryPoints.mon, ...words], context.env);
+      const mon = prebuiltAgentProgram("mon") ?? agentEntryPoints.mon;
+      process.execve?.(pinnedNode, [pinnedNode, mon, ...words], context.env);
     } catch (error) {
       throw new AppError("environment", `cannot start mon: ${messageOf(error)}`, { cause: error });
     }

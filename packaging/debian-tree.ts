@@ -1,0 +1,97 @@
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { gzipSync } from "node:zlib";
+import { completionScript as monCompletion } from "../agent/mon/options.ts";
+import { commandTree } from "../docs/generator/cli-page.ts";
+import { bashCompletion } from "../server/cli/commands/help/completion-script.ts";
+import { zshCompletion } from "../server/cli/commands/help/zsh-completion.ts";
+import { nativeProgram } from "../server/nodeconfig/native-program.ts";
+import { installationRoot, pinnedNode } from "../server/paths.ts";
+import { writeBundle } from "./bundle.ts";
+import { copyrightText } from "./copyright.ts";
+import { manPages } from "./man-pages.ts";
+
+/** The identity of one build of the package. */
+export type Release = { version: string; maintainer: string; date: Date };
+
+const commands = ["provision", "mon", "mexec", "mps", "mkill", "mpmake"];
+
+/** What the bundle reads at run time, as paths from the top of the checkout. */
+const runtimeFiles = [
+  "images",
+  "templates",
+  "vagrant",
+  "packaging/requirements.txt",
+  "packaging/provision.service",
+  ...[...commands, "node.sh", "entry.sh", "install-packages"].map((name) => `scripts/${name}`),
+];
+
+/** Writes the files that the Debian package installs below the directory `tree`. */
+export async function writeDebianTree(tree: string, release: Release): Promise<void> {
+  const write = (path: string, content: string | Uint8Array): void => {
+    mkdirSync(dirname(join(tree, path)), { recursive: true });
+    writeFileSync(join(tree, path), content);
+  };
+  const copy = (source: string, path: string): void => {
+    cpSync(join(installationRoot, source), join(tree, path), {
+      recursive: true,
+      verbatimSymlinks: true,
+      filter: (file) => basename(file) !== ".vagrant",
+    });
+  };
+
+  const home = join(tree, "usr/lib/provision");
+  const bundled = await writeBundle(join(home, "bundle"));
+  await nativeProgram(join(home, "bundle/native"));
+  cpSync(pinnedNode, join(home, ".node/bin/node"), { dereference: true });
+  chmodSync(join(home, ".node/bin/node"), 0o755);
+  for (const file of runtimeFiles.filter((each) => existsSync(join(installationRoot, each))))
+    copy(file, `usr/lib/provision/${file}`);
+  write(
+    "usr/lib/provision/package.json",
+    `${JSON.stringify({ name: "provision", version: release.version, type: "module" })}\n`,
+  );
+  mkdirSync(join(tree, "usr/bin"));
+  for (const name of commands) symlinkSync(`../lib/provision/scripts/${name}`, join(tree, "usr/bin", name));
+
+  if (existsSync(join(installationRoot, "packaging/provision.service")))
+    copy("packaging/provision.service", "usr/lib/systemd/system/provision.service");
+  copy("packaging/debian/lintian-overrides", "usr/share/lintian/overrides/provision");
+  write("usr/share/bash-completion/completions/provision", `${bashCompletion(commandTree())}\n`);
+  write("usr/share/bash-completion/completions/mon", monCompletion());
+  write("usr/share/zsh/vendor-completions/_provision", `${zshCompletion(commandTree())}\n`);
+  write("usr/share/zsh/vendor-completions/_provision_jobs", "#compdef mon mexec mps mkill\n_gnu_generic\n");
+  for (const [path, page] of manPages(
+    `Provision ${release.version}`,
+    release.date.toISOString().slice(0, 10),
+  ))
+    write(`usr/share/man/${path}.gz`, compress(page));
+
+  const docs = "usr/share/doc/provision";
+  for (const file of globSync(["README.md", "ARCHITECTURE.md", "docs/**/*.{md,png,svg}"], {
+    cwd: installationRoot,
+  }))
+    copy(file, `${docs}/${file}`);
+  const nodePackage = join(installationRoot, "node_modules", `node-linux-${process.arch}`);
+  write(`${docs}/copyright`, copyrightText([nodePackage, ...bundled]));
+  write(`${docs}/NEWS.gz`, compress(readFileSync(join(installationRoot, "CHANGELOG.md"), "utf8")));
+  write(`${docs}/changelog.gz`, compress(debianChangelog(release)));
+}
+
+function compress(text: string): Uint8Array {
+  return gzipSync(text, { level: 9 });
+}
+
+function debianChangelog({ version, maintainer, date }: Release): string {
+  const time = date.toUTCString().replace("GMT", "+0000");
+  return `provision (${version}) unstable; urgency=medium\n\n  * See NEWS.gz for the changes in this version.\n\n -- ${maintainer}  ${time}\n`;
+}

@@ -1,0 +1,98 @@
+import type { Command } from "commander";
+import type { CliContext } from "./run.ts";
+
+type AddCommand = (program: Command, context: CliContext) => void;
+
+/** Commands under one heading of `provision --help`. */
+export type CommandGroup = { heading: string; commands: readonly AddCommand[] };
+
+/** Every command by heading and name, in the order of the help. Modules load on demand, so that a command starts without the others. */
+const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promise<AddCommand>>>>> = {
+  "Setup:": {
+    setup: async () => (await import("./commands/setup/setup.ts")).addSetup,
+    init: async () => (await import("./commands/setup/init.ts")).addInit,
+    doctor: async () => (await import("./commands/setup/doctor.ts")).addDoctor,
+    serve: async () => (await import("./commands/setup/serve.ts")).addServe,
+    status: async () => (await import("./commands/setup/status.ts")).addStatus,
+  },
+  "Nodes:": {
+    "add-node": async () => (await import("./commands/nodes/add-node.ts")).addAddNode,
+    "set-node": async () => (await import("./commands/nodes/set-node.ts")).addSetNode,
+    "remove-node": async () => (await import("./commands/nodes/remove-node.ts")).addRemoveNode,
+    "list-nodes": async () => (await import("./commands/nodes/list-nodes.ts")).addListNodes,
+    "show-node": async () => (await import("./commands/nodes/show-node.ts")).addShowNode,
+    reboot: async () => (await import("./commands/nodes/reboot.ts")).addReboot,
+    "wipe-disks": async () => (await import("./commands/nodes/wipe-disks.ts")).addWipeDisks,
+    "add-group": async () => (await import("./commands/nodes/add-group.ts")).addAddGroup,
+    "set-group": async () => (await import("./commands/nodes/set-group.ts")).addSetGroup,
+    "remove-group": async () => (await import("./commands/nodes/remove-group.ts")).addRemoveGroup,
+    "list-groups": async () => (await import("./commands/nodes/list-groups.ts")).addListGroups,
+    "show-group": async () => (await import("./commands/nodes/show-group.ts")).addShowGroup,
+  },
+  "Remote jobs:": {
+    drain: async () => (await import("./commands/jobs/drain.ts")).addDrain,
+    undrain: async () => (await import("./commands/jobs/undrain.ts")).addUndrain,
+    block: async () => (await import("./commands/jobs/block.ts")).addBlock,
+    unblock: async () => (await import("./commands/jobs/unblock.ts")).addUnblock,
+    limit: async () => (await import("./commands/jobs/limit.ts")).addLimit,
+  },
+  "Cluster file and history:": {
+    export: async () => (await import("./commands/cluster/export.ts")).addExport,
+    plan: async () => (await import("./commands/cluster/plan.ts")).addPlan,
+    apply: async () => (await import("./commands/cluster/apply.ts")).addApply,
+    history: async () => (await import("./commands/cluster/history.ts")).addHistory,
+    rollback: async () => (await import("./commands/cluster/rollback.ts")).addRollback,
+    import: async () => (await import("./commands/cluster/import.ts")).addImport,
+  },
+  "Images:": {
+    "build-image": async () => (await import("./commands/images/build-image.ts")).addBuildImage,
+    "import-image": async () => (await import("./commands/images/import-image.ts")).addImportImage,
+    "shell-image": async () => (await import("./commands/images/shell-image.ts")).addShellImage,
+    "list-images": async () => (await import("./commands/images/list-images.ts")).addListImages,
+    "promote-image": async () => (await import("./commands/images/promote-image.ts")).addPromoteImage,
+    "rollback-image": async () => (await import("./commands/images/rollback-image.ts")).addRollbackImage,
+    "remove-image": async () => (await import("./commands/images/remove-image.ts")).addRemoveImage,
+    "collect-images": async () => (await import("./commands/images/collect-images.ts")).addCollectImages,
+  },
+  "Monitoring and troubleshooting:": {
+    why: async () => (await import("./commands/inspect/why.ts")).addWhy,
+    events: async () => (await import("./commands/inspect/events.ts")).addEvents,
+    mon: async () => (await import("./commands/inspect/mon.ts")).addMon,
+    render: async () => (await import("./commands/inspect/render.ts")).addRender,
+    "list-discovered": async () => (await import("./commands/inspect/list-discovered.ts")).addListDiscovered,
+    "list-leases": async () => (await import("./commands/inspect/list-leases.ts")).addListLeases,
+  },
+  "Testing without hardware:": {
+    simulate: async () => (await import("./commands/simulate/simulate.ts")).addSimulate,
+    lab: async () => (await import("./commands/lab/lab.ts")).addLab,
+  },
+  "Help:": {
+    help: async () => (await import("./commands/help/help.ts")).addHelp,
+    completion: async () => (await import("./commands/help/completion.ts")).addCompletion,
+  },
+};
+
+/** The names of all commands. */
+export const commandNames: readonly string[] = Object.values(commandTable).flatMap((group) =>
+  Object.keys(group),
+);
+
+/** Loads the named commands. */
+export function loadCommands(names: readonly string[]): Promise<CommandGroup[]> {
+  return Promise.all(
+    Object.entries(commandTable).map(async ([heading, group]) => {
+      const wanted = Object.entries(group).filter(([name]) => names.includes(name));
+      return { heading, commands: await Promise.all(wanted.map(([, load]) => load())) };
+    }),
+  );
+}
+
+/** Returns the commands that must be loaded to run a command line, or "all" if it may print or search the whole command tree. */
+export function commandsNeeded(words: readonly string[]): readonly string[] | "all" {
+  const [first = "", ...rest] = words;
+  if (first === "--version") return [];
+  if (/^--(?:config|color)$/.test(first)) return commandsNeeded(rest.slice(1));
+  if (/^--(?:config|color)=/.test(first)) return commandsNeeded(rest);
+  const showsTree = first === "help" || (first === "completion" && rest[0] !== "words");
+  return commandNames.includes(first) && !showsTree ? [first] : "all";
+}

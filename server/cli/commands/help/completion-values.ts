@@ -1,0 +1,50 @@
+import type { Command, Option } from "commander";
+import { settableOptionNames } from "../../../dhcp/option-text.ts";
+import { loaderKinds } from "../../../model/arch.ts";
+import { helpTopics } from "../../help-topics.ts";
+
+/** Completions for an argument or a flag's value, by its name in the help: a kind of name, or a list of words. */
+const valueKinds: Readonly<Record<string, string>> = {
+  range: "range",
+  node: "node",
+  groups: "group",
+  group: "group",
+  image: "image",
+  loader: loaderKinds.join(" "),
+  file: "file",
+  path: "file",
+  directory: "directory",
+  format: "warewulf dnsmasq isc csv",
+  when: "auto always never",
+  shell: "bash zsh",
+  option: settableOptionNames()
+    .map((name) => `${name}=`)
+    .join(" "),
+};
+
+/** Returns the completions for the value of `option`, in the form of `valueKinds`. */
+export function optionValues(option: Option): string | undefined {
+  return (
+    option.argChoices?.join(" ") ??
+    valueKinds[/[<[](?<name>[a-z]+)/.exec(option.flags)?.groups?.["name"] ?? ""]
+  );
+}
+
+/** Returns the completions for the first argument of `command`, in the form of `valueKinds`. */
+export function argumentValues(program: Command, command: Command): string | undefined {
+  const argument = command.registeredArguments[0]?.name() ?? "";
+  if (argument !== "words") return valueKinds[argument];
+  return [...program.commands.map((each) => each.name()), ...helpTopics.keys()].join(" ");
+}
+
+type Subcommand = { path: readonly string[]; command: Command };
+
+/** Returns all commands below `command`, once for each name and alias. */
+export function subcommands(command: Command, path: readonly string[] = []): readonly Subcommand[] {
+  return command.commands.flatMap((child) =>
+    [child.name(), ...child.aliases()].flatMap((name) => [
+      { path: [...path, name], command: child },
+      ...subcommands(child, [...path, name]),
+    ]),
+  );
+}
