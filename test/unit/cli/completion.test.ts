@@ -50,7 +50,7 @@ describe("bash completion", () => {
     ["provision list-nodes n001 ", []],
     ["provision add-node n", []],
     ["provision help ev", ["events"]],
-    ["provision completion ", ["bash"]],
+    ["provision completion ", ["bash", "zsh"]],
   ];
   for (const [line, words] of cases) {
     it(JSON.stringify(line), (context) => assert.deepEqual(offered(context, line), words));

@@ -9,7 +9,7 @@ import { temporaryDirectory } from "../../support/temporary.ts";
 function checkoutWithNodeIn(t: TestContext, nodeDirectory: string): string {
   const checkout = temporaryDirectory(t);
   cpSync(join(import.meta.dirname, "../../../scripts"), join(checkout, "scripts"), { recursive: true });
-  mkdirSync(join(checkout, nodeDirectory), { recursive: true });
+  for (const name of ["server", nodeDirectory]) mkdirSync(join(checkout, name), { recursive: true });
   const script = '#!/bin/sh\n[ "$1" = -p ] && echo 26 || echo "$@"\n';
   writeFileSync(join(checkout, nodeDirectory, "node"), script, { mode: 0o755 });
   return checkout;
