@@ -14,6 +14,7 @@ export const firstPoolMac = 0x50_50_00_00_00_00;
 /** A head that can be started again and again from one prepared state. */
 export type Head = {
   directory: string;
+  config: string;
   loaderDirectory: string;
   imageStore: string;
   /** Runs `provision …` on it as a user would. @throws unless it succeeds */
@@ -82,6 +83,7 @@ export async function prepareHead(
   cpSync(place("state"), pristine, { recursive: true });
   return {
     directory,
+    config,
     loaderDirectory: place("loaders"),
     imageStore: place("images"),
     provision,

@@ -14,6 +14,7 @@ import { placementSuite } from "./placement-suite.ts";
 import { ours, type Row, type Suite } from "./report.ts";
 import { Rivals } from "./rivals.ts";
 import { scaleSuite } from "./scale-suite.ts";
+import { startupSuite } from "./startup-suite.ts";
 import { stormSuite } from "./storm-suite.ts";
 import { type Machine, renderReport } from "./table.ts";
 import { tftpSuite } from "./tftp-suite.ts";
@@ -30,6 +31,7 @@ const runners: Record<Suite, (bench: Bench) => Promise<Row[]>> = {
   mpmake: mpmakeSuite,
   mexec: mexecSuite,
   nfs: nfsSuite,
+  startup: startupSuite,
 };
 
 const say = (text: string): void => {

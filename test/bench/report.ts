@@ -11,6 +11,7 @@ export const suites = [
   "mpmake",
   "mexec",
   "nfs",
+  "startup",
 ] as const;
 export type Suite = (typeof suites)[number];
 
@@ -36,6 +37,7 @@ const largerIsBetter = {
   "false deaths": false,
   orphans: false,
   failures: false,
+  "x bare Node": false,
   "x the least time": false,
   "x its time alone": false,
   "nodes overcommitted": false,

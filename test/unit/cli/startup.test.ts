@@ -20,3 +20,28 @@ test("the command line starts without loading the API server, its schemas or the
     [],
   );
 });
+
+test("only the command that runs is loaded, unless the whole tree may be shown", async () => {
+  const { commandsNeeded } = await import("../../../server/cli/command-table.ts");
+  const cases: readonly [string, ReturnType<typeof commandsNeeded>][] = [
+    ["--version", []],
+    ["list-nodes --help", ["list-nodes"]],
+    ["--config status --color=never why n001", ["why"]],
+    ["completion words", ["completion"]],
+    ["completion bash", "all"],
+    ["help why", "all"],
+    ["--help why", "all"],
+    ["list-node", "all"],
+    ["--config", "all"],
+  ];
+  for (const [line, needed] of cases) assert.deepEqual(commandsNeeded(line.split(" ")), needed, line);
+});
+
+test("the command table lists each command under its own name", async () => {
+  const { commandNames } = await import("../../../server/cli/command-table.ts");
+  const { commandTree } = await import("../../../docs/generator/cli-page.ts");
+  assert.deepEqual(
+    commandTree().commands.map((command) => command.name()),
+    commandNames,
+  );
+});

@@ -1,0 +1,141 @@
+import assert from "node:assert/strict";
+import { existsSync, globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { execa } from "execa";
+import type { StatusResponse } from "../../server/model/responses.ts";
+import { provisionVersion } from "../../server/paths.ts";
+import { eventually } from "../support/boot-lab.ts";
+import { createHeadProcess } from "../support/head-process.ts";
+import {
+  buildDeb,
+  type Installed,
+  installWithNpm,
+  publicDirectory,
+  runInstalled,
+  unpackDeb,
+} from "../support/installed.ts";
+import { withRack } from "../support/netns.ts";
+
+const directory = publicDirectory();
+after(() => rmSync(directory, { recursive: true, force: true }));
+
+const asNobody = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"];
+
+/** Starts the installed head with its agent, and uses every command against it. */
+async function useWholeHead(installed: Installed, place: string): Promise<void> {
+  await withRack({ clients: [] }, async (rack) => {
+    const { config } = createHeadProcess(rack, place, { headAgent: true });
+    const env = {
+      ...installed.env,
+      PROVISION_CONFIG: config,
+      PROVISION_AGENT_SOCKET: join(place, "agent.sock"),
+    };
+    const run = (...words: string[]) => runInstalled({ ...installed, env }, ...words);
+    const serve = "mount -t cgroup2 none /sys/fs/cgroup && exec provision serve";
+    const head = rack.spawn(rack.head, ["sh", "-c", serve], {
+      env,
+      extendEnv: false,
+      stdin: "ignore",
+      all: true,
+    });
+    let log = "";
+    head.all?.on("data", (chunk: Buffer) => (log += chunk.toString()));
+    try {
+      const ready = async () =>
+        log.includes("the head serves") && (await run("mexec", "echo", "ran").catch(() => "")) === "ran"
+          ? true
+          : undefined;
+      await eventually("the head runs a job", 180, ready, () => Promise.resolve(log));
+      assert.equal(
+        (JSON.parse(await run("provision", "status", "--json")) as StatusResponse).version,
+        provisionVersion,
+      );
+      writeFileSync(
+        join(place, "cluster.yaml"),
+        'version: 1\nnodes:\n  n001: { macs: ["52:54:00:00:00:01"] }\n',
+      );
+      await run("provision", "apply", "--yes", join(place, "cluster.yaml"));
+      assert.match(await run("provision", "list-nodes"), /^n001 +new /m);
+      assert.equal(await run("mps", "--json"), "[]");
+      assert.match(await run("mkill", "--help"), /^Usage: mkill/);
+      writeFileSync(join(place, "Makefile"), "all:\n\t@echo built\n");
+      assert.equal(await run("mpmake", "--silent", "-C", place), "built");
+      for (const mon of [["mon"], ["provision", "mon"]])
+        assert.match(await run(...mon, "--once", "--json"), /"role":"head"/);
+    } finally {
+      head.kill();
+      await head;
+    }
+  });
+}
+
+describe("the Debian package", () => {
+  let installed: Installed;
+  before(async () => {
+    installed = await unpackDeb(await buildDeb(directory), directory);
+  });
+
+  it("runs a head and all commands without a compiler, npm or another Node", () =>
+    useWholeHead(installed, join(directory, "deb")));
+
+  it("boots simulated machines", async () => {
+    assert.match(
+      await runInstalled(installed, "provision", "simulate", "--nodes", "2", "--no-files"),
+      /\b2\b/,
+    );
+  });
+
+  it("runs for any user, also without a head", async () => {
+    assert.equal(await runInstalled(installed, ...asNobody, "provision", "--version"), provisionVersion);
+    assert.match(await runInstalled(installed, ...asNobody, "mexec", "--help"), /^Usage: mexec/);
+  });
+
+  it("needs no compiler according to doctor", async () => {
+    const { stdout } = await execa(join(installed.bin, "provision"), ["doctor", "--json"], { reject: false });
+    const names = (JSON.parse(stdout) as { checks: { name: string }[] }).checks.map(({ name }) => name);
+    assert.deepEqual([names.includes("mmdebstrap"), names.includes("cc")], [true, false]);
+  });
+
+  it("has manual pages that man shows", async () => {
+    const pages = join(installed.bin, "../share/man");
+    const man = async (name: string) =>
+      (await execa("man", ["--warnings", "-M", pages, name], { all: true, env: { LC_ALL: "C.UTF-8" } })).all;
+    assert.match(
+      await man("provision-add-node"),
+      /^PROVISION-ADD-NODE\(1\)[^]*^OPTIONS\n[^]*--mac [^]*^EXIT STATUS\n/m,
+    );
+    assert.match(await man("mexec"), /^ +-n, --nodes NODES\n +run on one of these nodes/m);
+    for (const name of ["provision", "mon", "mps", "mkill", "mpmake", "provision-lab-up", "provision-ranges"])
+      assert.equal(globSync(`man?/${name}.?.gz`, { cwd: pages }).length, 1, name);
+  });
+
+  it("has the licence of Node and of every bundled library", () => {
+    const copyright = readFileSync(join(installed.bin, "../share/doc/provision/copyright"), "utf8");
+    for (const name of ["node-linux-\\w+", "express", "zod", "yaml"])
+      assert.match(copyright, new RegExp(`^${name} \\d`, "m"));
+  });
+});
+
+describe("the npm package", () => {
+  let installed: Installed;
+  before(async () => {
+    installed = await installWithNpm("tarball", directory);
+  });
+
+  it("contains no tests", () => assert.equal(existsSync(join(installed.root, "test")), false));
+
+  it("runs for a user who cannot write to the installation", async () => {
+    assert.equal(await runInstalled(installed, ...asNobody, "provision", "--version"), provisionVersion);
+    assert.equal(existsSync(join(installed.root, "bundle")), false);
+  });
+
+  it("builds its bundle once, for all users, when first commands run at the same time", async () => {
+    const first = () => runInstalled(installed, "sh", "-c", "umask 077; provision --version 2>&1");
+    assert.deepEqual(await Promise.all([first(), first()]), [provisionVersion, provisionVersion]);
+    assert.deepEqual(globSync("bundle*", { cwd: installed.root }), ["bundle"]);
+    assert.match(await runInstalled(installed, ...asNobody, "mon", "--help"), /^Usage: mon/m);
+  });
+
+  it("runs a head and all commands", () => useWholeHead(installed, join(directory, "npm")));
+});
