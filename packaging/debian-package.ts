@@ -33,7 +33,7 @@ export async function buildDebianPackage(
     await writeDebianTree(tree, release);
     await writeControlFiles(tree, release);
     mkdirSync(directory, { recursive: true });
-    const compression = fast ? ["-Zzstd", "-z1"] : ["-Zxz"];
+    const compression = fast ? ["-Zgzip", "-z1"] : ["-Zxz"];
     await execa("dpkg-deb", ["--root-owner-group", ...compression, "--build", tree, `${file}.new`], {
       env: { SOURCE_DATE_EPOCH: String(Math.floor(release.date.getTime() / 1000)) },
     });

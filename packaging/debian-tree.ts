@@ -17,7 +17,7 @@ import { zshCompletion } from "../server/cli/commands/help/zsh-completion.ts";
 import { nativeProgram } from "../server/nodeconfig/native-program.ts";
 import { installationRoot, pinnedNode } from "../server/paths.ts";
 import { writeBundle } from "./bundle.ts";
-import { copyrightText } from "./copyright.ts";
+import { copyrightFiles } from "./copyright.ts";
 import { manPages } from "./man-pages.ts";
 
 /** The identity of one build of the package. */
@@ -82,7 +82,9 @@ export async function writeDebianTree(tree: string, release: Release): Promise<v
   }))
     copy(file, `${docs}/${file}`);
   const nodePackage = join(installationRoot, "node_modules", `node-linux-${process.arch}`);
-  write(`${docs}/copyright`, copyrightText([nodePackage, ...bundled]));
+  const { copyright, notices } = copyrightFiles([nodePackage, ...bundled]);
+  write(`${docs}/copyright`, copyright);
+  write(`${docs}/third-party-notices.gz`, compress(notices));
   write(`${docs}/NEWS.gz`, compress(readFileSync(join(installationRoot, "CHANGELOG.md"), "utf8")));
   write(`${docs}/changelog.gz`, compress(debianChangelog(release)));
 }
