@@ -6,7 +6,7 @@ import { openConfined, openLoader } from "./boot/confined-file.ts";
 import { makeGrubImages } from "./boot/grub-image.ts";
 import { createTftpFiles } from "./boot/tftp-files.ts";
 import type { Config } from "./config/config.ts";
-import { checkMachine, readMachineNetwork } from "./config/machine.ts";
+import { checkMachine } from "./config/machine.ts";
 import { type Core, openCore } from "./core.ts";
 import { createProxyServer } from "./dhcp/proxy-server.ts";
 import { createDhcpServer, type DhcpServer } from "./dhcp/server.ts";
@@ -22,7 +22,6 @@ import { debianLoaderDirectories } from "./model/arch.ts";
 import type { HeadFault } from "./model/head-fault.ts";
 import type { ClusterNode } from "./model/node.ts";
 import type { DeviceAddress } from "./net/device-socket.ts";
-import { RivalWatch } from "./net/port-rivals.ts";
 import { createNfsServer, type NfsServer } from "./nfs/server.ts";
 import { overlayArchive } from "./nodeconfig/overlay.ts";
 import { createBackupSchedule } from "./services/backup-schedule.ts";
@@ -31,6 +30,13 @@ import { buildByCommand, createImageSchedules } from "./services/image-schedule.
 import { headName } from "./services/node-files.ts";
 import { databaseFile } from "./store/database.ts";
 import { flatCounters, type Lifecycle, type Part, Components, sumCounters } from "./system/components.ts";
+import { InterfaceMonitor } from "./system/interface-monitor.ts";
+import {
+  boundToInterface,
+  interfaceFaults,
+  reachedByInterface,
+  watchingRivals,
+} from "./system/interface-parts.ts";
 import { fileInMemory } from "./tftp/served-file.ts";
 import { createTftpServer } from "./tftp/server.ts";
 import { shareOpens } from "./tftp/shared-open.ts";
@@ -38,15 +44,24 @@ import { shareOpens } from "./tftp/shared-open.ts";
 /** Maximum number of invalid inventory values that are logged at the start. */
 const maxLoggedErrors = 20;
 
-/** Builds the head: the core and its network servers. The machine is checked before anything is opened. */
+export type HeadOptions = {
+  log: Log;
+  searchPath: string;
+  /** How long the start waits for the interface and its addresses. */
+  interfaceTimeoutMs: number;
+  /** Ends that wait. */
+  signal: AbortSignal;
+};
+
+/** Builds the head: the core and its network servers. */
 export async function createHead(
   config: Config,
-  { log, searchPath }: { log: Log; searchPath: string },
+  { log, searchPath, interfaceTimeoutMs, signal }: HeadOptions,
 ): Promise<Lifecycle> {
-  const network = readMachineNetwork();
-  checkMachine(config, network);
+  const link = new InterfaceMonitor(config, log);
+  if (interfaceTimeoutMs === 0) checkMachine(config, link.network);
   const core = await openCore(config, { log });
-  const nfs = createNfsServer({ config, log, clock, searchPath });
+  const nfs = createNfsServer({ config, log, clock, reachable: () => link.usable(), searchPath });
   const dhcp = config.dhcp.mode === "proxy" ? undefined : createAddressServer(core, log);
   // In start order. The API is first, so that `status` works during the start. The tracker starts with HTTP, which
   // receives the heartbeats. DHCP is the last server, so that a client with an address finds the others running.
@@ -56,22 +71,33 @@ export async function createHead(
       databasePart(config),
       backupPart(core, log),
       imageBuildPart(core, log),
-      nfsPart(config, nfs),
+      {
+        name: "interface",
+        start: async () => {
+          link.start();
+          await link.configured(interfaceTimeoutMs, signal);
+        },
+        stop: async () => link.stop(),
+      },
+      reachedByInterface(nfsPart(config, nfs), link),
       { name: "loaders", start: () => makeGrubImages(builtLoaders(config), log), stop: async () => {} },
       { name: "tracker", start: async () => core.tracker.start(), stop: () => core.tracker.stop() },
-      httpPart(core, log),
-      tftpPart(core, log),
-      dhcp6Part(core, network.macs[config.interface], log),
-      proxyDhcpPart(core, log),
-      ...(dhcp === undefined ? [] : [dhcpPart(config, dhcp, log)]),
-      ...(config.cluster.agent ? [agentPart(core, searchPath, log)] : []),
+      ...[
+        httpPart(core, log),
+        tftpPart(core, log),
+        dhcp6Part(core, () => link.network.macs[config.interface], log),
+        proxyDhcpPart(core, log),
+        ...(dhcp === undefined ? [] : [dhcpPart(config, dhcp, log)]),
+      ].map((part) => boundToInterface(part, link, log)),
+      ...(config.cluster.agent ? [reachedByInterface(agentPart(core, searchPath, log), link)] : []),
     ],
     log,
   );
   core.setRunning({
     startedAtMs: clock.nowMs(),
     leases: () => dhcp?.leases() ?? [],
-    faults: () => nfsFaults(nfs),
+    hasStarted: () => parts.hasStarted,
+    faults: () => [...interfaceFaults(link), ...nfsFaults(nfs), ...socketFaults(parts, link)],
     parts: () => parts.statuses(),
   });
   return {
@@ -137,6 +163,19 @@ function nfsFaults(nfs: NfsServer): HeadFault[] {
       fix: "provision status",
     },
   ];
+}
+
+/** Returns the boot services that have failed although the interface is in order. */
+function socketFaults(parts: Components, link: InterfaceMonitor): HeadFault[] {
+  if (link.problem !== undefined && link.problem.kind !== "warning") return [];
+  return parts
+    .statuses()
+    .filter(({ name, state }) => state === "failed" && ["dhcp", "proxy-dhcp", "tftp", "http"].includes(name))
+    .map(({ name, detail }) => ({
+      stops: "offered",
+      message: `the head's ${name} service has failed: ${detail}`,
+      fix: "provision doctor",
+    }));
 }
 
 function httpPart(core: Core, log: Log): Part {
@@ -260,7 +299,7 @@ function proxyDhcpPart({ config, loaderFor, urls, directory, tracker }: Core, lo
     ...server,
     status: () => ({ detail, counters: server.counters() }),
   };
-  return mode === "proxy" ? watchingRivals(part, config, log) : part;
+  return mode === "proxy" ? watchingRivals(part, { device: config.interface, port: ports.dhcp }, log) : part;
 }
 
 /** Creates the DHCP server that assigns addresses. There is none in proxy mode. */
@@ -285,30 +324,7 @@ function dhcpPart(config: Config, server: DhcpServer, log: Log): Part {
     ...server,
     status: () => ({ detail: endpoint(config, config.ports.dhcp), counters: server.counters() }),
   };
-  return watchingRivals(part, config, log);
-}
-
-/** Adds to a component's status whether another process serves the DHCP port on the interface. */
-function watchingRivals(part: Part, config: Config, log: Log): Part {
-  const watch = new RivalWatch({ device: config.interface, port: config.ports.dhcp }, log);
-  return {
-    ...part,
-    start: async () => {
-      await part.start();
-      watch.start();
-    },
-    stop: async () => {
-      watch.stop();
-      await part.stop();
-    },
-    status: () => {
-      const status = part.status?.() ?? { detail: "" };
-      const { rival } = watch;
-      if (rival === undefined) return status;
-      const detail = `${status.detail}; ${rival.message}`;
-      return rival.isCertain ? { ...status, detail, state: "failed" } : { ...status, detail };
-    },
-  };
+  return watchingRivals(part, { device: config.interface, port: config.ports.dhcp }, log);
 }
 
 function agentPart({ config, registry, programs }: Core, searchPath: string, log: Log): Part {

@@ -11,7 +11,10 @@ import type { Log } from "./lib/log.ts";
  * @returns the exit status
  * @throws AppError if the head cannot start
  */
-export async function serve(configFile: string, { proxy }: { proxy: boolean }): Promise<number> {
+export async function serve(
+  configFile: string,
+  { proxy, interfaceTimeoutMs }: { proxy: boolean; interfaceTimeoutMs: number },
+): Promise<number> {
   const log: Log = pino(
     { level: process.env["PROVISION_LOG"] ?? "info" },
     pino.destination({ fd: 1, sync: true }),
@@ -21,8 +24,16 @@ export async function serve(configFile: string, { proxy }: { proxy: boolean }): 
   for (const signal of signals) process.on(signal, () => stopped.resolve(signal));
   const loaded = loadConfig(configFile);
   const config = proxy ? asProxy(loaded) : loaded;
-  const head = await createHead(config, { log, searchPath: process.env["PATH"] ?? "" });
-  await head.start();
+  const stopping = new AbortController();
+  void stopped.promise.then(() => stopping.abort());
+  const searchPath = process.env["PATH"] ?? "";
+  const head = await createHead(config, { log, searchPath, interfaceTimeoutMs, signal: stopping.signal });
+  try {
+    await head.start();
+  } catch (error) {
+    if (error === stopping.signal.reason) return 0;
+    throw error;
+  }
   log.info(
     {
       config: config.file,

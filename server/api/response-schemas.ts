@@ -49,6 +49,7 @@ export const statusSchema = schemaFor<answers.StatusResponse>()(
   z.strictObject({
     version: text,
     running: flag,
+    starting: flag.exactOptional(),
     pid: number,
     startedAtMs: number,
     config: text,

@@ -1,4 +1,3 @@
-import { existsSync } from "node:fs";
 import { execaSync } from "execa";
 import { AppError, type ValidationError } from "../lib/errors.ts";
 import { formatSubnet } from "../lib/ipv4.ts";
@@ -15,11 +14,15 @@ export type MachineNetwork = {
   flags: Readonly<Record<string, readonly string[]>>;
   /** Hardware addresses of Ethernet interfaces. */
   macs: Readonly<Record<string, Mac>>;
+  /** Index and MTU by interface. */
+  links?: Readonly<Record<string, { index: number; mtu: number }>>;
   exists: (name: string) => boolean;
 };
 
 type IpLink = {
   ifname: string;
+  ifindex: number;
+  mtu: number;
   link_type: string;
   flags: readonly string[];
   address?: string;
@@ -51,7 +54,8 @@ export function readMachineNetwork(): MachineNetwork {
     ipv6: addresses("inet6"),
     flags: Object.fromEntries(links.map(({ ifname, flags }) => [ifname, flags])),
     macs: Object.fromEntries(macs),
-    exists: (name) => existsSync(`/sys/class/net/${name}`),
+    links: Object.fromEntries(links.map(({ ifname, ifindex, mtu }) => [ifname, { index: ifindex, mtu }])),
+    exists: (name) => links.some(({ ifname }) => ifname === name),
   };
 }
 

@@ -80,7 +80,7 @@ export type DhcpServerOptions = {
 
 /** The DHCP server of one interface. */
 export type DhcpServer = {
-  /** Loads the leases, then opens the port. */
+  /** Opens the port. The first call loads the leases. */
   start: () => Promise<void>;
   /** Answers nothing more; resolves when every lease under way is saved. */
   stop: () => Promise<void>;
@@ -131,6 +131,7 @@ class Server {
   #admission: Admission = "all";
   #lookedAtMs = 0;
   #untilLook = 0;
+  #hasLeases = false;
 
   constructor(options: DhcpServerOptions) {
     this.#options = options;
@@ -143,8 +144,11 @@ class Server {
 
   async start(): Promise<void> {
     const { store, log, config } = this.#options;
-    this.#view = this.#viewOf(await store.loadLeases());
-    this.#writer = new LeaseWriter(this.#view.leases, store, log);
+    if (!this.#hasLeases) {
+      this.#view = this.#viewOf(await store.loadLeases());
+      this.#writer = new LeaseWriter(this.#view.leases, store, log);
+      this.#hasLeases = true;
+    }
     this.#conflicts = openConflictCheck(this.#options);
     this.#link = openReplyLink(this.#options);
     // The wildcard address, or broadcasts would not arrive; the binding to the device keeps other interfaces out.

@@ -19,8 +19,8 @@ import type { Site6, View6 } from "./site.ts";
 
 export type Dhcp6ServerOptions = {
   device: string;
-  /** The device's own; undefined: it is no Ethernet, and nothing is done. */
-  mac: Mac | undefined;
+  /** Returns the device's current address, or undefined if it is not Ethernet. The server is then idle. */
+  mac: () => Mac | undefined;
   /** Undefined if IPv6 is not configured. Router solicitations from known nodes then get a "no router" reply. */
   site: Omit<Site6, "duid"> | undefined;
   directory: Directory;
@@ -61,7 +61,7 @@ export function createDhcp6Server(options: Dhcp6ServerOptions): Dhcp6Server {
 class Server {
   readonly #options: Dhcp6ServerOptions;
   readonly #sightings = new UuidSightings();
-  readonly #view: View6 | undefined;
+  #view: View6 | undefined;
   readonly #counts = new Map<string, number>();
   readonly #declinedUntilMs = new Map<Ipv6, number>();
   #socket: dgram.Socket | undefined;
@@ -69,20 +69,19 @@ class Server {
 
   constructor(options: Dhcp6ServerOptions) {
     this.#options = options;
-    const { site, directory, mac } = options;
-    if (site === undefined || mac === undefined) return;
-    this.#view = {
-      site: { ...site, duid: linkLayerDuid(macToBytes(mac)) },
-      directory,
-      sightings: this.#sightings,
-      isDeclined: (ip, nowMs) => (this.#declinedUntilMs.get(ip) ?? 0) > nowMs,
-    };
   }
 
   async start(): Promise<void> {
-    const { device, log, site, mac } = this.#options;
+    const { device, log, site, directory } = this.#options;
+    const mac = this.#options.mac();
     if (mac === undefined) return;
     if (site !== undefined) {
+      this.#view = {
+        site: { ...site, duid: linkLayerDuid(macToBytes(mac)) },
+        directory,
+        sightings: this.#sightings,
+        isDeclined: (ip, nowMs) => (this.#declinedUntilMs.get(ip) ?? 0) > nowMs,
+      };
       const socket = await deviceUdpSocket({ device, address: "::" as Ipv6, port: serverPort });
       this.#socket = socket;
       socket.on("error", (error) => log.error({ err: error }, "DHCPv6 socket error"));

@@ -143,7 +143,7 @@ function nfsCheck({ nfs }: HeadFacts): Check {
 }
 
 function portChecks(config: Config, { ports, nfs, store, dhcpListeners = [] }: HeadFacts): readonly Check[] {
-  const head = "status" in store && store.status.running ? store.status : undefined;
+  const head = "status" in store && hasProcess(store.status) ? store.status : undefined;
   return ports.map(({ service, port, problem }) => {
     const name = `port ${port}`;
     const listeners = port === config.ports.dhcp ? dhcpListeners : [];
@@ -154,7 +154,9 @@ function portChecks(config: Config, { ports, nfs, store, dhcpListeners = [] }: H
     }
     if (problem === undefined) return ok(name, `available for ${service}`);
     const part = head?.parts.find((candidate) => candidate.name === service);
-    if (part?.state === "running") return ok(name, `in use by the head for ${service}`);
+    // A service keeps its port while the interface is down.
+    if (part?.state === "running" || problem.message.endsWith(`(process ${head?.pid})`))
+      return ok(name, `in use by the head for ${service}`);
     if (service === "nfs" && "backend" in nfs && nfs.hasPort === true) {
       return ok(name, "in use by the head's NFS server");
     }
@@ -212,14 +214,14 @@ function storeChecks(config: Config, { store }: HeadFacts): readonly Check[] {
     return [fail("database", messageOf(store.problem), hint)];
   }
   const { status, images, faults } = store;
-  const database = status.running
+  const database = hasProcess(status)
     ? ok("database", `in use by the head, process ${status.pid}`)
     : ok("database", `opened successfully in ${config.stateDirectory}`);
   const idle = status.parts.filter(({ state }) => state !== "running");
   return [
     database,
-    status.running
-      ? ok("head", `running, process ${status.pid}`)
+    hasProcess(status)
+      ? ok("head", `${status.running ? "running" : "starting"}, process ${status.pid}`)
       : warn("head", "not running", "provision serve"),
     ...idle.map(({ name, state, detail }) =>
       fail(`head: ${name}`, `${state}: ${detail}`, "provision status"),
@@ -227,6 +229,10 @@ function storeChecks(config: Config, { store }: HeadFacts): readonly Check[] {
     imageCheck(config.image, images),
     settingsCheck(config, faults),
   ];
+}
+
+function hasProcess({ running, starting }: StatusResponse): boolean {
+  return running || starting === true;
 }
 
 /** Maximum number of errors listed; a long list usually has a single cause. */

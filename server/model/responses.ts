@@ -145,8 +145,10 @@ export type EventResponse = BootEvent & { sequence: number; node?: string; boot:
 
 export type StatusResponse = {
   version: string;
-  /** False when the command answered from the store because no head runs. */
+  /** True once the head has started all its services. False if the command read the store because no head runs. */
   running: boolean;
+  /** Set while the head process is still starting its services. */
+  starting?: boolean;
   pid: number;
   startedAtMs: number;
   config: string;

@@ -42,6 +42,8 @@ export type NfsServerOptions = {
   config: ExportConfig & Pick<Config, "nfs">;
   log: Log;
   clock: Clock;
+  /** Resolves when the head has its address. Health checks pause until then: a restart would not help. */
+  reachable?: () => Promise<void>;
   /** PATH, where the servers' programs are looked for. */
   searchPath: string;
   /** The kernel backend's; elsewhere in tests. */
@@ -53,7 +55,12 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
   const { config, log, clock, exportsFile: listed = exportsFile } = options;
   const exports = exportsOf(config);
   const searchPath = withSystemDirectories(options.searchPath);
-  const probe = createProbe(exports);
+  const direct = createProbe(exports);
+  const alive = async (): Promise<ProbeResult> => {
+    await options.reachable?.();
+    return direct.alive();
+  };
+  const probe = { ...direct, alive };
   const run = runIn(searchPath);
   const directory = path.join(config.stateDirectory, "nfs");
   const kernel = kernelBackend({ exports, directory, run, exportsFile: listed });

@@ -21,6 +21,8 @@ import type { Tracker } from "../tracker/tracker.ts";
 /** State that exists only while the head's network servers run. */
 export type RunningHead = {
   startedAtMs: number;
+  /** False until every component has started. */
+  hasStarted: () => boolean;
   parts: () => readonly PartStatus[];
   leases: () => readonly Lease[];
   /** Returns the problems of the head's servers that would stop a boot. */

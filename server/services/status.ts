@@ -37,7 +37,8 @@ export class StatusService {
     }
     return {
       version: provisionVersion,
-      running: running !== undefined,
+      running: running?.hasStarted() === true,
+      ...(running?.hasStarted() === false ? { starting: true } : {}),
       pid: process.pid,
       startedAtMs: running?.startedAtMs ?? 0,
       config: config.file,

@@ -28,7 +28,8 @@ export function* acquire(
     if (typeOf(answer) === "NAK") continue;
     const mask = readOption(answer.options, option.subnetMask) ?? ("255.255.255.255" as Ipv4);
     const bits = 32 - Math.round(Math.log2(2 ** 32 - ipv4ToNumber(mask)));
-    yield { kind: "address", ip: answer.yiaddr, bits };
+    const added = yield { kind: "address", ip: answer.yiaddr, bits };
+    if (added.kind === "broken") throw new BootFailure(added.message);
     return { ip: answer.yiaddr, bits, server, ack: answer };
   }
   throw new BootFailure(

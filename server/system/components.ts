@@ -5,7 +5,7 @@ import type { PartStatus } from "../model/responses.ts";
 /** `stop` also releases whatever a failed `start` left open. */
 export type Lifecycle = { start: () => Promise<void>; stop: () => Promise<void> };
 
-const unseen = ["api", "tracker", "loaders"] as const;
+const unseen = ["api", "interface", "tracker", "loaders"] as const;
 
 type Unseen = (typeof unseen)[number];
 
@@ -23,6 +23,7 @@ export class Components {
   readonly #parts: readonly Part[];
   readonly #log: Log;
   readonly #states = new Map<string, PartStatus["state"]>();
+  #hasStarted = false;
 
   constructor(parts: readonly Part[], log: Log) {
     this.#parts = parts;
@@ -32,9 +33,9 @@ export class Components {
   /** Starts all components, or none. @throws the error of the component that failed, prefixed with its name */
   async start(core: { close: () => Promise<void> }): Promise<void> {
     const started: Part[] = [];
+    for (const { name } of this.#parts) this.#states.set(name, "starting");
     for (const part of this.#parts) {
       try {
-        this.#states.set(part.name, "starting");
         started.push(part);
         await part.start();
         this.#states.set(part.name, "running");
@@ -44,6 +45,12 @@ export class Components {
         throw error instanceof AppError ? named(part.name, error) : error;
       }
     }
+    this.#hasStarted = true;
+  }
+
+  /** True once every component has started. */
+  get hasStarted(): boolean {
+    return this.#hasStarted;
   }
 
   async stop(): Promise<void> {
@@ -55,7 +62,8 @@ export class Components {
     return this.#parts.toReversed().flatMap(({ name, status }) => {
       if (status === undefined || isUnseen(name)) return [];
       const state = this.#states.get(name) ?? "stopped";
-      return [{ name, state, counters: {}, ...status() }];
+      // A component knows its own state only after it has started.
+      return [{ name, state, counters: {}, ...status(), ...(state === "running" ? {} : { state }) }];
     });
   }
 

@@ -73,9 +73,14 @@ const timerTurnMs = 5;
 
 /** Creates a read-only TFTP server on one interface and address (RFC 1350, 2347, 2348, 2349, 7440). */
 export function createTftpServer(options: TftpServerOptions): TftpServer {
-  const server = new Server(options);
+  const counters = zeroCounters();
+  let server = new Server(options, counters);
   return {
-    start: () => server.start(),
+    start: () => {
+      // A stopped server cannot be reused, and the block size depends on the interface's current MTU.
+      server = new Server(options, counters);
+      return server.start();
+    },
     stop: () => server.stop(),
     port: () => server.port,
     counters: () => server.counters(),
@@ -84,7 +89,7 @@ export function createTftpServer(options: TftpServerOptions): TftpServer {
 
 class Server {
   readonly #options: TftpServerOptions;
-  readonly #counters = zeroCounters();
+  readonly #counters: TftpCounters;
   /** One for all ports: a client is the same at each. */
   readonly #numbers: AddressNumbers;
   readonly #chunks: ChunkCache;
@@ -93,7 +98,8 @@ class Server {
   readonly #transfers: Transfers;
   #listener: DatagramPort | undefined;
 
-  constructor(options: TftpServerOptions) {
+  constructor(options: TftpServerOptions, counters: TftpCounters) {
+    this.#counters = counters;
     const { device, address, open, onFetched, log, clock } = options;
     this.#numbers = numbersFor(address);
     const limits = { ...defaultLimits, blockBytes: frameBlockBytes(device, address), ...options.limits };

@@ -45,7 +45,10 @@ type Verdict = { summary: string; findings: string[]; tryNext: string[]; stuck: 
 
 /** Explains how far the last boot got, why it stopped, and what to try next. */
 export function diagnose(given: Case): WhyResponse {
-  const verdict = verdictOn(given);
+  const verdict = verdictOn({
+    ...given,
+    headFaults: given.headFaults.filter(({ severity }) => severity !== "hint"),
+  });
   const faults =
     given.phase === "up" ? [] : given.headFaults.filter((fault) => !verdict.findings.includes(fault.message));
   return {
@@ -76,6 +79,11 @@ function verdictOn(given: Case): Verdict {
       tryNext: ["provision serve"],
       stuck: true,
     };
+  }
+  const outage = given.headFaults.find(({ severity }) => severity === "outage");
+  if (outage !== undefined) {
+    const summary = `${given.subject} cannot reach the head: ${outage.message}`;
+    return { summary, findings: [], tryNext: [outage.fix], stuck: true };
   }
   if (given.node === undefined) return unknownMachine(given);
   if (given.events.length === 0) return neverSeen(given);

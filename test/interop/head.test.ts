@@ -201,7 +201,7 @@ test("an interface that is not there, and an address that is not its own: said b
     [{ address: "10.77.0.9" }, /10\.77\.0\.9 is not an address of br0, which has 10\.77\.0\.1/],
   ] as const) {
     const wrong = createHeadProcess(rack, join(head.directory, Object.keys(change)[0] ?? ""), change);
-    await assert.rejects(wrong.start(), expected);
+    await assert.rejects(wrong.start({ flags: ["--interface-timeout", "0"] }), expected);
   }
 });
 

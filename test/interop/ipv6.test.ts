@@ -134,7 +134,10 @@ describe("a head with an IPv6 network", () => {
       const head = createHeadProcess(rack, mkdtempSync(join(place, "head-")), {
         ipv6: { address: "fd77::1" },
       });
-      await assert.rejects(head.start(), /fd77::1 is not an address of br0/);
+      await assert.rejects(
+        head.start({ flags: ["--interface-timeout", "1"] }),
+        /fd77::1 is not an address of br0/,
+      );
     });
   });
 });

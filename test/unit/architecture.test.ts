@@ -70,7 +70,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "server/net": [],
   "server/template": [],
   "server/config": server("model", dhcpOptionText),
-  "server/system": server("model", "net"),
+  "server/system": server("model", "config", "net"),
 
   "server/store": server("model"),
   "server/inventory": server("model", "store", dhcpOptionText),

@@ -87,3 +87,15 @@ test("a made-up image is one for the store, as large as told", (t) => {
   assert.ok(image !== undefined);
   assert.equal(readFileSync(image.kernel).length + readFileSync(image.initrd).length, 4_000_001);
 });
+
+test("the sandbox head has no IPv6 address, so its configuration has none", () => {
+  const text = `${ours}ipv6: { address: "fd77::1" }\n`;
+  assert.notEqual(parseConfig(text, "head.yaml").ipv6, undefined);
+  const files = {
+    sharedDirectory: "/srv/shared",
+    imageStore: "/srv/images",
+    loaderDirectory: "/srv/loaders",
+  };
+  for (const own of [sandboxConfig(text, places), inventedConfig(text, { ...places, ...files, image: "a" })])
+    assert.equal(parseConfig(own, "sandbox.yaml").ipv6, undefined);
+});

@@ -58,7 +58,7 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
     return [fail("configuration", detail, error.hint ?? `edit ${run.configFile()}`)];
   }
   const [nfs, store] = await Promise.all([nfsOf(config, searchPath), storeOf(run)]);
-  const isRunning = "status" in store && store.status.running;
+  const isRunning = "status" in store && (store.status.running || store.status.starting === true);
   // A head that runs would take our question for a machine's.
   const others =
     run.options.probe === true && !isRunning ? { otherServers: await dhcpServersOn(config.interface) } : {};

@@ -1,10 +1,12 @@
-import type { Command } from "commander";
+import { type Command, InvalidArgumentError } from "commander";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "run the head",
   description: `Runs the head in the foreground. One process provides DHCP, TFTP, HTTP, the API for this command line, boot tracking and scheduled tasks, and supervises the NFS server. It serves only the configured interface.
+
+If the interface or its address is missing at the start, the head waits for it (see --interface-timeout). A running head follows every later change of the interface, and provision status shows what is unavailable meanwhile.
 
 If another DHCP server assigns the addresses, use proxyDHCP mode (dhcp.mode: proxy in the configuration, or --proxy). The head then supplies only boot information, on UDP ports 67 and 4011, and never assigns an address.
 
@@ -23,12 +25,27 @@ Ctrl-C or SIGTERM shuts the head down cleanly. It is also safe to kill: every ac
 
 /** `provision serve` */
 export function addServe(program: Command, context: CliContext): void {
-  const command = define(program, "serve", text).option(
-    "--proxy",
-    "use proxyDHCP mode regardless of the configuration: another DHCP server assigns the addresses",
-  );
-  act<{ proxy?: boolean }>(command, text, "other", context, async (run) => {
+  const command = define(program, "serve", text)
+    .option(
+      "--proxy",
+      "use proxyDHCP mode regardless of the configuration: another DHCP server assigns the addresses",
+    )
+    .option(
+      "--interface-timeout <seconds>",
+      "how long to wait for the interface and its addresses at the start; 0 fails at once (default: 60)",
+      seconds,
+      60,
+    );
+  act<{ proxy?: boolean; interfaceTimeout: number }>(command, text, "other", context, async (run) => {
     const { serve } = await import("../../../main.ts");
-    return serve(run.configFile(), { proxy: run.options.proxy === true });
+    return serve(run.configFile(), {
+      proxy: run.options.proxy === true,
+      interfaceTimeoutMs: run.options.interfaceTimeout * 1000,
+    });
   });
+}
+
+function seconds(value: string): number {
+  if (/^\d{1,6}$/.test(value)) return Number(value);
+  throw new InvalidArgumentError("Expected a whole number of seconds from 0 to 999999.");
 }

@@ -38,8 +38,9 @@ export function addStatus(program: Command, context: CliContext): void {
 function describe(answer: StatusResponse, terminal: Terminal): string {
   const { paint } = terminal;
   const since = `${formatAge(answer.startedAtMs, Date.now())}, ${formatTime(answer.startedAtMs)}`;
-  const head = answer.running
-    ? `${paint("green", "running")}, process ${answer.pid}, started ${since}`
+  const hasProcess = answer.running || answer.starting === true;
+  const head = hasProcess
+    ? `${answer.running ? paint("green", "running") : paint("yellow", "starting")}, process ${answer.pid}, started ${since}`
     : `${paint("red", "no head is running")} (try: provision serve)`;
   const nodes = Object.entries(answer.nodes).map(([phase, count]) => `${count} ${phase}`);
   const fields: (readonly [string, string])[] = [
@@ -75,7 +76,7 @@ function describe(answer: StatusResponse, terminal: Terminal): string {
     ["leases", String(answer.leases)],
     ["image versions", String(answer.images)],
   ];
-  const parts = answer.running ? ["", renderTable(partColumns, answer.parts, terminal)] : [];
+  const parts = hasProcess ? ["", renderTable(partColumns, answer.parts, terminal)] : [];
   return [renderFields(fields, paint), ...parts].join("\n");
 }
 
