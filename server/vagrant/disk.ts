@@ -140,8 +140,8 @@ async function writeRawDisk(raw: string, root: string, options: DiskOptions): Pr
   );
   const descriptor = openSync(raw, "r+");
   try {
-    writeSync(descriptor, readFileSync(grubBootSector), { length: bootCodeBytes, position: 0 });
-    writeSync(descriptor, readFileSync(core), { position: sectorBytes });
+    writeSync(descriptor, readFileSync(grubBootSector), 0, bootCodeBytes, 0);
+    writeSync(descriptor, readFileSync(core), 0, undefined, sectorBytes);
   } finally {
     closeSync(descriptor);
   }
