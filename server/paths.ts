@@ -38,6 +38,9 @@ export const packageInstallScript: string = join(root, "scripts/install-packages
 /** List of the system packages that Provision uses. */
 export const requirementsFile: string = join(root, "packaging/requirements.txt");
 
+/** The systemd unit of the head, as the Debian package has it. */
+export const serviceUnitFile: string = join(root, "packaging/provision.service");
+
 /** Directory with one subdirectory for each image definition. */
 export const imageDefinitions: string = join(root, "images");
 

@@ -15,6 +15,7 @@
 static char parent[PATH_MAX - 128], base[PATH_MAX - 64];
 static struct group *idle, *lingering;
 static unsigned made, idle_count;
+static bool divided;
 
 #define IDLE_MOST 64
 
@@ -63,6 +64,7 @@ static void divide_unit(void) {
   write_to(parent, "cgroup.subtree_control", "+memory");
   write_to(parent, "cgroup.subtree_control", "+pids");
   write_to(path, "cpu.weight", "1000");
+  divided = true;
 }
 
 static void remove_tree(const char *path) {
@@ -228,4 +230,7 @@ void group_return(struct group *group, uint64_t processor) {
 
 void groups_end(void) {
   if (base[0] != '\0') kill_tree(base);
+  /* The NFS server stays in the unit after the head has crashed, and systemd cannot start the next head there while
+   * controllers are enabled. The unit's ExecStopPost= covers the case that mexecd is killed too. */
+  if (divided) write_to(parent, "cgroup.subtree_control", "-cpu -memory -pids");
 }

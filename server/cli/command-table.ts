@@ -10,10 +10,12 @@ export type CommandGroup = { heading: string; commands: readonly AddCommand[] };
 const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promise<AddCommand>>>>> = {
   "Setup:": {
     setup: async () => (await import("./commands/setup/setup.ts")).addSetup,
+    install: async () => (await import("./commands/setup/install.ts")).addInstall,
     init: async () => (await import("./commands/setup/init.ts")).addInit,
     doctor: async () => (await import("./commands/setup/doctor.ts")).addDoctor,
     serve: async () => (await import("./commands/setup/serve.ts")).addServe,
     status: async () => (await import("./commands/setup/status.ts")).addStatus,
+    uninstall: async () => (await import("./commands/setup/uninstall.ts")).addUninstall,
   },
   "Nodes:": {
     "add-node": async () => (await import("./commands/nodes/add-node.ts")).addAddNode,

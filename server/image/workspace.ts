@@ -91,7 +91,7 @@ function startTicksOf(pid: number): number | undefined {
   }
 }
 
-function mountsBelow(directory: string): string[] {
+export function mountsBelow(directory: string): string[] {
   return readFileSync("/proc/self/mountinfo", "utf8")
     .split("\n")
     .map((line) =>

@@ -89,6 +89,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "server/api": server("model", "store", "inventory", "services", "http", dhcpOptionText),
 
   "server/doctor": server("model", "config", "net", "system"),
+  "server/install": server("model", "system", "image/workspace.ts", "nfs/kernel.ts"),
   "server/lab": server("model", "config", "net", "system"),
   "server/vagrant": server("model", "config", "system", "inventory", "image", "lab"),
   "server/simulate": server("model", "config", "net", "system", "dhcp", "tftp"),

@@ -1,0 +1,134 @@
+import { resolve } from "node:path";
+import { type Command, Option } from "commander";
+import { defaultConfigFile } from "../../../config/load.ts";
+import { installedFeatures, undoFeature } from "../../../install/changes.ts";
+import { type Data, findData } from "../../../install/data.ts";
+import { headFeature } from "../../../install/head-layout.ts";
+import { uninstallHead } from "../../../install/head.ts";
+import { purgeData, savePurgeList } from "../../../install/purge.ts";
+import { reloadUnits, stopService } from "../../../install/service.ts";
+import type { Session } from "../../../install/session.ts";
+import { AppError, messageOf } from "../../../lib/errors.ts";
+import { installation } from "../../../paths.ts";
+import { headListens } from "../../client.ts";
+import { act, type CommandText, define } from "../../define.ts";
+import { usageError } from "../../output/problem.ts";
+import { ask } from "../../prompt.ts";
+import type { CliContext, Run } from "../../run.ts";
+import { addInstallOptions, canAsk, type InstallOptions, runSession } from "./install-session.ts";
+
+const text: CommandText = {
+  summary: "undo the installation and restore the system's files",
+  description: `Stops and disables the service, restores each replaced file with its content, mode and owner, and removes the files, directories and group that provision install created. Shut down the nodes first: they lose their root file system when the head stops.
+
+If a file was edited after Provision wrote it, the command shows the difference and asks. Without a terminal, it keeps the file and undoes everything else. Run it again to decide later, or to finish after an interruption.
+
+The configuration, the database and the images stay unless you give --purge. Even then, only Provision's own files are deleted: files in the shared directory always stay.`,
+  examples: [
+    ["sudo provision uninstall --dry-run", "list the changes"],
+    ["sudo provision uninstall", "uninstall, and keep the cluster's data"],
+    ["sudo provision uninstall --purge --dry-run", "also list the data that --purge would delete"],
+    ["sudo provision uninstall --purge --yes", "uninstall, and delete the data without asking"],
+  ],
+  exitStatus: [
+    "0  success",
+    "1  failure, or an edited file was kept without confirmation",
+    "2  usage error or invalid value; nothing was changed",
+  ],
+};
+
+type Options = InstallOptions & { purge?: boolean; yes?: boolean; feature?: string; savePurgeList?: boolean };
+
+/** `provision uninstall` */
+export function addUninstall(program: Command, context: CliContext): void {
+  const command = define(program, "uninstall", text)
+    .option("--purge", "also delete the configuration, the database, its backups and the images")
+    .option("-y, --yes", "delete the data without asking")
+    .addOption(
+      new Option(
+        "--feature <name>",
+        "undo only the changes of one feature, and leave the head running",
+      ).conflicts("purge"),
+    )
+    // For the Debian package's prerm script.
+    .addOption(new Option("--save-purge-list").hideHelp());
+  act<Options>(addInstallOptions(command), text, "changes", context, (run) =>
+    runSession(run, (session) => {
+      const { feature, purge } = run.options;
+      if (feature !== undefined) return uninstallFeature(session, feature);
+      return purge === true ? uninstallAndPurge(run, session) : uninstall(run, session);
+    }),
+  );
+}
+
+async function uninstallFeature(session: Session, feature: string): Promise<string[]> {
+  if (feature === headFeature)
+    throw usageError("--feature", "the head cannot be uninstalled separately", "provision uninstall");
+  const installed = installedFeatures(session).filter((name) => name !== headFeature);
+  if (!installed.includes(feature)) {
+    throw new AppError(
+      "not-found",
+      `the feature "${feature}" is not installed; installed features: ${installed.join(", ") || "none"}`,
+    );
+  }
+  await undoFeature(session, feature);
+  await reloadUnits(session);
+  return [];
+}
+
+async function uninstall(run: Run<Options>, session: Session): Promise<string[]> {
+  await stopService(session);
+  await uninstallHead(session, { purge: false });
+  if (run.options.savePurgeList !== true) {
+    const hasData = session.root.exists(configFile(run));
+    return [...(hasData ? ["The cluster's data was kept. --purge deletes it."] : []), ...packageNote()];
+  }
+  try {
+    savePurgeList(session, findData(session.root, configFile(run)));
+  } catch (error) {
+    run.terminal.err(`provision: purging the package will not delete the data: ${messageOf(error)}`);
+  }
+  return [];
+}
+
+async function uninstallAndPurge(run: Run<Options>, session: Session): Promise<string[]> {
+  const { root } = session;
+  const data = findData(root, configFile(run));
+  await confirm(run, data);
+  await stopService(session);
+  if (!session.dryRun && (await headListens(root.locate(data.socket)))) {
+    throw new AppError("conflict", `cannot delete the data: a head is still running on ${data.socket}`, {
+      hint: "stop that provision serve, then run this again",
+    });
+  }
+  await uninstallHead(session, { purge: true });
+  // The head has removed and created files while it stopped.
+  await purgeData(session, findData(root, configFile(run)));
+  return packageNote();
+}
+
+async function confirm(run: Run<Options>, { trees }: Data): Promise<void> {
+  if (trees.length === 0 || run.options.yes === true || run.options.dryRun === true) return;
+  if (!canAsk(run)) {
+    throw usageError(
+      "--yes",
+      "required because --purge deletes the cluster's data",
+      "provision uninstall --purge --dry-run to list it",
+    );
+  }
+  run.terminal.out(trees.map((path) => `  ${path}`).join("\n"));
+  if (!(await ask("Delete this data permanently? [y/N] ")))
+    throw usageError("", "cancelled; nothing was changed");
+}
+
+/** Unlike other commands, this one never falls back to the configuration of a lab. */
+function configFile({ options, context }: Run<Options>): string {
+  const named = options.config ?? context.env["PROVISION_CONFIG"] ?? "";
+  return named === "" ? defaultConfigFile : resolve(named);
+}
+
+function packageNote(): string[] {
+  if (installation === "checkout") return [];
+  const command = installation === "deb" ? "apt remove provision" : "npm uninstall --global provision";
+  return [`To remove the software itself: ${command}`];
+}

@@ -1,0 +1,152 @@
+import { once } from "node:events";
+import { mkdirSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { execa, type ResultPromise } from "execa";
+import { lastLines } from "../../server/system/processes.ts";
+import { buildDisk, diskCache, type DiskFile } from "../../server/vagrant/disk.ts";
+import { describeTree } from "./file-tree.ts";
+import { createRack, type Rack } from "./netns.ts";
+
+export const headAddress = "10.77.0.1";
+export const nodeAddress = "10.77.0.11";
+export const nodeMac = "52:54:00:77:00:11";
+
+/** A Debian 13 virtual machine with systemd, and a diskless machine on the same bridge. The bridge has no route to the outside. */
+export class HeadVm {
+  readonly #directory: string;
+  readonly #rack: Rack;
+  #node: ResultPromise | undefined;
+
+  private constructor(directory: string, rack: Rack) {
+    this.#directory = directory;
+    this.#rack = rack;
+  }
+
+  /** Builds the disk in `directory` and starts the machine. Root's authorized key is also the one for the node. */
+  static async start(
+    directory: string,
+    disk: { packages: readonly string[]; files: readonly DiskFile[]; script: string },
+  ): Promise<HeadVm> {
+    await execa("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", join(directory, "key")]);
+    const qcow2 = join(directory, "disk.qcow2");
+    await buildDisk({
+      ...disk,
+      output: qcow2,
+      sizeGiB: 4,
+      cacheDirectory: diskCache,
+      environment: process.env,
+      signal: new AbortController().signal,
+      onProgress: () => undefined,
+      files: [
+        ...disk.files,
+        { path: "/root/.ssh/authorized_keys", content: readFileSync(join(directory, "key.pub"), "utf8") },
+        {
+          path: "/etc/systemd/network/10-eth0.network",
+          content: `[Match]\nName=eth0\n[Network]\nAddress=${headAddress}/24\nLinkLocalAddressing=no\n`,
+        },
+      ],
+    });
+    await execa("qemu-img", ["convert", "-O", "raw", qcow2, join(directory, "disk.raw")]);
+    rmSync(qcow2);
+    const rack = await createRack({ clients: [], networks: [{ name: "br0", address: "10.77.0.2/24" }] });
+    for (const tap of ["head", "node"]) {
+      await rack.exec(rack.head, ["ip", "tuntap", "add", tap, "mode", "tap"]);
+      await rack.exec(rack.head, ["ip", "link", "set", tap, "master", "br0", "up"]);
+    }
+    const vm = new HeadVm(directory, rack);
+    const drive = `file=${join(directory, "disk.raw")},format=raw,if=virtio,cache=unsafe`;
+    void vm.#qemu("head", "52:54:00:77:00:01", ["-m", "1536", "-drive", drive]);
+    return vm;
+  }
+
+  /** Powers the node on, or off and on again. */
+  async bootNode(): Promise<void> {
+    this.#node?.kill("SIGKILL");
+    await this.#node;
+    await execa(...this.#ssh(nodeAddress, ["-O", "exit"]), { reject: false });
+    this.#node = this.#qemu("node", nodeMac, ["-m", "512", "-boot", "order=n,reboot-timeout=5000"]);
+  }
+
+  /** Runs a shell script as root, and returns its output. Rejects if a command in it fails. */
+  async run(address: string, script: string): Promise<string> {
+    const { stdout } = await execa(...this.#ssh(address, [], `set -e\n${script}`), {
+      stdin: "ignore",
+      timeout: 600_000,
+    });
+    return stdout;
+  }
+
+  /** Repeats a script until it succeeds. The limit only detects a hang. */
+  async waitFor(address: string, script: string): Promise<string> {
+    const deadline = performance.now() + 600_000;
+    for (;;) {
+      try {
+        return await this.run(address, script);
+      } catch (error) {
+        if (performance.now() < deadline) await sleep(2000);
+        else throw new Error(`timed out; the consoles end with:\n${this.#consoles()}`, { cause: error });
+      }
+    }
+  }
+
+  /** Describes the head's file system. The host reads the frozen disk, which is much faster than the emulated machine. */
+  async describeFiles(skip: RegExp): Promise<Record<string, string>> {
+    const copy = join(this.#directory, "files");
+    mkdirSync(copy);
+    const freeze = execa(
+      ...this.#ssh(headAddress, [], "fsfreeze -f / && echo frozen && read -r _; fsfreeze -u /"),
+    );
+    await Promise.race([once(freeze.stdout, "data"), freeze]);
+    try {
+      const disk = `${join(this.#directory, "disk.raw")}?offset=${2 ** 20}`;
+      await execa("debugfs", ["-R", `rdump / ${copy}`, disk]);
+    } finally {
+      freeze.stdin.end();
+      await freeze;
+    }
+    const tree = describeTree(copy, skip);
+    rmSync(copy, { recursive: true });
+    return tree;
+  }
+
+  async stop(): Promise<void> {
+    await this.#rack.dispose();
+  }
+
+  #qemu(name: string, mac: string, args: readonly string[]): ResultPromise {
+    return this.#rack.spawn(
+      this.#rack.head,
+      [
+        ["qemu-system-x86_64", "-nodefaults", "-display", "none", "-machine", "pc,graphics=off"],
+        ["-accel", "tcg,tb-size=256", "-cpu", "qemu64", "-device", "virtio-rng-pci"],
+        ["-serial", `file:${join(this.#directory, `${name}.console`)}`],
+        ["-netdev", `tap,id=net,ifname=${name},script=no,downscript=no`],
+        ["-device", `virtio-net-pci,netdev=net,mac=${mac}`],
+        args,
+      ].flat(),
+    );
+  }
+
+  #ssh(address: string, flags: readonly string[], script?: string): [string, string[]] {
+    const options = [
+      "BatchMode=yes",
+      "LogLevel=ERROR",
+      "StrictHostKeyChecking=no",
+      "UserKnownHostsFile=/dev/null",
+      "ConnectTimeout=120",
+      "ControlMaster=auto",
+      "ControlPersist=yes",
+      `ControlPath=${join(this.#directory, address)}`,
+    ].flatMap((option) => ["-o", option]);
+    const ssh = ["ssh", "-F", "/dev/null", "-i", join(this.#directory, "key"), ...options, ...flags];
+    const remote = [`root@${address}`, ...(script === undefined ? [] : [script])];
+    return ["ip", ["netns", "exec", this.#rack.head.namespace, ...ssh, ...remote]];
+  }
+
+  #consoles(): string {
+    return ["head", "node"]
+      .map((name) => lastLines(join(this.#directory, `${name}.console`), 15))
+      .join("\n\n");
+  }
+}
