@@ -23,7 +23,7 @@ const text: CommandText = {
 
 If a file was edited after Provision wrote it, the command shows the difference and asks. Without a terminal, it keeps the file and undoes everything else. Run it again to decide later, or to finish after an interruption.
 
-The configuration, the database and the images stay unless you give --purge. Even then, only Provision's own files are deleted: files in the shared directory always stay.`,
+The configuration, the database and the images stay unless you give --purge. Even then, only files that Provision created are deleted, and files in the shared directory always stay.`,
   examples: [
     ["sudo provision uninstall --dry-run", "list the changes"],
     ["sudo provision uninstall", "uninstall, and keep the cluster's data"],
@@ -50,8 +50,7 @@ export function addUninstall(program: Command, context: CliContext): void {
         "undo only the changes of one feature, and leave the head running",
       ).conflicts("purge"),
     )
-    // For the Debian package's prerm script.
-    .addOption(new Option("--save-purge-list").hideHelp());
+    .option("--save-purge-list", "record the data for a later apt purge; the Debian package uses this");
   act<Options>(addInstallOptions(command), text, "changes", context, (run) =>
     runSession(run, (session) => {
       const { feature, purge } = run.options;
