@@ -31,7 +31,7 @@ export type Source =
       completion: { bash: string; zsh: string; mon: string };
     };
 
-/** The low number lets the administrator's own files override it. */
+/** The low number lets the administrator's settings override it. */
 const sysctlFile = "/etc/sysctl.d/30-provision.conf";
 
 const sysctlPrefixes = ["net.ipv4.neigh.default", "net.ipv6.neigh.default"];
