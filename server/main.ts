@@ -1,9 +1,11 @@
 import process from "node:process";
 import { pino } from "pino";
+import { escapeControlsInLines } from "../common/escape-controls.ts";
 import { createHead } from "./app.ts";
 import { asProxy } from "./config/config.ts";
 import { loadConfig } from "./config/load.ts";
 import type { Log } from "./lib/log.ts";
+import { ignoredArgumentErrors } from "./model/kernel-arguments.ts";
 
 /**
  * Runs the head until SIGTERM, SIGINT or SIGHUP, then shuts it down cleanly. A second signal does not interrupt pending
@@ -16,7 +18,7 @@ export async function serve(
   { proxy, interfaceTimeoutMs }: { proxy: boolean; interfaceTimeoutMs: number },
 ): Promise<number> {
   const log: Log = pino(
-    { level: process.env["PROVISION_LOG"] ?? "info" },
+    { level: process.env["PROVISION_LOG"] ?? "info", hooks: { streamWrite: escapeControlsInLines } },
     pino.destination({ fd: 1, sync: true }),
   );
   const stopped = Promise.withResolvers<NodeJS.Signals>();
@@ -24,6 +26,8 @@ export async function serve(
   for (const signal of signals) process.on(signal, () => stopped.resolve(signal));
   const loaded = loadConfig(configFile);
   const config = proxy ? asProxy(loaded) : loaded;
+  for (const error of ignoredArgumentErrors(config.kernelArguments))
+    log.warn({ config: config.file, error }, "invalid kernel argument");
   const stopping = new AbortController();
   void stopped.promise.then(() => stopping.abort());
   const searchPath = process.env["PATH"] ?? "";

@@ -1,3 +1,4 @@
+import { escapeControls } from "../../common/escape-controls.ts";
 import { foldNames } from "../../common/fold-names.ts";
 import type { Member } from "../../common/membership.ts";
 import { formatClockDuration } from "../../common/time.ts";
@@ -65,7 +66,7 @@ export class JobListing {
     const jobs = lists.flat().flatMap((job) => shownTo(uid, request["all"] === true, job));
     connection.send(
       frame.text,
-      request["json"] === true ? `${JSON.stringify(jobs)}\n` : jobTable(jobs, nowMs()),
+      request["json"] === true ? `${escapeControls(JSON.stringify(jobs))}\n` : jobTable(jobs, nowMs()),
     );
     if (silent.length > 0) connection.send(frame.note, `mps: no response from ${foldNames(silent)}\n`);
     connection.send(frame.done, Uint8Array.of(0));
@@ -89,7 +90,7 @@ export class JobListing {
       refusal =
         (await this.#ask(member, "kill", { number, signal, uid })) ?? `${member.name} did not respond`;
     const failed = refusal !== undefined && refusal !== "";
-    if (failed) connection.send(frame.note, `mkill: ${refusal}\n`);
+    if (failed) connection.send(frame.note, `mkill: ${escapeControls(refusal ?? "")}\n`);
     connection.send(frame.done, Uint8Array.of(failed ? 1 : 0));
     connection.hangUp();
   }
@@ -167,9 +168,8 @@ export function jobTable(jobs: readonly JobRecord[], nowMs: number): string {
     formatClockDuration(Math.max(0, nowMs - startedAtMs) / 1000),
     formatClockDuration(cpuSeconds),
     memoryBytes === 0 ? "-" : `${Math.ceil(memoryBytes / 2 ** 20)}M`,
-    // Keep control characters in arguments from reaching the terminal.
-    command.join(" ").replaceAll(/\p{Cc}/gu, "?"),
-  ]);
+    command.join(" "),
+  ].map(escapeControls));
   const all = [["JOB", "USER", "FROM", "ELAPSED", "CPU", "MEMORY", "COMMAND"], ...rows];
   const widths = all[0]?.map((_, column) => Math.max(...all.map((row) => row[column]?.length ?? 0))) ?? [];
   return all

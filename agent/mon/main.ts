@@ -1,3 +1,4 @@
+import { escapeControls, escapeControlsInLines } from "../../common/escape-controls.ts";
 import { capabilitiesOf, plainCapabilities } from "./capabilities.ts";
 import { completionScript, helpText, type Options, parseOptions, UsageError } from "./options.ts";
 import { plainText } from "./paint.ts";
@@ -13,7 +14,7 @@ const usualSocket = "/run/provision/agent.sock";
 const firstSampleMs = 5000;
 
 function fail(message: string, hint?: string): never {
-  process.stderr.write(`mon: ${message}\n${hint === undefined ? "" : `try: ${hint}\n`}`);
+  process.stderr.write(`mon: ${escapeControlsInLines(message)}\n${hint === undefined ? "" : `try: ${hint}\n`}`);
   process.exit(hint === "mon --help" ? 2 : 1);
 }
 
@@ -102,14 +103,14 @@ function printMany({ intervalMs }: Options, source: Source): void {
     },
     (reason) => {
       if (source.recorded) return;
-      if (printed) process.stderr.write(`mon: ${reason}\n`);
+      if (printed) process.stderr.write(`mon: ${escapeControls(reason)}\n`);
       else noAgent(reason);
     },
   );
 }
 
 function jsonOf({ sample, raw }: Fresh): string {
-  return `${JSON.stringify({ ...raw, totals: totalsOf(sample) })}\n`;
+  return `${escapeControls(JSON.stringify({ ...raw, totals: totalsOf(sample) }))}\n`;
 }
 
 function print(text: string): void {

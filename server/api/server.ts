@@ -1,8 +1,9 @@
 import express, { type Express, json, type Request, type Response, Router } from "express";
 import { checked } from "../http/checked.ts";
 import { problemHandler } from "../http/problem.ts";
-import { AppError } from "../lib/errors.ts";
+import { AppError, limitErrors } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
+import { protoKeyErrors } from "../lib/reserved-keys.ts";
 import type { Services } from "../services/services.ts";
 import type { Author } from "../store/history-store.ts";
 import { streamEvents } from "./event-stream.ts";
@@ -59,6 +60,8 @@ async function respond(
 
 function rawInput(method: Method, { query, body, params }: Request): unknown {
   const fields: unknown = method === "GET" ? query : body;
+  const faults = limitErrors(protoKeyErrors(body));
+  if (faults.length > 0) throw new AppError("invalid", "the request is malformed", { faults });
   return Object.keys(params).length === 0 ? fields : { ...(fields as object), ...params };
 }
 

@@ -1,3 +1,4 @@
+import { kernelArgumentError } from "../model/kernel-arguments.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
 import type { Directory } from "../model/directory.ts";
 import type { ImageCatalog, ImageVersion } from "../model/image.ts";
@@ -40,7 +41,7 @@ export function lacking({ reference, root }: BootPlan): string {
 
 export type KernelArgumentInput = {
   node: ClusterNode;
-  image: ImageVersion;
+  image: Pick<ImageVersion, "kernelArguments">;
   directory: Directory;
   /** Of every node, from the head's configuration. */
   siteArguments: readonly string[];
@@ -66,5 +67,6 @@ export function kernelArguments(input: KernelArgumentInput): string[] {
       .toReversed()
       .flatMap(({ group }) => group.kernelArguments),
     ...node.kernelArguments,
-  ];
+    // An earlier release may have stored arguments that a loader would read as its own syntax.
+  ].filter((argument) => kernelArgumentError(argument) === undefined);
 }

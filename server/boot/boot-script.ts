@@ -1,10 +1,10 @@
 import { assertNever } from "../lib/assert.ts";
-import { hyphenated } from "../lib/mac.ts";
 import type { BootIdentity } from "../model/boot-identity.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { imageNameOf } from "../model/image-reference.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { BootFile, BootOf, BootUrls, Dialect, IpFamily, Via } from "./boot-urls.ts";
+import { scriptArguments } from "./command-line.ts";
 
 /**
  * A loader that asks: in which language, and by which protocols, by which it then fetches the rest too: firmware that has
@@ -31,7 +31,8 @@ export type ScriptResponse =
 /** How long a machine that waits sleeps between two questions. */
 const waitSeconds = 5;
 
-function fileUrl(
+/** Returns the URL of a boot file, in the form that the loader uses. */
+export function fileUrl(
   { dialect, via }: Pick<Asker, "dialect" | "via">,
   urls: BootUrls,
   machine: BootIdentity,
@@ -73,8 +74,6 @@ export function scriptView(
       const { machine, nonce, node, image } = answer;
       const boot = { nonce, image };
       const url = (file: BootFile): string => fileUrl({ dialect, via }, urls, machine, boot, file);
-      // PXELINUX's way to tell the initrd which of the machine's ports booted it.
-      const words = [...answer.arguments, `BOOTIF=01-${hyphenated(machine.mac)}`];
       return {
         ...always,
         node: node.name,
@@ -82,7 +81,7 @@ export function scriptView(
         kernelUrl: url("kernel"),
         initrdUrl: url("initrd"),
         overlayUrl: url("overlay"),
-        arguments: words.map((word) => (dialect === "grub" ? grubWord(word) : word)).join(" "),
+        arguments: scriptArguments(answer.arguments, { dialect, mac: machine.mac, url }),
       };
     }
     case "busy": {
@@ -104,9 +103,4 @@ export function scriptView(
       return assertNever(answer);
     }
   }
-}
-
-/** GRUB's scripts read words as a shell does: `$`, `;` and quotes would not reach the kernel. */
-function grubWord(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`;
 }

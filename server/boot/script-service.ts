@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../lib/clock.ts";
 import type { Mac } from "../lib/mac.ts";
@@ -39,7 +40,7 @@ export type BootScriptServiceDeps = {
 type RootedImage = { image: ImageVersion; root: RootPlace };
 
 /** Stands in a rendered script where a real boot would have its own number; of the same length, and nothing else's text. */
-const placeholder = "0123456789abcdef".repeat(2) + "00000000";
+const placeholder = randomBytes(20).toString("hex");
 
 /** Stands in a script that is only shown. */
 const previewNumber = "0".repeat(placeholder.length);

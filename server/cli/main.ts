@@ -1,4 +1,5 @@
 import { CommanderError } from "commander";
+import { escapeControlsInLines } from "../../common/escape-controls.ts";
 import { AppError, errnoOf } from "../lib/errors.ts";
 import { commandsNeeded, loadCommands } from "./command-table.ts";
 import { describeError, exitStatusOfError, interruptedStatus } from "./output/problem.ts";
@@ -40,13 +41,13 @@ function printError(error: unknown, words: readonly string[]): number {
     if (error.exitCode === 0) return 0; // help and version, which were asked for
     if (error.code === "commander.help") return 2; // no command was given, and the help has been printed
     process.stderr.write(
-      `provision: ${error.message.replace(/^error: /, "")}\ntry: ${usageHint(error, words)}\n`,
+      escapeControlsInLines(`provision: ${error.message.replace(/^error: /, "")}\ntry: ${usageHint(error, words)}\n`),
     );
     return 2;
   }
   process.stderr.write(`${describeError(error)}\n`);
   if (process.env["PROVISION_DEBUG"] === "1" && error instanceof Error)
-    process.stderr.write(`${error.stack}\n`);
+    process.stderr.write(escapeControlsInLines(`${error.stack}\n`));
   return exitStatusOfError(error);
 }
 

@@ -2,6 +2,7 @@ import { userInfo } from "node:os";
 import type { Config } from "../config/config.ts";
 import { loadConfig } from "../config/load.ts";
 import type { Log } from "../lib/log.ts";
+import { ignoredArgumentErrors } from "../model/kernel-arguments.ts";
 import type { HeadClient } from "./client.ts";
 import { chooseConfigFile, labDirectory } from "./config-file.ts";
 import { withHead } from "./head.ts";
@@ -28,6 +29,7 @@ export class Run<Options = object> {
   readonly context: CliContext;
   readonly #command: string;
   #configFile: string | undefined;
+  #warned = false;
 
   constructor(context: CliContext, options: Options & SharedOptions, command: string) {
     const noColor = (context.env["NO_COLOR"] ?? "") !== "";
@@ -47,8 +49,14 @@ export class Run<Options = object> {
     return this.#configFile;
   }
 
+  /** Loads the configuration. The first call warns about values that are ignored. */
   config(): Config {
-    return loadConfig(this.configFile());
+    const config = loadConfig(this.configFile());
+    if (!this.#warned)
+      for (const error of ignoredArgumentErrors(config.kernelArguments))
+        this.log().warn({}, `${config.file}: kernelArguments: ${error}`);
+    this.#warned = true;
+    return config;
   }
 
   /** Calls the running head, or opens the database directly if no head is running. */

@@ -4,6 +4,8 @@ import type { ValidationError } from "../lib/errors.ts";
 import { parseIpv4, parseIpv4Range, parseSubnet } from "../lib/ipv4.ts";
 import { isLinkLocal, parseIpv6 } from "../lib/ipv6.ts";
 import { readOptionValue } from "../dhcp/option-text.ts";
+import { protoKeyErrors } from "../lib/reserved-keys.ts";
+import { kernelArgumentError } from "../model/kernel-arguments.ts";
 import type { DhcpOption } from "../model/node.ts";
 import { loaderKinds } from "../model/arch.ts";
 import { currentTag, isImageName, isTagName, parseReference } from "../model/image-reference.ts";
@@ -37,10 +39,11 @@ const domainName = z
     /^(?=.{1,253}$)[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?(?:\.[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?)*$/,
     "expected a lower-case domain name such as cluster.lan",
   );
-/** One word of a kernel command line: white space and control characters would make it two, or break a boot script. */
-const kernelArgument = z
-  .string()
-  .regex(/^[!-~]+$/, "expected one kernel argument: printable ASCII without spaces");
+/** Also accepts any printable word, as an earlier release did. Boots omit an invalid one, and commands warn about it. */
+const kernelArgument = z.string().superRefine((text, context) => {
+  const message = /^[!-~]+$/.test(text) ? undefined : kernelArgumentError(text);
+  if (message !== undefined) context.addIssue({ code: "custom", message });
+});
 const publicKey = z
   .string()
   .regex(
@@ -253,6 +256,7 @@ export function checkConfig(
 ): { value: Omit<Config, "file"> } | { issues: readonly ValidationError[] } {
   const result = configSchema.safeParse(input);
   const issues = result.success ? [] : result.error.issues.flatMap((issue) => issuesOf(issue, input));
+  issues.push(...protoKeyErrors(input).filter(({ path }) => path.length > 1));
   const sound = result.success ? result.data : soundFields(input);
   issues.push(...clashes(sound), ...modeClashes(sound, Object.hasOwn(Object(input), "pool")));
   if (issues.length > 0 || !result.success) return { issues };

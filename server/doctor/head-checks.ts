@@ -7,6 +7,7 @@ import type { ImageVersion } from "../model/image.ts";
 import { rivalAmong } from "../net/port-rivals.ts";
 import type { UdpListener } from "../net/udp-listeners.ts";
 import { type Check, fail, ok, warn } from "./check.ts";
+import { kernelArgumentChecks } from "./kernel-argument-checks.ts";
 import type { DhcpSearch } from "./other-servers.ts";
 
 /** A TCP or UDP port that the head listens on. `problem` is set if it could not be bound. */
@@ -43,6 +44,7 @@ export function headChecks(config: Config, facts: HeadFacts): readonly Check[] {
     ok("configuration", config.file),
     interfaceCheck(config, facts),
     ...loaderChecks(config, facts),
+    ...kernelArgumentChecks(config, "images" in facts.store ? facts.store.images : []),
     nfsCheck(facts),
     ...portChecks(config, facts),
     ...otherServersCheck(config, facts),

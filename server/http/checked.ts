@@ -1,5 +1,5 @@
 import type { z } from "zod";
-import { AppError } from "../lib/errors.ts";
+import { AppError, limitErrors } from "../lib/errors.ts";
 
 /** Validates a request body. @throws AppError "invalid" with every validation error and its path */
 export function checked<T>(schema: z.ZodType<T>, body: unknown): T {
@@ -9,5 +9,5 @@ export function checked<T>(schema: z.ZodType<T>, body: unknown): T {
     path: issue.path.length === 0 ? ["body"] : issue.path.map(String),
     message: issue.message,
   }));
-  throw new AppError("invalid", "the request is malformed", { faults });
+  throw new AppError("invalid", "the request is malformed", { faults: limitErrors(faults) });
 }

@@ -3,6 +3,7 @@ import path from "node:path";
 import { LineCounter, type Node, parseDocument } from "yaml";
 import { z } from "zod";
 import { AppError, errnoOf, messageOf, type ValidationError } from "../lib/errors.ts";
+import { kernelArgumentError } from "../model/kernel-arguments.ts";
 
 /** The contents of `image.yaml` in an image definition directory. */
 export type ImageDefinition = {
@@ -38,6 +39,10 @@ export const customizeScript = "customize.sh";
 
 /** All of these end up as arguments of programs, most of them in lists separated by commas or spaces. */
 const word = (pattern: RegExp, what: string) => z.string().regex(pattern, `expected ${what}`);
+const kernelArgument = z.string().superRefine((text, context) => {
+  const message = kernelArgumentError(text);
+  if (message !== undefined) context.addIssue({ code: "custom", message });
+});
 const debianPackage = word(/^[a-z0-9][a-z0-9+.-]+(?::[a-z0-9]+)?$/, "a Debian package name");
 const pathPattern = word(/^\/[^\s,'"\\]*$/, "an absolute path pattern");
 const initrdName = word(/^[A-Za-z0-9][A-Za-z0-9_.+-]*$/, "the name of a dracut module or kernel driver");
@@ -70,7 +75,7 @@ const fields = z.strictObject({
   packagesByArchitecture: z.partialRecord(architecture, z.array(debianPackage)).default({}),
   dpkgExclude: z.array(pathPattern).default([]),
   dpkgInclude: z.array(pathPattern).default([]),
-  kernelArguments: z.array(word(/^\S+$/, "a kernel argument without spaces")).default([]),
+  kernelArguments: z.array(kernelArgument).default([]),
   init: word(/^(?:\/(?!\.\.?(?:\/|$))[^\s/]+)+$/, "the absolute path of a program").default(systemdInit),
   dracut: z
     .strictObject({ modules: z.array(initrdName).min(1), drivers: z.array(initrdName) })

@@ -1,3 +1,5 @@
+import { limits } from "./limits.ts";
+
 /** The category of an error. The tables below map each code to an HTTP status and an exit status. */
 export type ErrorCode =
   | "invalid" // a value from outside is wrong; `faults` lists each
@@ -37,6 +39,26 @@ export function formatError(error: ValidationError): string {
 
 export function toErrorDetail(error: ValidationError): ErrorDetail {
   return { place: errorLocation(error), message: error.message };
+}
+
+/**
+ * Returns the first `limits.errors` errors and a count of the rest. Errors with the same `keyOf` count as one. A list that
+ * has been limited before is returned as it is.
+ */
+export function limitErrors(
+  errors: readonly ValidationError[],
+  keyOf: (error: ValidationError) => unknown = (error) => error,
+): readonly ValidationError[] {
+  if (errors.length <= limits.errors + 1) return errors;
+  const keys = new Set<unknown>();
+  const kept = errors.filter((error) => {
+    const key = keyOf(error);
+    if (keys.size < limits.errors) keys.add(key);
+    return keys.has(key);
+  });
+  const hidden = errors.length - kept.length;
+  if (hidden === 0) return errors;
+  return [...kept, { path: ["…"], message: `and ${hidden} more (at most ${limits.errors} errors are listed)` }];
 }
 
 /** An expected error, with a message for the user. Any other uncaught error is a bug. */

@@ -15,9 +15,7 @@ export const rejection = {
  * error share one entry, such as `n[1-9]: bonds.bond0.ports`. Other errors are returned as they are.
  */
 export function summarizeErrors(errors: readonly ValidationError[]): ValidationError[] {
-  const similar = Map.groupBy(errors, ({ path, message }) =>
-    JSON.stringify([path[0] === "node" ? path.toSpliced(1, 1) : path, message]),
-  );
+  const similar = Map.groupBy(errors, similarityKey);
   return [...similar.values()].flatMap((entries) => {
     const [first] = entries;
     if (first === undefined) return [];
@@ -27,4 +25,9 @@ export function summarizeErrors(errors: readonly ValidationError[]): ValidationE
     const location = field[0] === "settings" ? pathText(field.slice(1)) : field.join(".");
     return [{ path: [`${owner}: ${location}`], message: first.message }];
   });
+}
+
+/** Returns a key that is equal for errors that differ only in their node. */
+export function similarityKey({ path, message }: ValidationError): string {
+  return JSON.stringify([path[0] === "node" ? path.toSpliced(1, 1) : path, message]);
 }

@@ -95,3 +95,23 @@ export function nameError(kind: "node" | "group", name: string): string | undefi
 export function isNodeName(text: string): boolean {
   return /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(text);
 }
+
+/** Names that /etc/hosts of every node has (templates/node/hosts.hbs, and Debian's own). */
+const fixedHostNames: ReadonlySet<string> = new Set([
+  "localhost",
+  "ip6-localhost",
+  "ip6-loopback",
+  "ip6-localnet",
+  "ip6-mcastprefix",
+  "ip6-allnodes",
+  "ip6-allrouters",
+]);
+
+/** Returns why a host name would not resolve to the node that has it, or undefined if it would. */
+export function nameClash(name: string, headName?: string): string | undefined {
+  if (fixedHostNames.has(name)) return `the name ${name} is reserved: /etc/hosts of every node already has it`;
+  if (name === headName) return `${name} is the head's own name`;
+  // inet_aton(3) takes one decimal, octal or hexadecimal number as an address.
+  if (/^(?:\d+|0x[0-9a-f]+)$/.test(name)) return `the name ${name} is a number, which resolvers read as an IPv4 address; add a prefix such as n`;
+  return undefined;
+}

@@ -1,7 +1,7 @@
 import type { StorageConfig } from "../../common/contract.ts";
 import { AppError, type ValidationError } from "../lib/errors.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
-import { type ClusterNode, isNodeName, type SshHostKey } from "../model/node.ts";
+import { type ClusterNode, isNodeName, nameClash, type SshHostKey } from "../model/node.ts";
 import type { EffectiveSettings } from "../model/settings/settings.ts";
 import type { NodePrograms } from "./agent-bundle.ts";
 import type { Templates } from "../template/engine.ts";
@@ -78,17 +78,27 @@ export function nodeView(input: OverlayInput, clusterFaults: readonly Validation
     head: { name: head.name, address: head.address, url: head.url },
     domain: head.domain === "" ? null : head.domain,
     dns,
-    search,
+    // A DHCP option can hold any bytes, and resolv.conf has no quoting.
+    search: search.filter((name) => /^[\w.-]+$/.test(name)),
     authorizedKeys,
     shared: { ...sharedMount, target: sharedTarget },
     get nodes() {
-      return input.nodes.map(({ name, ip, sshPublicKey }) => ({
-        name,
-        ip,
-        hostKey: withoutComment(sshPublicKey),
-      }));
+      return listedNodes(input.nodes, head.name);
     },
   };
+}
+
+const listed = new WeakMap<readonly ClusterNode[], { headName: string; nodes: NodeView["nodes"] }>();
+
+/** Returns the `nodes` of templates, memoized per inventory. Stored names that would shadow another host are omitted. */
+function listedNodes(all: readonly ClusterNode[], headName: string): NodeView["nodes"] {
+  const known = listed.get(all);
+  if (known?.headName === headName) return known.nodes;
+  const nodes = all
+    .filter(({ name }) => nameClash(name, headName) === undefined)
+    .map(({ name, ip, sshPublicKey }) => ({ name, ip, hostKey: withoutComment(sshPublicKey) }));
+  listed.set(all, { headName, nodes });
+  return nodes;
 }
 
 /** `ssh-ed25519 AAAA…`: known_hosts(5) has no use for the comment. */

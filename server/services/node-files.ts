@@ -9,7 +9,7 @@ import { inSlices, mapInSteps } from "../lib/steps.ts";
 import type { Owner } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
 import { effectiveSettings, settingOrigins } from "../model/settings/effective.ts";
-import { type ClusterNode, isNodeName } from "../model/node.ts";
+import { type ClusterNode, isNodeName, nameClash } from "../model/node.ts";
 import { exportsOf, sharedMount } from "../nfs/exports.ts";
 import { type Bundles, bundlePrograms, type NodePrograms } from "../nodeconfig/agent-bundle.ts";
 import { ClusterFiles } from "../nodeconfig/cluster-files.ts";
@@ -166,5 +166,5 @@ function ownerOf(node: ClusterNode, file: string, directory: Directory): Owner {
 /** The head's own name, as nodes have it in /etc/hosts; a name that is no label there becomes `head`. */
 export function headName(): string {
   const name = hostname().split(".")[0]?.toLowerCase() ?? "";
-  return isNodeName(name) ? name : "head";
+  return isNodeName(name) && nameClash(name) === undefined ? name : "head";
 }

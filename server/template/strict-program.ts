@@ -31,7 +31,7 @@ class StrictVisitor extends Handlebars.Visitor {
   override MustacheStatement(mustache: hbs.AST.MustacheStatement): void {
     super.MustacheStatement(mustache);
     const { path } = mustache;
-    if (!("parts" in path) || mustache.params.length > 0 || path.original in helpers) return;
+    if (!("parts" in path) || mustache.params.length > 0 || Object.hasOwn(helpers, path.original)) return;
     mustache.params = [path];
     mustache.path = { ...path, data: false, depth: 0, parts: ["text"], original: "text" };
   }

@@ -1,3 +1,4 @@
+import { escapeControls } from "../../../common/escape-controls.ts";
 import { foldNames } from "../../../common/fold-names.ts";
 import type { ChangeResponse } from "../../model/change-requests.ts";
 import type { Run } from "../run.ts";
@@ -17,7 +18,7 @@ export function reportChange(
   const { terminal } = run;
   if (run.options.json === true) run.json(answer);
   else {
-    for (const line of answer.lines.slice(0, maxLines)) terminal.out(line);
+    for (const line of answer.lines.slice(0, maxLines)) terminal.out(escapeControls(line));
     const hidden = answer.lines.length - maxLines;
     if (hidden > 0) terminal.out(`… and ${hidden} more (--json prints them all)`);
     const word = answer.dryRun ? verb.wouldBe : verb.done;

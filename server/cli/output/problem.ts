@@ -1,16 +1,23 @@
-import { AppError, errnoOf, exitStatusOf, messageOf, toErrorDetail } from "../../lib/errors.ts";
+import { escapeControls, escapeControlsInLines } from "../../../common/escape-controls.ts";
+import { AppError, errnoOf, exitStatusOf, limitErrors, messageOf, toErrorDetail } from "../../lib/errors.ts";
+import { clipped } from "../../lib/limits.ts";
 
 /** Exit status after Ctrl-C: 128 and the signal's number, as shells have it. */
 export const interruptedStatus = 130;
 
 /** Formats an error for the terminal: the message, one line per validation error, then the hint. */
 export function describeError(error: unknown): string {
+  const lines = errorText(error).split("\n");
+  return escapeControlsInLines(lines.map((line) => clipped(line)).join("\n"));
+}
+
+function errorText(error: unknown): string {
   if (!(error instanceof AppError)) return `provision: ${messageOf(error)}`;
-  const faults = error.faults.map(toErrorDetail).map(({ place, message }) => {
+  const faults = limitErrors(error.faults).map(toErrorDetail).map(({ place, message }) => {
     const [first = "", ...rest] = message.split("\n");
     // A range with a caret below it stands by itself.
     if (place === "range" && rest.length > 0) return [first, ...rest].map((line) => `    ${line}`).join("\n");
-    return [`  ${place}: ${first}`, ...rest.map((line) => `      ${line}`)].join("\n");
+    return [`  ${escapeControls(place)}: ${first}`, ...rest.map((line) => `      ${line}`)].join("\n");
   });
   const hint = error.hint === undefined ? [] : [`try: ${error.hint}`];
   return [`provision: ${error.message}`, ...faults, ...hint].join("\n");

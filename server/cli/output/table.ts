@@ -1,4 +1,4 @@
-import { stripVTControlCharacters } from "node:util";
+import { escapeControls } from "../../../common/escape-controls.ts";
 import type { Style, Terminal } from "./terminal.ts";
 
 export type Column<Row> = {
@@ -18,9 +18,9 @@ export function renderTable<Row>(
   rows: readonly Row[],
   { columns: terminalWidth, paint }: Pick<Terminal, "columns" | "paint">,
 ): string {
-  const cells = rows.map((row) => columns.map((column) => clean(column.value(row))));
+  const cells = rows.map((row) => columns.map((column) => escapeControls(column.value(row))));
   const widths = columns.map(({ title }, index) =>
-    Math.max(title.length, ...cells.map((line) => line[index]?.length ?? 0)),
+    cells.reduce((widest, line) => Math.max(widest, line[index]?.length ?? 0), title.length),
   );
   const cut = terminalWidth === undefined ? widths : fit(widths, columns, terminalWidth);
   const last = columns.length - 1;
@@ -50,16 +50,11 @@ export function renderFields(
     .map(([name, value]) => {
       const lines = value
         .split("\n")
-        .map(clean)
+        .map(escapeControls)
         .join(`\n${" ".repeat(width)}`);
       return paint("bold", name.padEnd(width)) + lines;
     })
     .join("\n");
-}
-
-/** Text from machines must not steer the terminal: control characters are shown as `?`. */
-function clean(text: string): string {
-  return stripVTControlCharacters(text).replaceAll(/\p{Cc}/gu, "?");
 }
 
 function shorten(text: string, width: number): string {

@@ -1,11 +1,12 @@
 import { styleText } from "node:util";
+import { escapeControlsInLines } from "../../../common/escape-controls.ts";
 
 export type Style = "bold" | "dim" | "red" | "green" | "yellow" | "cyan";
 
 export const colorChoices = ["auto", "always", "never"] as const;
 export type ColorChoice = (typeof colorChoices)[number];
 
-/** The output streams of a command. */
+/** The output streams of a command. They escape all control characters except line feeds, tabs and the colors of `paint`. */
 export type Terminal = {
   /** Writes lines to standard output. */
   out: (text: string) => void;
@@ -20,6 +21,7 @@ export type Terminal = {
   columns: number | undefined;
   /** True if the command can prompt the user. */
   interactive: boolean;
+  /** Marks text for coloring. The result is only for `out`, `err` and `progress`. */
   paint: (style: Style, text: string) => string;
 };
 
@@ -30,24 +32,35 @@ export type Streams = { stdin: { isTTY?: boolean }; stdout: Output; stderr: Outp
 export function createTerminal(streams: Streams, choice: ColorChoice, noColor: boolean): Terminal {
   const { stdin, stdout, stderr } = streams;
   const colored = choice === "always" || (choice === "auto" && stdout.isTTY === true && !noColor);
+  // A random mark stands for the start of a color sequence until the text is written, so that outside text cannot forge one.
+  const mark = colored ? crypto.randomUUID() : undefined;
+  const safe = (text: string): string => {
+    const escaped = escapeControlsInLines(text);
+    return mark === undefined ? escaped : escaped.replaceAll(mark, controlSequence);
+  };
   return {
-    out: (text) => void stdout.write(`${text}\n`),
-    err: (text) => void stderr.write(`${text}\n`),
-    progress: stderr.isTTY === true ? overwriting(stderr) : undefined,
+    out: (text) => void stdout.write(`${safe(text)}\n`),
+    err: (text) => void stderr.write(`${safe(text)}\n`),
+    progress: stderr.isTTY === true ? overwriting(stderr, safe) : undefined,
     columns: stdout.isTTY === true ? (stdout.columns ?? 80) : undefined,
     interactive: stdin.isTTY === true && stdout.isTTY === true,
-    paint: (style, text) => (colored ? styleText(style, text, { validateStream: false }) : text),
+    paint: (style, text) =>
+      mark === undefined
+        ? text
+        : styleText(style, escapeControlsInLines(text), { validateStream: false }).replaceAll(controlSequence, mark),
   };
 }
 
+const controlSequence = "\u001B[";
+
 /** ECMA-48: CUU goes up to the first of the lines written last, ED clears from there. */
-function overwriting(stream: Output): NonNullable<Terminal["progress"]> {
+function overwriting(stream: Output, safe: (text: string) => string): NonNullable<Terminal["progress"]> {
   let lines = 1;
   return {
     width: stream.columns ?? 80,
     show: (text) => {
       const up = lines > 1 ? `\u001B[${lines - 1}A` : "";
-      stream.write(`\r${up}\u001B[J${text}`);
+      stream.write(`\r${up}\u001B[J${safe(text)}`);
       lines = text.split("\n").length;
     },
   };

@@ -2,6 +2,7 @@ import { z } from "zod";
 import { readOptionValue } from "../../dhcp/option-text.ts";
 import { AppError, messageOf, type ValidationError } from "../../lib/errors.ts";
 import { type PlacedYaml, parsePlacedYaml } from "../../lib/placed-yaml.ts";
+import { protoKeyErrors } from "../../lib/reserved-keys.ts";
 import { loaderKinds } from "../../model/arch.ts";
 import type { DescribedNode, Description } from "../../model/description.ts";
 import { naturalOrder } from "../../../common/natural-order.ts";
@@ -272,6 +273,8 @@ function readEntry<Shape extends z.ZodRawShape>(
   value: unknown,
   report: Report,
 ): Partial<z.output<z.ZodObject<Shape>>> {
+  const { options } = Object(value) as { options?: unknown };
+  for (const { path, message } of protoKeyErrors({ options })) report(path, message);
   const result = schema.safeParse(value ?? {});
   if (result.success) return result.data;
   for (const issue of result.error.issues) {

@@ -1,4 +1,5 @@
 import { Document, isCollection, isScalar, visit } from "yaml";
+import { escapeControlsInLines } from "../../../common/escape-controls.ts";
 import { optionNameAndText, readOptionValue } from "../../dhcp/option-text.ts";
 import type { DescribedNode, Description } from "../../model/description.ts";
 import { clientIdText, relayPortText } from "../../model/machine-identity.ts";
@@ -122,8 +123,9 @@ function textOf(file: ReadonlyMap<string, unknown>): string {
 /** Text that every form of YAML gives back as it was: printable, with line ends that nothing changes. */
 function isPlainText(text: string): boolean {
   return (
+    escapeControlsInLines(text) === text &&
     /^[\n -~\u00A1-\uD7FF\uF900-\uFDCF]*$/.test(text) &&
-    !/[ \t]+\n|^\s|\s$|[\u2028\u2029]/.test(text.replace(/\n$/, ""))
+    !/[ \t]+\n|^\s|\s$/.test(text.replace(/\n$/, ""))
   );
 }
 

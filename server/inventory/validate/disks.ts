@@ -3,7 +3,7 @@ import { calendarOf } from "../../../common/calendar.ts";
 import type { DiskSelector } from "../../../common/contract.ts";
 import { parseSize } from "../../../common/sizes.ts";
 import type { EffectiveSettings, RaidArray } from "../../model/settings/settings.ts";
-import { entriesOf, repeated, type Report } from "./report.ts";
+import { entriesOf, entryOf, repeated, type Report } from "./report.ts";
 
 /** The fewest members that mdadm(8) makes an array of (level 10 with two is the near-2 layout on a pair). */
 const fewestMembers: Readonly<Record<NonNullable<RaidArray["level"]>, number>> = {
@@ -27,7 +27,7 @@ export function checkDisks(settings: EffectiveSettings, report: Report): void {
     if (others === undefined) uses.set(disk, [use]);
     else others.push(use);
   }
-  for (const [disk, all] of uses) checkUses(disk, all, settings.disks?.[disk], report);
+  for (const [disk, all] of uses) checkUses(disk, all, entryOf(settings.disks, disk), report);
 }
 
 function checkSelectors({ disks }: EffectiveSettings, report: Report): void {
@@ -110,7 +110,7 @@ function countOf(
 ): number | undefined {
   let sum = 0;
   for (const name of new Set(names)) {
-    const selector = selectors[name];
+    const selector = entryOf(selectors, name);
     const count =
       selector === undefined ? undefined : (selector.count ?? (isOneDisk(selector) ? 1 : undefined));
     if (count === undefined) return undefined;

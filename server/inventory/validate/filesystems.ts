@@ -1,5 +1,5 @@
 import type { EffectiveSettings, FileSystem } from "../../model/settings/settings.ts";
-import { entriesOf, type Report } from "./report.ts";
+import { entriesOf, entryOf, type Report } from "./report.ts";
 import { systemPlace } from "./system-places.ts";
 
 /** Characters of a label (mkfs.xfs(8), e2label(8), mkswap(8)). */
@@ -56,9 +56,9 @@ function checkCarrier(
   const at = [...path, "on"];
   if (on === undefined) report(path, "has no device; set on: {array: NAME} or on: {disk: NAME}");
   else if ("array" in on) {
-    if (settings.arrays?.[on.array] === undefined) report(at, `there is no array ${on.array}`);
+    if (entryOf(settings.arrays, on.array) === undefined) report(at, `there is no array ${on.array}`);
   } else {
-    const disk = settings.disks?.[on.disk];
+    const disk = entryOf(settings.disks, on.disk);
     if (disk === undefined) report(at, `there is no disk selector ${on.disk} under disks`);
     else if ((disk.count ?? 1) > 1)
       report(at, `${on.disk} selects ${disk.count} disks, but a file system needs a single disk or an array`);

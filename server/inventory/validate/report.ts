@@ -1,4 +1,5 @@
-import { AppError, type FieldPath, type ValidationError } from "../../lib/errors.ts";
+import { AppError, type FieldPath, limitErrors, type ValidationError } from "../../lib/errors.ts";
+import { similarityKey } from "../../model/inventory-errors.ts";
 
 /** Records a validation error. */
 export type Report = (path: FieldPath, message: string) => void;
@@ -17,7 +18,7 @@ export class ErrorList {
 
   /** @throws AppError("invalid") with this message if any error was reported */
   throwIfAny(message: string): void {
-    if (this.#errors.size > 0) throw new AppError("invalid", message, { faults: this.list() });
+    if (this.#errors.size > 0) throw new AppError("invalid", message, { faults: limitErrors(this.list(), similarityKey) });
   }
 }
 
@@ -34,4 +35,9 @@ export function entriesOf<T>(section: Readonly<Record<string, T>> | undefined): 
 /** The values that come more than once, each once. */
 export function repeated(values: readonly string[]): Set<string> {
   return new Set(values.filter((value, index) => values.indexOf(value) !== index));
+}
+
+/** Returns the entry with this name. Unlike `section[name]`, it finds nothing for a name such as `constructor`. */
+export function entryOf<T>(section: Readonly<Record<string, T>> | undefined, name: string): T | undefined {
+  return section !== undefined && Object.hasOwn(section, name) ? section[name] : undefined;
 }

@@ -114,6 +114,7 @@ function namesOf(layers: readonly Said[]): Set<string> {
 function sayingOf(key: string, layers: readonly Said[]): Said[] {
   const found: Said[] = [];
   for (const { value, from } of layers) {
+    if (!Object.hasOwn(value as object, key)) continue;
     const one = (value as Record<string, unknown>)[key];
     if (one === null) break;
     if (one !== undefined) found.push({ value: one, from });

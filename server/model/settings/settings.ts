@@ -1,5 +1,6 @@
 import type { z } from "zod";
 import type { ValidationError } from "../../lib/errors.ts";
+import { protoKeyErrors } from "../../lib/reserved-keys.ts";
 import { settingsSchema } from "./schema.ts";
 
 /** Makes a type deeply read-only, and removes `Removed` from all its values. */
@@ -37,8 +38,8 @@ export type NodeFile = Entry<EffectiveSettings["files"]>;
 /** Validates settings from outside. Error paths are relative to the settings: `["bonds", "bond0", "mode"]`. */
 export function readSettings(value: unknown): { settings: Settings } | { faults: ValidationError[] } {
   const result = settingsSchema.safeParse(value);
-  if (result.success) return { settings: result.data };
-  return { faults: result.error.issues.flatMap(issueErrors) };
+  const faults = [...protoKeyErrors(value), ...(result.error?.issues.flatMap(issueErrors) ?? [])];
+  return result.success && faults.length === 0 ? { settings: result.data } : { faults };
 }
 
 function issueErrors(issue: z.core.$ZodIssue): ValidationError[] {

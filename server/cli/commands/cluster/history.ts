@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError } from "commander";
+import { escapeControls } from "../../../../common/escape-controls.ts";
 import type { HistoryEntryResponse } from "../../../model/plan-responses.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatTime } from "../../../../common/time.ts";
@@ -52,7 +53,7 @@ function detail({ number, atMs, user, command, summary, lines }: HistoryEntryRes
   return [
     `change ${number}, ${formatTime(atMs)}, ${user}, ${command}: ${summary}`,
     ...lines.map((line) => `  ${line}`),
-  ];
+  ].map(escapeControls);
 }
 
 function atLeastOne(value: string): number {

@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError } from "commander";
+import { escapeControls } from "../../../../common/escape-controls.ts";
 import { AppError } from "../../../lib/errors.ts";
 import type { EventResponse } from "../../../model/responses.ts";
 import { HeadClient, headListens } from "../../client.ts";
@@ -82,7 +83,7 @@ async function follow(run: Run<Options>, range: string | undefined): Promise<voi
 
 function eventLine(event: EventResponse, { paint }: Terminal): string {
   const who = (event.node ?? event.mac).padEnd(17);
-  return `${paint("dim", formatTime(event.atMs))}  ${who}  ${paint(kindStyle(event), event.kind.padEnd(8))}  ${event.text}`;
+  return `${paint("dim", formatTime(event.atMs))}  ${who}  ${paint(kindStyle(event), event.kind.padEnd(8))}  ${escapeControls(event.text)}`;
 }
 
 function kindStyle(event: EventResponse): Style {

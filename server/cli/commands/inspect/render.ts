@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { escapeControls } from "../../../../common/escape-controls.ts";
 import { formatBytes } from "../../../../common/sizes.ts";
 import type { RenderResponse, RenderedFile } from "../../../model/responses.ts";
 import { act, type CommandText, define } from "../../define.ts";
@@ -35,7 +36,7 @@ function sections(answer: RenderResponse, paint: Terminal["paint"]): readonly st
       const width = Math.max(0, ...options.map(({ name }) => name.length));
       const lines = options.map(
         ({ name, value, from }) =>
-          `${name.padEnd(width)}  ${value}${from === undefined ? "" : `  (${from})`}`,
+          `${name.padEnd(width)}  ${escapeControls(value)}${from === undefined ? "" : `  (${from})`}`,
       );
       return section(`DHCP options for ${client}`, lines.join("\n"));
     }),

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { escapeControls } from "../../../../common/escape-controls.ts";
 import { formatBytes } from "../../../../common/sizes.ts";
 import type { WhyResponse, WhyStep } from "../../../model/responses.ts";
 import { act, type CommandText, define } from "../../define.ts";
@@ -39,14 +40,19 @@ export function addWhy(program: Command, context: CliContext): void {
 function describe(answer: WhyResponse, terminal: Terminal): string {
   const { paint } = terminal;
   const bullets = (title: string, lines: readonly string[]): string[] =>
-    lines.length === 0 ? [] : ["", paint("bold", title), ...lines.map((line) => `  ${line}`)];
+    lines.length === 0 ? [] : ["", paint("bold", title), ...lines.map(listItem)];
   const steps = answer.steps.length === 0 ? [] : ["", renderTable(stepColumns, answer.steps, terminal)];
   return [
-    paint(phaseStyle(answer.phase), answer.summary),
+    paint(phaseStyle(answer.phase), escapeControls(answer.summary)),
     ...steps,
     ...bullets("Findings:", answer.findings),
     ...bullets("Try:", answer.tryNext),
   ].join("\n");
+}
+
+/** A node's report can have several lines. The later ones are marked, so that they cannot pass for items. */
+function listItem(item: string): string {
+  return `  ${item.replaceAll("\n", "\n    | ")}`;
 }
 
 const stateStyles: Readonly<Record<WhyStep["state"], Style>> = {

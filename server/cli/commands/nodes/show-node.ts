@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { withEscapedControls } from "../../../../common/escape-controls.ts";
 import { formatBytes } from "../../../../common/sizes.ts";
 import type {
   BondResponse,
@@ -67,7 +68,9 @@ function showOrigins(run: Run, answer: OriginsResponse): void {
   terminal.out(tables.join("\n\n"));
 }
 
-function fieldsOf(node: NodeResponse, paint: Terminal["paint"]): (readonly [string, string])[] {
+function fieldsOf({ settings, sshHostKey, ...reported }: NodeResponse, paint: Terminal["paint"]): (readonly [string, string])[] {
+  // Line feeds separate the items of a field, so reported text must not add any.
+  const node = withEscapedControls(reported);
   const nowMs = Date.now();
   const ago = (atMs: number | undefined): string =>
     atMs === undefined ? "never" : `${formatAge(atMs, nowMs)} (${formatTime(atMs)})`;
@@ -88,9 +91,9 @@ function fieldsOf(node: NodeResponse, paint: Terminal["paint"]): (readonly [stri
       "dhcp options",
       node.options.map(({ name, value }) => `${name}=${value}`).join("\n") || "none set on the node",
     ],
-    ["settings", settingLines(node.settings) || "none set on the node"],
+    ["settings", settingLines(settings) || "none set on the node"],
     ["machine id", node.machineId],
-    ["ssh host key", node.sshHostKey],
+    ["ssh host key", sshHostKey],
     ["added", ago(node.addedAtMs)],
     ...(node.storage === undefined ? [] : storageFields(node.storage)),
     ...(node.toBeWiped === undefined ? [] : [["wipe at next boot", node.toBeWiped.join("\n")] as const]),

@@ -1,3 +1,4 @@
+import { escapeControls } from "../../../../common/escape-controls.ts";
 import { formatBytes } from "../../../../common/sizes.ts";
 import { type Clock, systemClock } from "../../../lib/clock.ts";
 import { type WalkPhase, walkPhases } from "../../../simulate/effects.ts";
@@ -76,7 +77,7 @@ function transcriptText(
 
 /** What comes by the wire must not steer the terminal. */
 function clean(text: string): string {
-  return text.replaceAll(/\p{Cc}/gu, (character) => (character === "\t" ? "  " : "?"));
+  return escapeControls(text.replaceAll("\t", "  "));
 }
 
 type Phase = SimulationReport["phases"][number];

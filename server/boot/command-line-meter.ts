@@ -1,0 +1,50 @@
+import { parseMac, type Mac } from "../lib/mac.ts";
+import type { LoaderKind } from "../model/arch.ts";
+import { identityOf } from "../model/boot-identity.ts";
+import type { Directory } from "../model/directory.ts";
+import type { ImageCatalog, ImageVersion } from "../model/image.ts";
+import { inherited } from "../model/inherited.ts";
+import type { ClusterNode } from "../model/node.ts";
+import { kernelArguments, planBoot } from "./boot-plan.ts";
+import { fileUrl } from "./boot-script.ts";
+import type { BootFile, BootUrls } from "./boot-urls.ts";
+import { commandLineLength } from "./command-line.ts";
+
+export type MeterDeps = {
+  site: { image: string; loader: LoaderKind; kernelArguments: readonly string[] };
+  catalog: Pick<ImageCatalog, "find">;
+  urls: BootUrls;
+  /** Returns the value of `root=` for a root on NFS. */
+  rootArgument: (image: ImageVersion) => string;
+};
+
+/** Has the length of any MAC address, for nodes that have none yet. */
+const anyMac = parseMac("02:00:00:00:00:00") as Mac;
+const anyBootId = "0".repeat(40);
+
+/** Typical lengths of what depends on the image, for one that has not been built yet. */
+const unbuilt = { version: "0".repeat(17), rootArgument: "0".repeat(128) };
+
+/**
+ * Returns a function that computes the length of a node's kernel command line in a given inventory. It looks up each image
+ * once, so use a new one for each change.
+ */
+export function commandLineMeter({ site, catalog, urls, rootArgument }: MeterDeps): (node: ClusterNode, directory: Directory) => number {
+  const images = new Map<string, ImageVersion | undefined>();
+  const find = (reference: string): ImageVersion | undefined => {
+    if (!images.has(reference)) images.set(reference, catalog.find(reference));
+    return images.get(reference);
+  };
+  return (node, directory) => {
+    const plan = planBoot(node, directory, { find }, site.image);
+    const image = plan.image ?? { name: plan.reference, version: unbuilt.version, kernelArguments: [] };
+    const machine = identityOf(node.macs[0] ?? anyMac, node);
+    const onNfs = plan.image === undefined ? unbuilt.rootArgument : rootArgument(plan.image);
+    const root = plan.root === "ram" ? `ram:${urls.rootImage(machine, image)}` : onNfs;
+    const list = kernelArguments({ node, image, directory, siteArguments: site.kernelArguments, rootArgument: root });
+    const loader = inherited("loader", node, directory, site).value;
+    const dialect = loader === "shim" ? "grub" : loader;
+    const url = (file: BootFile): string => fileUrl({ dialect, via: "http" }, urls, machine, { nonce: anyBootId, image }, file);
+    return commandLineLength(list, { dialect, mac: machine.mac, url });
+  };
+}
