@@ -16,13 +16,17 @@ type RangeItem = {
   rest: readonly { operator: "!" | "&"; operand: Operand }[];
 };
 
-/** Brackets are expanded already. `text` is the operand as written. */
+/** `text` is the operand as written. Brackets are expanded when `names` is read; `count` is known without that. */
 export type Operand =
   | { kind: "all"; text: string }
-  | { kind: "names" | "groups"; names: readonly string[]; text: string };
+  | { kind: "names" | "groups"; names: readonly string[]; count: number; text: string };
+
+/** A literal text, or the numbers of one part of a bracket. */
+type Series = { count: number; width: number; at: (index: number) => string };
 
 /** A typing error (`n[1-99999999]`) must not fill the memory. */
-const maxNames = 100_000;
+export const maxNames = 100_000;
+export const maxNameLength = 255;
 const maxDigits = 15;
 
 export class RangeSyntaxError extends Error {
@@ -60,7 +64,7 @@ export function evaluateRange(text: string, resolve: OperandResolver, options: R
     }
     for (const name of names) (remove ? removed : selected).add(name);
   }
-  return [...selected].filter((name) => !removed.has(name));
+  return removed.size === 0 ? [...selected] : [...selected].filter((name) => !removed.has(name));
 }
 
 class Parser {
@@ -109,51 +113,64 @@ class Parser {
     const group = this.#take("@");
     if (group && this.#take("*")) return { kind: "all", text: "@*" };
     if (this.#peek() === "-") this.#fail("a node name (to exclude a node, write !n5)");
-    const names = this.#names(group ? "the name of a group" : 'a node, "@group" or "all"');
+    const { segments, count } = this.#pattern(group ? "the name of a group" : 'a node, "@group" or "all"');
     const text = this.#text.slice(from, this.#at);
     this.#blanks();
     if (text === "all" || text === "@all") return { kind: "all", text };
-    return { kind: group ? "groups" : "names", names, text };
+    let names: readonly string[] | undefined;
+    return {
+      kind: group ? "groups" : "names",
+      count,
+      text,
+      get names() {
+        return (names ??= expand(segments));
+      },
+    };
   }
 
-  /** Literal text and brackets in turn; every combination of the brackets' numbers, the last one counting fastest. */
-  #names(expected: string): readonly string[] {
+  /** Reads literal text and brackets in turn. Each segment lists its alternatives. */
+  #pattern(expected: string): { segments: readonly (readonly Series[])[]; count: number } {
     const from = this.#at;
-    let names = [""];
+    const segments: (readonly Series[])[] = [];
+    let [count, length] = [1, 0];
     for (;;) {
       const literal = this.#match(/[A-Za-z0-9._-]+/y);
-      const numbers = literal === undefined ? this.#bracket(names.length) : undefined;
-      if (literal !== undefined) names = names.map((name) => name + literal);
-      else if (numbers !== undefined) names = names.flatMap((name) => numbers.map((number) => name + number));
-      else break;
+      const segment = literal === undefined ? this.#bracket(count) : [single(literal)];
+      if (segment === undefined) break;
+      segments.push(segment);
+      count *= segment.reduce((sum, series) => sum + series.count, 0);
+      length += segment.reduce((widest, { width }) => Math.max(widest, width), 0);
+      if (length > maxNameLength)
+        this.#refuse(`a name exceeds the limit of ${maxNameLength} characters`, from);
     }
     if (this.#at === from) this.#fail(expected);
-    this.#count += names.length;
+    this.#count += count;
     if (this.#count > maxNames) this.#tooMany(from);
-    return names;
+    return { segments, count };
   }
 
   /** `times`: how many names the bracket will multiply, for the bound. */
-  #bracket(times: number): readonly string[] | undefined {
+  #bracket(times: number): readonly Series[] | undefined {
     const from = this.#at;
     if (this.#peek() !== "[") return undefined;
     this.#at += 1;
-    const numbers: string[] = [];
+    const parts: Series[] = [];
+    let count = 0;
     do {
-      this.#part(numbers, times, from);
+      const part = this.#part();
+      parts.push(part);
+      count += part.count;
+      if (count * times > maxNames) this.#tooMany(from);
     } while (this.#take(","));
     if (!this.#take("]")) this.#fail('"-", "," or "]"');
-    return numbers;
+    return parts;
   }
 
-  #part(numbers: string[], times: number, bracketAt: number): void {
+  #part(): Series {
     this.#blanks();
     const fromAt = this.#at;
     const from = this.#number("a number");
-    if (!this.#take("-")) {
-      numbers.push(from);
-      return;
-    }
+    if (!this.#take("-")) return single(from);
     this.#blanks();
     const toAt = this.#at;
     const to = this.#number("a number");
@@ -167,10 +184,12 @@ class Parser {
     }
     const width = padded ? from.length : 1;
     const count = Math.floor((Number(to) - Number(from)) / step) + 1;
-    if ((numbers.length + count) * times > maxNames) this.#tooMany(bracketAt);
-    for (let value = Number(from); value <= Number(to); value += step) {
-      numbers.push(String(value).padStart(width, "0"));
-    }
+    const first = Number(from);
+    return {
+      count,
+      width: Math.max(width, to.length),
+      at: (index) => String(first + index * step).padStart(width, "0"),
+    };
   }
 
   #number(expected: string): string {
@@ -216,6 +235,23 @@ class Parser {
   #refuse(message: string, at: number): never {
     throw new RangeSyntaxError(message, pointAt(this.#text, at));
   }
+}
+
+function single(text: string): Series {
+  return { count: 1, width: text.length, at: () => text };
+}
+
+/** Returns every combination of the segments' alternatives. The last segment counts fastest. */
+function expand(segments: readonly (readonly Series[])[]): string[] {
+  let names = [""];
+  for (const segment of segments) {
+    const longer: string[] = [];
+    for (const name of names)
+      for (const { count, at } of segment)
+        for (let index = 0; index < count; index += 1) longer.push(name + at(index));
+    names = longer;
+  }
+  return names;
 }
 
 /** The text, and below it a caret under the place; of a long text only the part around it. */

@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { Admission, defaultTurnLimits } from "./boot/admission.ts";
+import { commandLineMeter } from "./boot/command-line-meter.ts";
 import { BootScriptService } from "./boot/script-service.ts";
 import { type BootUrls, bootUrls } from "./boot/boot-urls.ts";
 import { Credentials } from "./boot/credentials.ts";
@@ -10,6 +11,7 @@ import { LiveDirectory } from "./inventory/live-directory.ts";
 import { systemClock as clock } from "./lib/clock.ts";
 import { messageOf } from "./lib/errors.ts";
 import type { Log } from "./lib/log.ts";
+import type { ImageVersion } from "./model/image.ts";
 import { inherited } from "./model/inherited.ts";
 import { exportsOf, rootMount } from "./nfs/exports.ts";
 import { generateSshHostKey } from "./nodeconfig/ssh-host-key.ts";
@@ -144,7 +146,9 @@ function createInventory({
   history,
   tracker,
   catalog,
+  urls,
 }: State): Inventory {
+  const rootArgument = rootArgumentOf(config);
   return new Inventory({
     store: nodeStore,
     directory,
@@ -155,6 +159,8 @@ function createInventory({
       directory,
       site: config,
       hasImage: (reference) => catalog.find(reference) !== undefined,
+      headName: headName(),
+      commandLineLength: commandLineMeter({ site: config, catalog, urls, rootArgument }),
       get discovered() {
         return tracker.discovered();
       },
@@ -186,7 +192,6 @@ function createBootScriptService({
   urls,
   urls6,
 }: State): BootScriptService {
-  const nfsExports = exportsOf(config);
   const loaderTemplates = (name: string) => createTemplates(templateDirectory(name), `templates/${name}`);
   return new BootScriptService({
     directory,
@@ -205,11 +210,17 @@ function createBootScriptService({
     elapsedMs: () => performance.now(),
     image: config.image,
     kernelArguments: config.kernelArguments,
-    rootArgument: (image) => {
-      const { source, options } = rootMount(nfsExports, image.root);
-      return `nfs4:${source}:${options}`;
-    },
+    rootArgument: rootArgumentOf(config),
   });
+}
+
+/** Returns a function that gives the value of `root=` for an image on NFS. */
+function rootArgumentOf(config: Config): (image: ImageVersion) => string {
+  const nfsExports = exportsOf(config);
+  return (image) => {
+    const { source, options } = rootMount(nfsExports, image.root);
+    return `nfs4:${source}:${options}`;
+  };
 }
 
 function createOverlayRenderer({

@@ -161,15 +161,17 @@ function shownTo(uid: number, all: boolean, job: JobRecord): JobRecord[] {
 }
 
 export function jobTable(jobs: readonly JobRecord[], nowMs: number): string {
-  const rows = jobs.map(({ id, home, user, startedAtMs, cpuSeconds, memoryBytes, command }) => [
-    id,
-    user,
-    home,
-    formatClockDuration(Math.max(0, nowMs - startedAtMs) / 1000),
-    formatClockDuration(cpuSeconds),
-    memoryBytes === 0 ? "-" : `${Math.ceil(memoryBytes / 2 ** 20)}M`,
-    command.join(" "),
-  ].map(escapeControls));
+  const rows = jobs.map(({ id, home, user, startedAtMs, cpuSeconds, memoryBytes, command }) =>
+    [
+      id,
+      user,
+      home,
+      formatClockDuration(Math.max(0, nowMs - startedAtMs) / 1000),
+      formatClockDuration(cpuSeconds),
+      memoryBytes === 0 ? "-" : `${Math.ceil(memoryBytes / 2 ** 20)}M`,
+      command.join(" "),
+    ].map(escapeControls),
+  );
   const all = [["JOB", "USER", "FROM", "ELAPSED", "CPU", "MEMORY", "COMMAND"], ...rows];
   const widths = all[0]?.map((_, column) => Math.max(...all.map((row) => row[column]?.length ?? 0))) ?? [];
   return all

@@ -14,7 +14,9 @@ const usualSocket = "/run/provision/agent.sock";
 const firstSampleMs = 5000;
 
 function fail(message: string, hint?: string): never {
-  process.stderr.write(`mon: ${escapeControlsInLines(message)}\n${hint === undefined ? "" : `try: ${hint}\n`}`);
+  process.stderr.write(
+    `mon: ${escapeControlsInLines(message)}\n${hint === undefined ? "" : `try: ${hint}\n`}`,
+  );
   process.exit(hint === "mon --help" ? 2 : 1);
 }
 

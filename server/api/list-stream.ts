@@ -1,5 +1,6 @@
 import type { Response } from "express";
 import type { LazyList } from "../lib/lazy-list.ts";
+import { inBatches, pacer } from "../lib/steps.ts";
 
 /** Items made at a time: packets are answered in between, and the text stays small enough for the young generation. */
 const itemsAtOnce = 50;
@@ -18,6 +19,33 @@ export async function streamList(response: Response, name: string, items: LazyLi
       await writeItems(response, await items.slice(at, at + itemsAtOnce), ",");
     }
     response.end("]}");
+  } catch {
+    response.destroy();
+  }
+}
+
+/** Sends a JSON value. An object with a long list among its fields is streamed, so that it does not hold up the event loop. */
+export async function sendJson(response: Response, value: unknown): Promise<void> {
+  const fields = Object.entries(Object(value) as object).filter(([, field]) => field !== undefined);
+  if (Array.isArray(value) || !fields.some(([, field]) => Array.isArray(field) && field.length > itemsAtOnce))
+    return void response.json(value);
+  const pause = pacer();
+  response.type("json");
+  try {
+    for (const [index, [name, field]] of fields.entries()) {
+      response.write(
+        `${index === 0 ? "{" : ","}${JSON.stringify(name)}:${Array.isArray(field) ? "[" : JSON.stringify(field)}`,
+      );
+      if (!Array.isArray(field)) continue;
+      let separator = "";
+      for (const items of inBatches(field, itemsAtOnce)) {
+        await writeItems(response, items, separator);
+        await pause();
+        separator = ",";
+      }
+      response.write("]");
+    }
+    response.end("}");
   } catch {
     response.destroy();
   }

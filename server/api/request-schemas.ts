@@ -128,7 +128,8 @@ export const collectImagesSchema: z.ZodType<CollectImagesRequest> = z.strictObje
   dryRun,
 });
 
-const wholeText = z.string().max(32_000_000);
+/** The YAML parser checks the size. */
+const wholeText = z.string();
 const confirmed = { plan: text.exactOptional(), force: z.boolean().exactOptional() };
 
 export const planSchema: z.ZodType<PlanRequest> = z.strictObject({ text: wholeText, file: text });

@@ -1,13 +1,13 @@
-import express, { type Express, json, type Request, type Response, Router } from "express";
+import express, { type Express, type Request, type Response, Router } from "express";
 import { checked } from "../http/checked.ts";
 import { problemHandler } from "../http/problem.ts";
-import { AppError, limitErrors } from "../lib/errors.ts";
+import { AppError } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
-import { protoKeyErrors } from "../lib/reserved-keys.ts";
 import type { Services } from "../services/services.ts";
 import type { Author } from "../store/history-store.ts";
 import { streamEvents } from "./event-stream.ts";
-import { streamList } from "./list-stream.ts";
+import { jsonBody } from "./json-body.ts";
+import { sendJson, streamList } from "./list-stream.ts";
 import { type Method, parseRouteKey } from "./route-key.ts";
 import type { Route, RouteContext } from "./route.ts";
 import { routes } from "./routes.ts";
@@ -16,7 +16,7 @@ import { routes } from "./routes.ts";
 export function createApi(services: Services, log: Log): Express {
   const app = express();
   app.disable("x-powered-by");
-  app.use(json({ limit: "32mb" }));
+  app.use(jsonBody());
   app.use(createRouter(services));
   app.use((request) => {
     throw new AppError("not-found", `there is no ${request.method} ${request.path}`);
@@ -50,7 +50,7 @@ async function respond(
 ): Promise<void> {
   switch (route.kind) {
     case "json":
-      return void response.json(await route.handler(input, context));
+      return sendJson(response, await route.handler(input, context));
     case "list":
       return streamList(response, route.field, await route.handler(input, context));
     case "events":
@@ -60,8 +60,6 @@ async function respond(
 
 function rawInput(method: Method, { query, body, params }: Request): unknown {
   const fields: unknown = method === "GET" ? query : body;
-  const faults = limitErrors(protoKeyErrors(body));
-  if (faults.length > 0) throw new AppError("invalid", "the request is malformed", { faults });
   return Object.keys(params).length === 0 ? fields : { ...(fields as object), ...params };
 }
 

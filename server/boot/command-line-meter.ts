@@ -29,7 +29,12 @@ const unbuilt = { version: "0".repeat(17), rootArgument: "0".repeat(128) };
  * Returns a function that computes the length of a node's kernel command line in a given inventory. It looks up each image
  * once, so use a new one for each change.
  */
-export function commandLineMeter({ site, catalog, urls, rootArgument }: MeterDeps): (node: ClusterNode, directory: Directory) => number {
+export function commandLineMeter({
+  site,
+  catalog,
+  urls,
+  rootArgument,
+}: MeterDeps): (node: ClusterNode, directory: Directory) => number {
   const images = new Map<string, ImageVersion | undefined>();
   const find = (reference: string): ImageVersion | undefined => {
     if (!images.has(reference)) images.set(reference, catalog.find(reference));
@@ -41,10 +46,17 @@ export function commandLineMeter({ site, catalog, urls, rootArgument }: MeterDep
     const machine = identityOf(node.macs[0] ?? anyMac, node);
     const onNfs = plan.image === undefined ? unbuilt.rootArgument : rootArgument(plan.image);
     const root = plan.root === "ram" ? `ram:${urls.rootImage(machine, image)}` : onNfs;
-    const list = kernelArguments({ node, image, directory, siteArguments: site.kernelArguments, rootArgument: root });
+    const list = kernelArguments({
+      node,
+      image,
+      directory,
+      siteArguments: site.kernelArguments,
+      rootArgument: root,
+    });
     const loader = inherited("loader", node, directory, site).value;
     const dialect = loader === "shim" ? "grub" : loader;
-    const url = (file: BootFile): string => fileUrl({ dialect, via: "http" }, urls, machine, { nonce: anyBootId, image }, file);
+    const url = (file: BootFile): string =>
+      fileUrl({ dialect, via: "http" }, urls, machine, { nonce: anyBootId, image }, file);
     return commandLineLength(list, { dialect, mac: machine.mac, url });
   };
 }

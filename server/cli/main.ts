@@ -41,7 +41,9 @@ function printError(error: unknown, words: readonly string[]): number {
     if (error.exitCode === 0) return 0; // help and version, which were asked for
     if (error.code === "commander.help") return 2; // no command was given, and the help has been printed
     process.stderr.write(
-      escapeControlsInLines(`provision: ${error.message.replace(/^error: /, "")}\ntry: ${usageHint(error, words)}\n`),
+      escapeControlsInLines(
+        `provision: ${error.message.replace(/^error: /, "")}\ntry: ${usageHint(error, words)}\n`,
+      ),
     );
     return 2;
   }

@@ -9,7 +9,11 @@ export function kernelArgumentChecks(config: Config, images: readonly ImageVersi
   return [
     ...check(config.file, config.kernelArguments, `edit kernelArguments in ${config.file}`),
     ...images.flatMap(({ name, version, kernelArguments }) =>
-      check(`image ${name}@${version}`, kernelArguments, "correct its image.yaml, rebuild the image and remove this version"),
+      check(
+        `image ${name}@${version}`,
+        kernelArguments,
+        "correct its image.yaml, rebuild the image and remove this version",
+      ),
     ),
   ];
 }

@@ -1,6 +1,7 @@
-import { foldNames } from "../../common/fold-names.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
+import { mapInSteps, type Steps } from "../lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
+import { namesText } from "../model/names-text.ts";
 import type { Network } from "../model/network.ts";
 import type { ClusterNode, DiscoveredMachine, Group, SshHostKey } from "../model/node.ts";
 import type { Before, FormerNode } from "../store/history-store.ts";
@@ -17,6 +18,10 @@ export type InventoryView = {
   site: Site;
   /** True when the image store has the image, by `name` or `name@version`. */
   hasImage: (reference: string) => boolean;
+  /** The head's name in /etc/hosts of the nodes. */
+  headName?: string;
+  /** Returns the length of a node's whole kernel command line in the given inventory. */
+  commandLineLength?: (node: ClusterNode, directory: Directory) => number;
   /** In the order first seen. */
   discovered: readonly DiscoveredMachine[];
   nowMs: number;
@@ -36,6 +41,9 @@ export type Change = {
   removedGroups: readonly Group[];
 };
 
+/** Lines of one change that the history keeps. */
+export const linesKept = 50;
+
 export const noChange: Change = { added: [], updated: [], removed: [], savedGroups: [], removedGroups: [] };
 
 /** Returns a new node as it would be stored, with a negative placeholder id. */
@@ -44,13 +52,12 @@ export function asNode({ sshHostKey, ...node }: NewNode, at: number): ClusterNod
 }
 
 /** What was there before a change. */
-export function beforeOf({ added, updated, removed, savedGroups, removedGroups }: Change): Before {
+export function* beforeOf({ added, updated, removed, savedGroups, removedGroups }: Change): Steps<Before> {
+  const former = [...updated.map(({ before }) => before), ...removed];
   return {
     nodes: [
       ...added.map((node) => [node.machineId, undefined] as const),
-      ...[...updated.map(({ before }) => before), ...removed].map(
-        (node) => [node.machineId, formerNode(node)] as const,
-      ),
+      ...(yield* mapInSteps(former, (node) => [node.machineId, formerNode(node)] as const)),
     ],
     groups: [
       ...savedGroups.map(({ before, after }) => [after.name, before] as const),
@@ -66,7 +73,7 @@ function formerNode({ id: _id, sshPublicKey: _key, ...node }: ClusterNode): Form
 /** `added n[1-3], removed n9, changed n4; groups changed: compute` */
 export function summaryOf({ added, updated, removed, savedGroups, removedGroups }: Change): string {
   const part = (word: string, names: readonly string[]): string[] =>
-    names.length === 0 ? [] : [`${word} ${foldNames(names)}`];
+    names.length === 0 ? [] : [`${word} ${namesText(names)}`];
   const [fresh, other] = [
     savedGroups.filter(({ before }) => before === undefined),
     savedGroups.filter(({ before }) => before !== undefined),

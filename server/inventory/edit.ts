@@ -1,7 +1,9 @@
 import { optionError } from "../dhcp/option-text.ts";
+import { AppError } from "../lib/errors.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
+import { exceedsLimit, limits } from "../lib/limits.ts";
 import type { Mac } from "../lib/mac.ts";
-import { atOnce, inSlices } from "../lib/steps.ts";
+import { inSlices, mapInSteps, pacer, type Steps } from "../lib/steps.ts";
 import type {
   AddNodesRequest,
   CommonFields,
@@ -18,34 +20,50 @@ import type { NewNode } from "../store/node-store.ts";
 import { type Change, type InventoryView, noChange, type NodeUpdate } from "./change.ts";
 import { freeIps, saidIps } from "./free-addresses.ts";
 import { expandMacs, expandPerNodeFields } from "./per-node.ts";
-import { validateChange, validateValues } from "./validate/change.ts";
+import { addressError, validateChange, validateValues } from "./validate/change.ts";
 import { below, ErrorList, type Report } from "./validate/report.ts";
 
 /** Returns the nodes that a request adds. @throws AppError("invalid") with all errors */
 export async function newNodes(request: AddNodesRequest, view: InventoryView): Promise<NewNode[]> {
+  const pause = pacer();
   const names = expandNewNames(request.range);
+  const total = view.directory.nodes().length + names.length;
+  if (total > limits.nodes)
+    throw new AppError(
+      "invalid",
+      `cannot add ${names.length} nodes: a total of ${total} ${exceedsLimit(limits.nodes, "nodes")}`,
+    );
+  await pause();
   const errors = new ErrorList();
   const { report } = errors;
   if (names.length === 0) report(["name"], `the range ${request.range} is empty`);
   const fields = expandPerNodeFields(request, names.length, report);
+  await pause();
   const discovered = discoveredMacs(request, names.length, view, below(report, ["fromDiscovered"]));
   const ips =
     request.ip === undefined
-      ? chooseAddresses(discovered, names.length, view, below(report, ["ip"]))
+      ? await inSlices(chooseAddresses(discovered, names.length, view, below(report, ["ip"])))
       : fields.ips;
   validateGroupNames(request, view, report);
   const common = commonEditor(request, view, report)({ kernelArguments: [] });
-  const added = names.map((name, index) => ({
-    name,
-    macs: [...fields.macs(index), ...discovered.slice(index, index + 1)],
-    ...fields.identity(index),
-    ip: ips?.[index] ?? ("" as Ipv4),
-    groups: [...new Set(request.groups)],
-    ...common,
-    machineId: view.makeMachineId(),
-    sshHostKey: view.makeSshHostKey(),
-    addedAtMs: view.nowMs,
-  }));
+  if (names.length > limits.errors) {
+    await inSlices(checkManyAddresses(ips ?? [], view, report));
+    errors.throwIfAny(rejection.addNodes(request.range));
+  }
+  const groups = [...new Set(request.groups)];
+  const added = await inSlices(
+    mapInSteps(names, (name, index) => ({
+      name,
+      macs: [...fields.macs(index), ...discovered.slice(index, index + 1)],
+      ...fields.identity(index),
+      ip: ips?.[index] ?? ("" as Ipv4),
+      groups,
+      ...common,
+      machineId: view.makeMachineId(),
+      sshHostKey: view.makeSshHostKey(),
+      addedAtMs: view.nowMs,
+    })),
+  );
   if (ips !== undefined) await validate({ added }, view, errors);
   errors.throwIfAny(rejection.addNodes(request.range));
   return added;
@@ -69,23 +87,27 @@ export async function editNodes(
     const message = nameError("node", request.rename);
     if (message !== undefined) report(["rename"], message);
   }
-  const updated = nodes.map((before, index) => {
-    const { id, machineId, sshPublicKey, addedAtMs } = before;
-    const macs = request.macs === undefined ? before.macs : fields.macs(index);
-    const after: ClusterNode = {
-      id,
-      name: request.rename ?? before.name,
-      macs: [...new Set([...macs, ...addedMacs(index)])],
-      ...fields.identity(index, before),
-      ip: fields.ips?.[index] ?? before.ip,
-      groups: request.groups === undefined ? before.groups : [...new Set(request.groups)],
-      ...editCommon(before),
-      machineId,
-      sshPublicKey,
-      addedAtMs,
-    };
-    return { before, after };
-  });
+  if (nodes.length > limits.errors) errors.throwIfAny(rejection.updateNodes(request.range));
+  const groups = request.groups === undefined ? undefined : [...new Set(request.groups)];
+  const updated = await inSlices(
+    mapInSteps(nodes, (before, index) => {
+      const { id, machineId, sshPublicKey, addedAtMs } = before;
+      const macs = request.macs === undefined ? before.macs : fields.macs(index);
+      const after: ClusterNode = {
+        id,
+        name: request.rename ?? before.name,
+        macs: [...new Set([...macs, ...addedMacs(index)])],
+        ...fields.identity(index, before),
+        ip: fields.ips?.[index] ?? before.ip,
+        groups: groups ?? before.groups,
+        ...editCommon(before),
+        machineId,
+        sshPublicKey,
+        addedAtMs,
+      };
+      return { before, after };
+    }),
+  );
   await validate({ updated }, view, errors);
   errors.throwIfAny(rejection.updateNodes(request.range));
   return updated;
@@ -117,18 +139,30 @@ async function validate(change: Partial<Change>, view: InventoryView, errors: Er
     if (!repeated.has(path[2] ?? "")) errors.report(path, message);
 }
 
+/** Reports unusable addresses as one error if they are too many to list. A large request then fails before its keys are generated. */
+function* checkManyAddresses(ips: readonly Ipv4[], { site }: InventoryView, report: Report): Steps<void> {
+  const messages = (yield* mapInSteps(ips, (ip) => addressError(ip, site))).filter(
+    (message) => message !== undefined,
+  );
+  if (messages.length > limits.errors)
+    report(
+      ["ip"],
+      `${messages.length} of the ${ips.length} addresses cannot be used, for example: ${messages.at(-1)}`,
+    );
+}
+
 /** Returns free addresses or, beside another DHCP server, the addresses that it gave to the discovered machines. */
-function chooseAddresses(
+function* chooseAddresses(
   macs: readonly Mac[],
   count: number,
   { site, directory, discovered }: InventoryView,
   report: Report,
-): readonly Ipv4[] | undefined {
+): Steps<readonly Ipv4[] | undefined> {
   const leased = new Map<Mac | undefined, Ipv4 | undefined>(discovered.map(({ mac, ip }) => [mac, ip]));
   const current = Array.from({ length: count }, (_, index) => leased.get(macs[index]));
   if (site.dhcp.mode === "server") {
-    const extra = atOnce(saidIps(directory.nodes(), directory));
-    return freeIps(current, site, (ip) => directory.byIp(ip) !== undefined || extra.has(ip), report);
+    const extra = yield* saidIps(directory.nodes(), directory);
+    return yield* freeIps(current, site, (ip) => directory.byIp(ip) !== undefined || extra.has(ip), report);
   }
   if (current.every((ip) => ip !== undefined)) return current;
   report([], "is required in proxy mode; specify the address that the other DHCP server assigns to the node");
@@ -173,8 +207,7 @@ function validateGroupNames(
   { directory }: InventoryView,
   report: Report,
 ): void {
-  for (const group of groups) {
-    if (directory.group(group) !== undefined) continue;
+  for (const group of groups.filter((name) => directory.group(name) === undefined).slice(0, limits.errors)) {
     const known = directory.groups().map(({ name }) => name);
     const existing = `existing groups: ${known.join(", ") || "none"}`;
     report(
@@ -234,13 +267,14 @@ export function settingsEditor(
   report: Report,
 ): (before: Settings | undefined) => Settings | undefined {
   for (const [index, { op, path }] of settingEdits.entries()) {
-    if (op === "unset" && shapeAt(path) === undefined)
+    if ((op === "unset" && shapeAt(path) === undefined) || path.length > limits.nesting)
       report(["settingEdits", String(index), "path"], `there is no setting ${pathText(path)}`);
   }
   const apply = (before: Settings | undefined): Settings | undefined => {
     let tree: Tree | undefined = (settings === undefined ? before : settings) ?? {};
-    for (const edit of settingEdits)
-      tree = withValue(tree, edit.path, edit.op === "set" ? edit.value : undefined);
+    const copies = new Set<Tree>();
+    for (const edit of settingEdits.filter(({ path }) => path.length <= limits.nesting))
+      tree = withValue(tree, edit.path, edit.op === "set" ? edit.value : undefined, copies);
     const read = readSettings(tree ?? {});
     if ("settings" in read) return Object.keys(read.settings).length === 0 ? undefined : read.settings;
     for (const { path, message } of read.faults) report(["settings", ...path], message);
@@ -254,17 +288,28 @@ export function settingsEditor(
   };
 }
 
-/** Returns a copy of the tree with the value at this path. An undefined value is removed, with the parents that become empty. */
+/** Returns a copy of the tree with the value at this path. An undefined value is removed, with the parents that become empty. `copies` holds the maps that earlier edits have copied; they are updated in place. */
 function withValue(
   tree: Tree | undefined,
   [key = "", ...rest]: readonly string[],
   value: unknown,
+  copies: Set<Tree>,
 ): Tree | undefined {
   const inside = tree === undefined || !Object.hasOwn(tree, key) ? undefined : tree[key];
   const below = typeof inside === "object" && inside !== null ? (inside as Tree) : undefined;
-  const next = rest.length === 0 ? value : withValue(below, rest, value);
-  if (next !== undefined) return { ...tree, [key]: next };
-  if (tree === undefined) return undefined;
+  const next = rest.length === 0 ? value : withValue(below, rest, value, copies);
+  if (next !== undefined) {
+    const copy = tree !== undefined && copies.has(tree) ? tree : { ...tree };
+    copies.add(copy);
+    // An assignment would take the key `__proto__` for the prototype.
+    return Object.defineProperty(copy, key, {
+      value: next,
+      enumerable: true,
+      writable: true,
+      configurable: true,
+    });
+  }
+  if (tree === undefined || !Object.hasOwn(tree, key)) return tree;
   const others = Object.entries(tree).filter(([each]) => each !== key);
   return others.length === 0 ? undefined : Object.fromEntries(others);
 }

@@ -1,4 +1,5 @@
-import { AppError, type ValidationError } from "../lib/errors.ts";
+import { AppError, limitErrors, type ValidationError } from "../lib/errors.ts";
+import { inSlices, mapInSteps, pacer } from "../lib/steps.ts";
 import type { DescribedNode, Description } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
 import type { Group } from "../model/node.ts";
@@ -36,6 +37,7 @@ export async function describeFormer(
     groups: groupsOf(directory.groups(), former.groups),
     nodes: await nodesOf(directory, former.nodes, history),
     hasSecrets: true,
+    isFormer: true,
   };
   return {
     text: `rollback ${to}`,
@@ -54,12 +56,17 @@ async function nodesOf(
   history: HistoryStore,
 ): Promise<DescribedNode[]> {
   const here = new Set(directory.nodes().map((node) => node.machineId));
-  const kept = directory
-    .nodes()
-    .filter(({ machineId }) => !former.has(machineId))
-    .map(({ id: _id, sshPublicKey: _key, addedAtMs: _added, ...node }): DescribedNode => node);
+  const unchanged = directory.nodes().filter(({ machineId }) => !former.has(machineId));
+  const kept = await inSlices(
+    mapInSteps(
+      unchanged,
+      ({ id: _id, sshPublicKey: _key, addedAtMs: _added, ...node }): DescribedNode => node,
+    ),
+  );
   const back: DescribedNode[] = [];
+  const pause = pacer();
   for (const node of former.values()) {
+    await pause();
     if (node === undefined) continue;
     const { addedAtMs: _added, ...values } = node;
     const sshHostKey = here.has(node.machineId) ? undefined : await history.removedKey(node.machineId);
@@ -74,7 +81,7 @@ function checkFormer(to: number, faults: readonly ValidationError[]): void {
     "conflict",
     `cannot roll back to change ${to}: that inventory is not valid with the current configuration and images`,
     {
-      faults,
+      faults: limitErrors(faults),
       hint: "run provision export, edit the file, then run provision apply",
     },
   );

@@ -12,12 +12,12 @@ import type { Report } from "./validate/report.ts";
  * Returns the lowest free address outside the pools for each node. It is taken from the L2 segment of the node's address in
  * `near`, where its machine was last seen, or else from the head's local segment.
  */
-export function freeIps(
+export function* freeIps(
   near: readonly (Ipv4 | undefined)[],
   { networks, address }: Site,
   taken: (ip: Ipv4) => boolean,
   report: Report,
-): Ipv4[] {
+): Steps<Ipv4[]> {
   const mayHave = (ip: Ipv4, { router, pools }: SiteNetwork): boolean =>
     !taken(ip) && ip !== address && ip !== router && poolOf(ip, { pools }) === undefined;
   const free = new Map(
@@ -26,7 +26,7 @@ export function freeIps(
   const wanted = near.map(
     (seen) => (seen === undefined ? undefined : networkOf(seen, networks)) ?? networks[0],
   );
-  const chosen = wanted.map((network) => {
+  const chosen = yield* mapInSteps(wanted, (network) => {
     if (network === undefined) return undefined;
     for (const each of onWireOf(network, networks)) {
       const next = free.get(each)?.next();

@@ -1,5 +1,5 @@
 import { AppError, type ValidationError } from "../lib/errors.ts";
-import { inSlices } from "../lib/steps.ts";
+import { filterInSteps, inSlices, mapInSteps } from "../lib/steps.ts";
 import type { Description } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
 import { rejection } from "../model/inventory-errors.ts";
@@ -8,14 +8,21 @@ import { effectiveSettings } from "../model/settings/effective.ts";
 import type { Settings } from "../model/settings/settings.ts";
 import type { Author, HistoryStore } from "../store/history-store.ts";
 import type { NodeStore } from "../store/node-store.ts";
-import { asNode, beforeOf, type Change, type InventoryView, noChange, summaryOf } from "./change.ts";
+import {
+  asNode,
+  beforeOf,
+  type Change,
+  type InventoryView,
+  linesKept,
+  noChange,
+  summaryOf,
+} from "./change.ts";
 import { LiveDirectory } from "./live-directory.ts";
 import { addressError } from "./validate/change.ts";
 import { inventoryFaults } from "./validate/inventory.ts";
 import { ErrorList } from "./validate/report.ts";
-
-/** Lines of one change that the history keeps. */
-const linesKept = 50;
+import { sizeErrors } from "./validate/size.ts";
+import { storedTextErrors } from "./validate/text.ts";
 
 export type InventoryDeps = {
   store: NodeStore;
@@ -69,12 +76,15 @@ export class Inventory {
   /** Returns the whole inventory, including secrets. */
   async describe(): Promise<Description> {
     const { directory, store } = this.#deps;
+    const [groups, stored] = [directory.groups(), directory.nodes()];
     const keys = await store.sshHostKeys();
-    const nodes = directory.nodes().map(({ id, sshPublicKey: _key, addedAtMs: _added, ...node }) => {
-      const sshHostKey = keys.get(id);
-      return sshHostKey === undefined ? node : { ...node, sshHostKey };
-    });
-    return { groups: directory.groups(), nodes };
+    const nodes = await inSlices(
+      mapInSteps(stored, ({ id, sshPublicKey: _key, addedAtMs: _added, ...node }) => {
+        const sshHostKey = keys.get(id);
+        return sshHostKey === undefined ? node : { ...node, sshHostKey };
+      }),
+    );
+    return { groups, nodes };
   }
 
   /** Returns the errors in stored settings that a later change of the configuration or of a template has caused. */
@@ -82,8 +92,14 @@ export class Inventory {
     const { directory, view } = this.#deps;
     const [groups, nodes, { lineage }] = [directory.groups(), directory.nodes(), directory];
     const found = await inSlices(inventoryFaults({ groups, nodes, site: view().site, lineage }));
-    const rendered = nodes.filter((node) => hasTemplates(effectiveSettings(node, directory)));
-    return [...found, ...(await this.renderFaults(rendered, directory))];
+    const refused = [
+      ...(await inSlices(sizeErrors({ groups, nodes }))),
+      ...(await inSlices(storedTextErrors(view()))),
+    ];
+    const rendered = await inSlices(
+      filterInSteps(nodes, (node) => hasTemplates(effectiveSettings(node, directory))),
+    );
+    return [...found, ...refused, ...(await this.renderFaults(rendered, directory))];
   }
 
   /** Runs a task after all earlier ones have finished. */
@@ -99,22 +115,18 @@ export class Inventory {
    */
   async checkTemplates({ added = [], updated = [], savedGroups = [] }: Partial<Change>): Promise<void> {
     const { directory } = this.#deps;
-    const nodes = [...added.map(asNode), ...updated.map(({ after }) => after)];
+    const nodes = [...(await inSlices(mapInSteps(added, asNode))), ...updated.map(({ after }) => after)];
     const groups = [...directory.groups(), ...savedGroups.map(({ after }) => after)];
     if (![...groups, ...nodes].some(({ settings }) => hasTemplates(settings))) return;
     const proposed = new LiveDirectory();
     proposed.applyGroups(groups);
-    proposed.apply(directory.nodes());
-    proposed.apply(nodes);
     const ids = new Set(nodes.map(({ id }) => id));
+    await inSlices(proposed.applyInSteps([...directory.nodes().filter(({ id }) => !ids.has(id)), ...nodes]));
     const names = new Set(savedGroups.map(({ after }) => after.name));
-    const affected = proposed
-      .nodes()
-      .filter(
-        (node) =>
-          ids.has(node.id) || proposed.lineage(node.groups).some(({ group }) => names.has(group.name)),
-      )
-      .filter((node) => hasTemplates(effectiveSettings(node, proposed)));
+    const isAffected = (node: ClusterNode): boolean =>
+      (ids.has(node.id) || proposed.lineage(node.groups).some(({ group }) => names.has(group.name))) &&
+      hasTemplates(effectiveSettings(node, proposed));
+    const affected = await inSlices(filterInSteps(proposed.nodes(), isAffected));
     const faults = await this.renderFaults(affected, proposed);
     if (faults.length > 0) throw new AppError("invalid", rejection.templates, { faults });
   }
@@ -130,20 +142,20 @@ export class Inventory {
     const number = this.#number + 1;
     const removedIds = change.removed.map((node) => node.id);
     const savedGroups = change.savedGroups.map(({ after }) => after);
-    const record = history.writesOf({
+    const record = await history.writesOf({
       ...author,
       number,
       atMs: view().nowMs,
       summary: summaryOf(change),
       lines: lines.slice(0, linesKept),
-      before: beforeOf(change),
+      before: await inSlices(beforeOf(change)),
       removedIds,
     });
     const removedGroups = change.removedGroups.map(({ name }) => name);
     const { added, updated } = change;
     const numbered = await store.apply({ added, updated, removedIds, savedGroups, removedGroups, record });
     this.#number = number;
-    directory.apply([...updated.map(({ after }) => after), ...numbered], removedIds);
+    await inSlices(directory.applyInSteps([...updated.map(({ after }) => after), ...numbered], removedIds));
     directory.applyGroups(savedGroups);
     for (const name of removedGroups) directory.applyGroups([], name);
     for (const listener of this.#listeners) listener();

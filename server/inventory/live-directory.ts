@@ -1,18 +1,22 @@
 import type { Ipv4 } from "../lib/ipv4.ts";
 import type { Mac } from "../lib/mac.ts";
+import { eachInSteps, sortInSteps, type Steps } from "../lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
 import { type Lineage, lineagesOf } from "../model/lineage.ts";
 import type { Identifier } from "../model/machine-identity.ts";
 import { naturalOrder } from "../../common/natural-order.ts";
 import type { ClusterNode, Group } from "../model/node.ts";
 
+/** A larger change builds a new index instead. */
+const appliedAtOnce = 2000;
+
 /** The in-memory index of the inventory. It is updated only after a change has been committed to the database. */
 export class LiveDirectory implements Directory {
-  readonly #byId = new Map<number, ClusterNode>();
-  readonly #byMac = new Map<Mac, ClusterNode>();
-  readonly #byIdentifier = new Map<Identifier, ClusterNode>();
-  readonly #byIp = new Map<Ipv4, ClusterNode>();
-  readonly #byName = new Map<string, ClusterNode>();
+  #byId = new Map<number, ClusterNode>();
+  #byMac = new Map<Mac, ClusterNode>();
+  #byIdentifier = new Map<Identifier, ClusterNode>();
+  #byIp = new Map<Ipv4, ClusterNode>();
+  #byName = new Map<string, ClusterNode>();
   readonly #groups = new Map<string, Group>();
   #sorted: readonly ClusterNode[] = [];
   #revision = 0;
@@ -37,17 +41,27 @@ export class LiveDirectory implements Directory {
     this.#revision += 1;
     const gone = new Set([...removedIds, ...saved.map((node) => node.id)]);
     for (const id of gone) this.#forget(id);
-    for (const node of saved) {
-      this.#byId.set(node.id, node);
-      this.#byName.set(node.name, node);
-      this.#byIp.set(node.ip, node);
-      for (const mac of node.macs) this.#byMac.set(mac, node);
-      for (const identifier of identifiersOf(node)) this.#byIdentifier.set(identifier, node);
-    }
+    for (const node of saved) this.#index(node);
     this.#sorted = mergeByName(
       this.#sorted.filter((node) => !gone.has(node.id)),
       sortByName(saved),
     );
+  }
+
+  /** Like `apply`, for changes of any size. Readers see the old nodes until the last step; nothing else may change them meanwhile. */
+  *applyInSteps(saved: readonly ClusterNode[], removedIds: readonly number[] = []): Steps<void> {
+    if (saved.length + removedIds.length <= appliedAtOnce) return this.apply(saved, removedIds);
+    const gone = new Set([...removedIds, ...saved.map((node) => node.id)]);
+    const nodes = [...this.#sorted.filter((node) => !gone.has(node.id)), ...saved];
+    const next = new LiveDirectory();
+    yield* eachInSteps(nodes, (node) => next.#index(node));
+    this.#sorted = yield* sortInSteps(nodes, (a, b) => naturalOrder(a.name, b.name));
+    this.#byId = next.#byId;
+    this.#byName = next.#byName;
+    this.#byIp = next.#byIp;
+    this.#byMac = next.#byMac;
+    this.#byIdentifier = next.#byIdentifier;
+    this.#revision += 1;
   }
 
   applyGroups(saved: readonly Group[], removed?: string): void {
@@ -55,6 +69,14 @@ export class LiveDirectory implements Directory {
     for (const group of saved) this.#groups.set(group.name, group);
     if (removed !== undefined) this.#groups.delete(removed);
     this.#lineage = lineagesOf(this.group);
+  }
+
+  #index(node: ClusterNode): void {
+    this.#byId.set(node.id, node);
+    this.#byName.set(node.name, node);
+    this.#byIp.set(node.ip, node);
+    for (const mac of node.macs) this.#byMac.set(mac, node);
+    for (const identifier of identifiersOf(node)) this.#byIdentifier.set(identifier, node);
   }
 
   #forget(id: number): void {

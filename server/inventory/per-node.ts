@@ -1,4 +1,5 @@
 import { type Ipv4, ipv4FromNumber, ipv4ToNumber, parseIpv4 } from "../lib/ipv4.ts";
+import { exceedsLimit, limits } from "../lib/limits.ts";
 import { type Mac, nextMac, parseMac } from "../lib/mac.ts";
 import type { NodeFields, PerNode } from "../model/change-requests.ts";
 import {
@@ -160,6 +161,13 @@ export function expandMacs(
   count: number,
   report: Report,
 ): ExpandedFields["macs"] {
+  if (nics.length * count > limits.macAddresses) {
+    report(
+      [],
+      `${nics.length} for each of ${count} nodes ${exceedsLimit(limits.macAddresses, "MAC addresses")}`,
+    );
+    return () => [];
+  }
   const columns = nics.map((values, index) => expand(values, macKind, count, below(report, [String(index)])));
   return (index) => columns.flatMap((column) => column?.[index] ?? []);
 }

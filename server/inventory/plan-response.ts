@@ -1,13 +1,14 @@
 import { createHash } from "node:crypto";
-import { foldNames } from "../../common/fold-names.ts";
 import { AppError } from "../lib/errors.ts";
-import { mapInSteps, type Steps } from "../lib/steps.ts";
+import { mapInSteps, sortInSteps, type Steps } from "../lib/steps.ts";
+import { namesText } from "../model/names-text.ts";
 import type { PlanResponse, PlannedChange } from "../model/plan-responses.ts";
 import type { Directory } from "../model/directory.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
 import { inherited } from "../model/inherited.ts";
 import { naturalOrder } from "../../common/natural-order.ts";
 import type { ClusterNode } from "../model/node.ts";
+import { linesKept } from "./change.ts";
 import type { Target } from "./target.ts";
 import { diffGroup, diffNode, settingValues, valueChanges, type Values } from "./diff.ts";
 
@@ -37,7 +38,7 @@ export function* planResponse(
   return {
     hash,
     groups: groups.sort(byName),
-    nodes: nodes.sort(byName),
+    nodes: yield* sortInSteps(nodes, byName),
     reboots: yield* rebootsOf(target, directory, isUp),
     protected: removed.filter(isUp).map((node) => node.name),
     applied: false,
@@ -114,14 +115,14 @@ export function checkPlan(
   if (answer.protected.length === 0 || force === true || dryRun === true) return;
   throw new AppError(
     "conflict",
-    `this change would remove nodes that are up: ${foldNames(answer.protected)}`,
+    `this change would remove nodes that are up: ${namesText(answer.protected)}`,
     {
       hint: "shut them down first, or force the removal",
     },
   );
 }
 
-/** One line a value, for people: `n001: settings.bonds.bond0.mode "active-backup" -> "802.3ad"`. */
+/** Describes the first changes of a plan for the history, one line per value: `n001: settings.bonds.bond0.mode "active-backup" -> "802.3ad"`. */
 export function linesOf({ groups, nodes }: Pick<PlanResponse, "groups" | "nodes">): string[] {
   const linesFor =
     (kind: string) =>
@@ -134,7 +135,7 @@ export function linesOf({ groups, nodes }: Pick<PlanResponse, "groups" | "nodes"
       );
       return [...head, ...values];
     };
-  return [...groups.flatMap(linesFor("group ")), ...nodes.flatMap(linesFor(""))];
+  return [...groups.flatMap(linesFor("group ")), ...nodes.slice(0, linesKept).flatMap(linesFor(""))];
 }
 
 function shown(value: unknown): string {

@@ -1,6 +1,6 @@
 import type { ValidationError } from "../lib/errors.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
-import { mapInSteps, type Steps } from "../lib/steps.ts";
+import { eachInSteps, mapInSteps, type Steps } from "../lib/steps.ts";
 import type { DescribedNode, Description } from "../model/description.ts";
 import { lineagesOf } from "../model/lineage.ts";
 import type { ClusterNode, Group } from "../model/node.ts";
@@ -38,7 +38,7 @@ export function* planTarget(
   ]);
   const leftOut = described.hasSecrets === true ? new Set<string>() : secret;
   const groups = described.groups.map((group) => withSettings(group, directory.group(group.name), leftOut));
-  const matches = matchedNodes(described.nodes, directory.nodes());
+  const matches = yield* matchedNodes(described.nodes, directory.nodes());
   const errors = new ErrorList();
   const ips = yield* addressesOf(matches, groups, view, errors.report);
   const nodes = yield* mapInSteps(matches, ({ desired, before }, at) =>
@@ -47,7 +47,7 @@ export function* planTarget(
       : changedNode(withSettings(desired, before, leftOut), before, ips[at]),
   );
   const target = yield* targetOf({ groups, nodes, matches, secret, view });
-  const found = yield* validateChange(target, view, target.directory);
+  const found = yield* validateChange(target, view, target.directory, described.isFormer);
   for (const { desired, before } of matches) checkIdentity(desired, before, errors.report);
   return { target, faults: [...errors.list(), ...found] };
 }
@@ -65,23 +65,27 @@ function withSettings<T extends Group | DescribedNode>(
  * Matches desired nodes to stored ones: by machine ID if given, otherwise by name, then by MAC address, which detects
  * renames. A node with the same name but a different machine ID is a different node.
  */
-function matchedNodes(desired: readonly DescribedNode[], nodes: readonly ClusterNode[]): Match[] {
+function* matchedNodes(desired: readonly DescribedNode[], nodes: readonly ClusterNode[]): Steps<Match[]> {
   const left = new Set(nodes);
-  const byId = new Map(nodes.map((node) => [node.machineId, node]));
-  const byName = new Map(nodes.map((node) => [node.name, node]));
+  const byId = new Map<string, ClusterNode>();
+  const byName = new Map<string, ClusterNode>();
+  yield* eachInSteps(nodes, (node) => {
+    byId.set(node.machineId, node);
+    byName.set(node.name, node);
+  });
   const found = new Map<DescribedNode, ClusterNode>();
-  const match = (find: (node: DescribedNode) => ClusterNode | undefined): void => {
-    for (const each of desired) {
-      if (found.has(each)) continue;
-      const node = find(each);
-      if (node === undefined || !left.delete(node)) continue;
-      found.set(each, node);
-    }
-  };
-  match(({ machineId }) => (machineId === undefined ? undefined : byId.get(machineId)));
-  match(({ name, machineId }) => (machineId === undefined ? byName.get(name) : undefined));
-  const byMac = new Map([...left].flatMap((node) => node.macs.map((mac) => [mac, node] as const)));
-  match(({ macs, machineId }) => {
+  const match = (find: (node: DescribedNode) => ClusterNode | undefined): Steps<void> =>
+    eachInSteps(desired, (each) => {
+      const node = found.has(each) ? undefined : find(each);
+      if (node !== undefined && left.delete(node)) found.set(each, node);
+    });
+  yield* match(({ machineId }) => (machineId === undefined ? undefined : byId.get(machineId)));
+  yield* match(({ name, machineId }) => (machineId === undefined ? byName.get(name) : undefined));
+  const byMac = new Map<string, ClusterNode>();
+  yield* eachInSteps(left, (node) => {
+    for (const mac of node.macs) byMac.set(mac, node);
+  });
+  yield* match(({ macs, machineId }) => {
     if (machineId !== undefined) return undefined;
     const owners = new Set(macs.flatMap((mac) => byMac.get(mac) ?? []));
     return owners.size === 1 ? [...owners][0] : undefined;
@@ -115,7 +119,7 @@ function* addressesOf(
   const near = without.map(({ desired }) =>
     desired.macs.map((mac) => seen.get(mac)).find((ip) => ip !== undefined),
   );
-  const free = freeIps(
+  const free = yield* freeIps(
     near,
     site,
     (ip) => taken.has(ip),
@@ -152,8 +156,7 @@ type TargetInput = {
 function* targetOf({ groups, nodes, matches, secret, view: { directory } }: TargetInput): Steps<Target> {
   const now = new LiveDirectory();
   now.applyGroups(groups);
-  now.apply(nodes.map((node, at) => ("id" in node ? node : asNode(node, at))));
-  yield;
+  yield* now.applyInSteps(yield* mapInSteps(nodes, (node, at) => ("id" in node ? node : asNode(node, at))));
   const updated = yield* mapInSteps(nodes, (after, at) => {
     const before = matches[at]?.before;
     if (before === undefined || !("id" in after)) return [];

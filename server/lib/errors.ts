@@ -58,7 +58,10 @@ export function limitErrors(
   });
   const hidden = errors.length - kept.length;
   if (hidden === 0) return errors;
-  return [...kept, { path: ["…"], message: `and ${hidden} more (at most ${limits.errors} errors are listed)` }];
+  return [
+    ...kept,
+    { path: ["…"], message: `and ${hidden} more (at most ${limits.errors} errors are listed)` },
+  ];
 }
 
 /** An expected error, with a message for the user. Any other uncaught error is a bug. */

@@ -1,6 +1,8 @@
 // Limits on the size of input. Each is checked before the work that it bounds, and its error names it.
 // docs/limits.md lists them all; test/unit/docs/limits.test.ts keeps the two equal.
 
+import { maxNameLength, maxNames } from "../../common/node-range.ts";
+
 const mebibyte = 1024 * 1024;
 
 export const limits = {
@@ -8,6 +10,33 @@ export const limits = {
   inputFileBytes: 16 * mebibyte,
   /** Nodes in the inventory, and names that all ranges of one file expand to. */
   nodes: 200_000,
+  groups: 10_000,
+  /** MAC addresses that one file or request expands to. */
+  macAddresses: 1_000_000,
+  /** Bytes of the settings, options, kernel arguments and group lists of all nodes and groups, as they are stored. */
+  inventoryBytes: 256 * mebibyte,
+  /** Named entries, such as files or VLANs, in the settings of one node or group. */
+  settingEntries: 5000,
+  /** Names that one range expands to. */
+  rangeNames: maxNames,
+  rangeNameLength: maxNameLength,
+  /** Names that the groups and `all` in one range select, counting repetitions. */
+  rangeSelections: 1_000_000,
+  /** Levels of groups, of YAML and JSON collections, and of template blocks. */
+  nesting: 64,
+  /** Keys and values of one YAML file, with aliases expanded. */
+  yamlValues: 2_000_000,
+  /** Entries of one YAML map or list. */
+  yamlEntries: 200_000,
+  requestBytes: 32 * mebibyte,
+  /** Keys and values of the JSON body of one admin request. */
+  requestValues: 250_000,
+  templateBytes: mebibyte,
+  /** Braces, names, arguments and runs of text in one template. Compile time depends on their number. */
+  templateTokens: 5000,
+  /** Loop iterations, conditions and values in one rendering of a template. */
+  templateSteps: 2_500_000,
+  templateOutputBytes: 64 * mebibyte,
   /** Characters of a node's whole kernel command line: COMMAND_LINE_SIZE of x86 and arm64, less the final NUL. */
   kernelCommandLine: 2047,
   /** Different errors reported for one request or file. Beyond that, most have the same cause. */

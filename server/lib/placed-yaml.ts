@@ -1,4 +1,5 @@
-import { isAlias, isMap, isNode, isSeq, LineCounter, type Node, type Pair, parseDocument } from "yaml";
+import { isMap, isNode, isSeq, LineCounter, type Node, type Pair } from "yaml";
+import { parseBoundedYaml } from "./bounded-yaml.ts";
 import { messageOf, type ValidationError } from "./errors.ts";
 
 /** A position in a text. `line` and `column` count from 1. */
@@ -14,31 +15,31 @@ export type PlacedYaml = {
   positionOf: (path: readonly string[]) => TextPosition;
 };
 
-/** Parses one YAML document and rejects excessive alias expansion. `file` is the name used in error locations. */
+/** Parses one YAML document within the limits on size and nesting. `file` is the name used in error locations. */
 export function parsePlacedYaml(text: string, file: string): PlacedYaml {
   const lines = new LineCounter();
-  const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, logLevel: "error" });
+  const { document, errors } = parseBoundedYaml(text, lines);
   const position = (offset: number): TextPosition => {
     const { line, col } = lines.linePos(offset);
     return { offset, line: Math.max(1, line), column: Math.max(1, col) };
   };
-  const faults: ValidationError[] = document.errors.map((error) => ({
-    source: `${file}:${position(error.pos[0]).line}`,
+  const faults: ValidationError[] = errors.map(({ offset, message }) => ({
+    // The parser may have stopped before it counted the lines.
+    source: `${file}:${document === undefined ? lineAt(text, offset) : position(offset).line}`,
     path: [],
-    message: error.message,
+    message,
   }));
   let value: unknown;
   try {
-    if (faults.length === 0) value = document.toJS();
+    if (faults.length === 0) value = document?.toJS();
   } catch (error) {
     faults.push({ source: `${file}:1`, path: [], message: messageOf(error) });
   }
   const pairs = new PairIndex();
   const positionOf = (path: readonly string[]): TextPosition => {
-    let nearest: unknown = document.contents;
+    let nearest: unknown = document?.contents;
     let inside = nearest;
     for (const key of path) {
-      if (isAlias(inside)) inside = inside.resolve(document);
       if (isSeq(inside)) {
         inside = inside.items[Number(key)];
         if (inside === undefined) break;
@@ -52,6 +53,12 @@ export function parsePlacedYaml(text: string, file: string): PlacedYaml {
     return position((isNode(nearest) ? (nearest as Node).range?.[0] : undefined) ?? 0);
   };
   return { value, faults, positionOf };
+}
+
+function lineAt(text: string, offset: number): number {
+  let line = 1;
+  for (let at = text.indexOf("\n"); at !== -1 && at < offset; at = text.indexOf("\n", at + 1)) line += 1;
+  return line;
 }
 
 /** The pairs of maps by their keys, made when first asked for: a map of a thousand nodes is asked for each of them. */

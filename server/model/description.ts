@@ -7,6 +7,8 @@ export type Description = {
   nodes: readonly DescribedNode[];
   /** True: a secret file without a text has none. Absent: it keeps the one that it has, since an export leaves them out. */
   hasSecrets?: true;
+  /** True: it is an earlier state of this inventory. */
+  isFormer?: true;
 };
 
 export type DescribedNode = Omit<ClusterNode, "id" | "ip" | "machineId" | "sshPublicKey" | "addedAtMs"> & {

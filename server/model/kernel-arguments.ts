@@ -14,15 +14,19 @@ function reasonAgainst(text: string): string | undefined {
     return `${exceedsLimit(limits.kernelCommandLine, "characters")} for the kernel command line`;
   if (!/^[ -~]+$/.test(text) || (text.includes(" ") && !quoted.test(text)))
     return 'is not one kernel argument: use printable ASCII, with spaces only in the form name="two words"';
-  if (text.split('"').length % 2 === 0) return "has an unmatched double quote, which would swallow the following arguments";
+  if (text.split('"').length % 2 === 0)
+    return "has an unmatched double quote, which would swallow the following arguments";
   if (text === "--") return "would make the kernel ignore the following arguments";
   // iPXE has no quoting: it splits a line at spaces, looks for operators and expands settings (core/exec.c).
   if (text.includes("${")) return "must not contain ${…}, which iPXE would expand";
   if (text.includes("  ")) return "must not contain consecutive spaces, which iPXE would merge";
   const words = text.split(" ");
-  if (words.some((word) => word.startsWith("#"))) return "must not have a word that starts with #, which iPXE would read as a comment";
+  if (words.some((word) => word.startsWith("#")))
+    return "must not have a word that starts with #, which iPXE would read as a comment";
   const operator = words.find((word) => word === ";" || word === "||" || word === "&&");
-  return operator === undefined ? undefined : `must not have ${operator} as a word, which iPXE would read as the end of the command`;
+  return operator === undefined
+    ? undefined
+    : `must not have ${operator} as a word, which iPXE would read as the end of the command`;
 }
 
 /** Returns the errors of stored arguments, which an earlier release may have accepted. Boots omit these arguments. */

@@ -60,3 +60,32 @@ export function loopFrom(
   };
   return search(name, [name]);
 }
+
+/**
+ * Returns the number of levels of each group, which is 1 without parents, and whether any group inherits from itself. It takes
+ * linear time and does not recurse, so it is safe for input that has not been validated.
+ */
+export function groupLevels(groups: readonly Group[]): {
+  levels: ReadonlyMap<string, number>;
+  hasLoop: boolean;
+} {
+  const parents = new Map(groups.map((group) => [group.name, group.groups ?? []]));
+  const levels = new Map<string, number>();
+  const entered = new Set<string>();
+  let hasLoop = false;
+  const stack = [...parents.keys()].map((name) => ({ name, leaving: false }));
+  for (let visit = stack.pop(); visit !== undefined; visit = stack.pop()) {
+    const { name, leaving } = visit;
+    const own = parents.get(name);
+    if (own === undefined || levels.has(name)) continue;
+    if (leaving)
+      levels.set(name, 1 + own.reduce((most, parent) => Math.max(most, levels.get(parent) ?? 0), 0));
+    else if (entered.has(name)) hasLoop = true;
+    else {
+      entered.add(name);
+      stack.push({ name, leaving: true });
+      for (const parent of own) stack.push({ name: parent, leaving: false });
+    }
+  }
+  return { levels, hasLoop };
+}

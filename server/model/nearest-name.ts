@@ -8,13 +8,16 @@ export function nearestName(wanted: string, names: readonly string[]): string | 
   if (padded !== undefined) return padded;
   let nearest: string | undefined;
   let least = Math.max(1, Math.floor(wanted.length / 3)) + 1;
-  for (const name of names) {
+  for (const name of names.slice(0, mostCompared)) {
     if (Math.abs(name.length - wanted.length) >= least) continue;
     const edits = editDistance(wanted, name);
     if (edits < least) [least, nearest] = [edits, name];
   }
   return nearest;
 }
+
+/** A hint is not worth holding up the event loop. */
+const mostCompared = 5000;
 
 function withoutPadding(name: string): string {
   return name.toLowerCase().replaceAll(/(?<!\d)0+(?=\d)/g, "");

@@ -5,19 +5,32 @@ import type { ClusterNode } from "./node.ts";
 
 /** Returns the nodes in a range, in the range's order. A group includes the nodes of its child groups. @throws AppError "invalid" or "not-found" */
 export function nodesOfRange(range: string, directory: Directory): ClusterNode[] {
+  if (range === "all") return [...directory.nodes()];
+  let members: ReadonlyMap<string, readonly string[]> | undefined;
   const names = expandRange(range, {
     hasNode: (name) => directory.byName(name) !== undefined,
-    group: (name) =>
-      directory.group(name) === undefined
-        ? undefined
-        : directory
-            .nodes()
-            .filter((node) => directory.lineage(node.groups).some(({ group }) => group.name === name))
-            .map((node) => node.name),
+    group: (name) => {
+      if (directory.group(name) === undefined) return undefined;
+      members ??= membersByGroup(directory);
+      return members.get(name) ?? [];
+    },
     all: () => directory.nodes().map((node) => node.name),
     groupNames: () => directory.groups().map((group) => group.name),
   });
   return names.flatMap((name) => directory.byName(name) ?? []);
+}
+
+/** Returns the names of each group's nodes, in one pass over the inventory. */
+function membersByGroup(directory: Directory): Map<string, string[]> {
+  const members = new Map<string, string[]>();
+  for (const node of directory.nodes()) {
+    for (const { group } of directory.lineage(node.groups)) {
+      const names = members.get(group.name);
+      if (names === undefined) members.set(group.name, [node.name]);
+      else names.push(node.name);
+    }
+  }
+  return members;
 }
 
 /** Returns the node with this name. @throws AppError("not-found") */

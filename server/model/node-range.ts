@@ -1,6 +1,8 @@
 import { foldNames } from "../../common/fold-names.ts";
 import { evaluateRange, type Operand, RangeSyntaxError } from "../../common/node-range.ts";
 import { AppError } from "../lib/errors.ts";
+import { exceedsLimit, limits } from "../lib/limits.ts";
+import { namesText } from "./names-text.ts";
 import { nearestName } from "./nearest-name.ts";
 import { isNodeName } from "./node.ts";
 
@@ -22,7 +24,16 @@ type Unknown = { nodes: Set<string>; groups: Set<string> };
  */
 export function expandRange(text: string, lookup: RangeLookup): readonly string[] {
   const unknown: Unknown = { nodes: new Set(), groups: new Set() };
-  const names = evaluate(text, (operand) => namesOf(operand, lookup, unknown));
+  let selections = 0;
+  const counted = (selected: readonly string[]): readonly string[] => {
+    selections += selected.length;
+    if (selections <= limits.rangeSelections) return selected;
+    throw new AppError(
+      "invalid",
+      `the range ${exceedsLimit(limits.rangeSelections, "selected names")}, counting repetitions`,
+    );
+  };
+  const names = evaluate(text, (operand) => namesOf(operand, lookup, { unknown, counted }));
   if (unknown.nodes.size > 0 || unknown.groups.size > 0) throw notFound(unknown, lookup);
   return names;
 }
@@ -45,12 +56,26 @@ export function expandNewNames(text: string): readonly string[] {
   });
   const wrong = names.filter((name) => !isNodeName(name));
   if (wrong.length > 0) {
-    throw new AppError("invalid", `not a valid host name: ${foldNames(wrong)}`, {
-      faults: [{ path: ["range"], message: `not a valid host name: ${foldNames(wrong)}` }],
+    throw new AppError("invalid", `not a valid host name: ${namesText(wrong)}`, {
+      faults: [{ path: ["range"], message: `not a valid host name: ${namesText(wrong)}` }],
       hint: "use up to 63 lower-case letters, digits and hyphens, with no hyphen at either end",
     });
   }
   return names;
+}
+
+/** Returns how many names a range spells out, including excluded ones, without expanding it. A malformed range has none. */
+export function countNames(text: string): number {
+  let count = 0;
+  try {
+    evaluateRange(text, (operand) => {
+      if (operand.kind === "names") count += operand.count;
+      return [];
+    });
+  } catch (error) {
+    if (!(error instanceof RangeSyntaxError)) throw error;
+  }
+  return count;
 }
 
 /** Evaluates a range, and reports a syntax error as an AppError. */
@@ -66,10 +91,14 @@ function evaluate(text: string, resolve: (operand: Operand) => readonly string[]
   }
 }
 
-function namesOf(operand: Operand, lookup: RangeLookup, unknown: Unknown): readonly string[] {
+function namesOf(
+  operand: Operand,
+  lookup: RangeLookup,
+  { unknown, counted }: { unknown: Unknown; counted: (names: readonly string[]) => readonly string[] },
+): readonly string[] {
   switch (operand.kind) {
     case "all": {
-      return lookup.all();
+      return counted(lookup.all());
     }
     case "names": {
       for (const name of operand.names) if (!lookup.hasNode(name)) unknown.nodes.add(name);
@@ -79,7 +108,7 @@ function namesOf(operand: Operand, lookup: RangeLookup, unknown: Unknown): reado
       return operand.names.flatMap((name) => {
         const members = lookup.group(name);
         if (members === undefined) unknown.groups.add(name);
-        return members ?? [];
+        return counted(members ?? []);
       });
     }
   }
@@ -87,7 +116,7 @@ function namesOf(operand: Operand, lookup: RangeLookup, unknown: Unknown): reado
 
 function notFound(unknown: Unknown, lookup: RangeLookup): AppError {
   const parts: string[] = [];
-  if (unknown.nodes.size > 0) parts.push(`no such node: ${foldNames(unknown.nodes)}`);
+  if (unknown.nodes.size > 0) parts.push(`no such node: ${namesText([...unknown.nodes])}`);
   if (unknown.groups.size > 0) parts.push(`no such group: ${foldNames(unknown.groups, "@")}`);
   const hint = nodeHint(unknown, lookup) ?? groupHint(unknown, lookup);
   return new AppError("not-found", parts.join("; "), hint === undefined ? {} : { hint });

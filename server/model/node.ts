@@ -109,9 +109,11 @@ const fixedHostNames: ReadonlySet<string> = new Set([
 
 /** Returns why a host name would not resolve to the node that has it, or undefined if it would. */
 export function nameClash(name: string, headName?: string): string | undefined {
-  if (fixedHostNames.has(name)) return `the name ${name} is reserved: /etc/hosts of every node already has it`;
+  if (fixedHostNames.has(name))
+    return `the name ${name} is reserved: /etc/hosts of every node already has it`;
   if (name === headName) return `${name} is the head's own name`;
   // inet_aton(3) takes one decimal, octal or hexadecimal number as an address.
-  if (/^(?:\d+|0x[0-9a-f]+)$/.test(name)) return `the name ${name} is a number, which resolvers read as an IPv4 address; add a prefix such as n`;
+  if (/^(?:\d+|0x[0-9a-f]+)$/.test(name))
+    return `the name ${name} is a number, which resolvers read as an IPv4 address; add a prefix such as n`;
   return undefined;
 }

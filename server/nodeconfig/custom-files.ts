@@ -52,7 +52,8 @@ export function ownFileFaults(
   });
 }
 
-function ownView({ files: _files, ...settings }: EffectiveSettings, view: NodeView): OwnView {
+/** Returns the variables of an administrator's template. */
+export function ownView({ files: _files, ...settings }: EffectiveSettings, view: NodeView): OwnView {
   const { node, head, domain, dns, shared } = view;
   return {
     node,

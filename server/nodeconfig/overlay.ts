@@ -36,6 +36,9 @@ const rows: readonly Row[] = [
   { path: "/etc/provision/agent.json", template: "agent.json", secret: true },
 ];
 
+/** The templates of the files that list all nodes. */
+export const commonTemplates = rows.filter(({ common }) => common).map(({ template }) => template);
+
 /** Where the archive has what goes onto the root; the image's dracut module copies it from there. */
 const rootInArchive = "/provision/root";
 

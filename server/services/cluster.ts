@@ -1,6 +1,6 @@
 import type { InventoryView } from "../inventory/change.ts";
 import { readClusterAside } from "../inventory/file/read-aside.ts";
-import { writeCluster } from "../inventory/file/write-cluster.ts";
+import { writeClusterInSteps } from "../inventory/file/write-cluster.ts";
 import { type Described, describeFormer } from "../inventory/former.ts";
 import type { Inventory } from "../inventory/inventory.ts";
 import {
@@ -12,6 +12,7 @@ import {
   touchedNodes,
 } from "../inventory/plan-response.ts";
 import { planTarget, type Target } from "../inventory/target.ts";
+import { sizeErrors } from "../inventory/validate/size.ts";
 import type { ValidationError } from "../lib/errors.ts";
 import { inSlices } from "../lib/steps.ts";
 import type {
@@ -49,7 +50,9 @@ export class ClusterService {
 
   /** Returns the inventory as a cluster file. */
   async export(options: { secrets: boolean }): Promise<string> {
-    return writeCluster(await this.#inventory.describe(), options);
+    return inSlices(
+      writeClusterInSteps(await this.#inventory.exclusive(() => this.#inventory.describe()), options),
+    );
   }
 
   /** Validates the stored nodes and groups against the current configuration and templates. */
@@ -84,6 +87,8 @@ export class ClusterService {
   async #plan({ text, read }: Described, view: InventoryView): Promise<Plan> {
     const { changeNumber, isUp, renderFaults } = this.#inventory;
     const { description, check } = await read();
+    const tooLarge = await inSlices(sizeErrors(description, view.directory));
+    if (tooLarge.length > 0) await check(tooLarge);
     const { target, faults } = await inSlices(planTarget(description, view));
     await check(faults);
     const answer = await inSlices(

@@ -1,3 +1,4 @@
+import { mapInSlices } from "../lib/steps.ts";
 import type { EventResponse } from "../model/responses.ts";
 import type { RecordedEvent } from "../model/boot-record.ts";
 import type { Directory } from "../model/directory.ts";
@@ -24,7 +25,7 @@ export class EventService {
     const nodeIds = this.#nodeIds(range);
     await tracker.flush();
     const events = await bootStore.newestEvents(limit, nodeIds);
-    return events.map((recorded) => eventResponse(recorded, directory));
+    return mapInSlices(events, (recorded) => eventResponse(recorded, directory));
   }
 
   /** Returns a feed of future events. The range is resolved once, now. @throws AppError if it is invalid */

@@ -7,6 +7,7 @@ import type { Inventory } from "../inventory/inventory.ts";
 import { AppError } from "../lib/errors.ts";
 import type { ChangeResult, GroupRequest, RemoveGroupRequest } from "../model/change-requests.ts";
 import type { Directory } from "../model/directory.ts";
+import { namesText } from "../model/names-text.ts";
 import { type Group, nameError } from "../model/node.ts";
 import type { PlannedChange } from "../model/plan-responses.ts";
 import type { Author } from "../store/history-store.ts";
@@ -84,7 +85,7 @@ function checkUnused(name: string, directory: Directory): void {
   const members = directory.nodes().flatMap((node) => (node.groups.includes(name) ? [node.name] : []));
   if (members.length > 0) {
     const hint = `change the groups of the nodes @${name}`;
-    throw new AppError("conflict", `the group ${name} still has members: ${foldNames(members)}`, { hint });
+    throw new AppError("conflict", `the group ${name} still has members: ${namesText(members)}`, { hint });
   }
   const children = directory
     .groups()

@@ -1,13 +1,14 @@
 import { readFile } from "node:fs/promises";
 import { hostname } from "node:os";
 import { join } from "node:path";
-import { foldNames } from "../../common/fold-names.ts";
 import type { Config } from "../config/config.ts";
 import { resolverOf } from "../dhcp/option-settings.ts";
 import { AppError, formatError, type ValidationError } from "../lib/errors.ts";
-import { inSlices, mapInSteps } from "../lib/steps.ts";
+import { inSlices, mapInSteps, pacer } from "../lib/steps.ts";
 import type { Owner } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
+import { similarityKey } from "../model/inventory-errors.ts";
+import { namesText } from "../model/names-text.ts";
 import { effectiveSettings, settingOrigins } from "../model/settings/effective.ts";
 import { type ClusterNode, isNodeName, nameClash } from "../model/node.ts";
 import { exportsOf, sharedMount } from "../nfs/exports.ts";
@@ -15,16 +16,27 @@ import { type Bundles, bundlePrograms, type NodePrograms } from "../nodeconfig/a
 import { ClusterFiles } from "../nodeconfig/cluster-files.ts";
 import { nativeProgram } from "../nodeconfig/native-program.ts";
 import type { OverlayFile } from "../nodeconfig/overlay-file.ts";
-import { ownFileFaults } from "../nodeconfig/custom-files.ts";
-import { overlayFiles } from "../nodeconfig/overlay.ts";
+import { ownFileFaults, ownView } from "../nodeconfig/custom-files.ts";
+import { commonTemplates, overlayFiles } from "../nodeconfig/overlay.ts";
 import { storageConfig } from "../nodeconfig/storage.ts";
-import { nodeView, type OverlayInput } from "../nodeconfig/view.ts";
+import { nodeView, type NodeView, type OverlayInput } from "../nodeconfig/view.ts";
 import { templateDirectory } from "../paths.ts";
-import { createTemplates } from "../template/engine.ts";
+import { createTemplates, type Templates } from "../template/engine.ts";
 
 /** What is one node's alone, and one boot's. */
 type OverlayIdentity = Pick<OverlayInput, "token" | "sshHostKey" | "programs"> & {
   storage: Parameters<typeof storageConfig>[1];
+};
+
+/** Files that list more nodes than this are rendered in slices. */
+const nodesAtOnce = 2000;
+
+/** The state of validating one change. `sound` has the settings whose generated files have been rendered without an error. */
+type Validation = {
+  templates: Templates;
+  own: Templates | undefined;
+  common: ClusterFiles;
+  sound: Set<object>;
 };
 
 const noPrograms: NodePrograms = {
@@ -56,7 +68,7 @@ export class NodeFiles {
   readonly #url: string;
   readonly #sharedMount: OverlayInput["sharedMount"];
   readonly #templates = createTemplates(templateDirectory("node"), "templates/node");
-  readonly #own: ReturnType<typeof createTemplates> | undefined;
+  readonly #own: Templates | undefined;
   readonly #common = new ClusterFiles();
   #programs: Promise<Programs> | undefined;
 
@@ -75,7 +87,24 @@ export class NodeFiles {
     own: Omit<OverlayIdentity, "programs">,
   ): Promise<readonly OverlayFile[]> {
     const input = this.#input(node, directory, { ...own, programs: await this.programs() });
-    return overlayFiles(this.#templates, input, this.#common);
+    const prepared = input.nodes.length > nodesAtOnce ? await this.#prepare(input) : input;
+    return overlayFiles(this.#templates, prepared, this.#common);
+  }
+
+  /** Renders the templates that may list all nodes, without holding up the event loop. Returns an input that reuses the results. */
+  async #prepare(input: OverlayInput): Promise<OverlayInput> {
+    const pause = pacer();
+    const view = nodeView(input, this.#common.faults(input.nodes));
+    await pause();
+    for (const template of commonTemplates)
+      await this.#common.prepare(this.#templates, template, view, input.nodes);
+    const own = this.#own;
+    if (own === undefined) return input;
+    const texts = new Map<string, string>();
+    for (const { template } of Object.values(input.settings.files ?? {}))
+      if (template !== undefined)
+        texts.set(template, await own.renderInSlices(template, ownView(input.settings, view)));
+    return { ...input, ownTemplates: { ...own, render: (name) => texts.get(name) ?? "" } };
   }
 
   /** Made once. A head without a C compiler boots its nodes all the same, but without mexec. */
@@ -83,13 +112,17 @@ export class NodeFiles {
 
   /** What could not be made for some nodes of a proposed inventory, each fault once, with all nodes that have it. Packets are answered meanwhile. */
   async faults(nodes: readonly ClusterNode[], directory: Directory): Promise<readonly ValidationError[]> {
-    const common = new ClusterFiles();
+    const validation: Validation = {
+      templates: this.#templates.sampled(),
+      own: this.#own?.sampled(),
+      common: new ClusterFiles(),
+      sound: new Set(),
+    };
     const found = new Map<string, { fault: ValidationError; nodes: string[] }>();
     const take = (node: ClusterNode): void => {
-      for (const fault of this.#faultsOf(node, directory, common)) {
+      for (const fault of this.#faultsOf(node, directory, validation)) {
         // Nodes with the same error share one entry.
-        const path = fault.path[0] === "node" ? fault.path.toSpliced(1, 1) : fault.path;
-        const key = JSON.stringify([path, fault.message]);
+        const key = similarityKey(fault);
         const known = found.get(key);
         if (known === undefined) found.set(key, { fault, nodes: [node.name] });
         else known.nodes.push(node.name);
@@ -98,11 +131,17 @@ export class NodeFiles {
     await inSlices(mapInSteps(nodes, take));
     return [...found.values()].map(({ fault, nodes: names }) => ({
       ...fault,
-      message: `${fault.message} (${foldNames(names)})`,
+      message: `${fault.message} (${namesText(names)})`,
     }));
   }
 
-  #faultsOf(node: ClusterNode, directory: Directory, common: ClusterFiles): ValidationError[] {
+  #faultsOf(
+    node: ClusterNode,
+    directory: Directory,
+    { templates, own: ownTemplates, common, sound }: Validation,
+  ): ValidationError[] {
+    const settings = effectiveSettings(node, directory);
+    if (sound.has(settings) && settings.files === undefined) return [];
     const input = this.#input(node, directory, {
       token: "0".repeat(64),
       sshHostKey: { privateKey: "", publicKey: node.sshPublicKey },
@@ -110,11 +149,14 @@ export class NodeFiles {
       programs: noPrograms,
     });
     try {
-      overlayFiles(this.#templates, input, common);
+      // Of the nodes that share their settings, only the administrator's templates can fail for one and not for another.
+      if (sound.has(settings)) renderOwnTemplates(settings, nodeView(input, []), ownTemplates);
+      else overlayFiles(templates, ownTemplates === undefined ? input : { ...input, ownTemplates }, common);
+      sound.add(settings);
       return [];
     } catch (error) {
       if (!(error instanceof AppError)) throw error;
-      const own = ownFileFaults(input.settings, nodeView(input, common.faults(input.nodes)), this.#own);
+      const own = ownFileFaults(input.settings, nodeView(input, common.faults(input.nodes)), ownTemplates);
       if (own.length === 0)
         return errorMessages(error).map((message) => ({
           path: ["node", node.name],
@@ -146,6 +188,15 @@ export class NodeFiles {
       ...(this.#own === undefined ? {} : { ownTemplates: this.#own }),
     };
   }
+}
+
+function renderOwnTemplates(
+  settings: OverlayInput["settings"],
+  view: NodeView,
+  templates: Templates | undefined,
+): void {
+  for (const { template } of Object.values(settings.files ?? {}))
+    if (template !== undefined) templates?.render(template, ownView(settings, view));
 }
 
 function errorMessages({ message, faults }: AppError): string[] {

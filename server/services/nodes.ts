@@ -3,6 +3,7 @@ import { allFiles, diffNode, isEmptyDiff } from "../inventory/diff.ts";
 import { editNodes, newNodes } from "../inventory/edit.ts";
 import type { Inventory } from "../inventory/inventory.ts";
 import { AppError } from "../lib/errors.ts";
+import { mapInSlices } from "../lib/steps.ts";
 import type {
   AddNodesRequest,
   ChangeResult,
@@ -28,9 +29,9 @@ export class NodeService {
     return this.#inventory.exclusive(async (view) => {
       const added = await newNodes(request, view);
       await this.#inventory.checkTemplates({ added });
-      const lines = added.map((node) => `${node.name}: added, ${nodeText(node)}`);
+      const lines = await mapInSlices(added, (node) => `${node.name}: added, ${nodeText(node)}`);
       if (!dryRun) await this.#inventory.commit({ added }, lines, author);
-      const changes = added.map((node) => diffNode(undefined, node, allFiles));
+      const changes = await mapInSlices(added, (node) => diffNode(undefined, node, allFiles));
       return { dryRun, changed: added.map(({ name }) => name), unchanged: [], failed: [], lines, changes };
     });
   }
@@ -41,13 +42,13 @@ export class NodeService {
       const nodes = nodesOfRange(range, view.directory);
       if (Object.keys(fields).length === 0)
         throw new AppError("invalid", "nothing to set", { hint: "provision help set-node" });
-      const edits = (await editNodes(nodes, request, view)).map((update) => ({
+      const edits = await mapInSlices(await editNodes(nodes, request, view), (update) => ({
         ...update,
         diff: diffNode(update.before, update.after, allFiles),
       }));
       const updated = edits.filter(({ diff }) => !isEmptyDiff(diff));
       await this.#inventory.checkTemplates({ updated });
-      const lines = updated.flatMap((update) => updateLines(update, update.diff));
+      const lines = (await mapInSlices(updated, (update) => updateLines(update, update.diff))).flat();
       if (!dryRun && updated.length > 0) await this.#inventory.commit({ updated }, lines, author);
       return {
         dryRun,
@@ -68,7 +69,7 @@ export class NodeService {
       const { kept = [], removed = [] } = Object.groupBy(nodesOfRange(range, directory), (node) =>
         !force && this.#inventory.isUp(node) ? "kept" : "removed",
       );
-      const lines = removed.map((node) => `${node.name}: removed, had ${nodeText(node)}`);
+      const lines = await mapInSlices(removed, (node) => `${node.name}: removed, had ${nodeText(node)}`);
       if (!dryRun && removed.length > 0) await this.#inventory.commit({ removed }, lines, author);
       return {
         dryRun,
@@ -79,7 +80,7 @@ export class NodeService {
           message: "is up: shut it down first, or force the removal",
         })),
         lines,
-        changes: removed.map((node) => diffNode(node, undefined, allFiles)),
+        changes: await mapInSlices(removed, (node) => diffNode(node, undefined, allFiles)),
       };
     });
   }

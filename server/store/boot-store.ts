@@ -1,6 +1,7 @@
 import type { Hardware } from "../../common/contract.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import type { Mac } from "../lib/mac.ts";
+import { pacer } from "../lib/steps.ts";
 import type { BootEvent } from "../model/boot-event.ts";
 import type { Boot, NodeState, RecordedEvent, TrackerBatch } from "../model/boot-record.ts";
 import type { RelayPort, Uuid } from "../model/machine-identity.ts";
@@ -190,16 +191,26 @@ export class BootStore {
 
   /** The newest `limit` events, oldest first; of these nodes only when `nodeIds` is given. */
   async newestEvents(limit: number, nodeIds?: readonly number[]): Promise<RecordedEvent[]> {
-    let query = this.#database.db
-      .selectFrom("boot_events")
-      .selectAll()
-      .orderBy("sequence", "desc")
-      .limit(limit);
-    if (nodeIds !== undefined) query = query.where("node_id", "in", nodeIds);
-    const rows = await query.execute();
-    return rows.map(eventFromRow).toReversed();
+    const wanted = nodeIds === undefined ? undefined : new Set<number | null>(nodeIds);
+    let query = this.#database.db.selectFrom("boot_events").selectAll().orderBy("sequence", "desc");
+    // SQLite limits the number of parameters, so a long list of nodes is applied to the rows instead.
+    const scans = nodeIds !== undefined && nodeIds.length > eventsAtOnce;
+    if (nodeIds !== undefined && !scans) query = query.where("node_id", "in", nodeIds);
+    const pageSize = scans ? eventsAtOnce : Math.min(limit, eventsAtOnce);
+    const events: RecordedEvent[] = [];
+    const pause = pacer();
+    for (let before = Number.MAX_SAFE_INTEGER; events.length < limit; await pause()) {
+      const rows = await query.where("sequence", "<", before).limit(pageSize).execute();
+      for (const row of rows) if (wanted?.has(row.node_id) ?? true) events.push(eventFromRow(row));
+      if (rows.length < pageSize) break;
+      before = rows.at(-1)?.sequence ?? 0;
+    }
+    return events.slice(0, limit).toReversed();
   }
 }
+
+/** Events read by one query. Packets are answered between queries. */
+const eventsAtOnce = 2000;
 
 function bootRow(boot: Boot): SqlValue[] {
   return [boot.id, boot.mac, boot.nodeId ?? null, boot.startedAtMs];

@@ -1,6 +1,10 @@
 import type { DatabaseSync, StatementSync } from "node:sqlite";
+import { atOnce, inSlices, type Steps } from "../lib/steps.ts";
 import { DiskSync } from "./disk-sync.ts";
 import type { Write } from "./statements.ts";
+
+/** More rows than this would hold up the event loop. */
+const rowsAtOnce = 2000;
 
 type Prepared = { statement: StatementSync; returns: boolean };
 
@@ -9,11 +13,15 @@ type Prepared = { statement: StatementSync; returns: boolean };
  * event loop: nothing else can come between. It goes into the write-ahead log without waiting for the disk
  * (synchronous=NORMAL), and the log is then forced to the disk (disk-sync.ts). That is what synchronous=FULL does, except
  * that packets are answered while the disk works.
+ *
+ * A write of thousands of rows is spread over many turns instead. Other writes wait for it, and queries can see its rows early.
  */
 export class DurableWriter {
   readonly #raw: DatabaseSync;
   readonly #log: DiskSync;
   readonly #prepared = new Map<string, Prepared>();
+  /** Settles when the transaction that spans several turns has ended. */
+  #long: Promise<unknown> | undefined;
 
   /** `logFile`: SQLite's `-wal`, which stays the same file for as long as the database is open. */
   constructor(raw: DatabaseSync, logFile: string) {
@@ -26,21 +34,36 @@ export class DurableWriter {
    * @throws the database's own error when nothing was written; AppError("unavailable") once the disk has failed.
    */
   async write(writes: readonly Write[]): Promise<unknown[][]> {
+    while (this.#long !== undefined) await this.#long;
     this.#log.check();
-    const returned = this.#transaction(writes);
+    const isLong = writes.reduce((sum, { rows }) => sum + rows.length, 0) > rowsAtOnce;
+    const returned = isLong ? await this.#inSlices(writes) : atOnce(this.#transaction(writes));
     await this.#log.sync();
     return returned;
   }
 
   /** Resolves when nothing is on its way to the disk any more. Further writes are not allowed. */
   async close(): Promise<void> {
+    while (this.#long !== undefined) await this.#long;
     await this.#log.close();
   }
 
-  #transaction(writes: readonly Write[]): unknown[][] {
+  async #inSlices(writes: readonly Write[]): Promise<unknown[][]> {
+    const { promise, resolve } = Promise.withResolvers<undefined>();
+    this.#long = promise;
+    try {
+      return await inSlices(this.#transaction(writes));
+    } finally {
+      this.#long = undefined;
+      resolve(undefined);
+    }
+  }
+
+  *#transaction(writes: readonly Write[]): Steps<unknown[][]> {
     this.#run("begin");
     try {
-      const returned = writes.map((write) => this.#each(write));
+      const returned: unknown[][] = [];
+      for (const write of writes) returned.push(yield* this.#each(write));
       this.#run("commit");
       return returned;
     } catch (error) {
@@ -50,12 +73,16 @@ export class DurableWriter {
     }
   }
 
-  #each({ sql, rows }: Write): unknown[] {
+  *#each({ sql, rows }: Write): Steps<unknown[]> {
     if (rows.length === 0) return [];
     const { statement, returns } = this.#prepare(sql);
-    if (returns) return rows.flatMap((row) => statement.all(...row));
-    for (const row of rows) statement.run(...row);
-    return [];
+    const returned: unknown[] = [];
+    for (const row of rows) {
+      if (returns) returned.push(...statement.all(...row));
+      else statement.run(...row);
+      yield;
+    }
+    return returned;
   }
 
   #run(sql: string): void {

@@ -1,3 +1,4 @@
+import { inBatches, inSlices, mapInSlices, pacer, type Steps } from "../lib/steps.ts";
 import type { HistoryEntryResponse } from "../model/plan-responses.ts";
 import type { ClusterNode, Group, SshHostKey } from "../model/node.ts";
 import type { Database } from "./database.ts";
@@ -74,7 +75,7 @@ export class HistoryStore {
   }
 
   /** What has to be written, before what it is a record of. */
-  writesOf({
+  async writesOf({
     number,
     atMs,
     user,
@@ -83,8 +84,8 @@ export class HistoryStore {
     lines,
     before,
     removedIds,
-  }: HistoryRecord): readonly Write[] {
-    const text = JSON.stringify(before, asJson);
+  }: HistoryRecord): Promise<readonly Write[]> {
+    const text = await beforeText(before);
     const linesJson = JSON.stringify(lines);
     return [
       {
@@ -133,16 +134,17 @@ export class HistoryStore {
       .where("number", ">", number)
       .orderBy("number", "desc")
       .execute();
-    const back = rows.map((row) => JSON.parse(row.before, fromJson) as Before);
-    // Of what was changed several times, the oldest of these is what it was.
-    return {
-      nodes: new Map(
-        back.flatMap(({ nodes }) => nodes.map(([id, node]) => [id, node ?? undefined] as const)),
-      ),
-      groups: new Map(
-        back.flatMap(({ groups }) => groups.map(([name, group]) => [name, group ?? undefined] as const)),
-      ),
-    };
+    const pause = pacer();
+    const nodes = new Map<string, FormerNode | undefined>();
+    const groups = new Map<string, Group | undefined>();
+    for (const row of rows) {
+      const before = await inSlices(parseBefore(row.before));
+      // Of what was changed several times, the oldest of these is what it was.
+      for (const [id, node] of before.nodes) nodes.set(id, node ?? undefined);
+      for (const [name, group] of before.groups) groups.set(name, group ?? undefined);
+      await pause();
+    }
+    return { nodes, groups };
   }
 
   /** The keys of a node that was removed. */
@@ -154,6 +156,28 @@ export class HistoryStore {
       .executeTakeFirst();
     return row === undefined ? undefined : { privateKey: row.ssh_private_key, publicKey: row.ssh_public_key };
   }
+}
+
+/** Returns JSON with the nodes on lines of their own, a batch on each, so that it can be written and parsed in steps. */
+async function beforeText({ nodes, groups }: Before): Promise<string> {
+  const lines = await mapInSlices(inBatches(nodes, 50), (batch) =>
+    JSON.stringify(batch, asJson).slice(1, -1),
+  );
+  return `{"groups":${JSON.stringify(groups, asJson)},"nodes":[\n${lines.join(",\n")}\n]}`;
+}
+
+/** Also reads the records of earlier releases, which are one line. */
+function* parseBefore(text: string): Steps<Before> {
+  const [first = "", ...lines] = text.split("\n");
+  const before = JSON.parse(first + (lines.pop() ?? ""), fromJson) as Before;
+  const nodes = [...before.nodes];
+  for (const line of lines) {
+    nodes.push(
+      ...(JSON.parse(`[${line.endsWith(",") ? line.slice(0, -1) : line}]`, fromJson) as Before["nodes"]),
+    );
+    yield;
+  }
+  return { ...before, nodes };
 }
 
 /** Bytes of DHCP options in hexadecimal; `value` of a Buffer has been through its toJSON already. */

@@ -1,5 +1,6 @@
 import type { Ipv4 } from "../lib/ipv4.ts";
 import type { Mac } from "../lib/mac.ts";
+import { mapInSlices, pacer } from "../lib/steps.ts";
 import type { LoaderKind } from "../model/arch.ts";
 import type { ClientId, RelayPort, Uuid } from "../model/machine-identity.ts";
 import type { ClusterNode, DhcpOption, Group, SshHostKey } from "../model/node.ts";
@@ -110,14 +111,20 @@ export class NodeStore {
       { sql: clearPorts, rows: idsOf(replugged) },
       { sql: clearGroups, rows: idsOf(regrouped) },
       { sql: clearNode, rows: idsOf(moved) },
-      { sql: setNode, rows: after.map((node) => [...valuesOf(node), node.id]) },
-      { sql: addNode, rows: added.map(newRow) },
-      { sql: addPort, rows: [...replugged.map((pair) => pair.after), ...added].flatMap(portRows) },
-      { sql: addMembership, rows: [...regrouped.map((pair) => pair.after), ...added].flatMap(groupRows) },
+      { sql: setNode, rows: await mapInSlices(after, (node) => [...valuesOf(node), node.id]) },
+      { sql: addNode, rows: await mapInSlices(added, newRow) },
+      {
+        sql: addPort,
+        rows: (await mapInSlices([...replugged.map((pair) => pair.after), ...added], portRows)).flat(),
+      },
+      {
+        sql: addMembership,
+        rows: (await mapInSlices([...regrouped.map((pair) => pair.after), ...added], groupRows)).flat(),
+      },
       { sql: removeGroup, rows: removedGroups.map((name) => [name]) },
     ]);
     const ids = returned.flat() as { id: number }[];
-    return added.map(({ sshHostKey, ...node }, index) => ({
+    return mapInSlices(added, ({ sshHostKey, ...node }, index) => ({
       ...node,
       id: ids[index]?.id ?? Number.NaN,
       sshPublicKey: sshHostKey.publicKey,
@@ -136,13 +143,21 @@ export class NodeStore {
 
   /** Of all nodes, by their numbers. */
   async sshHostKeys(): Promise<ReadonlyMap<number, SshHostKey>> {
-    const rows = await this.#database.db
-      .selectFrom("nodes")
-      .select(["id", "ssh_private_key", "ssh_public_key"])
-      .execute();
-    return new Map(
-      rows.map((row) => [row.id, { privateKey: row.ssh_private_key, publicKey: row.ssh_public_key }]),
-    );
+    const keys = new Map<number, SshHostKey>();
+    const pause = pacer();
+    for (let last = 0; ; await pause()) {
+      const rows = await this.#database.db
+        .selectFrom("nodes")
+        .select(["id", "ssh_private_key", "ssh_public_key"])
+        .where("id", ">", last)
+        .orderBy("id")
+        .limit(rowsAtOnce)
+        .execute();
+      for (const row of rows)
+        keys.set(row.id, { privateKey: row.ssh_private_key, publicKey: row.ssh_public_key });
+      if (rows.length < rowsAtOnce) return keys;
+      last = rows.at(-1)?.id ?? last;
+    }
   }
 
   async #loadAfter(last: number, shared: SharedValues): Promise<ClusterNode[]> {

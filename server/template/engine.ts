@@ -1,10 +1,10 @@
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import Handlebars from "handlebars";
 import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
+import { exceedsLimit, limits } from "../lib/limits.ts";
+import { inSlices } from "../lib/steps.ts";
 import { templateFault } from "./fault.ts";
-import { helpers } from "./quoting.ts";
-import { strictProgram, text } from "./strict-program.ts";
+import { compileProgram, type Program } from "./program.ts";
 
 /** The Handlebars templates of one directory. */
 export type Templates = {
@@ -12,11 +12,20 @@ export type Templates = {
   compiled: (name: string) => Run;
   /** Renders `<name>.hbs`. Throws AppError `invalid` with the template's file and line when that cannot be done. */
   render: (name: string, view: object) => string;
+  /** Like `render`, but yields to the event loop during loops over the view's `nodes`. */
+  renderInSlices: (name: string, view: object) => Promise<string>;
+  /** Returns templates for validating one change. They read each file once, and their text is only a sample (program.ts). */
+  sampled: () => Templates;
 };
 
 type Run = (view: object) => string;
 
-type Compiled = { version: string; run: Run };
+type Compiled = {
+  version: string;
+  render: Run;
+  sample: Run;
+  renderInSlices: (view: object) => Promise<string>;
+};
 
 /**
  * Loads the templates of a directory. Each is compiled on first use and again when its file changes. An undefined
@@ -25,7 +34,7 @@ type Compiled = { version: string; run: Run };
  */
 export function createTemplates(directory: string, shownAs = directory): Templates {
   const cache = new Map<string, Compiled>();
-  const compiled = (name: string): Run => {
+  const load = (name: string): Compiled => {
     // No part begins with a dot, so none leads out of the directory.
     if (!/^[a-z0-9_][\w.@+-]*(?:\/[a-z0-9_][\w.@+-]*)*$/i.test(name))
       throw new AppError("invalid", `invalid template name: ${name}`);
@@ -34,42 +43,68 @@ export function createTemplates(directory: string, shownAs = directory): Templat
     const version = versionOf(file, place);
     let known = cache.get(name);
     if (known?.version !== version) {
-      known = { version, run: compile(readFileSync(file, "utf8"), place) };
+      known = { version, ...compile(readFileSync(file, "utf8"), place) };
       cache.set(name, known);
     }
-    return known.run;
+    return known;
   };
-  return { compiled, render: (name, view) => compiled(name)(view) };
+  const templates: Templates = {
+    compiled: (name) => load(name).render,
+    render: (name, view) => load(name).render(view),
+    renderInSlices: async (name, view) => load(name).renderInSlices(view),
+    sampled: () => {
+      const samples = new Map<string, Run>();
+      const compiled = (name: string): Run => {
+ const sample = samples.get(name) ?? sampleOf(name);
+ samples.set(name, sample);
+ return sample;
+ };
+      return { ...templates, compiled, render: (name, view) => compiled(name)(view) };
+    },
+  };
+  const sampleOf = (name: string): Run => {
+    try {
+      return load(name).sample;
+    } catch (error) {
+      return () => {
+        throw error;
+      };
+    }
+  };
+  return templates;
 }
 
 /** Changes whenever the file does; an editor that writes a new file and renames it gives a new inode. */
 function versionOf(file: string, place: string): string {
+  let stats;
   try {
-    const { ino, size, mtimeNs } = statSync(file, { bigint: true });
-    return `${ino}:${size}:${mtimeNs}`;
+    stats = statSync(file, { bigint: true });
   } catch (error) {
     const reason = errnoOf(error) ?? messageOf(error);
     throw new AppError("environment", `cannot read the template ${place}: ${reason}`, { cause: error });
   }
+  if (!stats.isFile())
+    throw new AppError("environment", `cannot read the template ${place}: not a regular file`);
+  if (stats.size > limits.templateBytes)
+    throw templateFault(`the template ${exceedsLimit(limits.templateBytes, "bytes")}`, place);
+  return `${stats.ino}:${stats.size}:${stats.mtimeNs}`;
 }
 
-function compile(source: string, place: string): Run {
+function compile(source: string, place: string): Omit<Compiled, "version"> {
+  const fail = (error: unknown): never => {
+    throw templateFault(error, place);
+  };
   const located = <Result>(work: () => Result): Result => {
     try {
       return work();
     } catch (error) {
-      throw templateFault(error, place);
+      return fail(error);
     }
   };
-  const run = located(() => Handlebars.compile<object>(strictProgram(source), compileOptions));
-  return (view) => located(() => run(view, { helpers: allHelpers }));
+  const program: Program = located(() => compileProgram(source));
+  return {
+    render: (view) => located(() => program.render(view)),
+    sample: (view) => located(() => program.sample(view)),
+    renderInSlices: (view) => inSlices(program.renderInSteps(view)).catch(fail),
+  };
 }
-
-const allHelpers = { ...helpers, text };
-
-const compileOptions = {
-  strict: true,
-  noEscape: true,
-  knownHelpersOnly: true,
-  knownHelpers: Object.fromEntries(Object.keys(allHelpers).map((name) => [name, true])) as KnownHelpers,
-};

@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { measureAdminDelay } from "./admin-delay.ts";
 import { measureClusterFile } from "./cluster-file.ts";
 import { firstNodeMac, type Head, nodeRange, prepareHead } from "./head.ts";
 import { writeHistory } from "./history.ts";
@@ -51,6 +52,11 @@ export async function scaleSuite(bench: Bench): Promise<Row[]> {
     await measureClusterFile(bench, measurements, rounds);
   } catch (error) {
     measurements.fail(ours, error, "a file of 1,000 nodes");
+  }
+  try {
+    await measureAdminDelay(bench, measurements);
+  } catch (error) {
+    measurements.fail(ours, error, "admin requests");
   }
   return measurements.rows("scale");
 }

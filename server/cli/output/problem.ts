@@ -13,12 +13,15 @@ export function describeError(error: unknown): string {
 
 function errorText(error: unknown): string {
   if (!(error instanceof AppError)) return `provision: ${messageOf(error)}`;
-  const faults = limitErrors(error.faults).map(toErrorDetail).map(({ place, message }) => {
-    const [first = "", ...rest] = message.split("\n");
-    // A range with a caret below it stands by itself.
-    if (place === "range" && rest.length > 0) return [first, ...rest].map((line) => `    ${line}`).join("\n");
-    return [`  ${escapeControls(place)}: ${first}`, ...rest.map((line) => `      ${line}`)].join("\n");
-  });
+  const faults = limitErrors(error.faults)
+    .map(toErrorDetail)
+    .map(({ place, message }) => {
+      const [first = "", ...rest] = message.split("\n");
+      // A range with a caret below it stands by itself.
+      if (place === "range" && rest.length > 0)
+        return [first, ...rest].map((line) => `    ${line}`).join("\n");
+      return [`  ${escapeControls(place)}: ${first}`, ...rest.map((line) => `      ${line}`)].join("\n");
+    });
   const hint = error.hint === undefined ? [] : [`try: ${error.hint}`];
   return [`provision: ${error.message}`, ...faults, ...hint].join("\n");
 }

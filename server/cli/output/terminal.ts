@@ -47,7 +47,10 @@ export function createTerminal(streams: Streams, choice: ColorChoice, noColor: b
     paint: (style, text) =>
       mark === undefined
         ? text
-        : styleText(style, escapeControlsInLines(text), { validateStream: false }).replaceAll(controlSequence, mark),
+        : styleText(style, escapeControlsInLines(text), { validateStream: false }).replaceAll(
+            controlSequence,
+            mark,
+          ),
   };
 }
 

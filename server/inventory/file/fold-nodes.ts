@@ -1,48 +1,38 @@
-import { foldNames } from "../../../common/fold-names.ts";
 import { optionText } from "../../dhcp/option-text.ts";
 import { type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../../lib/ipv4.ts";
+import { limits } from "../../lib/limits.ts";
 import { nextMac } from "../../lib/mac.ts";
+import { sortInSteps, type Steps } from "../../lib/steps.ts";
 import type { DescribedNode } from "../../model/description.ts";
 import { nextRelayPort } from "../../model/machine-identity.ts";
 import { naturalOrder } from "../../../common/natural-order.ts";
-import { expandNewNames } from "../../model/node-range.ts";
 
 /** Nodes that are written as one: `range` is `n[001-016]`, the first is the one that the others count up from. */
 export type NodeRun = { range: string; first: DescribedNode; count: number };
 
 /** All nodes in their natural order, those that follow one another and count up in everything folded into one. */
-export function foldNodes(nodes: readonly DescribedNode[]): NodeRun[] {
-  const sorted = [...nodes].sort((one, other) => naturalOrder(one.name, other.name));
+export function* foldNodes(nodes: readonly DescribedNode[]): Steps<NodeRun[]> {
+  const sorted = yield* sortInSteps(nodes, (one, other) => naturalOrder(one.name, other.name));
   const runs: NodeRun[] = [];
   for (let at = 0; at < sorted.length;) {
     const first = sorted[at] as DescribedNode;
     const alike = likeness(first);
     let count = 1;
     for (let next = sorted[at + 1]; next !== undefined; next = sorted[at + count]) {
-      if (!follows(first, next, count) || likeness(next) !== alike) break;
+      yield;
+      if (count === limits.rangeNames || !follows(first, next, count) || likeness(next) !== alike) break;
       count += 1;
     }
-    const members = sorted.slice(at, at + count);
-    const range = rangeOf(members.map((node) => node.name));
-    if (range === undefined)
-      runs.push(...members.map((node) => ({ range: node.name, first: node, count: 1 })));
-    else runs.push({ range, first, count });
+    runs.push({ range: count === 1 ? first.name : rangeOf(first.name, count), first, count });
     at += count;
   }
   return runs;
 }
 
-/** As a range that names exactly these, in this order; undefined where there is none. */
-function rangeOf(names: readonly string[]): string | undefined {
-  const range = foldNames(names);
-  return range.includes(",") && !range.includes("[") ? undefined : sameNames(range, names);
-}
-
-function sameNames(range: string, names: readonly string[]): string | undefined {
-  const expanded = expandNewNames(range);
-  return expanded.length === names.length && expanded.every((name, at) => name === names[at])
-    ? range
-    : undefined;
+/** Returns the range of `count` names that count up from the first. */
+function rangeOf(first: string, count: number): string {
+  const { before = "", digits = "", after = "" } = lastNumber.exec(first)?.groups ?? {};
+  return `${before}[${digits}-${nextNumber(digits, count - 1)}]${after}`;
 }
 
 /** Everything of a node that all nodes of a range have alike. */
@@ -88,14 +78,19 @@ function follows(first: DescribedNode, node: DescribedNode, step: number): boole
   );
 }
 
+const lastNumber = /^(?<before>.*?)(?<digits>\d{1,15})(?<after>\D*)$/;
+
 /** The last number of a name counts up, keeping its width. */
 function nextName(name: string, step: number): string | undefined {
-  const found = /^(?<before>.*?)(?<digits>\d{1,15})(?<after>\D*)$/.exec(name)?.groups;
+  const found = lastNumber.exec(name)?.groups;
   if (found === undefined) return undefined;
   const { before = "", digits = "", after = "" } = found;
-  const counted = String(Number(digits) + step);
-  const width = digits.startsWith("0") ? digits.length : 1;
-  return before + counted.padStart(width, "0") + after;
+  const counted = nextNumber(digits, step);
+  return counted.length > 15 ? undefined : before + counted + after;
+}
+
+function nextNumber(digits: string, step: number): string {
+  return String(Number(digits) + step).padStart(digits.startsWith("0") ? digits.length : 1, "0");
 }
 
 function nextIp(ip: Ipv4, step: number): Ipv4 | undefined {

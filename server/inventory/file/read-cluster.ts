@@ -1,12 +1,13 @@
 import { z } from "zod";
 import { readOptionValue } from "../../dhcp/option-text.ts";
 import { AppError, messageOf, type ValidationError } from "../../lib/errors.ts";
+import { exceedsLimit, limits } from "../../lib/limits.ts";
 import { type PlacedYaml, parsePlacedYaml } from "../../lib/placed-yaml.ts";
 import { protoKeyErrors } from "../../lib/reserved-keys.ts";
 import { loaderKinds } from "../../model/arch.ts";
 import type { DescribedNode, Description } from "../../model/description.ts";
 import { naturalOrder } from "../../../common/natural-order.ts";
-import { expandNewNames } from "../../model/node-range.ts";
+import { countNames, expandNewNames } from "../../model/node-range.ts";
 import { type DhcpOption, type Group, nameError } from "../../model/node.ts";
 import { readSettings, type Settings } from "../../model/settings/settings.ts";
 import {
@@ -28,9 +29,6 @@ export type ReadCluster = {
   placed: (error: ValidationError) => ValidationError;
 };
 
-/** The same of a text for which nobody asks anything more. */
-export type ClusterText = Pick<ReadCluster, "description" | "faults">;
-
 const entries = z.record(z.string(), z.unknown(), "expected a map keyed by name");
 const fileSchema = z.strictObject({
   version: z.literal(
@@ -40,9 +38,6 @@ const fileSchema = z.strictObject({
   groups: entries.nullable().exactOptional(),
   nodes: entries.nullable().exactOptional(),
 });
-
-/** Maximum number of errors reported for one file. Beyond that, most have the same cause. */
-const mostFaults = 200;
 
 /** Parses a cluster file. `file` is the name used in error locations. */
 export function readCluster(text: string, file: string): ReadCluster {
@@ -58,7 +53,7 @@ export function readCluster(text: string, file: string): ReadCluster {
     for (const [name, value] of Object.entries(given.groups)) {
       groups.push(readGroupEntry(name, value, (path, message) => add(["groups", name, ...path], message)));
     }
-    for (const [range, value] of Object.entries(given.nodes)) {
+    for (const [range, value] of entriesWithinLimits(given.nodes, add)) {
       const report = (path: readonly string[], message: string): void =>
         add(["nodes", range, ...path], message);
       const names = namesOf(range, report);
@@ -79,18 +74,43 @@ export function readCluster(text: string, file: string): ReadCluster {
   return { description: { groups, nodes }, faults, placed };
 }
 
-/** @throws AppError("invalid") with all of them in the order of the text, when there are any */
-export function checkFaults(file: string, found: readonly ValidationError[]): void {
-  if (found.length === 0) return;
-  const sorted = [...found].sort((one, other) => naturalOrder(one.source ?? "", other.source ?? ""));
-  const faults = sorted.slice(0, mostFaults);
-  const hidden = sorted.length - faults.length;
-  if (hidden > 0) faults.push({ source: file, path: [], message: `and ${hidden} more` });
-  throw new AppError(
-    "invalid",
-    `${file} has ${sorted.length === 1 ? "1 error" : `${sorted.length} errors`}`,
-    { faults },
-  );
+/** Returns the errors that are reported: the first ones in the order of the text. */
+export function firstFaults(found: readonly ValidationError[]): ValidationError[] {
+  return found
+    .toSorted((one, other) => naturalOrder(one.source ?? "", other.source ?? ""))
+    .slice(0, limits.errors);
+}
+
+/** `total` also counts errors that are not in `found`. @throws AppError("invalid") if there are any errors */
+export function checkFaults(file: string, found: readonly ValidationError[], total = found.length): void {
+  if (total === 0) return;
+  const faults = firstFaults(found);
+  if (total > faults.length)
+    faults.push({ source: file, path: [], message: `and ${total - faults.length} more` });
+  throw new AppError("invalid", `${file} has ${total === 1 ? "1 error" : `${total} errors`}`, { faults });
+}
+
+/** Returns the entries of `nodes`, or none if they would expand to too much. Nothing is expanded to find that out. */
+function entriesWithinLimits(
+  nodes: Record<string, unknown>,
+  add: (path: readonly string[], message: string) => void,
+): [string, unknown][] {
+  const all = Object.entries(nodes);
+  let [names, macs] = [0, 0];
+  for (const [range, value] of all) {
+    const count = countNames(range);
+    const nics: unknown = (Object(value) as { macs?: unknown }).macs;
+    names += count;
+    macs += Array.isArray(nics) ? count * nics.length : 0;
+    if (names <= limits.nodes && macs <= limits.macAddresses) continue;
+    const limit =
+      names > limits.nodes
+        ? exceedsLimit(limits.nodes, "nodes")
+        : exceedsLimit(limits.macAddresses, "MAC addresses");
+    add(["nodes", range], `with this entry, the file ${limit}`);
+    return [];
+  }
+  return all;
 }
 
 function readFile(

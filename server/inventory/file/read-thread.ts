@@ -1,14 +1,24 @@
 import { setPriority } from "node:os";
-import { parentPort, workerData } from "node:worker_threads";
-import type { ReadRequest } from "./read-aside.ts";
-import { type ClusterText, readCluster } from "./read-cluster.ts";
+import { workerData } from "node:worker_threads";
+import { inBatches } from "../../lib/steps.ts";
+import type { ReadMessage, ReadRequest } from "./read-aside.ts";
+import { firstFaults, readCluster } from "./read-cluster.ts";
+
+/** The main thread copies one message at a time, and serves requests in between. */
+const nodesPerMessage = 1000;
 
 /** A thread of its own: reads one cluster file, and ends. */
-function answer({ text, file, found }: ReadRequest): ClusterText {
+function answer({ text, file, found, port }: ReadRequest): void {
+  const post = (message: ReadMessage): void => port.postMessage(message, []);
   const { description, faults, placed } = readCluster(text, file);
-  return { description, faults: [...faults, ...found.map(placed)] };
+  post({
+    groups: description.groups,
+    faults: firstFaults([...faults, ...found.map(placed)]),
+    ownFaults: faults.length,
+  });
+  if (found.length === 0) for (const nodes of inBatches(description.nodes, nodesPerMessage)) post({ nodes });
 }
 
 // Of this thread alone (setpriority(2)): where there is one processor, packets go first.
 setPriority(10);
-parentPort?.postMessage(answer(workerData as ReadRequest), []);
+answer(workerData as ReadRequest);

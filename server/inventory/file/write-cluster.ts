@@ -1,6 +1,7 @@
 import { Document, isCollection, isScalar, visit } from "yaml";
 import { escapeControlsInLines } from "../../../common/escape-controls.ts";
 import { optionNameAndText, readOptionValue } from "../../dhcp/option-text.ts";
+import { atOnce, inBatches, mapInSteps, type Steps } from "../../lib/steps.ts";
 import type { DescribedNode, Description } from "../../model/description.ts";
 import { clientIdText, relayPortText } from "../../model/machine-identity.ts";
 import { naturalOrder } from "../../../common/natural-order.ts";
@@ -19,17 +20,36 @@ const longestFlow = 100;
  * Renders the inventory as a cluster file, deterministically. Without `secrets`, it omits the content of secret files,
  * machine IDs and host keys, and folds consecutive nodes into ranges.
  */
-export function writeCluster(description: Description, { secrets }: { secrets: boolean }): string {
-  const { groups, nodes } = description;
+export function writeCluster(description: Description, options: { secrets: boolean }): string {
+  return atOnce(writeClusterInSteps(description, options));
+}
+
+/** Like `writeCluster`, for a head that keeps serving meanwhile. */
+export function* writeClusterInSteps(
+  { groups, nodes }: Description,
+  { secrets }: { secrets: boolean },
+): Steps<string> {
   const hidden = secrets ? new Set<string>() : secretPathsOf([...groups, ...nodes]);
-  const shown = nodes.map((node) => (secrets ? node : withoutIdentity(node, hidden)));
-  const file = new Map<string, unknown>([["version", clusterFileVersion]]);
+  const shown = yield* mapInSteps(nodes, (node) => (secrets ? node : withoutIdentity(node, hidden)));
   const sorted = [...groups].sort((one, other) => naturalOrder(one.name, other.name));
-  if (sorted.length > 0)
-    file.set("groups", new Map(sorted.map((group) => [group.name, groupEntry(group, hidden)])));
-  if (nodes.length > 0)
-    file.set("nodes", new Map(foldNodes(shown).map((run) => [run.range, nodeEntry(run)])));
-  return textOf(file);
+  return [
+    textOf(new Map([["version", clusterFileVersion]])),
+    yield* sectionText("groups", sorted, (group) => [group.name, groupEntry(group, hidden)]),
+    yield* sectionText("nodes", yield* foldNodes(shown), (run) => [run.range, nodeEntry(run)]),
+  ].join("");
+}
+
+/** Renders a top-level map a few entries at a time. An empty one is omitted. */
+function* sectionText<T>(
+  key: string,
+  items: readonly T[],
+  entryOf: (item: T) => readonly [string, unknown],
+): Steps<string> {
+  const heading = `${key}:\n`;
+  const pieces = yield* mapInSteps(inBatches(items, 10), (batch) =>
+    textOf(new Map([[key, new Map(batch.map(entryOf))]])).slice(heading.length),
+  );
+  return items.length === 0 ? "" : heading + pieces.join("");
 }
 
 function withoutIdentity(node: DescribedNode, hidden: ReadonlySet<string>): DescribedNode {

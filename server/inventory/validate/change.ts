@@ -1,10 +1,10 @@
-import { foldNames } from "../../../common/fold-names.ts";
 import type { FieldPath, ValidationError } from "../../lib/errors.ts";
 import { formatIpv4Range, type Ipv4 } from "../../lib/ipv4.ts";
-import { mapInSteps, type Steps } from "../../lib/steps.ts";
+import { filterInSteps, mapInSteps, type Steps } from "../../lib/steps.ts";
 import type { Directory } from "../../model/directory.ts";
 import { type Lineage, lineagesOf } from "../../model/lineage.ts";
 import { clientIdText, relayPortText } from "../../model/machine-identity.ts";
+import { namesText } from "../../model/names-text.ts";
 import { networkOf, poolOf, subnetsText } from "../../model/network.ts";
 import type { ClusterNode, Group } from "../../model/node.ts";
 import type { NewNode } from "../../store/node-store.ts";
@@ -12,21 +12,30 @@ import type { Change, InventoryView, NodeUpdate, Site } from "../change.ts";
 import { isSameSettings } from "../diff.ts";
 import { type CheckedNode, inventoryFaults } from "./inventory.ts";
 import { below, ErrorList, type Report } from "./report.ts";
+import { sizeErrors } from "./size.ts";
+import { validateKernelArguments, validateText } from "./text.ts";
 
 /**
  * Validates a change, whether it comes from a request, a cluster file or a rollback: single values, then uniqueness, then effective
  * settings. Error paths start with `node` or `group` and the name. What the change does not touch is not validated again.
  *
  * A cluster file describes the whole inventory and passes it as `result`. Then any of its nodes can be reported for a duplicate, and the
- * settings of every updated node are validated.
+ * settings of every updated node are validated. A rollback also passes `restores`: it may bring back text that was once accepted.
  */
 export function* validateChange(
   change: Change,
   view: InventoryView,
   result?: Directory,
+  restores = false,
 ): Steps<ValidationError[]> {
   const errors = new ErrorList();
   const { report } = errors;
+  const proposed =
+    result === undefined
+      ? withChange(view.directory, change)
+      : { groups: result.groups(), nodes: result.nodes(), lineage: result.lineage };
+  const tooLarge = yield* sizeErrors(proposed, view.directory);
+  if (tooLarge.length > 0) return tooLarge;
   for (const { before, after } of change.savedGroups)
     validateChangedValues(before, after, view, below(report, ["group", after.name]));
   const nodes = [...change.added.map((after) => ({ before: undefined, after })), ...change.updated];
@@ -36,15 +45,19 @@ export function* validateChange(
     if (message !== undefined) own(["ip"], message);
     validateChangedValues(before, after, view, own);
   });
+  if (!restores) yield* validateText(change, view, proposed.lineage, report);
   if (result === undefined) {
-    const moved = change.updated.filter(({ before, after }) => identityKey(before) !== identityKey(after));
+    const moved = yield* filterInSteps(
+      change.updated,
+      ({ before, after }) => identityKey(before) !== identityKey(after),
+    );
     const replaced = new Set(moved.map(({ before }) => before));
     const claimants = [...change.added, ...moved.map(({ after }) => after)];
     yield* validateUnique(claimants, { directory: view.directory, replaced }, report);
   } else {
     yield* validateUnique(result.nodes(), undefined, report);
   }
-  return [...errors.list(), ...(yield* validateSettings(change, view, result))];
+  return [...errors.list(), ...(yield* validateSettings(change, view, proposed, result !== undefined))];
 }
 
 /** Returns why no node may have this address. An empty address has already been reported as missing. */
@@ -67,19 +80,10 @@ export function validateValues(
 ): void {
   if (typeof image === "string" && !view.hasImage(image))
     report(["image"], `there is no image ${image} (provision list-images)`);
-  for (const value of kernelArguments) {
-    // Anything else would break a boot script.
-    if (!/^[!-~]+$/.test(value))
-      report(
-        ["kernelArguments"],
-        `${JSON.stringify(value)} is not a single kernel argument: use printable ASCII without spaces`,
-      );
-    else if (value.includes("${"))
-      report(["kernelArguments"], `${value}: must not contain \${…}, which iPXE would expand`);
-  }
+  validateKernelArguments(kernelArguments, [], report);
 }
 
-type Values = Pick<Group, "image" | "kernelArguments">;
+type Values = Pick<Group, "image">;
 
 function validateChangedValues(
   before: Values | undefined,
@@ -88,7 +92,7 @@ function validateChangedValues(
   report: Report,
 ): void {
   const image = after.image === before?.image ? undefined : after.image;
-  validateValues({ image, kernelArguments: after.kernelArguments }, view, report);
+  validateValues({ image }, view, report);
 }
 
 function identityKey({ name, ip, macs, uuid, clientIds = [], relayPort }: ClusterNode): string {
@@ -128,7 +132,7 @@ function* validateUnique(
     return node === undefined || stored?.replaced.has(node) === true ? undefined : node;
   };
   const taken = new Set(nodes.flatMap(({ name }) => storedOwner((all) => all.byName(name))?.name ?? []));
-  if (taken.size > 0) report(["name"], `already in the inventory: ${foldNames(taken)}`);
+  if (taken.size > 0) report(["name"], `already in the inventory: ${namesText([...taken])}`);
   const owners = new Map<string, Claimant>();
   for (const node of nodes) {
     if (taken.has(node.name)) continue;
@@ -147,9 +151,10 @@ function* validateUnique(
 function* validateSettings(
   change: Change,
   { directory, site }: InventoryView,
-  result?: Directory,
+  { groups, nodes, lineage }: ProposedInventory,
+  isWhole: boolean,
 ): Steps<ValidationError[]> {
-  const updated = result === undefined ? change.updated.filter(affectsSettings) : change.updated;
+  const updated = isWhole ? change.updated : yield* filterInSteps(change.updated, affectsSettings);
   const changed = new Set([...change.added, ...updated.map(({ after }) => after)].map(({ name }) => name));
   const groupsChanged =
     change.removedGroups.length > 0 ||
@@ -160,10 +165,6 @@ function* validateSettings(
     );
   // The rest takes time in proportion to the size of the inventory.
   if (changed.size === 0 && !groupsChanged) return [];
-  const { groups, nodes, lineage } =
-    result === undefined
-      ? withChange(directory, change)
-      : { groups: result.groups(), nodes: result.nodes(), lineage: result.lineage };
   const differs = new Map<Lineage, boolean>();
   const inheritsChange = (node: CheckedNode): boolean => {
     const after = lineage(node.groups);
@@ -186,11 +187,14 @@ function affectsSettings({ before, after }: NodeUpdate): boolean {
   );
 }
 
+type ProposedInventory = {
+  groups: readonly Group[];
+  nodes: readonly Claimant[];
+  lineage: Directory["lineage"];
+};
+
 /** Returns the groups and nodes after a change that removes nothing, without building their indexes. */
-function withChange(
-  directory: Directory,
-  { added, updated, savedGroups }: Change,
-): { groups: readonly Group[]; nodes: readonly CheckedNode[]; lineage: Directory["lineage"] } {
+function withChange(directory: Directory, { added, updated, savedGroups }: Change): ProposedInventory {
   const saved = new Map(savedGroups.map(({ after }) => [after.name, after]));
   const replacements = new Map(updated.map(({ before, after }) => [before, after]));
   return {

@@ -71,7 +71,7 @@ function checkArray(
   if (disks.length === 0) report(path, "has no disks");
   for (const [field, names] of Object.entries({ disks, spares })) {
     for (const disk of new Set(names))
-      if (selectors?.[disk] === undefined)
+      if (entryOf(selectors, disk) === undefined)
         report(
           [...path, field],
           `there is no disk selector ${disk} under disks${knownText(Object.keys(selectors ?? {}))}`,

@@ -1,9 +1,9 @@
-import { foldNames } from "../../../common/fold-names.ts";
 import type { FieldPath, ValidationError } from "../../lib/errors.ts";
-import type { Steps } from "../../lib/steps.ts";
+import { filterInSteps, mapInSteps, type Steps } from "../../lib/steps.ts";
 import type { Owner } from "../../model/description.ts";
+import { namesText } from "../../model/names-text.ts";
 import { effectiveSettings, settingOrigins } from "../../model/settings/effective.ts";
-import { type Lineage, lineagesOf, loopFrom } from "../../model/lineage.ts";
+import { groupLevels, type Lineage, lineagesOf, loopFrom } from "../../model/lineage.ts";
 import type { ClusterNode, Group } from "../../model/node.ts";
 import type { EffectiveSettings } from "../../model/settings/settings.ts";
 import { saidAddresses } from "./addresses.ts";
@@ -27,8 +27,8 @@ export function* inventoryFaults(proposed: Proposed): Steps<ValidationError[]> {
   const groups = new Map(proposed.groups.map((group) => [group.name, group]));
   const directory = { lineage: proposed.lineage ?? lineagesOf((name) => groups.get(name)) };
   const faults = new Collector();
-  checkGroups(groups, faults);
-  const touched = proposed.nodes.filter((node) => proposed.touched?.(node) ?? true);
+  yield* checkGroups(groups, faults);
+  const touched = yield* filterInSteps(proposed.nodes, (node) => proposed.touched?.(node) ?? true);
   const shared = ownersKept(directory);
   for (const node of touched) {
     for (const name of node.groups) {
@@ -41,20 +41,23 @@ export function* inventoryFaults(proposed: Proposed): Steps<ValidationError[]> {
     }
     yield;
   }
-  for (const { node, finding } of sharedAddresses(proposed, new Set(touched), directory)) {
+  for (const { node, finding } of yield* sharedAddresses(proposed, new Set(touched), directory)) {
     const owner = shared(node, effectiveSettings(node, directory), finding);
     faults.add(owner, ["settings", ...finding.path], finding.message, node.name);
+    yield;
   }
   return faults.list();
 }
 
-function checkGroups(groups: ReadonlyMap<string, Group>, faults: Collector): void {
+function* checkGroups(groups: ReadonlyMap<string, Group>, faults: Collector): Steps<void> {
+  const { hasLoop } = groupLevels([...groups.values()]);
   const inLoops = new Set<string>();
   for (const { name, groups: parents = [] } of groups.values()) {
     for (const parent of parents) {
       if (!groups.has(parent)) faults.add({ kind: "group", name }, ["groups"], `there is no group ${parent}`);
     }
-    const loop = inLoops.has(name) ? undefined : loopFrom(name, (each) => groups.get(each));
+    yield;
+    const loop = !hasLoop || inLoops.has(name) ? undefined : loopFrom(name, (each) => groups.get(each));
     if (loop === undefined) continue;
     for (const each of loop) inLoops.add(each);
     faults.add({ kind: "group", name }, ["groups"], `inherits from itself: ${loop.join(" > ")}`);
@@ -85,31 +88,33 @@ function isPrefix(prefix: readonly string[], path: readonly string[]): boolean {
 }
 
 /** Addresses that more than one node would have, where a touched one is among them. */
-function sharedAddresses(
+function* sharedAddresses(
   { nodes }: Proposed,
   touched: ReadonlySet<CheckedNode>,
   directory: Lineages,
-): { node: CheckedNode; finding: ValidationError }[] {
+): Steps<{ node: CheckedNode; finding: ValidationError }[]> {
   const holders = new Map<string, { node: CheckedNode; path: readonly string[] }[]>();
   for (const node of nodes) {
     for (const { ip, path } of saidAddresses(effectiveSettings(node, directory))) {
       const known = holders.get(ip);
       if (known === undefined) holders.set(ip, [{ node, path }]);
-      else if (known.every((each) => each.node !== node)) known.push({ node, path });
+      else if (known.at(-1)?.node !== node) known.push({ node, path });
     }
+    yield;
   }
   if (holders.size === 0) return [];
   const own = new Map<string, CheckedNode>();
   for (const node of nodes) if (holders.has(node.ip)) own.set(node.ip, node);
-  return [...holders].flatMap(([ip, some]) => {
+  const shared = yield* mapInSteps(holders, ([ip, some]) => {
     const owner = own.get(ip);
     const all = new Set([...(owner === undefined ? [] : [owner]), ...some.map(({ node }) => node)]);
     if (all.size < 2 || ![...all].some((node) => touched.has(node))) return [];
-    const message = `${ip} would be assigned to more than one node: ${foldNames([...all].map(({ name }) => name))}`;
+    const message = `${ip} would be assigned to more than one node: ${namesText([...all].map(({ name }) => name))}`;
     return some
       .filter(({ node }) => node !== owner)
       .map(({ node, path }) => ({ node, finding: { path, message } }));
   });
+  return shared.flat();
 }
 
 /** Collects each error once. An error in a group's value lists the nodes that it affects. */
@@ -127,7 +132,7 @@ class Collector {
   list(): ValidationError[] {
     return [...this.#errors.values()].map(({ path, message, nodes }) => ({
       path,
-      message: nodes.length === 0 ? message : `${message} (${foldNames(nodes)})`,
+      message: nodes.length === 0 ? message : `${message} (${namesText(nodes)})`,
     }));
   }
 }

@@ -18,7 +18,8 @@ export class ErrorList {
 
   /** @throws AppError("invalid") with this message if any error was reported */
   throwIfAny(message: string): void {
-    if (this.#errors.size > 0) throw new AppError("invalid", message, { faults: limitErrors(this.list(), similarityKey) });
+    if (this.#errors.size > 0)
+      throw new AppError("invalid", message, { faults: limitErrors(this.list(), similarityKey) });
   }
 }
 

@@ -79,7 +79,7 @@ describe("simulate", () => {
     const entry = { mark: ">", title: "DHCP\u001b[2J", text: "a\tb\u0007\n" } as const;
     display.heard({ line: "entry", atMs: 1500, phase: "address", entry }, 1);
     display.end();
-    assert.equal(written(), "   1.500 > DHCP?[2J\n             a  b?\n");
+    assert.equal(written(), "   1.500 > DHCP\\u001b[2J\n             a  b\\u0007\n");
     createSimulationDisplay(terminal, true).heard({ line: "entry", atMs: 0, phase: "address", entry }, 1);
     assert.equal(written().split("\n").length, 3);
   });

@@ -68,7 +68,10 @@ function showOrigins(run: Run, answer: OriginsResponse): void {
   terminal.out(tables.join("\n\n"));
 }
 
-function fieldsOf({ settings, sshHostKey, ...reported }: NodeResponse, paint: Terminal["paint"]): (readonly [string, string])[] {
+function fieldsOf(
+  { settings, sshHostKey, ...reported }: NodeResponse,
+  paint: Terminal["paint"],
+): (readonly [string, string])[] {
   // Line feeds separate the items of a field, so reported text must not add any.
   const node = withEscapedControls(reported);
   const nowMs = Date.now();

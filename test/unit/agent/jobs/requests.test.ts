@@ -91,9 +91,9 @@ it("a list of jobs is a table, and none of a job's words reaches the terminal as
     jobTable([job, ...others], 3_601_000),
     [
       "JOB       USER  FROM  ELAPSED   CPU      MEMORY  COMMAND",
-      "n003:117  anna  n001  1:00:00   1:15     2M      sh -c ?[2J",
-      "n003:9    anna  n001  1:00:01   0.3s     -       sh -c ?[2J",
-      "n004:1    anna  n001  1d 01:00  1:06:40  2M      sh -c ?[2J",
+      "n003:117  anna  n001  1:00:00   1:15     2M      sh -c \\u001b[2J",
+      "n003:9    anna  n001  1:00:01   0.3s     -       sh -c \\u001b[2J",
+      "n004:1    anna  n001  1d 01:00  1:06:40  2M      sh -c \\u001b[2J",
       "",
     ].join("\n"),
   );

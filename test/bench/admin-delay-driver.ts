@@ -1,0 +1,108 @@
+// Sends the heaviest admin requests to a head in this process, and measures how long each holds up the event loop, which also
+// answers DHCP. Usage: node admin-delay-driver.ts NODES. Prints one line of JSON (`AdminDelay`) for each request.
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { request } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { finished } from "node:stream/promises";
+import { createApi } from "../../server/api/server.ts";
+import { parseConfig } from "../../server/config/load.ts";
+import { openCore } from "../../server/core.ts";
+import { silentLog } from "../../server/lib/log.ts";
+
+/** `delayMs` is the longest gap between timer ticks. `busyMs` is the most CPU time in one gap, which other processes do not inflate. */
+export type AdminDelay = { what: string; seconds: number; delayMs: number; busyMs: number };
+
+const nodes = Number(process.argv[2]);
+const directory = mkdtempSync(join(tmpdir(), "admin-delay-"));
+const config = parseConfig(
+  JSON.stringify({
+    interface: "eth9",
+    address: "10.0.0.1",
+    subnet: "10.0.0.0/14",
+    pool: "10.3.255.1-10.3.255.200",
+    socket: join(directory, "api.sock"),
+    stateDirectory: join(directory, "state"),
+    imageStore: join(directory, "images"),
+    sharedDirectory: join(directory, "shared"),
+    templates: join(directory, "templates"),
+  }),
+  "provision.yaml",
+);
+
+function cpuMs(): number {
+  const { user, system } = process.threadCpuUsage();
+  return (user + system) / 1000;
+}
+
+async function measure(what: string, work: () => Promise<void>): Promise<void> {
+  const startedMs = performance.now();
+  let [lastMs, lastCpuMs, delayMs, busyMs] = [startedMs, cpuMs(), 0, 0];
+  const tick = (): void => {
+    const [nowMs, nowCpuMs] = [performance.now(), cpuMs()];
+    [delayMs, busyMs] = [Math.max(delayMs, nowMs - lastMs), Math.max(busyMs, nowCpuMs - lastCpuMs)];
+    [lastMs, lastCpuMs] = [nowMs, nowCpuMs];
+  };
+  const timer = setInterval(tick, 1);
+  await work().finally(() => clearInterval(timer));
+  tick();
+  const [seconds, delay, busy] = [Math.round((lastMs - startedMs) / 100) / 10, Math.round(delayMs), Math.round(busyMs)];
+  process.stdout.write(`${JSON.stringify({ what, seconds, delayMs: delay, busyMs: busy } satisfies AdminDelay)}\n`);
+}
+
+/** Discards the response unparsed: a client's work must not count as the head's. */
+function send(what: string, route: string, body?: object): Promise<void> {
+  const [method, path] = route.split(" ");
+  const bytes = Buffer.from(body === undefined ? "" : JSON.stringify(body));
+  const headers = { "content-type": "application/json", "content-length": bytes.length };
+  return measure(what, async () => {
+    const sent = request({ socketPath: config.socket, method, path, headers, agent: false }).end(bytes);
+    const [response] = await once(sent, "response");
+    if (response.statusCode !== 200) throw new Error(`${what}: ${String(await once(response, "data")).slice(0, 500)}`);
+    await finished(response.resume());
+  });
+}
+
+/** Returns a cluster file with an entry for each node. The MAC addresses count down, so that an export cannot fold them. */
+function clusterText(): string {
+  const entries = Array.from({ length: nodes }, (_, index) => {
+    const mac = (0x02_00_00_ff_ff_ff - index).toString(16).padStart(12, "0").match(/../g)?.join(":");
+    return `  n${index + 1}:\n    macs: ["${mac}"]\n    groups: [compute]\n`;
+  });
+  return `version: 1\ngroups:\n  compute: {}\nnodes:\n${entries.join("")}`;
+}
+
+try {
+  mkdirSync(join(directory, "templates"));
+  writeFileSync(join(directory, "templates/peers.hbs"), "{{node.name}}\n{{#each nodes}}\n{{ip}} {{name}}\n{{/each}}\n");
+  const core = await openCore(config, { log: silentLog });
+  const server = createApi(core.services, silentLog).listen(config.socket);
+  await once(server, "listening");
+  await send("add-group", "POST /api/groups", { name: "compute" });
+  const range = `n[1-${nodes}]`;
+  await send("add-node", "POST /api/inventory/nodes", { range, macs: [{ start: "02:00:01:00:00:01" }], groups: ["compute"] });
+  await send("set-node", "PATCH /api/inventory/nodes", { range: "@compute", kernelArguments: ["quiet"] });
+  await send("set-group with a template", "PATCH /api/groups", { name: "compute", settings: ["files./etc/peers.template=peers"] });
+  await send("render", "GET /api/render/n1");
+  await send("doctor", "GET /api/check");
+  await send("status", "GET /api/status");
+  await send("list-nodes", "GET /api/nodes?brief=1");
+  await send("events", "GET /api/events?range=all");
+  await send("drain", "POST /api/job-rules", { range, change: { kind: "drain", now: false } });
+  await send("job rules", "GET /api/job-rules");
+  await send("plan and apply", "POST /api/cluster/apply", { text: clusterText(), file: "cluster.yaml" });
+  await send("export", "GET /api/cluster");
+  await send("remove-node", "DELETE /api/inventory/nodes", { range });
+  await send("rollback", "POST /api/rollback", { to: 5 });
+  server.close();
+  await core.close();
+  const startedMs = performance.now();
+  const reopened = await openCore(config, { log: silentLog });
+  const seconds = Math.round((performance.now() - startedMs) / 100) / 10;
+  if (reopened.directory.nodes().length !== nodes) throw new Error("the rollback did not restore all nodes");
+  process.stderr.write(`opened ${nodes} nodes in ${seconds} s\n`);
+  await reopened.close();
+} finally {
+  rmSync(directory, { recursive: true, force: true });
+}
