@@ -55,10 +55,10 @@ export function createTemplates(directory: string, shownAs = directory): Templat
     sampled: () => {
       const samples = new Map<string, Run>();
       const compiled = (name: string): Run => {
- const sample = samples.get(name) ?? sampleOf(name);
- samples.set(name, sample);
- return sample;
- };
+        const sample = samples.get(name) ?? sampleOf(name);
+        samples.set(name, sample);
+        return sample;
+      };
       return { ...templates, compiled, render: (name, view) => compiled(name)(view) };
     },
   };

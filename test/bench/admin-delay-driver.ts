@@ -47,8 +47,14 @@ async function measure(what: string, work: () => Promise<void>): Promise<void> {
   const timer = setInterval(tick, 1);
   await work().finally(() => clearInterval(timer));
   tick();
-  const [seconds, delay, busy] = [Math.round((lastMs - startedMs) / 100) / 10, Math.round(delayMs), Math.round(busyMs)];
-  process.stdout.write(`${JSON.stringify({ what, seconds, delayMs: delay, busyMs: busy } satisfies AdminDelay)}\n`);
+  const [seconds, delay, busy] = [
+    Math.round((lastMs - startedMs) / 100) / 10,
+    Math.round(delayMs),
+    Math.round(busyMs),
+  ];
+  process.stdout.write(
+    `${JSON.stringify({ what, seconds, delayMs: delay, busyMs: busy } satisfies AdminDelay)}\n`,
+  );
 }
 
 /** Discards the response unparsed: a client's work must not count as the head's. */
@@ -59,7 +65,8 @@ function send(what: string, route: string, body?: object): Promise<void> {
   return measure(what, async () => {
     const sent = request({ socketPath: config.socket, method, path, headers, agent: false }).end(bytes);
     const [response] = await once(sent, "response");
-    if (response.statusCode !== 200) throw new Error(`${what}: ${String(await once(response, "data")).slice(0, 500)}`);
+    if (response.statusCode !== 200)
+      throw new Error(`${what}: ${String(await once(response, "data")).slice(0, 500)}`);
     await finished(response.resume());
   });
 }
@@ -75,15 +82,25 @@ function clusterText(): string {
 
 try {
   mkdirSync(join(directory, "templates"));
-  writeFileSync(join(directory, "templates/peers.hbs"), "{{node.name}}\n{{#each nodes}}\n{{ip}} {{name}}\n{{/each}}\n");
+  writeFileSync(
+    join(directory, "templates/peers.hbs"),
+    "{{node.name}}\n{{#each nodes}}\n{{ip}} {{name}}\n{{/each}}\n",
+  );
   const core = await openCore(config, { log: silentLog });
   const server = createApi(core.services, silentLog).listen(config.socket);
   await once(server, "listening");
   await send("add-group", "POST /api/groups", { name: "compute" });
   const range = `n[1-${nodes}]`;
-  await send("add-node", "POST /api/inventory/nodes", { range, macs: [{ start: "02:00:01:00:00:01" }], groups: ["compute"] });
+  await send("add-node", "POST /api/inventory/nodes", {
+    range,
+    macs: [{ start: "02:00:01:00:00:01" }],
+    groups: ["compute"],
+  });
   await send("set-node", "PATCH /api/inventory/nodes", { range: "@compute", kernelArguments: ["quiet"] });
-  await send("set-group with a template", "PATCH /api/groups", { name: "compute", settings: ["files./etc/peers.template=peers"] });
+  await send("set-group with a template", "PATCH /api/groups", {
+    name: "compute",
+    settings: ["files./etc/peers.template=peers"],
+  });
   await send("render", "GET /api/render/n1");
   await send("doctor", "GET /api/check");
   await send("status", "GET /api/status");

@@ -25,7 +25,10 @@ before(
       ["lab up"],
     );
     expectSuccess(await lab("power", "n002", "off"), ["power off"]);
-    expectSuccess(await provision("set-node", "n002", "--setting", "root=ram"), ["set-node"]);
+    expectSuccess(
+      await provision("set-node", "n002", "--setting", "root=ram", "--kernel-argument", 'note="two words"'),
+      ["set-node"],
+    );
     expectSuccess(await lab("power", "n002", "on"), ["power on"]);
   },
   { timeout: 60_000 },
@@ -39,6 +42,7 @@ test(
   async (t) => {
     await waitForPhase("n001", 200, "up");
     await waitForPhase("n002", 100, "up");
+    assert.match(await on("n002", "cat /proc/cmdline"), / note="two words" BOOTIF=/);
     for (const [node, root] of [
       ["n001", /^root=nfs4:\S+\/busybox\//],
       ["n002", /^root=ram:http:\S+\/busybox\//],

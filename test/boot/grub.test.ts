@@ -4,6 +4,7 @@ import type { EventResponse } from "../../server/model/responses.ts";
 import { eventsUntil, startFirmwareMachine } from "../support/firmware-machine.ts";
 import { createHeadProcess } from "../support/head-process.ts";
 import { createRack } from "../support/netns.ts";
+import { quotedArgumentFlags, receivedQuotedArgument } from "../support/quoted-argument.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
 
 const mac = "52:54:00:77:00:42";
@@ -35,10 +36,11 @@ test(
       return "via" in event ? `${who} ${event.kind} ${event.via}` : `${who} ${event.kind}`;
     };
     await eventsUntil(head, "n001 script unknown", print, 90);
-    const added = await head.provision("add-node", "n001", "--from-discovered", mac);
+    const added = await head.provision("add-node", "n001", "--from-discovered", mac, ...quotedArgumentFlags);
     assert.equal(added.exitCode, 0, added.stderr);
     await eventsUntil(head, "n002 starting", print, 120);
     const seen = new Set(await eventsUntil(head, "n001 starting", print, 120));
+    assert.ok(receivedQuotedArgument(directory, mac));
     const of = (node: string): string[] => {
       const own = [...seen].filter((text) => text.startsWith(node) && !text.endsWith("offered"));
       return own.slice(0, own.indexOf(`${node} starting`) + 1);

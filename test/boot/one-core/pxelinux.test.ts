@@ -5,6 +5,7 @@ import { brokenImages, removeOldStores } from "../../support/broken-images.ts";
 import { eventsUntil, startFirmwareMachine } from "../../support/firmware-machine.ts";
 import { createHeadProcess } from "../../support/head-process.ts";
 import { createRack } from "../../support/netns.ts";
+import { quotedArgumentFlags, receivedQuotedArgument } from "../../support/quoted-argument.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
 const mac = "52:54:00:77:00:44";
@@ -40,8 +41,9 @@ test(
     };
     await provision("add-node", "n001", "--from-discovered", mac, "--image", "no-kernel");
     await eventsUntil(head, "refused", print, 60);
-    await provision("set-node", "n001", "--image", "debian-13");
+    await provision("set-node", "n001", "--image", "debian-13", ...quotedArgumentFlags);
     const seen = new Set(await eventsUntil(head, "starting", print, 120));
+    assert.ok(receivedQuotedArgument(directory, mac));
     const own = [...seen].filter((text) => text !== "offered");
     assert.deepEqual(own.slice(0, own.indexOf("starting") + 1), [
       "loader tftp",

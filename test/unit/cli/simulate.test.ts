@@ -68,7 +68,7 @@ describe("simulate", () => {
       terminal,
     );
     assert.match(text, /0 of 1 machine up/);
-    assert.match(text, /failed at kernel: n1\n {4}no kernel\?\[2J\n {4}try: build one/);
+    assert.match(text, /failed at kernel: n1\n {4}no kernel\\u001b\[2J\n {4}try: build one/);
     assert.match(text, /diagnosis from the head: it stands\n {4}try: this/);
     assert.match(text, /note: odd/);
   });

@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { limits } from "../../../server/lib/limits.ts";
+
+/** The start of each limit's row in docs/limits.md. */
+const rows: Record<keyof typeof limits, string> = {
+  inputFileBytes: "Size of a cluster file",
+  nodes: "Nodes in the inventory",
+  groups: "Groups in the inventory",
+  macAddresses: "MAC addresses in one file",
+  inventoryBytes: "Settings, options, kernel arguments and group lists",
+  settingEntries: "Named entries",
+  rangeNames: "Names that one node range",
+  rangeNameLength: "Length of a name in a node range",
+  rangeSelections: "Names that the groups in one range",
+  nesting: "Nesting of groups",
+  yamlValues: "Keys and values in a YAML file",
+  yamlEntries: "Entries in one YAML map",
+  requestBytes: "Request body, including",
+  requestValues: "Keys and values in a request body",
+  templateBytes: "Size of a template",
+  templateTokens: "Tokens in a template",
+  templateSteps: "Steps in one rendering",
+  templateOutputBytes: "Output of one rendering",
+  kernelCommandLine: "Kernel command line",
+  errors: "Errors listed",
+  errorLine: "One line of an error",
+};
+
+test("docs/limits.md states the value of every limit on input", () => {
+  const lines = readFileSync(join(import.meta.dirname, "../../../docs/limits.md"), "utf8").split("\n");
+  const stated = Object.entries(rows).map(([name, start]) => {
+    const cell = lines.find((line) => line.startsWith(`| ${start}`))?.split("|")[2] ?? "";
+    const [, digits = "", unit] = /^ ([\d,]+)( MiB)?/.exec(cell) ?? [];
+    return [name, Number(digits.replaceAll(",", "")) * (unit === undefined ? 1 : 2 ** 20)];
+  });
+  assert.deepEqual(Object.fromEntries(stated), limits);
+});
