@@ -5,7 +5,6 @@ import { createHead } from "./app.ts";
 import { asProxy } from "./config/config.ts";
 import { loadConfig } from "./config/load.ts";
 import type { Log } from "./lib/log.ts";
-import { ignoredArgumentErrors } from "./model/kernel-arguments.ts";
 
 /**
  * Runs the head until SIGTERM, SIGINT or SIGHUP, then shuts it down cleanly. A second signal does not interrupt pending
@@ -26,8 +25,6 @@ export async function serve(
   for (const signal of signals) process.on(signal, () => stopped.resolve(signal));
   const loaded = loadConfig(configFile);
   const config = proxy ? asProxy(loaded) : loaded;
-  for (const error of ignoredArgumentErrors(config.kernelArguments))
-    log.warn({ config: config.file, error }, "invalid kernel argument");
   const stopping = new AbortController();
   void stopped.promise.then(() => stopping.abort());
   const searchPath = process.env["PATH"] ?? "";

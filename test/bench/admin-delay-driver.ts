@@ -89,7 +89,6 @@ try {
   const core = await openCore(config, { log: silentLog });
   const server = createApi(core.services, silentLog).listen(config.socket);
   await once(server, "listening");
-  await send("add-group", "POST /api/groups", { name: "compute" });
   const range = `n[1-${nodes}]`;
   await send("add-node", "POST /api/inventory/nodes", {
     range,
@@ -111,7 +110,7 @@ try {
   await send("plan and apply", "POST /api/cluster/apply", { text: clusterText(), file: "cluster.yaml" });
   await send("export", "GET /api/cluster");
   await send("remove-node", "DELETE /api/inventory/nodes", { range });
-  await send("rollback", "POST /api/rollback", { to: 5 });
+  await send("rollback", "POST /api/rollback", { to: 4 });
   server.close();
   await core.close();
   const startedMs = performance.now();

@@ -121,7 +121,7 @@ const cases: readonly { words: string[]; json: unknown; text: readonly (string |
   {
     words: ["list-discovered"],
     json: machines,
-    text: [/^52:54:00:00:00:07 +bios +- +PXEClient +\d+ d ago +\d+ (?:s|min) ago$/m],
+    text: [/^52:54:00:00:00:07 +bios +- +PXE\\u001b\[31mClient +\d+ d ago +\d+ (?:s|min) ago$/m],
   },
   {
     words: ["list-images"],
