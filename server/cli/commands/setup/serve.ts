@@ -38,7 +38,7 @@ export function addServe(program: Command, context: CliContext): void {
     );
   act<{ proxy?: boolean; interfaceTimeout: number }>(command, text, "other", context, async (run) => {
     const { serve } = await import("../../../main.ts");
-    return serve(run.configFile(), {
+    return serve(run.config().file, {
       proxy: run.options.proxy === true,
       interfaceTimeoutMs: run.options.interfaceTimeout * 1000,
     });
