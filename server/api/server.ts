@@ -3,6 +3,7 @@ import { checked } from "../http/checked.ts";
 import { problemHandler } from "../http/problem.ts";
 import { AppError } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
+import { pacer } from "../lib/steps.ts";
 import type { Services } from "../services/services.ts";
 import type { Author } from "../store/history-store.ts";
 import { streamEvents } from "./event-stream.ts";
@@ -49,8 +50,12 @@ async function respond(
   response: Response,
 ): Promise<void> {
   switch (route.kind) {
-    case "json":
-      return sendJson(response, await route.handler(input, context));
+    case "json": {
+      const pause = pacer();
+      const value = await route.handler(input, context);
+      await pause();
+      return sendJson(response, value);
+    }
     case "list":
       return streamList(response, route.field, await route.handler(input, context));
     case "events":

@@ -89,7 +89,12 @@ export function pacer(): () => Promise<void> {
   let sinceMs = performance.now();
   return async () => {
     if (performance.now() - sinceMs < sliceMs) return;
-    await new Promise((resolve) => setImmediate(resolve));
+    await pollSockets();
     sinceMs = performance.now();
   };
+}
+
+/** Resolves after the event loop has polled its sockets. One immediate is not enough: after an I/O callback it runs before the next poll. */
+export async function pollSockets(): Promise<void> {
+  await new Promise((resolve) => setImmediate(() => setImmediate(resolve)));
 }

@@ -6,6 +6,11 @@ import { type ExportedDirectory, type NfsExports, nobodyId } from "./exports.ts"
 const flusherOption = `
   Allow_Set_Io_Flusher_Fail = true;`;
 
+/** Returns a string in Ganesha's syntax. The state directory, unlike an export, may contain any character. */
+function quoted(text: string): string {
+  return `"${text.replaceAll(/["\\]/g, String.raw`\$&`)}"`;
+}
+
 /**
  * The configuration of NFS-Ganesha (ganesha-config(8), ganesha-core-config(8), ganesha-export-config(8)). NFSv4 only: it
  * then needs neither rpcbind nor rpc.statd.
@@ -24,7 +29,7 @@ NFS_CORE_PARAM {
 }
 NFS_KRB5 {
   Active_krb5 = false;
-  CCacheDir = "${recoveryDirectory}";
+  CCacheDir = ${quoted(recoveryDirectory)};
 }
 NFSv4 {
   # No grace period, so that booting nodes need not wait for other clients to reconnect after a server restart.
@@ -34,7 +39,7 @@ NFSv4 {
   Minor_Versions = 0, 1, 2;
   Only_Numeric_Owners = true;
   RecoveryBackend = fs;
-  RecoveryRoot = "${recoveryDirectory}";
+  RecoveryRoot = ${quoted(recoveryDirectory)};
 }
 LOG {
   Default_Log_Level = EVENT;

@@ -1,6 +1,7 @@
 import type { StorageConfig } from "../../common/contract.ts";
 import { AppError, type ValidationError } from "../lib/errors.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
+import { atOnce, eachInSteps, type Steps } from "../lib/steps.ts";
 import { type ClusterNode, isNodeName, nameClash, type SshHostKey } from "../model/node.ts";
 import type { EffectiveSettings } from "../model/settings/settings.ts";
 import type { NodePrograms } from "./agent-bundle.ts";
@@ -83,7 +84,7 @@ export function nodeView(input: OverlayInput, clusterFaults: readonly Validation
     authorizedKeys,
     shared: { ...sharedMount, target: sharedTarget },
     get nodes() {
-      return listedNodes(input.nodes, head.name);
+      return atOnce(listedNodes(input.nodes, head.name));
     },
   };
 }
@@ -91,12 +92,14 @@ export function nodeView(input: OverlayInput, clusterFaults: readonly Validation
 const listed = new WeakMap<readonly ClusterNode[], { headName: string; nodes: NodeView["nodes"] }>();
 
 /** Returns the `nodes` of templates, memoized per inventory. Stored names that would shadow another host are omitted. */
-function listedNodes(all: readonly ClusterNode[], headName: string): NodeView["nodes"] {
+export function* listedNodes(all: readonly ClusterNode[], headName: string): Steps<NodeView["nodes"]> {
   const known = listed.get(all);
   if (known?.headName === headName) return known.nodes;
-  const nodes = all
-    .filter(({ name }) => nameClash(name, headName) === undefined)
-    .map(({ name, ip, sshPublicKey }) => ({ name, ip, hostKey: withoutComment(sshPublicKey) }));
+  const nodes: NodeView["nodes"][number][] = [];
+  yield* eachInSteps(all, ({ name, ip, sshPublicKey }) => {
+    if (nameClash(name, headName) === undefined)
+      nodes.push({ name, ip, hostKey: withoutComment(sshPublicKey) });
+  });
   listed.set(all, { headName, nodes });
   return nodes;
 }

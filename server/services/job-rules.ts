@@ -1,4 +1,5 @@
 import { systemClock } from "../lib/clock.ts";
+import { pacer, mapInSlices } from "../lib/steps.ts";
 import type { ChangeResponse } from "../model/change-requests.ts";
 import {
   changedRules,
@@ -30,15 +31,20 @@ export class JobRuleService {
   async change({ range, change, dryRun = false }: JobRulesRequest, by: string): Promise<ChangeResponse> {
     const { directory, tracker, jobRules } = this.#deps;
     checkChange(change);
+    const pause = pacer();
+    const selected = nodesOfRange(range, directory);
+    await pause();
     // An order for a node that is away would lie in wait for it.
-    const { nodes = [], away = [] } = Object.groupBy(nodesOfRange(range, directory), (node) => {
+    const { nodes = [], away = [] } = Object.groupBy(selected, (node) => {
       const isOrdered = jobRules.of(node.id).rebooting !== undefined;
       return change.kind !== "reboot" || isOrdered || tracker.stateOf(node).phase === "up" ? "nodes" : "away";
     });
     const said = { atMs: systemClock.nowMs(), by };
     const ids = nodes.map(({ id }) => id);
+    await pause();
     const changed = await jobRules.change(ids, (rules) => changedRules(rules, change, said), { dryRun });
     if (!dryRun) for (const node of nodes) if (changed.has(node.id)) tracker.forgetJobs(node);
+    await pause();
     const names = (wanted: boolean): string[] =>
       nodes.filter(({ id }) => changed.has(id) === wanted).map(({ name }) => name);
     const text = changeText(change);
@@ -50,7 +56,7 @@ export class JobRuleService {
         name,
         message: "is not up, so it cannot receive the reboot request; power-cycle it instead",
       })),
-      lines: names(true).map((name) => `${name}: ${text}`),
+      lines: await mapInSlices(names(true), (name) => `${name}: ${text}`),
     };
   }
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { Config } from "../config/config.ts";
 import { resolverOf } from "../dhcp/option-settings.ts";
 import { AppError, formatError, type ValidationError } from "../lib/errors.ts";
-import { inSlices, mapInSteps, pacer } from "../lib/steps.ts";
+import { inSlices, mapInSteps, pollSockets } from "../lib/steps.ts";
 import type { Owner } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
 import { similarityKey } from "../model/inventory-errors.ts";
@@ -19,7 +19,7 @@ import type { OverlayFile } from "../nodeconfig/overlay-file.ts";
 import { ownFileFaults, ownView } from "../nodeconfig/custom-files.ts";
 import { commonTemplates, overlayFiles } from "../nodeconfig/overlay.ts";
 import { storageConfig } from "../nodeconfig/storage.ts";
-import { nodeView, type NodeView, type OverlayInput } from "../nodeconfig/view.ts";
+import { listedNodes, nodeView, type NodeView, type OverlayInput } from "../nodeconfig/view.ts";
 import { templateDirectory } from "../paths.ts";
 import { createTemplates, type Templates } from "../template/engine.ts";
 
@@ -93,9 +93,9 @@ export class NodeFiles {
 
   /** Renders the templates that may list all nodes, without holding up the event loop. Returns an input that reuses the results. */
   async #prepare(input: OverlayInput): Promise<OverlayInput> {
-    const pause = pacer();
     const view = nodeView(input, this.#common.faults(input.nodes));
-    await pause();
+    await pollSockets();
+    await inSlices(listedNodes(input.nodes, input.head.name));
     for (const template of commonTemplates)
       await this.#common.prepare(this.#templates, template, view, input.nodes);
     const own = this.#own;
@@ -128,6 +128,7 @@ export class NodeFiles {
         else known.nodes.push(node.name);
       }
     };
+    if (nodes.length > 0) await inSlices(listedNodes(directory.nodes(), headName()));
     await inSlices(mapInSteps(nodes, take));
     return [...found.values()].map(({ fault, nodes: names }) => ({
       ...fault,

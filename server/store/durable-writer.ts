@@ -1,5 +1,5 @@
 import type { DatabaseSync, StatementSync } from "node:sqlite";
-import { atOnce, inSlices, type Steps } from "../lib/steps.ts";
+import { atOnce, inSlices, pollSockets, type Steps } from "../lib/steps.ts";
 import { DiskSync } from "./disk-sync.ts";
 import type { Write } from "./statements.ts";
 
@@ -51,11 +51,28 @@ export class DurableWriter {
   async #inSlices(writes: readonly Write[]): Promise<unknown[][]> {
     const { promise, resolve } = Promise.withResolvers<undefined>();
     this.#long = promise;
+    const pages = Number(this.#raw.prepare("PRAGMA wal_autocheckpoint").get()?.["wal_autocheckpoint"]);
     try {
-      return await inSlices(this.#transaction(writes));
+      // The commit would also flush the whole log and copy it to the database. Only the copy has to run on this thread.
+      this.#raw.exec("PRAGMA wal_autocheckpoint=0");
+      const returned = await inSlices(this.#transaction(writes));
+      await this.#log.sync();
+      await pollSockets();
+      this.#checkpoint();
+      await pollSockets();
+      return returned;
     } finally {
+      this.#raw.exec(`PRAGMA wal_autocheckpoint=${pages}`);
       this.#long = undefined;
       resolve(undefined);
+    }
+  }
+
+  #checkpoint(): void {
+    try {
+      this.#raw.exec("PRAGMA wal_checkpoint(PASSIVE)");
+    } catch {
+      // The change is safe in the log. SQLite also ignores a failed automatic checkpoint, and retries after the next commit.
     }
   }
 

@@ -19,6 +19,9 @@ const text = ganeshaConfig(exports, "/var/lib/provision/state/nfs/recovery");
 const blocks = text.split(/^EXPORT /m).slice(1);
 
 describe("Ganesha's configuration", () => {
+  it("escapes quotes and backslashes in the state directory", () => {
+    assert.ok(ganeshaConfig(exports, String.raw`/a"b\n`).includes(String.raw`RecoveryRoot = "/a\"b\\n";`));
+  });
   it("listens on the head's address and port only, by NFSv4 only", () => {
     assert.match(
       text,
