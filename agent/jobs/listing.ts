@@ -23,8 +23,11 @@ export type ListingDeps = {
   nowMs: () => number;
 };
 
-/** A node that has not answered within this is named, and not waited for. */
-const answerLimitMs = 1000;
+/**
+ * A node that has not responded within this time is named on standard error. The first request to a node includes a TLS
+ * handshake, which takes seconds if either side is overloaded. A closed connection ends the wait at once.
+ */
+const answerLimitMs = 10_000;
 
 /** Kinds of the one message of a channel `jobs` or `kill`. */
 const answerKind = 1;

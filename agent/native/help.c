@@ -68,7 +68,7 @@ const char mps_help[] =
     "                      startedAtMs, state, cpuSeconds and memoryBytes\n"
     "  -h, --help          print this help\n"
     "\n"
-    "Nodes that do not respond within one second are listed on standard error.\n"
+    "Nodes that do not respond within 10 seconds are listed on standard error.\n"
     "\n"
     "Exit status: 0 success, 2 usage error, 255 failure.\n";
 

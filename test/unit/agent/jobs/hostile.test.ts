@@ -36,7 +36,7 @@ function listing(said: string) {
   return listingOf(first, () => new Promise(() => undefined));
 }
 
-function listingOf(peers: Peers, sleep: () => Promise<unknown>) {
+function listingOf(peers: Peers, sleep: (ms: number) => Promise<unknown>) {
   return new JobListing({
     node: "n001",
     host: { list: async () => [], signal: () => undefined } as unknown as JobHost,
@@ -65,6 +65,13 @@ test("a member that is dead is not waited for any longer than one that is silent
   const { told, connection } = caller();
   await listingOf(peers, () => Promise.resolve()).list(connection, { kind: "jobs" });
   assert.equal(told[1]?.text, "mps: no response from n002\n");
+});
+
+test("mps waits longer for a member than an overloaded one needs for a TLS handshake", async () => {
+  const peers: Peers = { open: () => new Promise(() => undefined), handle: () => undefined };
+  const waits: number[] = [];
+  await listingOf(peers, async (ms) => waits.push(ms)).list(caller().connection, { kind: "jobs" });
+  assert.deepEqual(waits, [10_000]);
 });
 
 test("a job that is named by no text is none", async () => {
