@@ -16,6 +16,10 @@ const causes: readonly (readonly [RegExp, string])[] = [
     /temporary failure resolving|could not resolve|could not connect|unable to connect|connection timed out|failed to fetch/i,
     "check this machine's network, DNS and http_proxy: the Debian archive could not be reached",
   ],
+  [
+    /lacks firmware/,
+    "add the firmware package to packages in image.yaml, or remove the driver from dracut.drivers",
+  ],
   [/no space left on device/i, "free up space on the file system of the image store: the disk is full"],
   [
     /unable to locate package|has no installation candidate/i,

@@ -49,13 +49,13 @@ export type TreeSource = {
 
 /** Imports a root file system as a new image version, adds what a node needs, and tags it. */
 export async function importImage(options: ImportOptions): Promise<ImageVersion> {
-  const { signal, onProgress } = options;
+  const { signal, onProgress, architecture } = options;
   const source = parseSource(options.source);
   return await adoptTree(options, {
     description: options.source,
     bring: async (workspace, root) => {
       onProgress({ phase: "unpacking", percent: 1 });
-      await unpack({ source, workspace, root, signal });
+      await unpack({ source, workspace, root, architecture, signal });
     },
   });
 }
@@ -147,7 +147,7 @@ async function customize(
   root: string,
   definition: ImageDefinition,
   kernelOf: ImageVersion | undefined,
-  { definitionDirectory, nodeBinary, signal, onProgress, environment }: Omit<ImportOptions, "source">,
+  { definitionDirectory, nodeBinary, signal, onProgress, environment, log }: Omit<ImportOptions, "source">,
 ): Promise<void> {
   onProgress({ phase: "building the initrd", percent: 40 });
   const shared = path.join(workspace, ".shared");
@@ -183,4 +183,5 @@ async function customize(
       ["customize.sh failed to prepare the root file system for booting:", ...words].join("\n"),
     );
   }
+  for (const warning of result.all.match(/(?<=^W: )NIC driver .*/gm) ?? []) log.warn({}, warning);
 }

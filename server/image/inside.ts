@@ -1,4 +1,4 @@
-import { constants, cpSync, copyFileSync, mkdirSync } from "node:fs";
+import { constants, cpSync, copyFileSync, existsSync, mkdirSync } from "node:fs";
 import path from "node:path";
 import { execa, type Options } from "execa";
 import { insideImageScript } from "../paths.ts";
@@ -10,7 +10,7 @@ export const sharedPlace = "/run/provision-shared";
 export const sharedFiles = { definition: "definition", node: "node", kernelTree: "kernel-tree" } as const;
 
 /** What of another image's tree makes its kernel. */
-const kernelParts = ["boot/vmlinuz", "boot/initrd.img", "usr/lib/modules"];
+const kernelParts = ["boot/vmlinuz", "boot/initrd.img", "usr/lib/modules", "usr/lib/firmware"];
 
 /** What a tree's customize.sh needs from outside it: the definition's directory, the Node binary, another image's kernel. */
 export function shareDefinition(
@@ -22,8 +22,10 @@ export function shareDefinition(
   cpSync(definitionDirectory, path.join(directory, sharedFiles.definition), { recursive: true });
   copyFileSync(nodeBinary, path.join(directory, sharedFiles.node), constants.COPYFILE_FICLONE);
   for (const part of kernelTree === undefined ? [] : kernelParts) {
+    const source = path.join(kernelTree ?? "", part);
     const place = path.join(directory, sharedFiles.kernelTree, part);
-    cpSync(path.join(kernelTree ?? "", part), place, { recursive: true, verbatimSymlinks: true });
+    // An image may have no firmware.
+    if (existsSync(source)) cpSync(source, place, { recursive: true, verbatimSymlinks: true });
   }
 }
 

@@ -102,6 +102,10 @@ export function mmdebstrapArguments(
     '--aptopt=APT::Install-Recommends "false"',
     ...(packages.length === 0 ? [] : [`--include=${packages.join(",")}`]),
     `${hook}=${shellQuoted(script)} "$1"`,
+    // mmdebstrap cleans up with this machine's apt-get and a configuration file in the tree's /tmp. If customize.sh has
+    // emptied /tmp, that would delete this machine's package lists, or fail while apt is running here.
+    "--skip=cleanup/apt",
+    `${hook}=rm -rf "$1/var/cache/apt" "$1/var/lib/apt/lists"`,
     definition.suite,
     run.root,
   ];

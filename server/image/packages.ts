@@ -7,7 +7,9 @@ export function installedPackages(status: string): Record<string, string> {
     };
     const name = field("Package");
     const version = field("Version");
-    if (name === undefined || version === undefined || field("Status") !== "install ok installed") continue;
+    // The first word is the selection, which is `hold` for a pinned package.
+    const installed = field("Status")?.endsWith(" ok installed") ?? false;
+    if (name === undefined || version === undefined || !installed) continue;
     packages.push([name, version]);
   }
   return Object.fromEntries(packages.sort(([left], [right]) => (left < right ? -1 : 1)));

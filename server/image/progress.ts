@@ -43,7 +43,7 @@ const phases: readonly Phase[] = [
     ticksPerPackage: 3,
   },
   { phase: "building the initrd", from: 68, begins: /^I: running --customize-hook/ },
-  { phase: "cleaning up", from: 93, begins: /^I: cleaning package lists/ },
+  { phase: "cleaning up", from: 93, begins: /^I: skipping cleanup\/apt/ },
 ];
 
 /** Where mmdebstrap's part ends and sealing the tree begins. */

@@ -13,8 +13,13 @@ export type SquashfsJob = {
   environment: Readonly<Record<string, string | undefined>>;
 };
 
-/** Nodes hold it in memory: kernel and initrd, which they have booted already, are left out. */
-const leftOut = ["boot/vmlinuz", "boot/initrd.img"];
+/** Nodes hold the squashfs in memory, so it omits what they have already loaded: kernel, initrd and CPU microcode. */
+const leftOut = [
+  "boot/vmlinuz",
+  "boot/initrd.img",
+  "usr/lib/firmware/intel-ucode",
+  "usr/lib/firmware/amd-ucode",
+];
 
 /** Packs the tree into one file, which nodes hold in their memory; gives its bytes (mksquashfs(1)). */
 export async function packSquashfs(job: SquashfsJob): Promise<number> {

@@ -2,7 +2,9 @@ import { existsSync, lstatSync, mkdirSync, renameSync, rmSync, statSync } from "
 import path from "node:path";
 import { execa } from "execa";
 import { AppError, errnoOf } from "../lib/errors.ts";
+import type { ImageArchitecture } from "./definition.ts";
 import { lastWords } from "./failure.ts";
+import { needsConversion } from "./oci-layout.ts";
 import { entriesBelow } from "./walk.ts";
 
 /** Where an image comes from. `registry`: in skopeo's words (containers-transports(5)). */
@@ -42,6 +44,8 @@ export type Unpacking = {
   /** A directory that only its owner may enter; the tree is made in it as `rootfs`. */
   workspace: string;
   root: string;
+  /** Selects from a multi-platform container image. Default: this machine's architecture. */
+  architecture?: ImageArchitecture;
   signal: AbortSignal;
 };
 
@@ -49,7 +53,8 @@ export type Unpacking = {
  * Brings the tree into the workspace. tar(1) strips what would lead out of it, and makes links only after everything that
  * they could lead astray; umoci resolves every path inside it. Device files go: nodes make their own.
  */
-export async function unpack({ source, workspace, root, signal }: Unpacking): Promise<void> {
+export async function unpack(job: Unpacking): Promise<void> {
+  const { source, workspace, root, signal } = job;
   const program = (name: string, args: readonly string[], hint: string): Promise<void> =>
     runProgram(name, args, hint, signal);
   switch (source.kind) {
@@ -69,13 +74,13 @@ export async function unpack({ source, workspace, root, signal }: Unpacking): Pr
       break;
     }
     case "oci": {
-      await unpackOci(program, `${source.path}:${source.tag}`, workspace, root);
+      await unpackOci(source.path, source.tag, job);
       break;
     }
     case "registry": {
       const layout = path.join(workspace, "layout");
-      await program("skopeo", ["copy", "--quiet", source.reference, `oci:${layout}:import`], "skopeo");
-      await unpackOci(program, `${layout}:import`, workspace, root);
+      await copyImage([source.reference, `oci:${layout}:import`], job);
+      await unpackOci(layout, "import", job);
       rmSync(layout, { recursive: true });
       break;
     }
@@ -84,16 +89,27 @@ export async function unpack({ source, workspace, root, signal }: Unpacking): Pr
   removeDevices(root);
 }
 
-async function unpackOci(
-  program: (name: string, args: readonly string[], hint: string) => Promise<void>,
-  image: string,
-  workspace: string,
-  root: string,
-): Promise<void> {
+async function unpackOci(layout: string, tag: string, job: Unpacking): Promise<void> {
+  const { workspace, root, signal } = job;
+  const converted = path.join(workspace, "converted");
+  let image = `${layout}:${tag}`;
+  if (needsConversion(layout, tag)) {
+    // skopeo decompresses layers only into its `dir` format.
+    const plain = path.join(workspace, "plain");
+    await copyImage(["--dest-decompress", `oci:${image}`, `dir:${plain}`], job);
+    image = `${converted}:import`;
+    await copyImage(["--dest-oci-accept-uncompressed-layers", `dir:${plain}`, `oci:${image}`], job);
+    rmSync(plain, { recursive: true });
+  }
   const bundle = path.join(workspace, "bundle");
-  await program("umoci", ["unpack", "--image", image, bundle], "umoci");
+  await runProgram("umoci", ["unpack", "--image", image, bundle], "umoci", signal);
   renameSync(path.join(bundle, "rootfs"), root);
-  rmSync(bundle, { recursive: true });
+  for (const directory of [bundle, converted]) rmSync(directory, { recursive: true, force: true });
+}
+
+function copyImage(args: readonly string[], { architecture, signal }: Unpacking): Promise<void> {
+  const platform = architecture === undefined ? [] : [`--override-arch=${architecture}`];
+  return runProgram("skopeo", [...platform, "copy", "--quiet", ...args], "skopeo", signal);
 }
 
 function removeDevices(root: string): void {

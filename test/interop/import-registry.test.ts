@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { createReadStream, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { createReadStream, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -72,4 +72,29 @@ test("skopeo and umoci bring an image of a registry, and what is wrong is told i
     assert.match(error.message, /^skopeo could not unpack the source:\n.*manifest unknown/s);
     return true;
   });
+});
+
+test("an image with zstd layers is unpacked from a layout and from an archive", async (t) => {
+  const place = temporaryDirectory(t);
+  const at = (name: string): string => join(place, name);
+  mkdirSync(at("tree"));
+  writeFileSync(at("tree/file"), "content");
+  for (const [program = "", ...args] of [
+    ["umoci", "init", "--layout", at("gzip")],
+    ["umoci", "new", "--image", at("gzip:v1")],
+    ["umoci", "insert", "--image", at("gzip:v1"), at("tree"), "/"],
+    ["skopeo", "copy", "--dest-decompress", `oci:${at("gzip:v1")}`, `dir:${at("plain")}`],
+    ["skopeo", "copy", "--dest-compress-format=zstd", `dir:${at("plain")}`, `oci:${at("zstd:v1")}`],
+    ["grep", "-r", "tar+zstd", at("zstd")],
+    ["tar", "-cf", at("zstd.tar"), "-C", at("zstd"), "."],
+  ])
+    await execa(program, args);
+  for (const source of [`oci:${at("zstd:v1")}`, `oci-archive:${at("zstd.tar")}`]) {
+    const workspace = temporaryDirectory(t);
+    const root = join(workspace, "rootfs");
+    const { signal } = new AbortController();
+    await unpack({ source: parseSource(source), workspace, root, architecture: "amd64", signal });
+    assert.equal(readFileSync(join(root, "file"), "utf8"), "content", source);
+    assert.deepEqual(readdirSync(workspace), ["rootfs"]);
+  }
 });

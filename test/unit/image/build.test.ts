@@ -159,6 +159,8 @@ describe("build of an image", () => {
     const environment = readFileSync(path.join(bench.bin, "environment"), "utf8");
     assert.match(environment, /^SOURCE_DATE_EPOCH=1767225600$/m);
     assert.match(environment, /^DRACUT_DRIVERS=e1000$/m);
+    // mmdebstrap's own cleanup can delete the package lists of the machine that builds.
+    assert.match(readFileSync(path.join(bench.bin, "calls"), "utf8"), /--skip=cleanup\/apt/);
     assert.match(environment, /^http_proxy=/m);
     assert.ok(environment.includes(`NODE_BINARY=${bench.node}\n`));
     assert.doesNotMatch(environment, /SECRET/);

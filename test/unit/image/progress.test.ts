@@ -25,7 +25,7 @@ Get:1 http://archive/debian trixie/main amd64 udev amd64 257 [1500 kB]
 Unpacking udev (257) ...
 Setting up udev (257) ...
 I: running --customize-hook in shell: sh -c '/x/customize.sh "$1"' exec /store/root
-I: cleaning package lists and apt cache...
+I: skipping cleanup/apt as requested
 I: success in 49.3 seconds`;
 
 function progressOf(lines: readonly string[]): BuildProgress[] {
@@ -109,5 +109,6 @@ Version: 5.2-1
     assert.deepEqual(installedPackages(status), { bash: "5.2-1", zlib1g: "1:1.3" });
     assert.deepEqual(Object.keys(installedPackages(status)), ["bash", "zlib1g"]);
     assert.deepEqual(installedPackages(""), {});
+    assert.deepEqual(installedPackages("Package: a\nStatus: hold ok installed\nVersion: 1\n"), { a: "1" });
   });
 });
