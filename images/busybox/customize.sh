@@ -3,7 +3,7 @@
 # the root directory as $1; an import runs it inside the tree ($1 is /).
 #
 #   NODE_BINARY   Node 26 for the image's architecture
-#   KERNEL_TREE   root of the image whose kernel, initrd and modules this one has
+#   KERNEL_TREE   root of the image whose kernel, initrd, modules and firmware this one has
 set -eu
 umask 022
 
@@ -48,6 +48,12 @@ for modules in "$root"/usr/lib/modules/*; do
         rm -rf "$modules/kernel/$unused"
     done
 done
+
+# Firmware for the NICs whose drivers are loaded after the initrd. CPU microcode is only read from the initrd.
+if [ -d "$KERNEL_TREE/usr/lib/firmware" ]; then
+    cp -R "$KERNEL_TREE/usr/lib/firmware" "$root/usr/lib/"
+    rm -rf "$root/usr/lib/firmware/intel-ucode" "$root/usr/lib/firmware/amd-ucode"
+fi
 
 # Documents, and what only the package manager would read.
 rm -rf "$root"/usr/share/* "$root"/usr/lib/systemd "$root"/usr/lib/initramfs-tools "$root"/usr/lib/tmpfiles.d "$root"/var/cache/* "$root"/var/lib/apt \

@@ -34,6 +34,8 @@ copy_tree "$here/rootfs" "$root"
 install -d -m 0755 "$root/usr/lib/dracut/modules.d/96provision" "$root/shared" "$root/usr/lib/provision" "$root/etc/provision"
 copy_tree "$here/dracut/96provision" "$root/usr/lib/dracut/modules.d/96provision"
 
+install -m 0755 -o 0 -g 0 "$here/dracut/96provision/provision-report.sh" "$root/usr/lib/provision/report"
+
 # The runtime, as it is: stripping would make the image depend on the binutils of the machine that builds it.
 install -D -m 0755 -o 0 -g 0 "$NODE_BINARY" "$root/usr/local/bin/node"
 
@@ -50,7 +52,7 @@ units() {
 }
 
 # What runs on a node. Masked is what costs boot time or makes no sense without a disk.
-units --quiet enable provision-agent.service provision-restore-libbpf.service provision-storage.service \
+units --quiet enable provision-agent.service provision-progress.service provision-restore-libbpf.service provision-storage.service \
     systemd-networkd.service systemd-networkd-wait-online.service ssh.service
 units --quiet disable nfs-server.service rpcbind.service rpcbind.socket e2scrub_reap.service \
     dpkg-db-backup.timer e2scrub_all.timer fstrim.timer nfs-blkmap.service systemd-pstore.service nfs-client.target
@@ -75,17 +77,36 @@ ln -sfn /dev/null "$root/etc/systemd/system-generators/nfs-server-generator"
 # One kernel, under names that do not carry its version.
 kernel=$(basename "$(echo "$root"/usr/lib/modules/*)")
 chroot "${root:-/}" depmod "$kernel"
+
+# Intel's microcode files overlap, and dracut would concatenate them. Merging them saves several megabytes at every boot.
+microcode=/usr/lib/firmware/intel-ucode
+if [[ -d $root$microcode && -x $root/usr/sbin/iucode_tool ]]; then
+    mv "$root$microcode" "$root$microcode.original"
+    mkdir "$root$microcode"
+    chroot "${root:-/}" /usr/sbin/iucode_tool --quiet --write-to="$microcode/merged" "$microcode.original"
+fi
+compression=--gzip
+[[ ! -x $root/usr/bin/zstd ]] || compression=--zstd
+# An imported tree has the firmware that its author chose, and many NICs work without their optional files.
+missing_firmware=fail
+[[ ${IMPORTED-} != 1 ]] || missing_firmware=warn
+
 dracut_log=$(mktemp)
 if ! chroot "${root:-/}" env SOURCE_DATE_EPOCH="$SOURCE_DATE_EPOCH" TMPDIR=/tmp \
-    dracut --force --no-hostonly --reproducible --no-early-microcode --no-hostonly-cmdline \
+    MISSING_FIRMWARE="$missing_firmware" DRACUT_DRIVERS="$DRACUT_DRIVERS" \
+    dracut --force --no-hostonly --reproducible --early-microcode --no-hostonly-cmdline \
     --no-hostonly-default-device --nofscks --nolvmconf --nomdadmconf --no-uefi \
-    --gzip --modules "$DRACUT_MODULES" --drivers "$DRACUT_DRIVERS" \
+    "$compression" --modules "$DRACUT_MODULES" --drivers "$DRACUT_DRIVERS" \
     /boot/initrd.img "$kernel" >"$dracut_log" 2>&1; then
     cat "$dracut_log" >&2
     exit 1
 fi
 grep -v "Module '\|installkernel\|\*\*\*" "$dracut_log" >&2 || true
 rm -f "$dracut_log"
+if [[ -d $root$microcode.original ]]; then
+    rm -r "${root}${microcode:?}"
+    mv "$root$microcode.original" "$root$microcode"
+fi
 # Debian's place, Fedora's, and that of an image that was made here before.
 for vmlinuz in "$root/boot/vmlinuz-$kernel" "$root/usr/lib/modules/$kernel/vmlinuz" "$root/boot/vmlinuz"; do
     [[ -f $vmlinuz ]] && break

@@ -1,7 +1,7 @@
 # The Debian 13 node image. server/image reads this file and runs mmdebstrap; customize.sh does the rest.
 name: debian-13
 suite: trixie
-components: [main]
+components: [main, non-free-firmware]
 architectures: [amd64, arm64] # amd64 is what the lab boots; arm64 needs an arm64 host or binfmt
 
 # Upper limit for file timestamps (2026-01-01), so that the same packages produce an identical image.
@@ -32,8 +32,19 @@ packages:
   - mdadm # RAID arrays on local disks; see provision-storage.service
   - fdisk # sfdisk
   - e2fsprogs # for XFS, add xfsprogs; it is omitted because it pulls in Python and ICU (40 MB)
+  - zstd # compresses the initrd
+  # NIC firmware. The build fails if a driver in dracut.drivers lacks a file that it can request.
+  - firmware-bnx2
+  - firmware-bnx2x
+  - firmware-intel-misc # e100, ice
+  - firmware-misc-nonfree # tg3, cxgb3, cxgb4
+  - firmware-myricom
+  - firmware-netxen # netxen_nic, qlcnic
+  - firmware-qlogic # qed, bna
+  - firmware-realtek
 packagesByArchitecture:
-  amd64: [linux-image-amd64]
+  # The microcode is loaded from the initrd. Intel's is a third of its size; remove it if no node has an Intel CPU.
+  amd64: [linux-image-amd64, amd64-microcode, intel-microcode]
   arm64: [linux-image-arm64]
 
 dpkgExclude:
@@ -44,15 +55,22 @@ dpkgExclude:
   - /usr/share/bash-completion/*
   - /usr/share/zsh/*
   - /usr/share/doc/*
+  # Firmware for wireless, Bluetooth and laptop devices
+  - /usr/lib/firmware/intel/*
+  - /usr/lib/firmware/rtl_bt/*
+  - /usr/lib/firmware/rtlwifi/*
+  - /usr/lib/firmware/rtw88/*
+  - /usr/lib/firmware/rtw89/*
 dpkgInclude:
+  - /usr/lib/firmware/intel/ice/*
   - /usr/share/doc/*/copyright
 
 # The network root file system is read-only; writes go to an overlayfs layer in RAM (dracut.cmdline(7)).
 kernelArguments:
   - rd.live.overlay.overlayfs=1
 
-# Contents of the initrd. The `provision` module is dracut/96provision in this directory. To keep the initrd small, it contains only
-# the drivers listed here. Add the driver of your boot NIC if it is missing (the root file system has all drivers).
+# Contents of the initrd. The `provision` module is dracut/96provision in this directory. Besides the drivers listed here,
+# dracut adds the other wired NIC drivers; those are left out if their firmware is not installed. The root file system has all drivers.
 dracut:
   modules:
     - bash
@@ -80,6 +98,16 @@ dracut:
     - hv_netvsc
     - ena
     - gve
+    # USB keyboards, including the virtual keyboard of a BMC
+    - xhci_pci
+    - xhci_plat_hcd
+    - ehci_pci
+    - ohci_pci
+    - uhci_hcd
+    - usbhid
+    - hid_generic
+    - hid_cherry
+    - hid_microsoft
     # bonds, VLANs and bridges
     - bonding
     - 8021q

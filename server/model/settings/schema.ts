@@ -99,7 +99,8 @@ const networkInterface = thing({
   mac: read(parseMac, "a MAC address such as 52:54:00:12:34:56").exactOptional(),
   /**
    * Selects the NIC by card, together with `port`: `znyx` is the first four-port ZNYX card, `znyx2` the second, and
-   * `onboard` covers all other NICs. A ZNYX card has subsystem vendor 110d, or four identical functions behind one bridge.
+   * `onboard` covers all other NICs. A ZNYX card has subsystem vendor 110d, or four identical functions behind one bridge
+   * that are not on the mainboard.
    */
   card: words(
     /^(?:onboard|znyx(?:[2-9]|[1-9]\d+)?)$/,

@@ -34,8 +34,9 @@ function scene(t: TestContext) {
         PATH: `${at("bin")}:${process.env["PATH"]}`,
         PROVISION: at("provision"),
         NEWROOT: at("sysroot"),
+        RUN: at("run"),
       };
-      execFileSync("sh", ["-c", hook], { env });
+      execFileSync("sh", ["-c", hook], { env, stdio: "pipe" });
     },
   };
 }
@@ -63,4 +64,15 @@ test("files get their owners from the system that they are laid onto, and keep t
   lay();
   assert.equal(readFileSync(at("done"), "utf8"), `${at("sysroot")} chown -h munge:adm /etc/my key\n`);
   assert.equal(statSync(at("sysroot/etc/my key")).mode & 0o7777, 0o4750);
+});
+
+test("an owner that cannot be set and a file that cannot be copied are left for the agent to report", (t) => {
+  const { at, lay } = scene(t);
+  writeFileSync(at("bin/chroot"), "#!/bin/sh\nexit 1\n");
+  writeFileSync(at("sysroot/etc/directory/file"), "");
+  for (const name of ["key", "directory"]) writeFileSync(at(`provision/root/etc/${name}`), "");
+  writeFileSync(at("provision/owners"), "ada /etc/key\n");
+  lay();
+  assert.equal(readFileSync(at("run/provision/pending-owners"), "utf8"), "ada /etc/key\n");
+  assert.match(readFileSync(at("run/provision/problems/initrd"), "utf8"), /^file\toverlay\tcp: .*directory/);
 });

@@ -113,6 +113,11 @@ bring() { # LINK: its files, with an address that the head knows
 
 mkdir -p "$net" "$RUN/provision"
 cards=$(provision_cards)
+# On a machine without a card, `znyx` still selects four on-board ports, as existing settings may expect.
+case $cards in
+    *znyx*) ;;
+    *) cards=$(echo "$cards" && provision_cards any-quad | grep ^znyx) ;;
+esac
 load_drivers
 wait_for_boot_port || echo "provision: no NIC with MAC address $boot_mac found; its driver may be missing from the initrd"
 name_ports

@@ -3,6 +3,16 @@
 # initrd, which the kernel unpacked to /provision/root.
 command -v getarg >/dev/null || . /lib/dracut-lib.sh
 PROVISION=${PROVISION:-/provision}
+RUN=${RUN:-/run}
+
+# record_problems KIND SUBJECT: passes each line of standard input to the agent, which reports it (agent/problems/recorded.ts).
+record_problems() {
+    while IFS= read -r _message; do
+        echo "provision: $2: $_message" >&2
+        mkdir -p "$RUN/provision/problems"
+        printf '%s\t%s\t%s\n' "$1" "$2" "$_message" >>"$RUN/provision/problems/initrd"
+    done
+}
 
 REPORT_SECONDS=3 /usr/bin/provision-report root "root mounted" </dev/null >/dev/null 2>&1 &
 _report=$!
@@ -21,11 +31,21 @@ if [ -d "$PROVISION/root" ]; then
             find "./$_dir" -maxdepth 1 ! -type d -exec \
                 cp -P --remove-destination --preserve=mode,timestamps -t "$NEWROOT/$_dir" {} +
         done
-    )
-    # Names of users are known to the node's own system only. A file that changes hands loses its set-user-id bit.
+    ) 2>&1 | record_problems file overlay
+    # systemd-sysusers.service does not run on a node, because /etc counts as up to date. It would also be too late for the owners below.
+    if [ -n "$(find "$PROVISION/root" -path '*/sysusers.d/*.conf')" ]; then
+        # It exits with 0 after some errors, so its warnings count too.
+        SYSTEMD_LOG_TARGET=console SYSTEMD_LOG_LEVEL=warning systemd-sysusers --root="$NEWROOT" 2>&1 | record_problems file sysusers.d
+    fi
+    # Only the node's own system knows its users. chown clears the set-user-ID bit. The agent retries and reports what fails here.
     [ -e "$PROVISION/owners" ] && while IFS= read -r _line; do
         _path=${_line#* }
-        chroot "$NEWROOT" chown -h "${_line%% *}" "$_path" && chmod --reference="$PROVISION/root$_path" "$NEWROOT$_path"
+        if chroot "$NEWROOT" chown -h "${_line%% *}" "$_path"; then
+            chmod --reference="$PROVISION/root$_path" "$NEWROOT$_path"
+        else
+            mkdir -p "$RUN/provision"
+            printf '%s\n' "$_line" >>"$RUN/provision/pending-owners"
+        fi
     done <"$PROVISION/owners"
     rm -rf "$PROVISION/root"
 fi

@@ -11,10 +11,20 @@ depends() {
 
 installkernel() {
     hostonly="" instmods loop squashfs
+    # dracut installs the listed drivers only after all modules, which is too late for the check.
+    local driver required=()
+    for driver in ${DRACUT_DRIVERS-}; do
+        mapfile -t -O "${#required[@]}" required < <(
+            modprobe --set-version "$kernel" --ignore-install --show-depends "$driver" 2>/dev/null | sed -n 's|^insmod .*/\([^/]*\)\.ko.*|\1|p'
+        )
+    done
+    ((${#required[@]} == 0)) || hostonly="" instmods "${required[@]}"
+    bash "$moddir/check-firmware.sh" "$initdir" "${MISSING_FIRMWARE:-warn}" "${required[@]}" || exit 1
 }
 
 install() {
     inst_multiple bash cat chmod chown chroot cp cut date find grep head ip journalctl kill ln mkdir modprobe mount mv readlink rm sed sleep stat tail timeout touch tr uniq
+    inst_multiple -o systemd-sysusers
     inst_script "$moddir/provision-report.sh" /usr/bin/provision-report
     inst_script "$moddir/provision-fetch.sh" /usr/bin/provision-fetch
     inst_script "$moddir/ram-root.sh" /sbin/ramroot

@@ -1,14 +1,14 @@
 #!/bin/sh
 # Which port is which, by what sysfs shows of the PCI bus: that is there before any driver is. Sourced; functions only. SYS is /sys but in tests.
 #
-# A card is four like functions behind one bridge, or whatever ZNYX (subsystem vendor 110d) has put behind one: `znyx`, the next
-# `znyx2`. All other Ethernet functions are `onboard`. Ports count from 1 in the order of PCI addresses, so neither the order in which drivers are
-# loaded nor the port that booted changes a name.
+# A card is whatever ZNYX (subsystem vendor 110d) has put behind one bridge, or four identical functions behind one bridge that are not on the
+# mainboard: `znyx`, the next `znyx2`. All other Ethernet functions are `onboard`. Ports count from 1 in the order of PCI addresses, so neither
+# the order in which drivers are loaded nor the port that booted changes a name.
 SYS=${SYS:-/sys}
 
-# A line `CARD PORT ADDRESS` for every Ethernet function.
+# provision_cards [any-quad]: prints a line `CARD PORT ADDRESS` for every Ethernet function. With `any-quad`, four on-board ports count as a card too.
 provision_cards() {
-    _nics='' _seen='' _ports='' _number=0
+    _nics='' _seen='' _ports='' _number=0 _builtin=''
     for _dev in "$SYS"/bus/pci/devices/*; do
         read -r _class 2>/dev/null <"$_dev/class" || continue
         case $_class in 0x0200*) ;; *) continue ;; esac
@@ -20,9 +20,12 @@ provision_cards() {
             _key=${_bridge##*/}/$_vendor:$_device
             read -r _vendor 2>/dev/null <"$_dev/subsystem_vendor" && [ "$_vendor" = 0x110d ] && _key=${_bridge##*/}/znyx
         fi
+        provision_has_onboard_index "$_dev" && _builtin="$_builtin $_key"
         _nics="$_nics${_dev##*/} $_key
 "
     done
+    [ -n "$_builtin" ] || _builtin=$(provision_guess_onboard)
+    [ "${1-}" = any-quad ] && _builtin=''
     # A here document and no pipe: the variables are wanted afterwards.
     while read -r _address _key; do
         [ -n "$_key" ] || continue
@@ -47,7 +50,25 @@ provision_cards() {
     done <<EOF
 $_nics
 EOF
-    unset _nics _seen _ports
+    unset _nics _seen _ports _builtin
+}
+
+# The firmware numbers the devices on the mainboard (ACPI _DSM or SMBIOS type 41). QEMU reports 0 for all others.
+provision_has_onboard_index() {
+    for _file in "$1/acpi_index" "$1/index"; do
+        read -r _index 2>/dev/null <"$_file" && [ "${_index:-0}" != 0 ] && return 0
+    done
+    return 1
+}
+
+# Without such numbers, the first NIC on the bus is taken to be on the mainboard, unless it is in a slot or has the DEC chip of a ZNYX card.
+provision_guess_onboard() {
+    printf %s "$_nics" | while read -r _address _key; do
+        case $_key in */znyx | */0x1011:*) continue ;; esac
+        grep -qsx "${_address%.*}" "$SYS"/bus/pci/slots/*/address && continue
+        echo "$_key"
+        break
+    done
 }
 
 provision_is_card() {
@@ -55,6 +76,7 @@ provision_is_card() {
         */znyx) return 0 ;;
         onboard) return 1 ;;
     esac
+    case " $_builtin " in *" $1 "*) return 1 ;; esac
     [ "$(printf %s "$_nics" | grep -c " $1\$")" = 4 ]
 }
 

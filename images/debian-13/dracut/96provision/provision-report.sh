@@ -2,8 +2,10 @@
 # provision-report PHASE [MESSAGE]: tells the head where this boot stands. Silent whatever happens. Callers run it
 # in the background; it gives up after REPORT_SECONDS (10).
 exec 2>/dev/null
-[[ -r ${PROVISION:=/provision}/boot.env ]] || exit 0
-. "$PROVISION/boot.env"
+if [[ -z ${PROVISION_TOKEN-} ]]; then
+    [[ -r ${PROVISION:=/provision}/boot.env ]] || exit 0
+    . "$PROVISION/boot.env"
+fi
 [[ $PROVISION_URL =~ ^http://([^/:]+)(:([0-9]+))?(/.*)?$ ]] || exit 0
 host=${BASH_REMATCH[1]} port=${BASH_REMATCH[3]:-80} path=${BASH_REMATCH[4]%/}/phase
 

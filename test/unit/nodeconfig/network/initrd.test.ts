@@ -17,7 +17,14 @@ import { render, sixPorts } from "./network-scene.ts";
 
 const scripts = join(import.meta.dirname, "../../../../images/debian-13/dracut/96provision");
 
-type Nic = { path: string; name?: string; mac?: string; id?: string; subsystem?: string };
+type Nic = {
+  path: string;
+  name?: string;
+  mac?: string;
+  id?: string;
+  subsystem?: string;
+  onboardIndex?: string;
+};
 
 /** A machine's /sys with these Ethernet functions, paths as below /sys/devices; the last directories above them are bridges. */
 function machine(t: TestContext, nics: readonly Nic[]) {
@@ -30,7 +37,10 @@ function machine(t: TestContext, nics: readonly Nic[]) {
   const bus = join(sys, "bus/pci/devices");
   mkdirSync(bus, { recursive: true });
   mkdirSync(join(sys, "class/net"), { recursive: true });
-  for (const [index, { path, name, mac, id = "8086:100e", subsystem = "0x103c" }] of nics.entries()) {
+  for (const [
+    index,
+    { path, name, mac, id = "8086:100e", subsystem = "0x103c", onboardIndex },
+  ] of nics.entries()) {
     const device = join(sys, "devices", path);
     const [vendor, model] = id.split(":");
     for (const [file, text] of Object.entries({
@@ -41,6 +51,7 @@ function machine(t: TestContext, nics: readonly Nic[]) {
       modalias: `pci:v${vendor}`,
     }))
       write(join(device, file), text);
+    if (onboardIndex !== undefined) write(join(device, "acpi_index"), onboardIndex);
     if (dirname(path).includes("/")) write(join(dirname(device), "class"), "0x060400");
     symlinkSync(device, join(bus, basename(path)));
     if (name === undefined) continue;
@@ -128,6 +139,38 @@ test("what ZNYX has put behind a bridge is a card, though a function has died; o
     "znyx 2 0000:02:05.0",
     "znyx 3 0000:02:07.0",
   ]);
+});
+
+/** The four functions of one chip behind a PCI Express root port. */
+const quad = (bus: string, more: Partial<Nic> = {}): Nic[] =>
+  [0, 1, 2, 3].map((port) => ({
+    path: `pci0000:00/0000:00:${bus}.0/0000:${bus}:00.${port}`,
+    id: "8086:1521",
+    ...more,
+  }));
+
+test("four identical on-board ports are not a card", (t) => {
+  const kinds = (nics: readonly Nic[]): string[] =>
+    machine(t, nics)
+      .shell(cards)
+      .match(/^\S+(?= 4 )/gm) ?? [];
+  assert.deepEqual(kinds(quad("01")), ["onboard"]);
+  assert.deepEqual(kinds([...quad("01"), ...quad("05")]), ["onboard", "znyx"]);
+  const znyx = behind("0000:00:1e.0", "02", ["04", "05", "06", "07"], { onboardIndex: "0" });
+  assert.deepEqual(kinds([...znyx, ...quad("05")]), ["znyx", "onboard"]);
+  // The firmware's numbers take precedence over the order on the bus.
+  assert.deepEqual(kinds([...quad("01"), ...quad("05", { onboardIndex: "1" })]), ["znyx", "onboard"]);
+});
+
+test("on a machine without a card, znyx still selects its four on-board ports", (t) => {
+  const nics = quad("01").map((nic, at) => ({ ...nic, name: `eth${at}`, mac: `52:54:00:00:00:0${at + 1}` }));
+  const { describe, done, unpack } = machine(t, nics);
+  const interfaces = { lan: { card: "onboard", port: 1 }, old: { card: "znyx", port: 2 } };
+  describe(unpack(render({ interfaces })), "52:54:00:00:00:01");
+  assert.deepEqual(
+    done().filter((line) => line.startsWith("ip ")),
+    ["ip link set dev eth0 name lan", "ip link set dev eth1 name old"],
+  );
 });
 
 /** The six ports of a node, with the names that the kernel gave them in the order in which drivers came. */
