@@ -4,11 +4,17 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { startCluster } from "./membership/cluster.ts";
 import { loadConfig } from "./config.ts";
-import type { JobsReport, StorageReport } from "../common/contract.ts";
+import type { JobsReport, NodeProblem, StorageReport } from "../common/contract.ts";
 import { connectHead } from "./session/head-client.ts";
 import { Joining } from "./membership/joining.ts";
 import { Members } from "./membership/members.ts";
-import { missingMounts } from "./probes/mounts.ts";
+import { missingMounts, notMounted } from "./probes/mounts.ts";
+import { problemCheckMs, ProblemMonitor } from "./problems/monitor.ts";
+import { mountsAndUnits } from "./problems/mounts.ts";
+import { pendingOwners } from "./problems/owners.ts";
+import { recordedProblems } from "./problems/recorded.ts";
+import { FailedUnits, missingUnits } from "./problems/units.ts";
+import { type Run, runProgram } from "./storage/command.ts";
 import { RebootOrder } from "./membership/reboot-order.ts";
 import { Session } from "./session/session.ts";
 import { machineStops, reboot, startStorage } from "./session/systemd.ts";
@@ -22,7 +28,9 @@ const [configFile = "/etc/provision/agent.json", stateDirectory = "/run/provisio
 /** Longer than a healthy head ever takes, shorter than anybody waits for a machine to go down. */
 const farewellLimitMs = 1000;
 
-const mountCheckMs = 10_000;
+/** How long `up` is delayed for network file systems. The node then comes up without them and reports the problem. */
+const mountWaitMs = 60_000;
+
 const diskCheckMs = 2000;
 
 /** One plain line per event; the journal adds the time. */
@@ -50,12 +58,14 @@ async function run(): Promise<void> {
     say,
   });
   const order = new RebootOrder({ members, jobs: cluster.jobs, ownJobs: cluster.ownJobs, reboot });
+  const problems = problemMonitor();
   const session = new Session(
     {
       config,
       credentialFile: join(stateDirectory, "credential"),
       head,
-      machine: new NodeMachine(config.ports ?? [], order.report),
+      machine: new NodeMachine(config.ports ?? [], order.report, () => currentProblems(problems)),
+      waitingFor,
       clock: {
         nowMs: () => performance.now(),
         uptimeSeconds: uptime,
@@ -71,7 +81,7 @@ async function run(): Promise<void> {
     stop.signal,
   );
   try {
-    await Promise.all([session.run(), watchMounts(stop.signal), watchDisks(stop.signal)]);
+    await Promise.all([session.run(), watchProblems(problems, stop.signal), watchDisks(stop.signal)]);
   } catch (error) {
     if (!stop.signal.aborted) throw error;
   }
@@ -88,9 +98,15 @@ async function run(): Promise<void> {
 class NodeMachine extends System {
   readonly #ports: readonly string[];
   readonly jobs: () => JobsReport | undefined;
+  readonly problems: () => readonly NodeProblem[];
 
-  constructor(ports: readonly string[], jobs: () => JobsReport | undefined) {
+  constructor(
+    ports: readonly string[],
+    jobs: () => JobsReport | undefined,
+    problems: () => readonly NodeProblem[],
+  ) {
     super();
+    this.problems = problems;
     this.jobs = jobs;
     this.#ports = ports;
   }
@@ -101,8 +117,12 @@ class NodeMachine extends System {
 
   storage(): StorageReport | undefined {
     const status = readStatus();
-    if (status !== undefined) return currentReport(status);
-    return existsSync(storageConfigFile) ? unfinishedReport : undefined;
+    if (status === undefined) return existsSync(storageConfigFile) ? unfinishedReport : undefined;
+    const gone = new Set(this.problems().flatMap(({ kind, subject }) => (kind === "mount" ? [subject] : [])));
+    const filesystems = status.report.filesystems.map((each) =>
+      gone.has(each.target) ? { ...each, mounted: false } : each,
+    );
+    return { ...currentReport(status), filesystems };
   }
 }
 
@@ -129,21 +149,49 @@ async function watchDisks(signal: AbortSignal): Promise<void> {
   }
 }
 
-/** A node comes up without its network file systems; somebody who wonders finds it said here. */
-async function watchMounts(signal: AbortSignal): Promise<void> {
-  let before = "";
-  for (;;) {
-    await sleep(mountCheckMs, undefined, { signal });
-    const missing = missingMounts(readText("/etc/fstab") ?? "", readText("/proc/self/mounts") ?? "").join(
-      " ",
+function missingNetworkMounts(): readonly string[] {
+  return missingMounts(readText("/etc/fstab") ?? "", readText("/proc/self/mounts") ?? "");
+}
+
+/** Returns the local file systems that storage setup mounted and that are no longer mounted. */
+function missingLocalMounts(): readonly string[] {
+  const targets = (readStatus()?.report.filesystems ?? [])
+    .filter(({ type, mounted }) => mounted && type !== "swap")
+    .map(({ target }) => target);
+  return targets.length === 0 ? [] : notMounted(targets, readText("/proc/self/mounts") ?? "");
+}
+
+function waitingFor(): string | undefined {
+  const missing = performance.now() < mountWaitMs ? missingNetworkMounts() : [];
+  return missing.length === 0 ? undefined : `the NFS mount of ${missing.join(", ")}`;
+}
+
+function problemMonitor(): ProblemMonitor {
+  const runBriefly: Run = (argv) => runProgram(argv, { limitMs: 60_000 });
+  const missing = (): string[] => [...missingNetworkMounts(), ...missingLocalMounts()];
+  const sources = [
+    mountsAndUnits({ missing, failed: new FailedUnits(runBriefly), run: runBriefly }),
+    pendingOwners(join(stateDirectory, "pending-owners"), runBriefly),
+    () => recordedProblems(join(stateDirectory, "problems")),
+    missingUnits(),
+  ];
+  return new ProblemMonitor(sources, say);
+}
+
+/** Drops the mounts that have appeared since the last check, as the one that delayed the first report has. */
+function currentProblems(monitor: ProblemMonitor): readonly NodeProblem[] {
+  return monitor
+    .current()
+    .filter(
+      ({ kind, subject }) =>
+        kind !== "mount" || notMounted([subject], readText("/proc/self/mounts") ?? "").length > 0,
     );
-    if (missing !== before)
-      say(
-        missing === ""
-          ? "all network file systems are mounted"
-          : `network file systems not mounted: ${missing}`,
-      );
-    before = missing;
+}
+
+async function watchProblems(problems: ProblemMonitor, signal: AbortSignal): Promise<void> {
+  for (;;) {
+    await problems.check();
+    await sleep(problemCheckMs, undefined, { signal });
   }
 }
 

@@ -16,12 +16,15 @@ export const reportIntervalMs = 2000;
 /** A node that has not reported for this long is lost. */
 export const lostAfterMs = 8500;
 
-/** `starting`: the initrd runs and its network is up. `root`: the root is mounted. `up`: the agent runs. */
-export type ReportedPhase = "starting" | "root" | "up" | "stopping" | "failed";
+/**
+ * `starting`: the initrd runs and its network is up. `root`: the root is mounted. `up`: the agent runs.
+ * `waiting` is repeated while something delays the boot after `root`; the node stays in that phase.
+ */
+export type ReportedPhase = "starting" | "root" | "waiting" | "up" | "stopping" | "failed";
 
 export type PhaseReport = {
   phase: ReportedPhase;
-  /** Why, for `failed`; what the initrd is at, for `starting`, which may come again and again. */
+  /** Why, for `failed`; what the initrd is at, for `starting`, which may come again and again; the cause of the delay, for `waiting`. */
   message?: string;
   /** Seconds since the node's kernel started. */
   uptimeSeconds?: number;
@@ -49,7 +52,20 @@ export type NodeReport = {
   storage?: StorageReport;
   /** Of an agent that runs jobs. */
   jobs?: JobsReport;
+  /** Everything that is wrong on the node now, in every report. Absent: nothing is. */
+  problems?: readonly NodeProblem[];
 };
+
+/** A failure on a running node. `kind` is `mount`, `unit` or `file`; the head accepts and shows other kinds too. */
+export type NodeProblem = { kind: string; subject: string; message: string };
+
+/** The most problems in one report, and the longest texts of each, in characters. */
+export const problemLimits = { count: 32, kind: 32, subject: 200, message: 500 } as const;
+
+/** Formats a problem as one line: `mount /shared: not mounted`. */
+export function problemText({ kind, subject, message }: NodeProblem): string {
+  return `${kind} ${subject}: ${message}`;
+}
 
 /** `guests`: jobs of others that run here or have been promised a place; `drained`: it knows that it takes no more. */
 export type JobsReport = { guests: number; drained: boolean; reboot?: RebootReport };
@@ -206,7 +222,7 @@ export type DiskIdentity = { bytes: number; serial?: string; path?: string };
 export type WipeRequest = { id: string; nonce: string };
 
 /** The longest reason in a storage report, in characters. */
-export const storageTextLimit = 500;
+export const storageTextLimit = 8000;
 
 export type StorageReport = {
   arrays: readonly ArrayReport[];

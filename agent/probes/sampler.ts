@@ -3,6 +3,7 @@ import type {
   Hardware,
   JobsReport,
   Load,
+  NodeProblem,
   NodeReport,
   StorageReport,
 } from "../../common/contract.ts";
@@ -19,6 +20,7 @@ export type Machine = {
   storage: () => StorageReport | undefined;
   /** Undefined while no jobs can be run here. */
   jobs: () => JobsReport | undefined;
+  problems: () => readonly NodeProblem[];
 };
 
 /** How often all of the hardware is read for what its outline does not show; a busy emulated node takes seconds for it. */
@@ -52,6 +54,7 @@ export class Sampler {
     const missingPorts = this.#machine.missingPorts();
     const storage = this.#machine.storage();
     const jobs = this.#machine.jobs();
+    const problems = this.#machine.problems();
     this.#storageSent = storage === undefined ? "" : JSON.stringify(storage);
     this.#complete = hardware.json !== this.#headHas;
     return {
@@ -62,6 +65,7 @@ export class Sampler {
       ...(this.#complete ? { hardware: hardware.value } : {}),
       ...(storage === undefined || this.#storageSent === this.#storageHas ? {} : { storage }),
       ...(jobs === undefined ? {} : { jobs }),
+      ...(problems.length === 0 ? {} : { problems }),
     };
   }
 

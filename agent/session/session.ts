@@ -12,9 +12,13 @@ export type SessionDeps = {
   clock: SessionClock;
   /** Called after every report that the head took, with what proves this node. */
   reported?: (secret: string, answer: HeadResponse) => void;
+  /** Returns what the node is waiting for before it reports that it is up, or undefined if it is ready. */
+  waitingFor?: () => string | undefined;
   /** One plain line per event, for the journal. */
   say: (line: string) => void;
 };
+
+const readyCheckMs = 250;
 
 /** Time and chance, as arguments, so that tests decide them. */
 export type SessionClock = {
@@ -93,7 +97,7 @@ export class Session {
         return accepted;
       }
       case "exchanged": {
-        const accepted = await this.#insist("/phase", () => this.#phaseUp());
+        const accepted = (await this.#awaitReady()) && (await this.#insist("/phase", () => this.#phaseUp()));
         if (accepted) this.#advance("announced", "notified the head that this node is up");
         return accepted;
       }
@@ -101,6 +105,21 @@ export class Session {
         return await this.#report();
       }
     }
+  }
+
+  /** Reports what the node is waiting for until it is ready. Returns false if the head refuses such a report. */
+  async #awaitReady(): Promise<boolean> {
+    const { waitingFor, clock } = this.#deps;
+    let dueMs = 0;
+    for (let message = waitingFor?.(); message !== undefined; message = waitingFor?.()) {
+      if (clock.nowMs() >= dueMs) {
+        const report: PhaseReport = { phase: "waiting", message };
+        if ((await this.#post("/phase", report)) === "refused") return false;
+        dueMs = clock.nowMs() + reportIntervalMs;
+      }
+      await this.#sleep(readyCheckMs);
+    }
+    return true;
   }
 
   #phaseUp(): PhaseReport {

@@ -9,6 +9,7 @@ import type { DiskRef } from "./steps.ts";
 export function notBlank(disk: ObservedDisk): string | undefined {
   if (disk.readOnly) return "it is read-only";
   if (disk.uses.length > 0) return `it is in use: ${disk.uses.join(", ")}`;
+  if (disk.probeError !== undefined) return `its contents could not be determined (${disk.probeError})`;
   if (disk.content === "unreadable") return "it cannot be read completely, so its contents are unknown";
   const { state } = disk.claim;
   if (state === "making" || state === "wiped") return undefined;

@@ -52,7 +52,7 @@ export function chosenDisks(config: StorageConfig, disks: readonly ObservedDisk[
 }
 
 /** The order in which members are taken: by port, since names of disks change from boot to boot. */
-function byPlace(one: ObservedDisk, other: ObservedDisk): number {
+export function byPlace(one: ObservedDisk, other: ObservedDisk): number {
   const place = ({ paths, name }: ObservedDisk): string => paths[0] ?? name;
   return place(one).localeCompare(place(other), "en", { numeric: true });
 }

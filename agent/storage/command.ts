@@ -2,6 +2,8 @@ import { spawn } from "node:child_process";
 
 export type CommandResult = { status: number | undefined; stdout: string; stderr: string };
 
+export type Run = (argv: readonly string[]) => Promise<CommandResult>;
+
 /** Longer than mkfs takes of any disk; a program that hangs on a broken disk is not waited for for ever. */
 const longestMs = 240_000;
 
@@ -18,8 +20,8 @@ export function runProgram(
   });
   const limit = setTimeout(() => child.kill("SIGKILL"), limitMs);
   let [stdout, stderr] = ["", ""];
-  child.stdout.on("data", (chunk: Buffer) => (stdout += chunk.toString()));
-  child.stderr.on("data", (chunk: Buffer) => (stderr += chunk.toString()));
+  child.stdout.setEncoding("utf8").on("data", (text: string) => (stdout += text));
+  child.stderr.setEncoding("utf8").on("data", (text: string) => (stderr += text));
   child.on("error", (error: NodeJS.ErrnoException) => {
     clearTimeout(limit);
     const text = error.code === "ENOENT" ? `${program} is not installed in this image` : error.message;
@@ -40,11 +42,16 @@ export async function must(
   argv: readonly string[],
   { input = "", accepted = 0, limitMs = longestMs } = {},
 ): Promise<string> {
-  const { status, stdout, stderr } = await runProgram(argv, { input, limitMs });
-  if (status !== undefined && status <= accepted) return stdout;
+  const result = await runProgram(argv, { input, limitMs });
+  if (result.status !== undefined && result.status <= accepted) return result.stdout;
+  throw new Error(failureText(argv[0] ?? "", result));
+}
+
+/** Describes a failed run by the last lines of its output and its exit status. */
+export function failureText(program: string, { status, stdout, stderr }: CommandResult): string {
   const words = (stderr.trim() || stdout.trim() || "failed without an error message")
     .split("\n")
     .slice(-3)
     .join("; ");
-  throw new Error(`${argv[0]}: ${words}${status === undefined ? "" : ` (exit status ${status})`}`);
+  return `${program}: ${words}${status === undefined ? "" : ` (exit status ${status})`}`;
 }

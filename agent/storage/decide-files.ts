@@ -8,7 +8,16 @@ import { type Step, stepKey } from "./steps.ts";
 /** A file system or swap area of the description, and the device that it lies on, where that is there. */
 type WantedContent = {
   wanted: FileSystemWanted;
-  device: { name: string; bytes: number; signature?: Signature; blank: boolean; busy: boolean } | undefined;
+  device:
+    | {
+        name: string;
+        bytes: number;
+        signature?: Signature;
+        probeError?: string;
+        blank: boolean;
+        busy: boolean;
+      }
+    | undefined;
   /** It is there, as we made it in this generation. */
   isMade: boolean;
   make: Extract<Step, { kind: "mkfs" }>;
@@ -64,6 +73,11 @@ export function decideFiles(target: string, made: Made, scene: Scene): Plan {
   if (used) return resized(target, content);
   const elsewhere = scene.observed.mounts.find((mount) => mount.device === device.name);
   if (elsewhere !== undefined) return refuse(target, `its device is already mounted on ${elsewhere.target}`);
+  if (device.probeError !== undefined)
+    return refuse(
+      target,
+      `the contents of ${device.name} could not be determined (${device.probeError}); the device was left unchanged`,
+    );
   const use: Step =
     type === "swap"
       ? { kind: "swapon", target, device: device.name, options }

@@ -8,6 +8,7 @@ import { mountsInOrder } from "./decide-files.ts";
 import { decideMade } from "./decide-made.ts";
 import { decideNew } from "./decide-new.ts";
 import { makingsOf, newGeneration } from "./generation.ts";
+import { withoutExtraPaths } from "./multipath.ts";
 import { stepKey } from "./steps.ts";
 import { unfinishedSteps } from "./unfinished.ts";
 
@@ -17,7 +18,7 @@ import { unfinishedSteps } from "./unfinished.ts";
  */
 export function decide(given: Scene): Plan {
   const { config, refusals } = withoutDoubles(given.config);
-  const scene = { ...given, config };
+  const scene = { ...given, config, observed: withoutExtraPaths(given.observed) };
   const unfinished = unfinishedSteps(scene).filter((step) => !scene.failed.has(stepKey(step)));
   if (unfinished.length > 0) return { ...emptyPlan(), steps: unfinished };
   const wiping = decideWipe(scene);

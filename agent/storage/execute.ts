@@ -248,8 +248,8 @@ async function mount(step: Extract<Step, { kind: "mount" }>): Promise<void> {
     target.split("/").includes("..")
   )
     throw new Error("the mount point is invalid or a protected system directory");
-  // Exit status 1: repaired; 2: repaired, a root file system would need a reboot. Higher: needs manual repair.
-  if (type === "ext4") await must(["e2fsck", "-p", `/dev/${device}`], { accepted: 2 });
+  // Exit status is a sum: 1, repaired; 2, a root file system would need a reboot; 4 and more, needs manual repair.
+  if (type === "ext4") await must(["e2fsck", "-p", `/dev/${device}`], { accepted: 3 });
   if (!existsSync(target)) mkdirSync(target, { recursive: true });
   await must(mountArgv(step));
   if (mode !== undefined) chmodSync(target, Number.parseInt(mode, 8));

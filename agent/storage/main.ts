@@ -27,8 +27,21 @@ function say(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
+/** Read by /usr/lib/provision/report-progress while this program delays the boot. */
+const stepFile = "/run/provision/storage-step";
+
+function progress(activity: string): void {
+  try {
+    mkdirSync(dirname(stepFile), { recursive: true });
+    writeFileSync(stepFile, `${activity}\n`);
+  } catch (error) {
+    say(`cannot write ${stepFile}: ${String(error)}`);
+  }
+}
+
 async function run(): Promise<void> {
   const described = JSON.parse(readFileSync(storageConfigFile, "utf8")) as StorageConfig;
+  progress("wait for udev");
   await runProgram(["udevadm", "settle", "--timeout=60"]);
   const untilMs = performance.now() + patienceMs;
   const outcome = await withOrderOnce(described, (config) =>
@@ -43,12 +56,13 @@ async function run(): Promise<void> {
         return false;
       },
       say,
+      progress,
     }),
   );
   const late = await scheduleScrubs(outcome);
-  const status = statusOf({ ...outcome, refusals: [...outcome.refusals, ...late] });
-  for (const { subject, reason } of status.report.refusals) say(`${subject}: ${reason}`);
-  writeStatus(status);
+  const refusals = [...outcome.refusals, ...late];
+  for (const { subject, reason } of refusals) say(`${subject}: ${reason}`);
+  writeStatus(statusOf({ ...outcome, refusals }));
 }
 
 /**

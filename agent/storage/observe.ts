@@ -6,21 +6,15 @@ import { runProgram } from "./command.ts";
 import { claimInForce } from "./claim-in-force.ts";
 import { contentBeside, contentOf, readClaim, withDevice } from "./device.ts";
 import type { Observed, ObservedArray, ObservedDisk, ObservedPartition, RaidMember } from "./observed.ts";
-import {
-  busOf,
-  parseBlkid,
-  parseExamine,
-  parseMountinfo,
-  parseRaidDisks,
-  parseSwaps,
-  parseWipefs,
-  signatureOf,
-} from "./parse.ts";
+import { busOf, parseMountinfo, parseRaidDisks, parseSwaps, parseWipefs } from "./parse.ts";
+import { examineMembers, type Probed, probeDevices } from "./probe.ts";
 import { undisturbed } from "./undisturbed.ts";
 
 type Facts = {
-  blkid: ReturnType<typeof parseBlkid>;
+  probed: ReadonlyMap<string, Probed>;
   raid: ReadonlyMap<string, RaidMember>;
+  /** RAID members whose superblock mdadm did not read, with the reason. */
+  unread: ReadonlyMap<string, string>;
   mounts: Observed["mounts"];
   swaps: readonly string[];
 };
@@ -38,17 +32,12 @@ async function look(mark: string): Promise<Observed> {
   const disks = new System().disks();
   const partitions = disks.flatMap(({ name }) => partitionNames(name));
   const arrays = list("/sys/block").filter((name) => /^md\d/.test(name) && isActive(name));
-  const [blkid, examine] = await Promise.all([
-    probe([...partitions, ...arrays]),
-    partitions.length === 0
-      ? ""
-      : runProgram(["mdadm", "--examine", ...partitions.map((name) => `/dev/${name}`)]).then(
-          ({ stdout }) => stdout,
-        ),
-  ]);
+  const probed = await probeDevices([...partitions, ...arrays], runProgram);
+  const { members, unread } = await examineMembers(partitions, probed, runProgram);
   const facts = {
-    blkid: parseBlkid(blkid),
-    raid: parseExamine(examine),
+    probed,
+    raid: members,
+    unread,
     mounts: parseMountinfo(readText("/proc/self/mountinfo") ?? "").map(({ device, target }) => ({
       device: kernelName(device),
       target,
@@ -65,7 +54,12 @@ async function look(mark: string): Promise<Observed> {
       ...(serial === undefined ? {} : { serial }),
     };
     const disk = { ...own, ...(await observeDisk(own, facts, mark)) };
-    observed.push({ ...disk, claim: claimInForce(disk, mark) });
+    const probeError = probeErrorOf(disk, facts);
+    observed.push(
+      probeError === undefined
+        ? { ...disk, claim: claimInForce(disk, mark) }
+        : { ...disk, claim: { state: "none" }, content: "unreadable", probeError },
+    );
   }
   return {
     disks: observed,
@@ -75,11 +69,14 @@ async function look(mark: string): Promise<Observed> {
   };
 }
 
-async function probe(names: readonly string[]): Promise<string> {
-  if (names.length === 0) return "";
-  return (
-    await runProgram(["blkid", "--probe", "--output", "export", ...names.map((name) => `/dev/${name}`)])
-  ).stdout;
+/** Without this, a partition that could not be probed would look unused, and might be formatted. */
+function probeErrorOf({ partitions, claim }: ObservedDisk, { probed, unread }: Facts): string | undefined {
+  for (const { name } of partitions) {
+    // Other disks may have RAID metadata of kinds that Provision does not parse.
+    const error = probed.get(name)?.error ?? (claim.state === "made" ? unread.get(name) : undefined);
+    if (error !== undefined) return `${name}: ${error}`;
+  }
+  return undefined;
 }
 
 async function observeDisk(
@@ -92,7 +89,9 @@ async function observeDisk(
   const found = lookAt(name, bytes, mark);
   const wipefs =
     found.claim.state === "made" ? undefined : await runProgram(["wipefs", "--json", `/dev/${name}`]);
+  const wwid = readText(join(at, "wwid")) ?? readText(join(at, "device/wwid")) ?? "";
   return {
+    ...(wwid === "" ? {} : { wwid }),
     sequence: Number(readText(join(at, "diskseq")) ?? 0),
     paths: linksTo(name),
     bus: busOf(name, realPath(join(at, "device"))),
@@ -128,14 +127,13 @@ function lookAt(
 function observePartition(disk: string, name: string, facts: Facts): ObservedPartition {
   const at = `/sys/block/${disk}/${name}`;
   const bytes = Number(readText(join(at, "size")) ?? 0) * 512;
-  const values = facts.blkid.get(name);
+  const { guid = "", signature } = facts.probed.get(name) ?? {};
   const raid = facts.raid.get(name);
-  const signature = signatureOf(values);
   return {
     name,
     startBytes: Number(readText(join(at, "start")) ?? 0) * 512,
     bytes,
-    guid: (values?.get("PART_ENTRY_UUID") ?? "").toLowerCase(),
+    guid,
     ...(raid === undefined ? {} : { raid }),
     ...(signature === undefined ? {} : { signature }),
     blank: signature === undefined && isBlank(name, bytes),
@@ -154,7 +152,7 @@ function observeArray(name: string, facts: Facts): ObservedArray[] {
   const [first] = known;
   if (first === undefined) return [];
   const bytes = Number(read("size") ?? 0) * 512;
-  const signature = signatureOf(facts.blkid.get(name));
+  const { signature, error: probeError } = facts.probed.get(name) ?? {};
   const { uuid, level } = first;
   return [
     {
@@ -168,7 +166,8 @@ function observeArray(name: string, facts: Facts): ObservedArray[] {
       policy: read("md/consistency_policy") ?? "unknown",
       bytes,
       ...(signature === undefined ? {} : { signature }),
-      blank: signature === undefined && isBlank(name, bytes),
+      ...(probeError === undefined ? {} : { probeError }),
+      blank: signature === undefined && probeError === undefined && isBlank(name, bytes),
     },
   ];
 }

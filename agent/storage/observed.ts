@@ -9,6 +9,8 @@ export type ObservedDisk = {
   bytes: number;
   /** World-wide names where it has no serial number. */
   serial?: string;
+  /** The world-wide identifier, which is the same on every path to the disk. */
+  wwid?: string;
   model?: string;
   /** Names in /dev/disk/by-path. */
   paths: readonly string[];
@@ -21,6 +23,8 @@ export type ObservedDisk = {
   signatures: readonly string[];
   /** What lies where signatures live, and at samples all over the disk, besides the claim. */
   content: "zero" | "data" | "unreadable";
+  /** Why a partition could not be probed. The disk then counts as unreadable. */
+  probeError?: string;
   claim: FoundClaim;
   partitions: readonly ObservedPartition[];
 };
@@ -70,6 +74,8 @@ export type ObservedArray = {
   policy: string;
   bytes: number;
   signature?: Signature;
+  /** Why its contents are unknown. */
+  probeError?: string;
   blank: boolean;
 };
 

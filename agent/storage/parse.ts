@@ -1,3 +1,4 @@
+import { octalUnescaped } from "../probes/mounts.ts";
 import type { RaidMember, Signature } from "./observed.ts";
 
 /** Blocks of `KEY=value` lines, one a device (blkid -p -o export), by DEVNAME without /dev/. */
@@ -30,7 +31,7 @@ export function signatureOf(values: ReadonlyMap<string, string> | undefined): Si
   };
 }
 
-/** All that `wipefs --json` finds: `[]` where it finds nothing and so prints nothing. @throws SyntaxError */
+/** All that `wipefs --json` finds: `[]` where it finds nothing, for which older versions print nothing. @throws SyntaxError */
 export function parseWipefs(text: string): string[] {
   if (text.trim() === "") return [];
   const { signatures } = JSON.parse(text) as { signatures?: { type?: string }[] };
@@ -80,18 +81,12 @@ export function parseMountinfo(text: string): { device: string; target: string }
   });
 }
 
-/** Paths of /proc/swaps. */
+/** Returns the devices in /proc/swaps, without swap files. */
 export function parseSwaps(text: string): string[] {
   return text
     .split("\n")
     .slice(1)
-    .flatMap((line) => line.split(/\s+/, 1).filter((path) => path.startsWith("/")));
-}
-
-function octalUnescaped(text: string): string {
-  return text.replaceAll(/\\([0-7]{3})/g, (_, digits: string) =>
-    String.fromCharCode(Number.parseInt(digits, 8)),
-  );
+    .flatMap((line) => line.split(/\s+/, 1).filter((path) => path.startsWith("/dev/")));
 }
 
 /** `scsi`, `sata`, `nvme`, `virtio`, `usb`, of where a disk's `device` leads in sysfs. */

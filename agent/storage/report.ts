@@ -5,11 +5,14 @@ import {
   type StorageReport,
   storageTextLimit,
 } from "../../common/contract.ts";
+import { shorten } from "../../common/shorten.ts";
 import { contentText } from "./blank.ts";
 import { chosenDisks } from "./chosen.ts";
-import { makingsOf, newGeneration } from "./generation.ts";
+import { wantedContent } from "./decide-files.ts";
+import { type MadeSet, makingsOf, newGeneration } from "./generation.ts";
 import { arrayUuid } from "./marks.ts";
-import type { Observed, ObservedArray } from "./observed.ts";
+import { withoutExtraPaths } from "./multipath.ts";
+import type { ObservedArray } from "./observed.ts";
 import type { Scene } from "./plan.ts";
 import { diskSets } from "./sets.ts";
 import { arrayNow, diskOutline, type StorageStatus } from "./status.ts";
@@ -24,9 +27,17 @@ export type Outcome = {
   created: ReadonlySet<string>;
 };
 
-export function statusOf({ scene, refusals, done, created }: Outcome): StorageStatus {
+/** The longest description of a disk's contents or of a finished step, in characters. */
+const summaryLimit = 500;
+
+/** All refusals together, as JSON. The head rejects a whole report above 256 KiB, and the node would count as lost. */
+const refusalsLimitBytes = 64 * 1024;
+
+export function statusOf({ scene: scanned, refusals, done, created }: Outcome): StorageStatus {
+  const scene = { ...scanned, observed: withoutExtraPaths(scanned.observed) };
   const { config, observed } = scene;
-  const running = runningArrays(scene);
+  const made = madeSets(scene);
+  const running = runningArrays(made, scene);
   const report: StorageReport = {
     arrays: Object.entries(config.arrays).map(([name, { level }]): ArrayReport => {
       const array = running.get(name);
@@ -48,41 +59,62 @@ export function statusOf({ scene, refusals, done, created }: Outcome): StorageSt
       type,
       mounted:
         type === "swap"
-          ? isSwapOn(on, observed, running)
+          ? made.some((set) => observed.swaps.includes(wantedContent(target, set, scene)?.device?.name ?? ""))
           : observed.mounts.some((mount) => mount.target === target),
     })),
-    refusals: refusals.slice(0, 256).map(({ subject, reason }) => ({
-      subject: subject.slice(0, storageTextLimit),
-      reason: reason.slice(0, storageTextLimit),
-    })),
+    refusals: withinLimits(refusals),
     disks: observed.disks.map((disk) => ({
       name: disk.name,
       bytes: disk.bytes,
       ...(disk.serial === undefined ? {} : { serial: disk.serial }),
       ...(disk.paths[0] === undefined ? {} : { path: disk.paths[0] }),
-      content: contentText(disk).slice(0, storageTextLimit),
+      content: shorten(contentText(disk), summaryLimit),
     })),
-    done: done.slice(-100).map((line) => line.slice(0, storageTextLimit)),
+    done: done.slice(-100).map((line) => shorten(line, summaryLimit)),
   };
   const devices = Object.fromEntries([...running].map(([name, array]) => [name, array.name]));
-  return { report, devices, outline: diskOutline(observed.disks) };
+  return { report, devices, outline: diskOutline(scanned.observed.disks) };
 }
 
-function runningArrays(scene: Scene): Map<string, ObservedArray> {
+function withinLimits(refusals: readonly StorageRefusal[]): StorageRefusal[] {
+  const kept: StorageRefusal[] = [];
+  let bytes = 0;
+  for (const { subject, reason } of refusals) {
+    const refusal = {
+      subject: shorten(subject, storageTextLimit),
+      reason: shorten(reason, storageTextLimit),
+    };
+    bytes += Buffer.byteLength(JSON.stringify(refusal));
+    if (bytes > refusalsLimitBytes || kept.length === 255) {
+      const more = `${refusals.length - kept.length} more; on the node, see journalctl -u provision-storage`;
+      return [...kept, { subject: "other errors", reason: more }];
+    }
+    kept.push(refusal);
+  }
+  return kept;
+}
+
+/** Returns the disk sets that exist, and those that this run has begun to create. */
+function madeSets(scene: Scene): Omit<MadeSet, "count">[] {
   const { config, observed } = scene;
-  const found = new Map<string, ObservedArray>();
   const chosen = chosenDisks(config, observed.disks);
-  for (const set of diskSets(config)) {
+  return diskSets(config).flatMap((set): readonly Omit<MadeSet, "count">[] => {
     const makings = makingsOf(set, chosen, scene);
-    const made =
-      "fault" in makings || makings.length === 0
-        ? [{ ...set, generation: newGeneration(set, scene) }]
-        : makings;
-    for (const { generation, units } of made) {
-      for (const { name } of units) {
-        const array = observed.arrays.find(({ uuid }) => uuid === arrayUuid(config.mark, generation, name));
-        if (array !== undefined) found.set(name, array);
-      }
+    return "fault" in makings || makings.length === 0
+      ? [{ units: set.units, disks: observed.disks, generation: newGeneration(set, scene) }]
+      : makings;
+  });
+}
+
+function runningArrays(
+  made: readonly Omit<MadeSet, "count">[],
+  { config, observed }: Scene,
+): Map<string, ObservedArray> {
+  const found = new Map<string, ObservedArray>();
+  for (const { generation, units } of made) {
+    for (const { name } of units) {
+      const array = observed.arrays.find(({ uuid }) => uuid === arrayUuid(config.mark, generation, name));
+      if (array !== undefined) found.set(name, array);
     }
   }
   return found;
@@ -90,12 +122,4 @@ function runningArrays(scene: Scene): Map<string, ObservedArray> {
 
 function wantedDevices({ arrays, disks }: StorageConfig, name: string): number {
   return (arrays[name]?.disks ?? []).reduce((sum, each) => sum + (disks[each]?.count ?? 1), 0);
-}
-
-function isSwapOn(
-  on: StorageConfig["filesystems"][string]["on"],
-  { swaps }: Observed,
-  running: ReadonlyMap<string, ObservedArray>,
-): boolean {
-  return "array" in on ? swaps.includes(running.get(on.array)?.name ?? "") : swaps.length > 0;
 }

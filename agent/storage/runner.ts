@@ -15,10 +15,15 @@ export type RunnerDeps = {
   waited: () => Promise<boolean>;
   /** One line for the journal. */
   say: (line: string) => void;
+  /** Receives the current activity, for the progress reports of a slow boot. */
+  progress?: (activity: string) => void;
 };
 
 /** More rounds than any description takes: a bound on a mistake of ours. */
 const mostRounds = 60;
+
+/** A scratch file system is formatted a second time if it does not mount. A third time means that the scan does not see the result. */
+const mostFormats = 2;
 
 /** Scans, plans and executes until no steps remain. Disk failures are returned as refusals, not thrown. */
 export async function runStorage(deps: RunnerDeps): Promise<Outcome> {
@@ -27,11 +32,15 @@ export async function runStorage(deps: RunnerDeps): Promise<Outcome> {
   const created = new Set<string>();
   let { config } = deps;
   let patient = true;
+  let waiting = false;
   for (let round = 1; ; round++) {
+    if (!waiting) deps.progress?.("scan the disks");
     const observed = await deps.observe();
     const scene = { config, observed, generation: deps.generation, patient, failed: new Set(failed.keys()) };
     const plan = decide(scene);
-    if (plan.steps.length === 0 && patient && plan.missing.length > 0) {
+    waiting = plan.steps.length === 0 && patient && plan.missing.length > 0;
+    if (waiting) {
+      deps.progress?.(`wait for disks: ${plan.missing.join("; ")}`);
       patient = !(await deps.waited());
       if (!patient) deps.say(`stopped waiting for disks: ${plan.missing.join("; ")}`);
       round -= 1;
@@ -41,7 +50,7 @@ export async function runStorage(deps: RunnerDeps): Promise<Outcome> {
       return { scene, refusals: [...plan.refusals, ...failed.values()], done, created };
     }
     for (const step of plan.steps) {
-      const ok = await attempt(step, observed, deps, failed);
+      const ok = await attempt(step, observed, deps, { failed, done });
       if (step.kind === "wipe") {
         const { wipe, ...rest } = config;
         const left = (wipe?.disks ?? []).filter((disk) => disk !== step.identity);
@@ -60,12 +69,16 @@ export async function runStorage(deps: RunnerDeps): Promise<Outcome> {
 async function attempt(
   step: Step,
   observed: Observed,
-  { execute, say }: RunnerDeps,
-  failed: Map<string, StorageRefusal>,
+  { execute, say, progress }: RunnerDeps,
+  { failed, done }: { failed: Map<string, StorageRefusal>; done: readonly string[] },
 ): Promise<boolean> {
   const text = stepText(step);
   try {
+    const formats = step.kind === "mkfs" || step.kind === "create";
+    if (formats && done.filter((line) => line === text).length >= mostFormats)
+      throw new Error("the command succeeded, but the next scan did not find its result");
     say(text);
+    progress?.(text);
     await execute(step, observed);
     return true;
   } catch (error) {

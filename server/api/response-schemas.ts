@@ -4,6 +4,7 @@ import {
   diskContentSchema,
   hardwareSchema,
   loadSchema,
+  problemsSchema,
   rebootReportSchema,
   storageReportSchema,
 } from "../http/agent/node-schemas.ts";
@@ -154,6 +155,7 @@ export const nodeSchema = schemaFor<answers.NodeResponse>()(
     load: loadSchema.exactOptional(),
     bonds: z.array(bondReportSchema.extend({ trouble: optionalText })).exactOptional(),
     missingPorts: optionalTexts,
+    problems: problemsSchema.exactOptional(),
     storage: storageReportSchema.exactOptional(),
     toBeWiped: optionalTexts,
     jobs: nodeJobs,
@@ -175,6 +177,7 @@ export const briefNodeSchema = schemaFor<answers.BriefNodeResponse>()(
       })
       .exactOptional(),
     linkTroubles: optionalTexts,
+    problems: problemsSchema.exactOptional(),
     jobs: optionalText,
   }),
 );

@@ -1,4 +1,4 @@
-import type { BondReport, Hardware, Load, StorageReport } from "../../common/contract.ts";
+import type { BondReport, Hardware, Load, NodeProblem, StorageReport } from "../../common/contract.ts";
 import type { ErrorDetail, ValidationError } from "../lib/errors.ts";
 import type { LoaderKind } from "./arch.ts";
 import type { BootEvent } from "./boot-event.ts";
@@ -81,6 +81,8 @@ export type NodeResponse = {
   bonds?: readonly BondResponse[];
   /** Of a node that is up: described ports that the machine has not. */
   missingPorts?: readonly string[];
+  /** Failures that a node that is up reports, such as a missing mount or a failed unit. Absent if there are none. */
+  problems?: readonly NodeProblem[];
   /** Where disks are described, as last heard. */
   storage?: StorageReport;
   /** What its next boot wipes: serial numbers or paths. */
@@ -109,6 +111,7 @@ export type BriefNodeResponse = Pick<
   };
   /** A sentence for each bond that is not whole, or port that is not there: `bond bond0: no link on zn2`. */
   linkTroubles?: readonly string[];
+  problems?: readonly NodeProblem[];
   /** `drained`, `draining, 3 jobs left`, `blocked`, `at most 4`; absent if the node has no job rules. */
   jobs?: string;
 };

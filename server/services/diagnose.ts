@@ -7,6 +7,7 @@ import { debianLoaderDirectories } from "../model/arch.ts";
 import { storageFindings } from "../model/storage-word.ts";
 import { linkTroubles } from "../tracker/bond-changes.ts";
 import { diagnose } from "../tracker/diagnosis.ts";
+import { withNodeFindings } from "../tracker/node-findings.ts";
 import type { ServiceDeps } from "./deps.ts";
 
 type Deps = Pick<
@@ -68,8 +69,17 @@ export class DiagnoseService {
       headRuns: running !== undefined,
       nowMs: systemClock.nowMs(),
     });
-    const storage = node === undefined ? undefined : deps.storage.stateOf(node.id);
-    if (storage === undefined) return answer;
-    return { ...answer, findings: [...answer.findings, ...storageFindings(storage)] };
+    if (node === undefined) return answer;
+    const storage = deps.storage.stateOf(node.id);
+    const findings = [...answer.findings, ...(storage === undefined ? [] : storageFindings(storage))];
+    return withNodeFindings(
+      { ...answer, findings },
+      {
+        ip: node.ip,
+        problems: tracker.problemsOf(node),
+        wait: tracker.waitOf(node),
+        nowMs: systemClock.nowMs(),
+      },
+    );
   }
 }

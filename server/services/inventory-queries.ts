@@ -80,6 +80,7 @@ async function nodeResponses(deps: Deps, nodes: readonly ClusterNode[]): Promise
       load: tracker.loadOf(node),
       bonds: tracker.bondsOf(node),
       missingPorts: tracker.missingPortsOf(node),
+      problems: tracker.problemsOf(node),
       hardware: hardware.get(node.id),
       plan: planBoot(node, directory, { ...catalog, find }, config.image),
       loader: inherited("loader", node, directory, config),

@@ -1,4 +1,4 @@
-import type { BondReport, Hardware, Load, StorageReport } from "../../common/contract.ts";
+import type { BondReport, Hardware, Load, NodeProblem, StorageReport } from "../../common/contract.ts";
 import type { LoaderKind } from "../model/arch.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { secretFiles, withoutSecrets } from "../model/settings/hidden.ts";
@@ -28,6 +28,7 @@ export type NodeFacts = {
   hardware: Hardware | undefined;
   bonds: readonly BondReport[];
   missingPorts: readonly string[];
+  problems: readonly NodeProblem[];
   storage?: StorageReport | undefined;
   toBeWiped?: readonly string[] | undefined;
   jobs: NodeJobsResponse;
@@ -37,10 +38,9 @@ export type NodeFacts = {
 };
 
 /** A node as the API shows it: no secret of it is in here. */
-export function nodeResponse(
-  node: ClusterNode,
-  { state, load, hardware, bonds, missingPorts, storage, toBeWiped, jobs, plan, loader, lineage }: NodeFacts,
-): NodeResponse {
+export function nodeResponse(node: ClusterNode, facts: NodeFacts): NodeResponse {
+  const { state, load, hardware, bonds, missingPorts, storage, toBeWiped, jobs, plan, loader, lineage } =
+    facts;
   return {
     name: node.name,
     macs: node.macs,
@@ -67,6 +67,7 @@ export function nodeResponse(
     ...(load === undefined || state.phase !== "up" ? {} : { load }),
     ...(bonds.length === 0 ? {} : { bonds: bonds.map(bondResponse) }),
     ...(missingPorts.length === 0 ? {} : { missingPorts }),
+    ...(facts.problems.length === 0 ? {} : { problems: facts.problems }),
     jobs,
     sshHostKey: node.sshPublicKey.trim(),
     machineId: node.machineId,
@@ -94,6 +95,7 @@ export function briefNodeResponse(node: NodeResponse): BriefNodeResponse {
   }
   const troubles = linkTroubles(node.bonds ?? [], node.missingPorts ?? []);
   if (troubles.length > 0) brief.linkTroubles = troubles;
+  if (node.problems !== undefined) brief.problems = node.problems;
   const jobs = jobsWord(node.jobs);
   if (jobs !== undefined) brief.jobs = jobs;
   return brief;

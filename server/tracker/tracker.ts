@@ -3,6 +3,7 @@ import {
   type Hardware,
   type Load,
   lostAfterMs,
+  type NodeProblem,
   type NodeReport,
 } from "../../common/contract.ts";
 import type { Clock } from "../lib/clock.ts";
@@ -14,11 +15,12 @@ import { nodeOfSeen } from "../model/boot-identity.ts";
 import type { Directory } from "../model/directory.ts";
 import type { HeardJobs } from "../model/job-rules.ts";
 import type { ClusterNode, DiscoveredMachine } from "../model/node.ts";
-import type { Phase } from "../model/phase.ts";
+import { type Phase, stepIndex } from "../model/phase.ts";
 import { bondChanges } from "./bond-changes.ts";
 import { Bus } from "./bus.ts";
 import { HeardOrder } from "./last-seen.ts";
 import { Journal } from "./journal.ts";
+import type { BootWait } from "./node-findings.ts";
 import { isKept, isWithinRate, newBootState, type BootState, type Step, stepOf } from "./boot-state.ts";
 import {
   machineSeen,
@@ -57,6 +59,8 @@ type NodeBootState = BootState & {
   bonds: readonly BondReport[] | undefined;
   /** Described ports that it has not, as reported last. */
   missingPorts: readonly string[];
+  problems: readonly NodeProblem[];
+  wait: BootWait | undefined;
   /** Its jobs, as reported last. */
   jobs: HeardJobs | undefined;
 };
@@ -68,6 +72,8 @@ function newNodeBootState(phaseSinceMs: number): NodeBootState {
     load: undefined,
     bonds: undefined,
     missingPorts: [],
+    problems: [],
+    wait: undefined,
     jobs: undefined,
   };
 }
@@ -170,12 +176,25 @@ export class Tracker {
     bootState.lastHeartbeatMs = nowMs;
     bootState.load = report.load;
     bootState.missingPorts = report.missingPorts ?? [];
+    bootState.problems = report.problems ?? [];
     bootState.jobs = report.jobs === undefined ? {} : { jobs: report.jobs };
     if (bootState.phase === "up") this.#heard.hear(node.id, nowMs);
     if (subject === undefined) return;
     for (const change of bondChanges(bootState.bonds, report.bonds ?? []))
       this.record({ kind: "bond", ...subject, atMs: nowMs, ...change });
     bootState.bonds = report.bonds;
+  }
+
+  /** Processes a node's report of what delays its boot. It is repeated every few seconds, so it is not an event. */
+  waiting(node: ClusterNode, waitingFor: string): void {
+    const atMs = this.#deps.clock.nowMs();
+    const subject = this.subjectOf(node);
+    const bootState = this.#bootStateOf(node);
+    const step = stepIndex(bootState.phase);
+    // The initrd does not repeat its own report of this phase if the head missed it.
+    if (subject !== undefined && step >= stepIndex("overlay") && step < stepIndex("root"))
+      this.record({ kind: "root", ...subject, atMs });
+    bootState.wait = { waitingFor, atMs };
   }
 
   /** Declares nodes lost that were up and have been silent for too long. @returns true when there may be more. */
@@ -210,6 +229,17 @@ export class Tracker {
   missingPortsOf(node: ClusterNode): readonly string[] {
     const bootState = this.#nodes.get(node.id);
     return bootState?.phase === "up" ? bootState.missingPorts : [];
+  }
+
+  /** Returns the problems that the node reports, while it is up. */
+  problemsOf(node: ClusterNode): readonly NodeProblem[] {
+    const bootState = this.#nodes.get(node.id);
+    return bootState?.phase === "up" ? bootState.problems : [];
+  }
+
+  /** Returns the last report of a delay in the node's current boot. */
+  waitOf(node: ClusterNode): BootWait | undefined {
+    return this.#nodes.get(node.id)?.wait;
   }
 
   /** What it said of its jobs in its last report, if that was since `forgetJobs`. */
@@ -291,6 +321,8 @@ export class Tracker {
     if (step.begins) {
       bootState.bonds = undefined;
       bootState.missingPorts = [];
+      bootState.problems = [];
+      bootState.wait = undefined;
     }
     if (bootState.phase !== "up") this.#heard.forget(node.id);
     else if (!this.#heard.has(node.id)) this.#heard.hear(node.id, this.#deps.clock.nowMs());

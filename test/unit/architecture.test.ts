@@ -109,6 +109,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "agent/mon": agent("local"),
   "agent/session": agent("probes"),
   "agent/storage": agent("config.ts", "probes", "session"),
+  "agent/problems": agent("probes", "storage/command.ts"),
   "agent/membership": agent(...agentModules, "session"),
   "agent/main.ts": ["agent"],
   "agent/head-main.ts": ["agent"],

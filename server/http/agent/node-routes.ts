@@ -45,7 +45,8 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
     if (proof === "nothing") throw refusal(deps, node, "a phase report with an invalid token or credential");
     const report = checked(phaseReportSchema, request.body);
     const subject = deps.tracker.subjectOf(node);
-    if (subject !== undefined) deps.tracker.record(eventOf(report, subject, deps.clock.nowMs()));
+    if (report.phase === "waiting") deps.tracker.waiting(node, report.message ?? "an unknown cause");
+    else if (subject !== undefined) deps.tracker.record(eventOf(report, subject, deps.clock.nowMs()));
     response.status(204).end();
   });
 
@@ -181,5 +182,5 @@ function eventOf(report: PhaseReport, subject: Subject, atMs: number): BootEvent
   if (phase === "stopping") return { kind: "stopping", ...subject, atMs };
   if (phase === "starting")
     return { kind: "starting", ...subject, atMs, ...uptime, ...(message === undefined ? {} : { message }) };
-  return { kind: phase, ...subject, atMs, ...uptime };
+  return { kind: phase === "up" ? "up" : "root", ...subject, atMs, ...uptime };
 }

@@ -4,6 +4,7 @@ import {
   type CredentialRequest,
   type NodeReport,
   type PhaseReport,
+  problemLimits,
   type StorageReport,
   storageTextLimit,
   type WipeRequest,
@@ -16,7 +17,7 @@ const size = z.number().min(0);
 const word = z.string().max(200);
 
 export const phaseReportSchema: z.ZodType<PhaseReport> = z.strictObject({
-  phase: z.enum(["starting", "root", "up", "stopping", "failed"]),
+  phase: z.enum(["starting", "root", "waiting", "up", "stopping", "failed"]),
   message: z.string().max(8000).exactOptional(),
   uptimeSeconds: size.exactOptional(),
 });
@@ -127,12 +128,23 @@ export const loadSchema = z.strictObject({
 
 export const rebootReportSchema = z.strictObject({ jobsLeft: count, fault: word.exactOptional() });
 
+export const problemsSchema = z
+  .array(
+    z.strictObject({
+      kind: z.string().max(problemLimits.kind),
+      subject: z.string().max(problemLimits.subject),
+      message: z.string().max(problemLimits.message),
+    }),
+  )
+  .max(problemLimits.count);
+
 export const nodeReportSchema: z.ZodType<NodeReport> = z.strictObject({
   uptimeSeconds: size,
   load: loadSchema,
   hardware: hardwareSchema.exactOptional(),
   bonds: z.array(bondReportSchema).max(64).exactOptional(),
   missingPorts: z.array(word).max(256).exactOptional(),
+  problems: problemsSchema.exactOptional(),
   storage: storageReportSchema.exactOptional(),
   jobs: z
     .strictObject({

@@ -1,6 +1,15 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { closeSync, existsSync, openSync, readFileSync, readSync, statSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  readSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
@@ -38,6 +47,23 @@ const ports = ["lan0", "lan1", "zn0", "zn1", "zn2", "zn3"];
 const labPort = (port: string): string =>
   `${port.startsWith("lan") ? "onboard" : "znyx"}/${Number(port.slice(-1)) + 1}`;
 
+/** Files that add a user, name an owner who does not exist, and delay both storage setup and the mount of /shared. */
+const files = {
+  "/etc/sysusers.d/site.conf": { content: "u ada 1500 Ada /home/ada /bin/bash" },
+  "/var/lib/ada/x": { content: "x", owner: "ada:ada" },
+  "/var/lib/grace/x": { content: "x", owner: "grace" },
+  "/etc/systemd/system/provision-storage.service.d/slow.conf": {
+    content: "[Service]\nExecStartPre=sleep 20\n",
+  },
+  "/etc/systemd/system/shared.mount.d/slow.conf": {
+    content: "[Unit]\nWants=slow.service\nAfter=slow.service\n",
+  },
+  "/etc/systemd/system/slow.service": {
+    content:
+      "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=sh -c 'until [ -e /run/provision/credential ]; do sleep 2; done; sleep 5'\n",
+  },
+};
+
 /** What a lab has room and time for. */
 function smallCabinet(): string {
   const text = readFileSync(join(checkout, "vagrant/cabinet.yaml"), "utf8");
@@ -49,7 +75,7 @@ function smallCabinet(): string {
     .replace("size: 6GB", "size: 40MB")
     .replace("/data: {", "/extra: { on: { disk: extra }, type: ext4 }\n        /data: {");
   assert.equal(small.match(/134MB|40MB|67MB|\/extra/g)?.length, 4);
-  return small;
+  return small.replace("      arrays:", `      files: ${JSON.stringify(files)}\n      arrays:`);
 }
 
 const file = (disk: number): string => diskFile(paths, "n001", `disk${disk}`);
@@ -171,6 +197,19 @@ function sectorText(disk: number, offset: number): string {
   }
 }
 
+test("while storage setup delays the boot, why says so", { timeout: 400_000 }, async () => {
+  const answer = await eventually(
+    "why names storage setup",
+    380,
+    async () => {
+      const said = await why("n001");
+      return /is booting: it is waiting for .*storage setup \(.+\)/.test(said.summary) ? said : undefined;
+    },
+    story,
+  );
+  assert.equal(answer.phase, "root");
+});
+
 longTest("power goes while the arrays are being made", { timeout: 300_000 }, async () => {
   await eventually(
     "a disk is claimed",
@@ -226,6 +265,52 @@ test("a node with disks comes up as the cluster file describes it", { timeout: 4
   // All sixteen are in the inventory as the file has them.
   assert.match((await provision("plan", description)).stdout, /^no changes$/m);
   assert.equal((await json<NodesResponse>("list-nodes")).nodes.length, 16);
+});
+
+test("the node reports that it is up only when /shared is mounted", async () => {
+  const journal = await on("n001", "journalctl -b -o cat -u shared.mount -u provision-agent");
+  assert.match(journal, /agent started[^]*Mounting shared.mount[^]*notified the head that this node is up/);
+});
+
+/** Waits until the node reports problems with exactly these subjects. */
+const problemsWith = (...subjects: string[]): Promise<true> =>
+  eventually(
+    `n001 reports problems with [${subjects.join(", ")}]`,
+    120,
+    async () => {
+      const { problems = [] } = await nodeOf("n001");
+      return problems.map(({ subject }) => subject).join() === subjects.join() || undefined;
+    },
+    story,
+  );
+
+test("sysusers.d creates users before owners are set; an owner that is missing is reported until it exists", async () => {
+  assert.equal(await on("n001", "id -u ada; stat -c %U:%G /var/lib/ada/x"), "1500\nada:ada");
+  await problemsWith("/var/lib/grace/x");
+  const text = /file \/var\/lib\/grace\/x: cannot set the owner to grace: invalid user/;
+  assert.match((await why("n001")).findings.join("\n"), text);
+  assert.match((await provision("show-node", "n001")).stdout, text);
+  await on("n001", "echo 'u grace 1501' | systemd-sysusers -");
+  await problemsWith();
+  assert.equal(await on("n001", "stat -c %U /var/lib/grace/x"), "grace");
+});
+
+test("a failed unit and missing mounts are reported until they are fixed", async () => {
+  const source = await on("n001", "findmnt -no SOURCE /shared");
+  await on(
+    "n001",
+    `echo '${source}/later /mnt nfs4 vers=4.1,bg 0 0' >>/etc/fstab; systemctl daemon-reload; systemctl start mnt.mount
+    umount /scratch; systemd-run --wait --unit site sh -c 'exit 3'; true`,
+  );
+  await problemsWith("/mnt", "/scratch", "site.service");
+  const findings = (await why("n001")).findings.join("\n");
+  assert.match(findings, /^mount \/mnt: not mounted/m);
+  assert.match(findings, /^unit site.service: failed: .*status=3/m);
+  assert.match((await provision("list-nodes", "n001")).stdout, /^n001 +up, degraded/m);
+  // The agent retries the NFS mount.
+  mkdirSync(join(paths.shared, "later"));
+  await on("n001", "systemctl reset-failed site; mount /dev/md/fast /scratch");
+  await problemsWith();
 });
 
 test("the arrays are made, and a disk that is somebody else's is as it was", async () => {

@@ -49,6 +49,7 @@ const report: NodeReport = {
     },
   ],
   missingPorts: ["eth1"],
+  problems: [{ kind: "mount", subject: "/shared", message: "not mounted" }],
   jobs: { guests: 2, drained: false },
 };
 

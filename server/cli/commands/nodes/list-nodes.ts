@@ -11,7 +11,7 @@ const text: CommandText = {
   summary: "list nodes: phase, addresses, image, hardware, heartbeat",
   description: `Lists nodes, one per line.
 
-PHASE is the state of the node. A node that has never booted is "new". A boot passes through offered, loader, script, kernel, initrd, overlay, starting, root and up. The other phases are "lost" (no heartbeat for more than 8 s), "down" (shut down cleanly) and "failed" (the node reported an error; see provision why). "up, degraded" means that a bond member has no link or a configured interface is missing; see provision show-node.
+PHASE is the state of the node. A node that has never booted is "new". A boot passes through offered, loader, script, kernel, initrd, overlay, starting, root and up. The other phases are "lost" (no heartbeat for more than 8 s), "down" (shut down cleanly) and "failed" (the node reported an error; see provision why). "up, degraded" means that a bond member has no link, a configured interface is missing, or the node reports a problem such as a missing mount or a failed unit; see provision show-node.
 
 NICS lists the network interfaces of the node. A "-" after a name means no link.
 
@@ -62,8 +62,8 @@ function nodeColumns(
     { title: "NAME", value: (node) => node.name },
     {
       title: "PHASE",
-      value: (node) => (node.linkTroubles === undefined ? node.phase : `${node.phase}, degraded`),
-      style: (node) => (node.linkTroubles === undefined ? phaseStyle(node.phase) : "yellow"),
+      value: (node) => (isDegraded(node) ? `${node.phase}, degraded` : node.phase),
+      style: (node) => (isDegraded(node) ? "yellow" : phaseStyle(node.phase)),
     },
     { title: "IP", value: (node) => node.ip },
     { title: "MAC", value: (node) => node.macs.join(",") || "-", least: 17 },
@@ -108,4 +108,8 @@ function cpuOf({ hardware }: BriefNodeResponse): string {
 
 function nicsOf({ hardware }: BriefNodeResponse): string {
   return hardware?.nics.map((nic) => nic.name + (nic.linkUp ? "" : "-")).join(",") || "-";
+}
+
+function isDegraded({ linkTroubles, problems }: BriefNodeResponse): boolean {
+  return linkTroubles !== undefined || problems !== undefined;
 }

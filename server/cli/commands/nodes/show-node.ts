@@ -9,7 +9,13 @@ import type {
 } from "../../../model/responses.ts";
 import { jobsWord, type NodeJobsResponse } from "../../../model/job-rules.ts";
 import { arrayText } from "../../../model/storage-word.ts";
-import type { DiskReport, Hardware, NicReport, StorageReport } from "../../../../common/contract.ts";
+import {
+  type DiskReport,
+  type Hardware,
+  type NicReport,
+  problemText,
+  type StorageReport,
+} from "../../../../common/contract.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatAge, formatTime } from "../../../../common/time.ts";
 import { phaseStyle } from "../../output/phase-style.ts";
@@ -20,7 +26,7 @@ import type { Terminal } from "../../output/terminal.ts";
 
 const text: CommandText = {
   summary: "show the configuration, state and hardware of nodes",
-  description: `Shows each node in a range in detail: its inventory entry, its boot phase, and the hardware, storage and load that it last reported. The content of secret files is hidden. The JSON output has the same format as that of list-nodes.
+  description: `Shows each node in a range in detail: its inventory entry, its boot phase, and the problems, hardware, storage and load that it last reported. The content of secret files is hidden. The JSON output has the same format as that of list-nodes.
 
 The source of an inherited value is a group, or "site" for the head's configuration file.`,
   examples: [
@@ -81,6 +87,9 @@ function fieldsOf(
     ["name", node.name],
     ["phase", `${node.phase}${node.phaseSinceMs === undefined ? "" : `, since ${ago(node.phaseSinceMs)}`}`],
     ["heartbeat", ago(node.lastHeartbeatMs)],
+    ...(node.problems === undefined
+      ? []
+      : [["problems", node.problems.map(problemText).join("\n")] as const]),
     ["address", node.ip],
     ["mac addresses", node.macs.join("\n") || "none"],
     ...(node.uuid === undefined ? [] : [["uuid", node.uuid] as const]),

@@ -18,4 +18,10 @@ describe("missing mounts", () => {
     ]);
     assert.deepEqual(missingMounts("", root), []);
   });
+
+  it("follow the syntax of fstab", () => {
+    const table =
+      "h:/a /a/ nfs rw\nh:/b /my\\040b nfs rw\nh:/c /c nfs rw,noauto\nnfsd /proc/fs/nfsd nfsd rw\n";
+    assert.deepEqual(missingMounts(table, "h:/a /a nfs4 rw 0 0\n"), ["/my b"]);
+  });
 });

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, beforeEach, describe, it } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import type { BondReport, Hardware, JobsReport, Load } from "../../../../common/contract.ts";
+import type { BondReport, Hardware, JobsReport, Load, NodeProblem } from "../../../../common/contract.ts";
 import { connectHead } from "../../../../agent/session/head-client.ts";
 import { Session } from "../../../../agent/session/session.ts";
 import { FakeHead, type Received } from "../fake-head.ts";
@@ -27,6 +27,8 @@ class TestAgent {
   bonds: readonly BondReport[] = [];
   missingPorts: readonly string[] = [];
   jobs: JobsReport | undefined;
+  problems: readonly NodeProblem[] = [];
+  waitingFor: string | undefined;
   /** Called in every sleep, for what happens in the meantime. */
   meanwhile: (ms: number) => void | Promise<void> = () => undefined;
   session: Session;
@@ -50,7 +52,9 @@ class TestAgent {
           missingPorts: () => this.missingPorts,
           storage: () => undefined,
           jobs: () => this.jobs,
+          problems: () => this.problems,
         },
+        waitingFor: () => this.waitingFor,
         clock: {
           nowMs: () => nowMs,
           uptimeSeconds: () => 60 + nowMs / 1000,
@@ -358,6 +362,27 @@ describe("session with the head", { timeout: 60_000 }, () => {
     assert.deepEqual(missing(), ["zn4"]);
     agent.missingPorts = [];
     await head.until(() => missing() === undefined);
+  });
+
+  it("reports what it waits for, and that it is up only afterwards", async () => {
+    const agent = start();
+    agent.waitingFor = "the NFS mount of /shared";
+    const phases = (): unknown[] => head.received.flatMap(({ body }) => body["phase"] ?? []);
+    await head.until(() => phases().length >= 2);
+    assert.deepEqual(head.received[1]?.body, { phase: "waiting", message: "the NFS mount of /shared" });
+    assert.deepEqual([new Set(phases()), reports(head.received)], [new Set(["waiting"]), []]);
+    agent.waitingFor = undefined;
+    await head.until(reported(1));
+    assert.equal(phases().at(-1), "up");
+  });
+
+  it("includes the current problems in every report", async () => {
+    const agent = start();
+    agent.problems = [{ kind: "unit", subject: "site.service", message: "failed" }];
+    await head.until(reported(2));
+    for (const { body } of reports(head.received)) assert.deepEqual(body["problems"], agent.problems);
+    agent.problems = [];
+    await head.until((received) => reports(received).at(-1)?.body["problems"] === undefined);
   });
 
   it("counts the jobs of others in every report, once it runs jobs", async () => {

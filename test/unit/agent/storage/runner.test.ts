@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { StorageConfig } from "../../../../common/contract.ts";
+import { storageReportSchema } from "../../../../server/http/agent/node-schemas.ts";
 import { statusOf } from "../../../../agent/storage/report.ts";
 import { runStorage } from "../../../../agent/storage/runner.ts";
 import type { Step } from "../../../../agent/storage/steps.ts";
@@ -161,4 +162,76 @@ test("an array that md does not start, since it lacks a disk and was being writt
     refusals.map(({ reason }) => reason).join("\n"),
     /not shut down cleanly.* mdadm --assemble --run --force \/dev\/md\/safe \/dev\/sdb1 \/dev\/sdc1 \/dev\/sdd1$/m,
   );
+});
+
+test("a disk that is seen over two paths is one member of an array", async () => {
+  const first = [0, 1, 2].map((index) => simDisk(index));
+  const second = first.map(({ serial }, index) => simDisk(index + 3, { serial }));
+  const world = new World([...second, ...first]);
+  const status = statusOf(
+    await runStorage(parts(world, { ...config, disks: { scsi: { bus: "scsi" } } }).runner),
+  );
+  assert.deepEqual(world.arrays[0]?.members, ["sda1", "sdb1", "sdc1"]);
+  assert.deepEqual(
+    second.flatMap(({ claim }) => claim ?? []),
+    [],
+  );
+  assert.deepEqual([status.report.refusals, status.report.disks.length], [[], 3]);
+  assert.equal(status.outline.split(" ").length, 6);
+});
+
+test("a swap area is reported as in use only if its own device is", async () => {
+  const swap = (disk: string) => ({ on: { disk }, type: "swap", options: [], scratch: false }) as const;
+  const world = three();
+  const disks = Object.fromEntries(world.disks.map(({ name, serial }) => [name, { serial }]));
+  const given = { mark, disks, arrays: {}, filesystems: { one: swap("sda"), two: swap("sdb") } };
+  const fails = (step: Step): boolean => step.kind === "swapon" && step.target === "two";
+  const { report } = statusOf(await runStorage(parts(world, given, fails).runner));
+  assert.deepEqual(
+    report.filesystems.map(({ mounted }) => mounted),
+    [true, false],
+  );
+});
+
+test("long reasons are reported whole, and many of them do not exceed the size of a report", async () => {
+  const outcome = await runStorage(parts(three(), config).runner);
+  const refusal = { subject: "array safe", reason: `run: mdadm --assemble ${"/dev/sdaa1 ".repeat(100)}` };
+  assert.deepEqual(statusOf({ ...outcome, refusals: [refusal] }).report.refusals, [refusal]);
+  const huge = { subject: "disk", reason: `${"é".repeat(20_000)} the fix` };
+  const { report } = statusOf({ ...outcome, refusals: Array.from({ length: 300 }, () => huge) });
+  storageReportSchema.parse(report);
+  assert.ok(Buffer.byteLength(JSON.stringify(report)) < 128 * 1024);
+  assert.match(report.refusals[0]?.reason ?? "", /\[\.\.\.\].* the fix$/);
+  assert.match(report.refusals.at(-1)?.reason ?? "", /^\d+ more/);
+});
+
+test("a file system that the scan does not find is not formatted again and again", async () => {
+  const world = three();
+  const { runner } = parts(world, config);
+  runner.observe = async () => {
+    const seen = world.observe();
+    return { ...seen, arrays: seen.arrays.map(({ signature: _signature, ...array }) => array) };
+  };
+  const { done, refusals } = await runStorage(runner);
+  assert.equal(done.filter((line) => line.startsWith("create ext4")).length, 2);
+  assert.match(refusals[0]?.reason ?? "", /the next scan did not find its result/);
+});
+
+test("a scratch array that cannot be probed is not formatted", async () => {
+  const world = three();
+  const scratch = { ...config, filesystems: { "/safe": { ...config.filesystems["/safe"]!, scratch: true } } };
+  await runStorage(parts(world, scratch).runner);
+  world.reboot();
+  const { runner } = parts(world, scratch);
+  runner.observe = async () => {
+    const seen = world.observe();
+    const arrays = seen.arrays.map(({ signature: _signature, ...array }) => ({
+      ...array,
+      probeError: "blkid: killed",
+    }));
+    return { ...seen, arrays };
+  };
+  const { done, refusals } = await runStorage(runner);
+  assert.deepEqual(done, ["assemble array safe from sda1, sdb1, sdc1"]);
+  assert.match(refusals[0]?.reason ?? "", /could not be determined \(blkid: killed\)/);
 });

@@ -1,0 +1,40 @@
+import type { NodeProblem } from "../../common/contract.ts";
+import type { Run } from "../storage/command.ts";
+import type { ProblemSource } from "./monitor.ts";
+import { type FailedUnits, unitProblem } from "./units.ts";
+
+export type MountSourceDeps = {
+  /** Returns the mount points that should be mounted and are not. */
+  missing: () => readonly string[];
+  failed: FailedUnits;
+  run: Run;
+};
+
+/**
+ * Reports missing mounts and failed units, which overlap: a failed mount unit gives the reason for its mount.
+ * Starts such a unit again, because systemd gives up when the server refuses a mount.
+ */
+export function mountsAndUnits({ missing, failed, run }: MountSourceDeps): ProblemSource {
+  // Kept while a retry is running and the unit is not failed.
+  const reasons = new Map<string, string>();
+  return async (recheck) => {
+    await failed.refresh(recheck);
+    const targets = missing();
+    for (const target of reasons.keys()) if (!targets.includes(target)) reasons.delete(target);
+    const units: NodeProblem[] = [];
+    for (const unit of failed.units) {
+      if (unit.where === undefined || !targets.includes(unit.where)) {
+        units.push(unitProblem(unit));
+        continue;
+      }
+      if (unit.reason !== "") reasons.set(unit.where, unit.reason);
+      if (recheck) await run(["systemctl", "start", "--no-block", "--", unit.name]);
+    }
+    const mounts = targets.map((subject) => ({
+      kind: "mount",
+      subject,
+      message: reasons.has(subject) ? `not mounted: ${reasons.get(subject)}` : "not mounted",
+    }));
+    return [...mounts, ...units];
+  };
+}

@@ -1,0 +1,76 @@
+import { failureText, type Run } from "./command.ts";
+import type { RaidMember, Signature } from "./observed.ts";
+import { parseBlkid, parseExamine, parseWipefs, signatureOf } from "./parse.ts";
+
+/** What a partition or array contains. With `error`, the contents are unknown, which is not the same as empty. */
+export type Probed = { guid: string; signature?: Signature; error?: string };
+
+const blkid = ["blkid", "--probe", "--output", "export"];
+
+/** Exit statuses of blkid(8) for a probe that ran: a result, no result, and conflicting signatures. */
+const probeStatuses: ReadonlySet<number | undefined> = new Set([0, 2, 8]);
+
+/**
+ * Probes devices, given by their kernel names. blkid stops at the first device without a result, so every device that
+ * the common call did not describe is probed alone. The common call saves a process per device in the usual case.
+ */
+export async function probeDevices(names: readonly string[], run: Run): Promise<Map<string, Probed>> {
+  const probed = new Map<string, Probed>();
+  if (names.length === 0) return probed;
+  const common = await run([...blkid, ...names.map((name) => `/dev/${name}`)]);
+  const found = parseBlkid(probeStatuses.has(common.status) ? common.stdout : "");
+  for (const name of names) {
+    const values = found.get(name);
+    probed.set(name, values === undefined ? await probeAlone(name, run) : resultOf(values));
+  }
+  return probed;
+}
+
+async function probeAlone(name: string, run: Run): Promise<Probed> {
+  const device = `/dev/${name}`;
+  const result = await run([...blkid, device]);
+  if (!probeStatuses.has(result.status)) return { guid: "", error: failureText("blkid", result) };
+  const values = parseBlkid(result.stdout).get(name);
+  if (values !== undefined) return resultOf(values);
+  // blkid also prints nothing and exits with 2 for a missing device and for some conflicting signatures. wipefs distinguishes them.
+  const listed = await run(["wipefs", "--json", device]);
+  if (listed.status !== 0) return { guid: "", error: failureText("wipefs", listed) };
+  const types = [...new Set(parseWipefs(listed.stdout))];
+  if (types.length === 0) return { guid: "" };
+  // With a filter that matches no file system, blkid still prints the partition table entry.
+  const entry = await run([...blkid, "--match-types", "unmatched", device]);
+  return {
+    ...resultOf(parseBlkid(entry.stdout).get(name)),
+    signature: { type: `conflicting or damaged signatures (${types.join(", ")})`, uuid: "" },
+  };
+}
+
+function resultOf(values: ReadonlyMap<string, string> | undefined): Probed {
+  const signature = signatureOf(values);
+  return {
+    guid: (values?.get("PART_ENTRY_UUID") ?? "").toLowerCase(),
+    ...(signature === undefined ? {} : { signature }),
+  };
+}
+
+/**
+ * Reads the RAID superblocks of partitions. mdadm goes on after a device without one and then exits with 1, so its
+ * status is no guide. `unread` has the reason for each partition that blkid calls a member and mdadm did not describe.
+ */
+export async function examineMembers(
+  partitions: readonly string[],
+  probed: ReadonlyMap<string, Probed>,
+  run: Run,
+): Promise<{ members: Map<string, RaidMember>; unread: Map<string, string> }> {
+  const unread = new Map<string, string>();
+  if (partitions.length === 0) return { members: new Map(), unread };
+  const result = await run(["mdadm", "--examine", ...partitions.map((name) => `/dev/${name}`)]);
+  // The output of a killed process may end in the middle of a device.
+  const members = parseExamine(result.status === undefined ? "" : result.stdout);
+  for (const name of partitions) {
+    if (members.has(name) || probed.get(name)?.signature?.type !== "linux_raid_member") continue;
+    const own = result.stderr.split("\n").find((line) => new RegExp(`/dev/${name}\\b`).test(line));
+    unread.set(name, own ?? failureText("mdadm", result));
+  }
+  return { members, unread };
+}

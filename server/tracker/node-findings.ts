@@ -1,0 +1,56 @@
+import { type NodeProblem, problemText } from "../../common/contract.ts";
+import { formatRoundedDuration } from "../../common/time.ts";
+import type { WhyResponse } from "../model/responses.ts";
+
+/** The last report of what a node with a mounted root file system is waiting for before it is up. */
+export type BootWait = { waitingFor: string; atMs: number };
+
+export type NodeCondition = {
+  ip: string;
+  problems: readonly NodeProblem[];
+  wait: BootWait | undefined;
+  nowMs: number;
+};
+
+/** A waiting node reports at least every 15 s, or later if it is overloaded. After this long it counts as silent. */
+const waitValidMs = 120_000;
+
+/** Adds what the node reports about itself to the diagnosis of its boot. */
+export function withNodeFindings(answer: WhyResponse, condition: NodeCondition): WhyResponse {
+  return answer.phase === "root" ? withWait(answer, condition) : withProblems(answer, condition);
+}
+
+function withWait(answer: WhyResponse, { wait, nowMs }: NodeCondition): WhyResponse {
+  if (wait === undefined) return answer;
+  const ageMs = Math.max(0, nowMs - wait.atMs);
+  const age = `${formatRoundedDuration(ageMs)} ago`;
+  const text = `waiting for ${wait.waitingFor}`;
+  if (ageMs > waitValidMs)
+    return { ...answer, findings: [...answer.findings, `at its last report, ${age}, the node was ${text}`] };
+  return {
+    ...answer,
+    summary: `${answer.subject} is booting: it is ${text} (reported ${age})`,
+    steps: answer.steps.map((step) => (step.step === "up" ? { ...step, state: "waiting", text } : step)),
+    tryNext: ["wait, or check the node's console"],
+  };
+}
+
+function withProblems(answer: WhyResponse, { ip, problems }: NodeCondition): WhyResponse {
+  if (problems.length === 0) return answer;
+  const count = `${problems.length} problem${problems.length === 1 ? "" : "s"}`;
+  const hints = problems.flatMap(({ kind }) => hintFor(kind, answer.subject, ip) ?? []);
+  return {
+    ...answer,
+    summary: `${answer.summary}; it reports ${count}`,
+    findings: [...answer.findings, ...problems.map(problemText)],
+    tryNext: [...new Set([...answer.tryNext, ...hints])],
+  };
+}
+
+function hintFor(kind: string, node: string, ip: string): string | undefined {
+  return new Map([
+    ["mount", "provision status    (shows the state of the NFS server)"],
+    ["unit", `ssh root@${ip} systemctl status --failed`],
+    ["file", `provision show-node ${node} --origins    (shows the node's files and where they are set)`],
+  ]).get(kind);
+}
