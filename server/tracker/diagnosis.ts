@@ -317,7 +317,7 @@ function likelyCause({ subject, node, phase, headFaults }: Case): { cause: strin
     case "overlay": {
       return {
         cause:
-          "the kernel was downloaded, but the initrd never contacted the head. Likely causes: a kernel panic, or no driver for the NIC",
+          "the kernel was downloaded, but the initrd never contacted the head. Likely causes: a kernel panic, or no driver or firmware for the NIC",
         tryNext: [console, `provision render ${subject}    (shows the kernel arguments)`],
       };
     }
