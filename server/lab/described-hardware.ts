@@ -41,7 +41,10 @@ export function describedHardware(
       firmware: defaults.firmware,
       memoryMiB: settings.root === "ram" ? Math.max(defaults.memoryMiB, ramRootMiB) : defaults.memoryMiB,
       cpus: defaults.cpus,
-      onboard: Array.from({ length: cards.onboard }, () => "e1000" as const),
+      // The UEFI firmware (EDK2) has no driver for e1000 NICs.
+      onboard: Array.from({ length: cards.onboard }, () =>
+        defaults.firmware === "uefi" ? "virtio" : "e1000",
+      ),
       znyxCards: cards.znyx,
       disks: disks.wanted,
       macs,

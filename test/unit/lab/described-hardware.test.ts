@@ -144,3 +144,9 @@ test("a root in memory takes more of it", () => {
   assert.equal(described({ root: "ram" }, 1).hardware.memoryMiB, 1024);
   assert.equal(described({ root: "nfs" }, 1).hardware.memoryMiB, 512);
 });
+
+test("a UEFI machine gets on-board NICs that its firmware can boot from", () => {
+  const defaults = { firmware: "uefi", memoryMiB: 512, cpus: 1 } as const;
+  const { hardware } = describedHardware({ macs: macs(2), settings: {} }, defaults);
+  assert.deepEqual(hardware.onboard, ["virtio", "virtio"]);
+});
