@@ -90,3 +90,6 @@ export function templateDirectory(name: string): string {
 
 /** The Vagrantfile, its support files, example cluster files and the definition of the head's box. */
 export const vagrantDirectory: string = join(root, "vagrant");
+
+/** Script that builds the Debian package. It works only in a checkout. */
+export const packageScript: string = join(commandDirectory, "package");

@@ -67,6 +67,7 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
   "Testing without hardware:": {
     simulate: async () => (await import("./commands/simulate/simulate.ts")).addSimulate,
     lab: async () => (await import("./commands/lab/lab.ts")).addLab,
+    vagrant: async () => (await import("./commands/vagrant/vagrant.ts")).addVagrant,
   },
   "Help:": {
     help: async () => (await import("./commands/help/help.ts")).addHelp,

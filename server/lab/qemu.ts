@@ -23,6 +23,12 @@ export type QemuMachine = {
 export const codeBufferMiB = 128;
 
 /**
+ * QEMU's CPU without the features that are slow to emulate: long string moves (erms, fsrm), five-level page tables
+ * (la57), and protections that are checked on every access.
+ */
+export const emulatedCpu = "max,-smap,-smep,-umip,-pku,-la57,-erms,-fsrm,-svm";
+
+/**
  * The command line of a machine that can boot from its network ports only. Pure: what the files are is the caller's
  * business.
  */
@@ -51,10 +57,7 @@ function acceleration(accelerator: Accelerator): string[] {
       return ["-accel", "kvm", "-cpu", "host"];
     }
     case "tcg": {
-      // What costs more emulated than it is worth: long string moves (erms, fsrm), five-level page tables (la57), and
-      // protections that are checked at every turn.
-      const cpu = "max,-smap,-smep,-umip,-pku,-la57,-erms,-fsrm,-svm";
-      return ["-accel", `tcg,thread=multi,tb-size=${codeBufferMiB}`, "-cpu", cpu];
+      return ["-accel", `tcg,thread=multi,tb-size=${codeBufferMiB}`, "-cpu", emulatedCpu];
     }
     default: {
       return assertNever(accelerator);

@@ -91,7 +91,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "server/doctor": server("model", "config", "net", "system"),
   "server/install": server("model", "system", "image/workspace.ts", "nfs/kernel.ts"),
   "server/lab": server("model", "config", "net", "system"),
-  "server/vagrant": server("model", "config", "system", "inventory", "image", "lab"),
+  "server/vagrant": server("model", "config", "system", "image", "lab"),
   "server/simulate": server("model", "config", "net", "system", "dhcp", "tftp"),
 
   "server/core.ts": server(...belowApp),

@@ -80,7 +80,7 @@ describe("help", { concurrency: 2 }, () => {
       if (/^(?:list-|show-|events|why|render|status|doctor)/.test(name))
         assert.ok(flags.includes("--json"), name);
       if (/^(?:add-|set-|remove-|init|build-)/.test(name)) assert.ok(flags.includes("--dry-run"), name);
-      if (name !== "help" && name !== "lab") assert.ok(flags.includes("--config"), name);
+      if (!["help", "lab", "vagrant"].includes(name)) assert.ok(flags.includes("--config"), name);
     }
   });
 

@@ -26,7 +26,10 @@ function argumentsOf(line: string): string[] {
 
 /** Returns the arguments of every `provision` command on a page. An inline span with a flag may omit `provision`. */
 function commandsOf({ codeLines, spans }: Page): string[][] {
-  const abbreviated = spans.filter((span) => subcommand(program, span.split(" ")[0]) && span.includes(" --"));
+  // `vagrant` is also a program of its own.
+  const abbreviated = spans.filter(
+    (span) => subcommand(program, span.split(" ")[0]) && span.includes(" --") && !span.startsWith("vagrant "),
+  );
   const complete = [...codeLines, ...spans].flatMap((line) =>
     [...line.matchAll(invocation)].map(([, rest = ""]) => rest),
   );

@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from "commander";
-import type { Firmware } from "../../../lab/firmware.ts";
+import { type Firmware, firmwares } from "../../../lab/firmware.ts";
 import { type OnboardModel, onboardModels } from "../../../lab/hardware.ts";
 import {
   parseDisks,
@@ -26,10 +26,14 @@ export const describedFlags = {
   bootPort: "--boot-port",
 } as const;
 
-export function addHardwareFlags(command: Command): Command {
+export function addSizeFlags(command: Command): Command {
   return command
     .option("--memory <MiB>", "memory per machine (default: 512)", wholeNumber(320, 1_048_576), 512)
-    .option("--cpus <count>", "CPUs per machine (default: 1)", wholeNumber(1, 64), 1)
+    .option("--cpus <count>", "CPUs per machine (default: 1)", wholeNumber(1, 64), 1);
+}
+
+export function addHardwareFlags(command: Command): Command {
+  return addSizeFlags(command)
     .option(
       "--onboard <ports>",
       "on-board NICs: virtio, e1000, or a list such as virtio,2xe1000 (default: virtio)",
@@ -67,6 +71,17 @@ export function wholeNumber(least: number, most: number): (value: string) => num
     if (/^\d+$/.test(value) && number >= least && number <= most) return number;
     throw new InvalidArgumentError(`Expected a whole number from ${least} to ${most}.`);
   };
+}
+
+export function firmwareList(value: string): readonly Firmware[] {
+  return value.split(",").map((item) => {
+    const known = firmwares.find((firmware) => firmware === item.trim());
+    if (known === undefined)
+      throw new InvalidArgumentError(
+        `Expected ${firmwares.join(" or ")}, or a comma-separated list of them.`,
+      );
+    return known;
+  });
 }
 
 function onboardPorts(value: string): readonly OnboardModel[] {

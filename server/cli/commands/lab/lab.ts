@@ -1,5 +1,5 @@
 import { availableParallelism } from "node:os";
-import { type Command, InvalidArgumentError, Option } from "commander";
+import { type Command, Option } from "commander";
 import { type Firmware, firmwareOf, firmwares } from "../../../lab/firmware.ts";
 import { maxMachines } from "../../../lab/addresses.ts";
 import type { LabUpOptions } from "../../../lab/lab.ts";
@@ -8,6 +8,7 @@ import { type CommandText, define } from "../../define.ts";
 import {
   addHardwareFlags,
   describedFlags,
+  firmwareList,
   type HardwareOptions,
   wantedHardware,
   wholeNumber,
@@ -179,17 +180,6 @@ async function labOfFile({ options, terminal }: Run<UpOptions>, file: string): P
     addresses: plan.addresses,
     describeNodes: async (head) => void (await head.apply({ text, file })),
   };
-}
-
-function firmwareList(value: string): readonly Firmware[] {
-  return value.split(",").map((item) => {
-    const known = firmwares.find((firmware) => firmware === item.trim());
-    if (known === undefined)
-      throw new InvalidArgumentError(
-        `Expected ${firmwares.join(" or ")}, or a comma-separated list of them.`,
-      );
-    return known;
-  });
 }
 
 const statusText: CommandText = {

@@ -1,0 +1,127 @@
+import { existsSync, mkdtempSync, rmSync, statSync } from "node:fs";
+import { dirname, resolve } from "node:path";
+import { buildImage } from "../../../image/build.ts";
+import type { BuildProgress } from "../../../image/progress.ts";
+import { createImageCatalog } from "../../../image/versions.ts";
+import { systemClock } from "../../../lib/clock.ts";
+import { AppError } from "../../../lib/errors.ts";
+import type { ImageVersion } from "../../../model/image.ts";
+import { addBox, boxVersion, buildBox } from "../../../vagrant/box.ts";
+import { diskCache, diskTools } from "../../../vagrant/disk.ts";
+import { boxName, defaultImage } from "../../../vagrant/head-contents.ts";
+import { makePackage, readPackage } from "../../../vagrant/head-package.ts";
+import { requireTools, runTool } from "../../../vagrant/tools.ts";
+import { usageError } from "../../output/problem.ts";
+import { createProgressReport } from "../../output/progress.ts";
+import type { Run } from "../../run.ts";
+import { imageStoreOf } from "../images/image-store.ts";
+import { nodeImageSettings } from "../images/node-image-flags.ts";
+
+export type BoxFlags = {
+  package?: string;
+  image?: readonly string[];
+  imageStore?: string;
+  output?: string;
+  refresh?: boolean;
+};
+
+/** `bytes` is absent in a dry run. `file` is set if the box was not added to Vagrant. */
+export type BoxResult = {
+  name: string;
+  version: string;
+  images: readonly string[];
+  bytes?: number;
+  file?: string;
+  user?: string;
+};
+
+/** Builds the box as the flags of `provision vagrant box` specify. */
+export async function makeBox(run: Run<BoxFlags>): Promise<BoxResult> {
+  const { options } = run;
+  const context = { environment: run.context.env, signal: run.context.interrupt() };
+  const references = [...new Set(options.image ?? [defaultImage])];
+  const imageSources = references.map((reference) => imageSource(run, reference));
+  const given = options.package === undefined ? undefined : await readPackage(options.package, context);
+  const file = options.output === undefined ? undefined : resolve(options.output);
+  if (file !== undefined && !existsSync(dirname(file)))
+    throw usageError("--output", `${dirname(file)} does not exist`);
+  const user = file === undefined ? run.context.env["SUDO_USER"] : undefined;
+  const result: BoxResult = {
+    name: boxName,
+    version: boxVersion(Date.now()),
+    images: references,
+    ...(file === undefined ? {} : { file }),
+    ...(user === undefined ? {} : { user }),
+  };
+  if (options.dryRun === true) return result;
+  checkMachine(run);
+
+  const report = createProgressReport(run.terminal, systemClock);
+  const timer = setInterval(report.tick, 1000);
+  // /tmp is often in memory.
+  const directory = mkdtempSync("/var/tmp/provision-box-");
+  try {
+    if (given === undefined) report.update({ phase: "building the package", percent: 0 });
+    const provision = given ?? (await readPackage(await makePackage(directory, context), context));
+    const images: ImageVersion[] = [];
+    for (const source of imageSources) images.push(await source(report.update, context.signal));
+    const box = await buildBox({
+      ...context,
+      directory,
+      provision,
+      images,
+      cacheDirectory: diskCache,
+      refresh: options.refresh === true,
+      onProgress: report.update,
+    });
+    const { size: bytes } = statSync(box);
+    report.update({
+      phase: file === undefined ? "adding the box to Vagrant" : "saving the box",
+      percent: 98,
+    });
+    await (file === undefined
+      ? addBox(box, result.version, user, context)
+      : runTool(["mv", "-T", box, file], context));
+    return { ...result, bytes };
+  } finally {
+    clearInterval(timer);
+    report.end();
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+function checkMachine({ options, context }: Run<BoxFlags>): void {
+  if (process.arch !== "x64")
+    throw new AppError("environment", "the box can be built only on an amd64 machine");
+  if (process.getuid?.() !== 0) {
+    throw new AppError("forbidden", "building the box requires root", { hint: "sudo provision vagrant box" });
+  }
+  const vagrant = options.output === undefined ? { vagrant: "vagrant vagrant-libvirt" } : {};
+  requireTools({ ...diskTools, ...vagrant }, context.env["PATH"]);
+}
+
+type ImageSource = (
+  onProgress: (progress: BuildProgress) => void,
+  signal: AbortSignal,
+) => Promise<ImageVersion>;
+
+/** Returns a function that takes the image from the store or builds it. @throws AppError if neither is possible */
+function imageSource(run: Run<BoxFlags>, reference: string): ImageSource {
+  const store = run.options.imageStore ?? imageStoreOf(run);
+  const stored = createImageCatalog(store).find(reference);
+  if (stored !== undefined && stored.architecture !== "amd64") {
+    throw usageError("--image", `${reference} is built for ${stored.architecture}, but the nodes are amd64`);
+  }
+  if (stored !== undefined) return () => Promise.resolve(stored);
+  if (/[:@]/.test(reference)) {
+    throw new AppError("not-found", `image ${reference} not found in ${store}`, {
+      hint: "provision list-images",
+    });
+  }
+  const settings = { ...nodeImageSettings(run, reference), force: false, log: run.log() };
+  return async (onProgress, signal) => {
+    const report = ({ phase, percent }: BuildProgress): void =>
+      onProgress({ phase: `${reference}: ${phase}`, percent });
+    return (await buildImage({ ...settings, signal, onProgress: report })).version;
+  };
+}

@@ -1,0 +1,74 @@
+import { type Command, Option } from "commander";
+import { formatDiskSize } from "../../../../common/sizes.ts";
+import type { VagrantMachines } from "../../../vagrant/machines.ts";
+import { act, type CommandText, define } from "../../define.ts";
+import { renderTable } from "../../output/table.ts";
+import type { Terminal } from "../../output/terminal.ts";
+import type { CliContext } from "../../run.ts";
+import { readTextFile } from "../../text-file.ts";
+import { addSizeFlags, firmwareList } from "../lab/hardware-flags.ts";
+import type { MachineFlags } from "./machine-plan.ts";
+
+const text: CommandText = {
+  summary: "list the virtual machines that Vagrant creates for a cluster file",
+  description: `Lists the head and the nodes, with the hardware that the cluster file specifies. The Vagrantfile runs this command with --json and passes its settings as the flags.
+
+If --nodes is larger than the number of nodes in the file, nodes are added in the groups of the last one. The file itself is not changed.`,
+  examples: [
+    ["provision vagrant machines cluster.yaml", "list the machines of a project"],
+    [
+      "provision vagrant machines cluster.yaml --nodes 4 --firmware bios,uefi",
+      "list the machines of PROVISION_NODES=4 PROVISION_FIRMWARE=bios,uefi vagrant up",
+    ],
+  ],
+};
+
+/** `provision vagrant machines` */
+export function addVagrantMachines(vagrant: Command, context: CliContext): void {
+  const command = define(vagrant, "machines", text)
+    .argument("<file>", "cluster file, or - for standard input")
+    .option(
+      "--nodes <count>",
+      "number of nodes, or a node range (default: as many of the file's as fit in memory)",
+    )
+    .option(
+      "--firmware <kinds>",
+      "bios, uefi, or a list that is assigned round-robin (default: uefi for nodes whose loader is grub or shim, otherwise bios)",
+      firmwareList,
+    )
+    .addOption(
+      new Option("--accelerator <kind>", "kvm, tcg (emulation), or auto (default: auto)")
+        .choices(["auto", "kvm", "tcg"])
+        .default("auto"),
+    );
+  act<MachineFlags>(addSizeFlags(command), text, "reads", context, async (run, file = "") => {
+    const { planMachines } = await import("./machine-plan.ts");
+    const machines = planMachines(await readTextFile(file), file, run.options);
+    if (run.options.json === true) {
+      run.json(machines);
+      return;
+    }
+    for (const note of machines.notes) run.terminal.err(note);
+    run.terminal.out(describe(machines, run.terminal));
+  });
+}
+
+function describe({ head, nodes }: VagrantMachines, terminal: Terminal): string {
+  const counted = (values: readonly string[]): string =>
+    [...Map.groupBy(values, (value) => value)]
+      .map(([value, { length }]) => `${length}×${value}`)
+      .join(", ") || "-";
+  const table = renderTable(
+    [
+      { title: "NODE", value: ({ name }) => name },
+      { title: "IP", value: ({ ip }) => ip ?? "-" },
+      { title: "FIRMWARE", value: ({ firmware }) => firmware },
+      { title: "MEMORY", value: ({ memoryMiB }) => `${memoryMiB} MiB` },
+      { title: "NICS", value: ({ nics }) => counted(nics.map(({ model }) => model)) },
+      { title: "DISKS", value: ({ disks }) => counted(disks.map(({ bytes }) => formatDiskSize(bytes))) },
+    ],
+    nodes,
+    terminal,
+  );
+  return `head ${head.name}: ${head.address}, ${head.memoryMiB} MiB\n\n${table}`;
+}

@@ -1,0 +1,86 @@
+/** The Vagrantfile in real Vagrant. libvirt's built-in test driver takes the place of the daemon; no machine boots. */
+import assert from "node:assert/strict";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { provisionCommand, vagrantDirectory } from "../../server/paths.ts";
+import { createLibvirtHost, type LibvirtHost } from "../support/libvirt-host.ts";
+
+describe("the Vagrantfile", () => {
+  let host: LibvirtHost;
+  let project: string;
+
+  before(async () => {
+    host = await createLibvirtHost({ daemon: false });
+    project = join(host.directory, "my project");
+    const init = await host.run([provisionCommand, "vagrant", "init", "--directory", project]);
+    assert.equal(init.exitCode, 0, init.all);
+  });
+  after(() => host?.dispose());
+
+  async function succeeds(words: string, cwd: string, env: Record<string, string> = {}): Promise<string> {
+    const dotfiles = cwd === project ? {} : { VAGRANT_DOTFILE_PATH: join(host.directory, "dotfiles") };
+    const result = await host.run(["vagrant", ...words.split(" ")], { cwd, env: { ...dotfiles, ...env } });
+    assert.equal(result.exitCode, 0, result.all);
+    return result.all;
+  }
+
+  async function errorOfUp(env: Record<string, string>, prefix: readonly string[] = []): Promise<string> {
+    const result = await host.run([...prefix, "vagrant", "up"], { cwd: project, env });
+    assert.equal(result.exitCode, 1, result.all);
+    assert.doesNotMatch(result.all, /\.rb:\d+/, "no backtrace");
+    return result.all;
+  }
+
+  it("is valid with the default cluster file and with cabinet.yaml", async () => {
+    await succeeds("validate", vagrantDirectory);
+    await succeeds("validate", vagrantDirectory, {
+      PROVISION_CLUSTER_FILE: "cabinet.yaml",
+      PROVISION_FIRMWARE: "bios,uefi",
+    });
+  });
+
+  it("defines the head and the requested number of nodes in a user's project", async () => {
+    const status = await succeeds("status", project, { PROVISION_NODES: "3" });
+    assert.deepEqual(status.match(/^\S+(?= +not created \(libvirt\))/gm), ["pc1", "n001", "n002", "n003"]);
+  });
+
+  it("reports an error in the cluster file with its line", async () => {
+    writeFileSync(join(project, "bad.yaml"), "version: 1\nnodes:\n  n001: { macs: [nonsense] }\n");
+    assert.match(await errorOfUp({ PROVISION_CLUSTER_FILE: "bad.yaml" }), /bad\.yaml:3/);
+  });
+
+  it("shows how to install a missing plugin", async () => {
+    assert.match(await errorOfUp({ VAGRANT_NO_PLUGINS: "1" }), /apt-get install vagrant-libvirt/);
+  });
+
+  it("shows how to start libvirt, and starts no node", async () => {
+    const output = await errorOfUp({
+      LIBVIRT_DEFAULT_URI: `qemu+unix:///system?socket=${host.directory}/absent`,
+    });
+    assert.match(output, /Cannot connect to libvirt[^]*systemctl start libvirtd/);
+    assert.match(output, /n001: Not starting, because pc1 failed/);
+  });
+
+  it("shows how to get permission for libvirt's socket", async () => {
+    mkdirSync(join(host.directory, "closed"), { mode: 0 });
+    const output = await errorOfUp(
+      { LIBVIRT_DEFAULT_URI: `qemu+unix:///system?socket=${host.directory}/closed/socket` },
+      ["setpriv", "--bounding-set=-dac_override,-dac_read_search"],
+    );
+    assert.match(output, /no permission to use libvirt[^]*usermod --append --groups libvirt/);
+  });
+
+  it("shows how to create a missing storage pool", async () => {
+    const output = await errorOfUp({ LIBVIRT_DEFAULT_URI: "test:///default" });
+    assert.match(output, /storage pool default does not exist[^]*pool-define-as default dir/);
+  });
+
+  it("shows how to build a missing box", async () => {
+    const file = join(host.directory, "libvirt.xml");
+    const pool = `<pool type="dir"><name>default</name><target><path>${host.directory}</path></target></pool>`;
+    writeFileSync(file, `<node>${pool}</node>`);
+    const output = await errorOfUp({ LIBVIRT_DEFAULT_URI: `test://${file}` });
+    assert.match(output, /box provision-head is not installed[^]*sudo provision vagrant box/);
+  });
+});

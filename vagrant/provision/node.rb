@@ -1,0 +1,113 @@
+require "etc"
+
+module ProvisionCluster
+  # A node's machine. It has no box: it boots from the head, and SSH reaches it through the head.
+  class Node
+    # Limits how many nodes boot at the same time.
+    BOOT_SLOTS = SizedQueue.new(2 * Etc.nprocessors)
+
+    attr_reader :name
+
+    def initialize(project, head, name)
+      @project = project
+      @head = head
+      @name = name
+      @spec = project.plan["nodes"].find { |node| node["name"] == name }
+    end
+
+    def planned?
+      !@spec.nil?
+    end
+
+    def configure(config)
+      config.vm.synced_folder ".", "/vagrant", disabled: true
+      config.vm.graceful_halt_timeout = 180
+      config.nfs.functional = false
+      config.ssh.username = "root"
+      config.ssh.insert_key = false
+      config.ssh.sudo_command = "%c" # Node images have no sudo.
+      config.ssh.shell = "sh -l"
+      config.ssh.connect_timeout = 60
+      config.vm.network :private_network, **@project.network
+      config.vm.provider :libvirt do |libvirt|
+        libvirt.mgmt_attach = false
+        libvirt.disk_bus = "scsi"
+        next unless planned?
+
+        libvirt.memory = @spec["memoryMiB"]
+        libvirt.cpus = @spec["cpus"]
+        libvirt.loader = @spec["firmwareFile"]
+      end
+    end
+
+    # Wraps `vagrant up` and `vagrant reload`.
+    def start(env, &block)
+      machine = env[:machine]
+      return machine.ui.warn("Not starting, because #{@head.name} failed.") unless head_succeeded?
+
+      @project.validate
+      return machine.ui.warn("#{name} is no longer in the cluster. Remove it with: vagrant destroy #{name}") unless planned?
+
+      state = machine.state.id
+      return yield if state == :not_created && env[:action_name] == :machine_action_reload
+      raise Error.new("#{name} boots from #{@head.name}, which is not running.", "vagrant up #{@head.name} #{name}") unless @head.ssh(env[:env])
+
+      Checks.firmware(@spec["firmwareFile"]) unless machine.provider_config.connect_via_ssh
+      @head.started(env)
+      # Only a machine that is being created gets these: with them, the plugin prints false warnings at `destroy`.
+      @spec["disks"].each { |disk| machine.provider_config.storage :file, size: "#{disk['bytes']}B", bus: "scsi" } if state == :not_created
+      @was_running = env[:action_name] == :machine_action_up && %i[running paused].include?(state)
+      with_boot_slot(&block)
+    end
+
+    def customize(xml, ui)
+      DomainXml.tune_emulation(xml, @project.plan)
+      DomainXml.build_node(xml, @spec, @project.network[:libvirt__network_name])
+      return if xml.search("/domain/devices/disk").size == @spec["disks"].size
+
+      ui.warn("The disks differ from the cluster file. To recreate them empty: vagrant destroy #{name} && vagrant up #{name}")
+    end
+
+    def started(env)
+      watcher = BootWatcher.new(@head, env, Integer(@project.settings[:timeout]))
+      return env[:ui].info("The node is up.") if @was_running && details(env[:env])&.fetch("phase") == "up"
+
+      watcher.wait(@was_running ? %w[up returned] : %w[up])
+    end
+
+    # Wraps `vagrant destroy`.
+    def destroy(_env)
+      yield
+      @project.remove_unused_state
+    end
+
+    # Returns nil while the node cannot be reached.
+    def ssh_info(vagrant)
+      proxy = @head.ssh(vagrant, "-W", "TARGET") or return
+      @ip ||= @spec&.fetch("ip", nil) || details(vagrant)&.fetch("ip") or return
+      { host: @ip, port: 22, private_key_path: [@project.key],
+        proxy_command: proxy.map { |word| word == "TARGET" ? "%h:%p" : word.shellescape.gsub("%", "%%") }.join(" ") }
+    end
+
+    private
+
+    # `vagrant up` starts all machines at once, each in its own thread.
+    def head_succeeded?
+      thread = Thread.list.find { |each| each[:machine]&.name.to_s == @head.name }
+      thread&.join
+      !@head.failed?
+    end
+
+    def with_boot_slot
+      BOOT_SLOTS.push(name)
+      yield
+    ensure
+      BOOT_SLOTS.pop
+    end
+
+    def details(vagrant)
+      json = @head.capture(vagrant, "provision", "list-nodes", "--json", name)
+      json && JSON.parse(json)["nodes"].first
+    end
+  end
+end

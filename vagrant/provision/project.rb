@@ -1,0 +1,101 @@
+require "digest"
+require "fileutils"
+require "json"
+
+module ProvisionCluster
+  # The settings of a project, the machines that follow from them, and its state in .vagrant/provision.
+  class Project
+    HEAD = "pc1".freeze
+
+    # `plan` is the output of `provision vagrant machines --json`.
+    attr_reader :root, :id, :settings, :plan
+
+    def initialize(root, defaults)
+      @root = root
+      @dotfiles = File.expand_path(ENV.fetch("VAGRANT_DOTFILE_PATH", ".vagrant"), root)
+      @directory = File.join(@dotfiles, "provision")
+      saved = created_names.any? && File.exist?(state_file) ? JSON.parse(File.read(state_file)) : {}
+      @id = saved["id"] || Digest::SHA256.hexdigest(@dotfiles)[0, 8]
+      names = defaults.keys.to_h { |key| [key, "PROVISION_#{key.upcase}"] }
+      @variables = saved.fetch("variables", {}).merge(ENV.slice(*names.values)).reject { |_, value| value.empty? }
+      @settings = defaults.to_h { |key, default| [key, @variables.fetch(names[key], default)] }
+      @plan = read_plan
+    rescue Error => e
+      # Existing machines can be halted and destroyed even if the cluster file is invalid.
+      raise if created_names.empty?
+
+      @error = e
+      @plan = { "nodes" => [] }
+    end
+
+    # Includes the machines that exist but are no longer in the plan.
+    def node_names
+      (plan["nodes"].map { |node| node["name"] } | created_names) - [HEAD]
+    end
+
+    # Options for the cluster network. The host has no address on it, so its subnet cannot clash with any other.
+    def network(mac = nil)
+      { libvirt__network_name: "provision-#{id}", libvirt__forward_mode: "veryisolated", libvirt__dhcp_enabled: false,
+        libvirt__bridge_stp: false, auto_config: false, mac: mac }.compact
+    end
+
+    # The private SSH key for root on the nodes.
+    def key
+      File.join(@directory, "node_key")
+    end
+
+    # Raises the error in the settings, if there is one.
+    def validate
+      raise @error if @error
+    end
+
+    def save
+      FileUtils.mkdir_p(@directory, mode: 0o700)
+      File.write("#{state_file}.new", JSON.pretty_generate(id: id, variables: @variables))
+      File.rename("#{state_file}.new", state_file)
+      run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "vagrant", "-f", key) unless File.exist?(key)
+    end
+
+    def remove_unused_state
+      FileUtils.rm_rf(@directory) if created_names.empty?
+    end
+
+    private
+
+    def state_file
+      File.join(@directory, "state.json")
+    end
+
+    def created_names
+      Dir.glob("*/libvirt/id", base: File.join(@dotfiles, "machines")).map { |path| path.split("/").first }.sort
+    end
+
+    def read_plan
+      unless settings[:timeout].to_s.match?(/\A[1-9]\d*\z/)
+        raise Error, "The timeout must be a whole number of seconds, not #{settings[:timeout]}."
+      end
+
+      flags = settings.slice(:nodes, :firmware, :memory, :cpus, :accelerator).compact.map { |key, value| "--#{key}=#{value}" }
+      JSON.parse(run(command, "vagrant", "machines", "--json", *flags, "--", settings[:cluster_file].to_s))
+    end
+
+    # Prefers the installation that contains this directory, then the one that wrote it, then PATH.
+    def command
+      pointer = File.join(@dotfiles, "provision-command")
+      candidates = [
+        (File.expand_path("../scripts/provision", root) if File.exist?(File.join(root, "box/customize.sh"))),
+        (File.read(pointer).chomp if File.exist?(pointer)),
+        Vagrant::Util::Which.which("provision")
+      ]
+      candidates.compact.find { |path| File.executable?(path) } or
+        raise Error.new("This project needs the command provision in PATH.", "sudo apt-get install ./provision_*.deb")
+    end
+
+    def run(*words)
+      result = Vagrant::Util::Subprocess.execute(*words, workdir: root)
+      raise Error, result.stderr.force_encoding("UTF-8").scrub.strip unless result.exit_code.zero?
+
+      result.stdout.force_encoding("UTF-8")
+    end
+  end
+end

@@ -1,0 +1,93 @@
+# Connects Head and Node to vagrant-libvirt, which expects every machine to have a box and a DHCP lease from libvirt.
+# Machines that the user adds to the Vagrantfile are not affected.
+
+%w[provider driver errors action].each { |name| require "vagrant-libvirt/#{name}" }
+
+module ProvisionCluster
+  # Middleware that passes the remaining actions to a method as its block.
+  class Around
+    def initialize(app, _env, handler)
+      @app = app
+      @handler = handler
+    end
+
+    def call(env)
+      @handler.call(env) { @app.call(env) }
+    end
+  end
+
+  # Middleware for the end of a start: the machine runs, and the user's provisioners are still to come.
+  class Started
+    def initialize(app, _env)
+      @app = app
+    end
+
+    def call(env)
+      ProvisionCluster.member(env[:machine]).started(env) if env[:machine].provider.state.id == :running
+      @app.call(env)
+    end
+  end
+
+  module ProviderPatch
+    def action(name)
+      member = ProvisionCluster.member(@machine) or return super
+      builder = Vagrant::Action::Builder.new
+      case name.to_sym
+      when :up, :reload then builder.use(Around, member.method(:start)).use(super).use(Started)
+      when :destroy then builder.use(Around, member.method(:destroy)).use(super)
+      else super
+      end
+    end
+
+    def ssh_info
+      node = ProvisionCluster.member(@machine)
+      return super unless node.is_a?(Node)
+
+      node.ssh_info(@machine.env) if state.id == :running
+    end
+  end
+
+  module DriverPatch
+    def connection
+      super
+    rescue VagrantPlugins::ProviderLibvirt::Errors::FogLibvirtConnectionError => e
+      raise Checks.connection_error(@machine.provider_config.uri, e.extra_data[:error_message].lines.last.strip)
+    end
+
+    # Without an address, the plugin considers a running machine inaccessible and refuses to halt it.
+    def get_ipaddress(*)
+      ProvisionCluster.member(@machine).is_a?(Node) ? @machine.name.to_s : super
+    end
+  end
+
+  # SetBootOrder is the plugin's last action before it starts a domain.
+  module CustomizeDomain
+    def call(env)
+      machine = env[:machine]
+      if (member = ProvisionCluster.member(machine))
+        libvirt = machine.provider.driver.connection.client
+        xml = Nokogiri::XML(libvirt.lookup_domain_by_uuid(machine.id).xml_desc)
+        member.customize(xml, machine.ui)
+        libvirt.define_domain_xml(xml.to_s)
+      end
+      super
+    rescue Libvirt::DefinitionError => e
+      raise Error, "libvirt rejected the hardware of #{machine.name}: #{e.message}"
+    end
+  end
+
+  # A node that cannot be halted over SSH is powered off. Firmware ignores the ACPI request that the plugin would send.
+  module SkipAcpiShutdown
+    def call(env)
+      return super unless ProvisionCluster.member(env[:machine]).is_a?(Node)
+
+      env[:result] = false
+      @app.call(env)
+    end
+  end
+
+  VagrantPlugins::ProviderLibvirt::Provider.prepend(ProviderPatch)
+  VagrantPlugins::ProviderLibvirt::Driver.prepend(DriverPatch)
+  VagrantPlugins::ProviderLibvirt::Action::SetBootOrder.prepend(CustomizeDomain)
+  VagrantPlugins::ProviderLibvirt::Action::ShutdownDomain.prepend(SkipAcpiShutdown)
+end

@@ -1,0 +1,126 @@
+# shellcheck shell=bash disable=SC2154
+# Makes the head's machine serve the cluster file. head.rb runs this as root at every start, with these variables:
+#
+#   mac, address   the NIC on the cluster network, and its address with the prefix length
+#   config         the text of the head's configuration
+#   cluster        the text of the cluster file
+#   images         the images that the nodes boot
+#   package        the path of a Debian package of Provision, or empty
+#   packages       other Debian packages to install with it
+#
+# A step is repeated only when its input has changed, so that changes made on the head itself last until then.
+set -euo pipefail
+export DEBIAN_FRONTEND=noninteractive LC_ALL=C.UTF-8
+applied=/var/lib/provision-vagrant
+
+fail() {
+  printf '%s\n' "$@" >&2
+  exit 1
+}
+
+# is_applied NAME TEXT, mark_applied NAME TEXT
+is_applied() { printf %s "$2" | cmp -s - "$applied/$1"; }
+mark_applied() { printf %s "$2" >"$applied/$1"; }
+
+install_package() {
+  if [ -n "$package" ] && ! is_applied package "$package"; then
+    echo "Installing Provision..."
+    apt-get update -qq -o DPkg::Lock::Timeout=600 || true
+    # shellcheck disable=SC2086
+    apt-get install -qq --no-install-recommends -o DPkg::Lock::Timeout=600 -o Dpkg::Use-Pty=0 $packages
+    apt-get install -qq --no-install-recommends --reinstall --allow-downgrades -o Dpkg::Use-Pty=0 "$package"
+    # The head starts the kernel's NFS server itself, with a shorter grace period.
+    systemctl --quiet disable nfs-server.service
+    systemctl --quiet is-active provision.service || systemctl stop nfs-server.service
+    mark_applied package "$package"
+  fi
+  command -v provision >/dev/null ||
+    fail "This box does not contain Provision. Run:" "" "    PROVISION_PACKAGE=provision_VERSION_amd64.deb vagrant up"
+}
+
+# A unit of its own works whichever network manager the box uses.
+configure_network() {
+  is_applied address "$address" && return
+  [ ! -e "$applied/address" ] ||
+    fail "The head's address would change to $address with this cluster file. Run:" "" "    vagrant destroy --force && vagrant up"
+  echo pc1 >/etc/hostname
+  hostname pc1
+  sed -i '/^127\.0\.1\.1\s/d' /etc/hosts
+  echo "127.0.1.1 pc1" >>/etc/hosts
+  cat >/etc/systemd/system/provision-cluster-network.service <<UNIT
+[Unit]
+Description=Address of the head on the cluster network
+Requires=sys-subsystem-net-devices-$interface.device
+After=sys-subsystem-net-devices-$interface.device
+Before=provision.service
+
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=ip link set $interface up
+ExecStart=ip address replace $address broadcast + dev $interface
+
+[Install]
+WantedBy=multi-user.target
+UNIT
+  systemctl --quiet enable provision-cluster-network.service provision.service
+  systemctl start provision-cluster-network.service
+  mark_applied address "$address"
+}
+
+build_images() {
+  local image
+  for image in $images; do
+    # In the store, NAME:TAG and NAME@VERSION are NAME/TAG and NAME/VERSION.
+    [[ $image == *[:@]* ]] || image+=:current
+    [ ! -e "/var/lib/provision/images/${image/[:@]//}" ] || continue
+    echo "Building the image $image, which the box does not contain..."
+    [[ $image == *:* ]] && provision build-image "${image%:*}" --tag "${image#*:}" ||
+      fail "Cannot build the image $image on the head. To add it to the box, run on the host:" "" \
+        "    sudo provision vagrant box --image ${image%:current}" "    vagrant destroy --force && vagrant up"
+  done
+}
+
+configure_head() {
+  is_applied config "$config" && return
+  echo "Configuring Provision on $interface ($address)..."
+  mkdir -p /etc/provision
+  install -d -m 1777 /srv/provision/shared
+  sed "s/^interface: .*/interface: $interface/" <<<"$config" >/etc/provision/provision.yaml
+  [ -z "${SUDO_USER:-}" ] || usermod --append --groups provision "$SUDO_USER"
+  systemctl restart provision.service
+  mark_applied config "$config"
+}
+
+wait_for_head() {
+  systemctl start provision.service
+  local deadline=$((SECONDS + 300))
+  until [ -S /run/provision/api.sock ] && provision status >/dev/null 2>&1; do
+    if [ $SECONDS -ge $deadline ] || systemctl --quiet is-failed provision.service; then
+      fail "Provision did not start:" "$(journalctl --unit provision.service --lines 20 --no-pager --output cat)"
+    fi
+    sleep 2
+  done
+}
+
+apply_cluster_file() {
+  is_applied cluster.yaml "$cluster" && return
+  echo "Applying the cluster file..."
+  printf %s "$cluster" | provision apply - --yes --force
+  mark_applied cluster.yaml "$cluster"
+}
+
+main() {
+  install -d -m 0700 "$applied"
+  interface=$(grep -lixF "$mac" /sys/class/net/*/address | cut -d / -f 5) || fail "The head has no NIC with the MAC address $mac."
+  install_package
+  configure_network
+  build_images
+  configure_head
+  wait_for_head
+  apply_cluster_file
+  echo "Provision is running."
+}
+
+# Standard input is this script.
+main </dev/null
