@@ -1,7 +1,8 @@
 import { readOptionText } from "../dhcp/option-text.ts";
 import { parseMacs, parsePerNodeFields, type PerNodeText } from "../inventory/per-node.ts";
 import { below, type Report } from "../inventory/validate/report.ts";
-import { type Mac, parseMac } from "../lib/mac.ts";
+import type { Mac } from "../lib/mac.ts";
+import { readMac } from "../lib/read-address.ts";
 import { loaderKinds, parseLoaderKind } from "../model/arch.ts";
 import type {
   AddNodesRequest,
@@ -96,7 +97,7 @@ function parseCommon(flags: CommonFlags & UnsetFlags, report: Report): CommonFie
 
 function parseDiscovered(texts: readonly string[], report: Report): Mac[] {
   return texts.flatMap((text) => {
-    const mac = parseMac(text);
+    const mac = readMac(text).value;
     if (mac === undefined)
       report(["fromDiscovered"], `${text} is not the MAC address of a discovered machine`);
     return mac ?? [];

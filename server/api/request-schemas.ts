@@ -132,13 +132,11 @@ export const collectImagesSchema: z.ZodType<CollectImagesRequest> = z.strictObje
 const wholeText = z.string();
 const confirmed = { plan: text.exactOptional(), force: z.boolean().exactOptional() };
 
-export const planSchema: z.ZodType<PlanRequest> = z.strictObject({ text: wholeText, file: text });
+const clusterFile = { text: wholeText, file: text, merge: z.boolean().exactOptional() };
 
-export const applySchema: z.ZodType<ApplyRequest> = z.strictObject({
-  text: wholeText,
-  file: text,
-  ...confirmed,
-});
+export const planSchema: z.ZodType<PlanRequest> = z.strictObject(clusterFile);
+
+export const applySchema: z.ZodType<ApplyRequest> = z.strictObject({ ...clusterFile, ...confirmed });
 
 export const rollbackSchema: z.ZodType<RollbackRequest> = z.strictObject({
   to: z.int("expected a change number from the history").min(0, "the change number must be 0 or greater"),

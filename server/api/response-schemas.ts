@@ -213,7 +213,12 @@ const plannedChanges = z.array(
     change: z.enum(["added", "removed", "changed"]),
     renamedFrom: optionalText,
     values: z.array(
-      z.strictObject({ path: text, before: z.unknown().exactOptional(), after: z.unknown().exactOptional() }),
+      z.strictObject({
+        path: text,
+        before: z.unknown().exactOptional(),
+        after: z.unknown().exactOptional(),
+        chosen: flag.exactOptional(),
+      }),
     ),
   }),
 );

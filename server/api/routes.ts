@@ -134,8 +134,8 @@ export const routes = {
   "POST /api/cluster/apply": jsonRoute({
     request: requests.applySchema,
     response: responses.planSchema,
-    handler: ({ text, file, ...options }, { cluster, author }) =>
-      withFlagWording(cluster.apply(clusterFile({ text, file }), options, author)),
+    handler: ({ text, file, merge = false, ...options }, { cluster, author }) =>
+      withFlagWording(cluster.apply(clusterFile({ text, file, merge }), options, author)),
   }),
   "GET /api/history": jsonRoute({
     request: requests.historyQuerySchema,

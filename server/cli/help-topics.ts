@@ -3,7 +3,7 @@ import { type Shape, settingsShape } from "../model/settings/shape.ts";
 
 /** `provision help ranges`, and a part of `provision --help`. */
 export const rangesHelp = `Node ranges:
-  Commands that act on several nodes take a range. The syntax follows ClusterShell and xCAT:
+  Commands that act on several nodes take a range. The syntax follows ClusterShell:
 
     n001                  one node
     n[001-100,205]        n001 to n100, and n205; leading zeros set the width

@@ -1,17 +1,43 @@
-import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { buffer } from "node:stream/consumers";
+import { createReadStream, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { decodeText } from "../lib/decode-text.ts";
 import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
+import { exceedsLimit, limits } from "../lib/limits.ts";
 
-/** Reads a file named on the command line; `-` is standard input. @throws AppError */
-export async function readTextFile(file: string): Promise<string> {
+/** Returns the name of a file argument for messages. */
+export function inputName(file: string): string {
+  return file === "-" ? "standard input" : file;
+}
+
+/** Reads a file named on the command line, up to the size limit; `-` is standard input. @throws AppError */
+export async function readInputFile(file: string): Promise<Buffer> {
+  const checkSize = (bytes: number): void => {
+    if (bytes > limits.inputFileBytes)
+      throw new AppError("invalid", `${inputName(file)} ${exceedsLimit(limits.inputFileBytes, "bytes")}`);
+  };
   try {
-    // Node makes standard input non-blocking, so readFileSync(0) fails with EAGAIN if the writer is slow.
-    return file === "-" ? (await buffer(process.stdin)).toString("utf8") : readFileSync(file, "utf8");
+    if (file !== "-") checkSize(statSync(file).size);
+    // A stream waits for a slow pipe, where readFileSync(0) fails with EAGAIN, and lets the limit stop an endless one.
+    const stream: AsyncIterable<Buffer> = file === "-" ? process.stdin : createReadStream(file);
+    const chunks: Buffer[] = [];
+    let size = 0;
+    for await (const chunk of stream) {
+      size += chunk.length;
+      checkSize(size);
+      chunks.push(chunk);
+    }
+    return Buffer.concat(chunks);
   } catch (error) {
+    if (error instanceof AppError) throw error;
     const code = errnoOf(error) === "ENOENT" ? "not-found" : "environment";
-    const name = file === "-" ? "standard input" : file;
-    throw new AppError(code, `cannot read ${name}: ${messageOf(error)}`, { cause: error });
+    throw new AppError(code, `cannot read ${inputName(file)}: ${messageOf(error)}`, { cause: error });
   }
+}
+
+/** Reads a cluster file named on the command line; `-` is standard input. @throws AppError */
+export async function readTextFile(file: string): Promise<string> {
+  const text = decodeText(await readInputFile(file), inputName(file), { exact: true });
+  if (text.trim() === "") throw new AppError("invalid", `${inputName(file)} is empty`);
+  return text;
 }
 
 /** Writes a file atomically: the old content stays until the new content is on disk. @throws AppError */

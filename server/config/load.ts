@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { decodeText } from "../lib/decode-text.ts";
 import { AppError, errnoOf, messageOf, type ValidationError } from "../lib/errors.ts";
 import { parsePlacedYaml } from "../lib/placed-yaml.ts";
 import type { Config } from "./config.ts";
@@ -9,12 +10,12 @@ export const defaultConfigFile = "/etc/provision/provision.yaml";
 
 /** Reads and validates the head's configuration. @throws AppError("invalid") with the line and key of every error */
 export function loadConfig(file: string): Config {
-  return parseConfig(readConfigFile(file), file);
+  return parseConfig(decodeText(readConfigFile(file), file, { exact: true }), file);
 }
 
-function readConfigFile(file: string): string {
+function readConfigFile(file: string): Buffer {
   try {
-    return readFileSync(file, "utf8");
+    return readFileSync(file);
   } catch (error) {
     if (errnoOf(error) === "ENOENT") {
       throw new AppError("not-found", `the configuration file ${file} does not exist`, {

@@ -1,8 +1,9 @@
 import { validate } from "node-cron";
 import { z } from "zod";
 import type { ValidationError } from "../lib/errors.ts";
-import { parseIpv4, parseIpv4Range, parseSubnet } from "../lib/ipv4.ts";
+import { parseIpv4Range, parseSubnet } from "../lib/ipv4.ts";
 import { isLinkLocal, parseIpv6 } from "../lib/ipv6.ts";
+import { plainValue, readIpv4 } from "../lib/read-address.ts";
 import { readOptionValue } from "../dhcp/option-text.ts";
 import { protoKeyErrors } from "../lib/reserved-keys.ts";
 import { kernelArgumentError } from "../model/kernel-arguments.ts";
@@ -23,7 +24,17 @@ function parsed<T>(parse: (text: string) => T | undefined, expected: string) {
   });
 }
 
-const ipv4 = parsed(parseIpv4, "an IPv4 address such as 10.0.1.1");
+/** Rewrites every address in a subnet or a range in its canonical form. */
+function withCanonicalAddresses(text: string): string {
+  return plainValue(text).replaceAll(/[\d.]+/g, (address) => readIpv4(address).value ?? address);
+}
+
+const ipv4 = z.string({ error: "expected an IPv4 address such as 10.0.1.1" }).transform((text, context) => {
+  const { value, error } = readIpv4(text);
+  if (error === undefined) return value;
+  context.addIssue({ code: "custom", message: `${JSON.stringify(text)} ${error}` });
+  return z.NEVER;
+});
 const ipv6 = parsed(parseIpv6, "an IPv6 address such as fd77::1");
 const absolutePath = z
   .string()
@@ -60,13 +71,13 @@ function parseUserRule(text: string): UserRule | undefined {
     : undefined;
 }
 
-const subnet = parsed(parseSubnet, "a subnet such as 10.0.1.0/24");
+const subnet = parsed((text) => parseSubnet(withCanonicalAddresses(text)), "a subnet such as 10.0.1.0/24");
 const poolText = "a range of addresses such as 10.0.1.200-10.0.1.250";
 const pool = z
   .union([z.string(), z.array(z.string())], { error: `expected ${poolText}, or a list of them` })
   .transform((value, context) =>
     [value].flat().flatMap((text, index) => {
-      const range = parseIpv4Range(text);
+      const range = parseIpv4Range(withCanonicalAddresses(text));
       if (range !== undefined) return [range];
       const path = typeof value === "string" ? [] : [index];
       context.addIssue({ code: "custom", path, message: `${JSON.stringify(text)} is not ${poolText}` });

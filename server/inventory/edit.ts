@@ -11,6 +11,7 @@ import type {
   OptionValue,
   UpdateNodesRequest,
 } from "../model/change-requests.ts";
+import { bracketedRange, readHostName, toLabel } from "../model/host-name.ts";
 import { rejection } from "../model/inventory-errors.ts";
 import { expandNewNames } from "../model/node-range.ts";
 import { type ClusterNode, type DhcpOption, type Group, nameError } from "../model/node.ts";
@@ -26,6 +27,7 @@ import { below, ErrorList, type Report } from "./validate/report.ts";
 /** Returns the nodes that a request adds. @throws AppError("invalid") with all errors */
 export async function newNodes(request: AddNodesRequest, view: InventoryView): Promise<NewNode[]> {
   const pause = pacer();
+  checkBrackets(request.range);
   const names = expandNewNames(request.range);
   const total = view.directory.nodes().length + names.length;
   if (total > limits.nodes)
@@ -69,6 +71,17 @@ export async function newNodes(request: AddNodesRequest, view: InventoryView): P
   return added;
 }
 
+/** A range in xCAT's notation is also a valid host name, and would silently add one node. */
+function checkBrackets(range: string): void {
+  for (const item of range.split(",")) {
+    const bracketed = bracketedRange(item.trim());
+    if (bracketed === undefined) continue;
+    throw new AppError("invalid", `${item.trim()} looks like a range without brackets`, {
+      hint: `${bracketed}, or ${item.trim().replace(/\d+$/, "[$&]")} for a single node with this name`,
+    });
+  }
+}
+
 /** Applies a request to these nodes, and returns all of them, changed or not. @throws AppError("invalid") with all errors */
 export async function editNodes(
   nodes: readonly ClusterNode[],
@@ -81,10 +94,12 @@ export async function editNodes(
   const addedMacs = expandMacs(request.addMacs ?? [], nodes.length, below(report, ["addMacs"]));
   validateGroupNames(request, view, report);
   const editCommon = commonEditor(request, view, report);
-  if (request.rename !== undefined) {
+  const rename =
+    request.rename === undefined ? undefined : (readHostName(request.rename).value ?? request.rename);
+  if (rename !== undefined) {
     if (nodes.length !== 1)
       report(["rename"], `only one node can be renamed at a time, but the range has ${nodes.length}`);
-    const message = nameError("node", request.rename);
+    const message = nameError("node", rename);
     if (message !== undefined) report(["rename"], message);
   }
   if (nodes.length > limits.errors) errors.throwIfAny(rejection.updateNodes(request.range));
@@ -95,7 +110,7 @@ export async function editNodes(
       const macs = request.macs === undefined ? before.macs : fields.macs(index);
       const after: ClusterNode = {
         id,
-        name: request.rename ?? before.name,
+        name: rename ?? before.name,
         macs: [...new Set([...macs, ...addedMacs(index)])],
         ...fields.identity(index, before),
         ip: fields.ips?.[index] ?? before.ip,
@@ -210,10 +225,14 @@ function validateGroupNames(
   for (const group of groups.filter((name) => directory.group(name) === undefined).slice(0, limits.errors)) {
     const known = directory.groups().map(({ name }) => name);
     const existing = `existing groups: ${known.join(", ") || "none"}`;
-    report(
-      ["groups"],
-      `there is no group ${group}; ${existing} (create it with provision add-group ${group})`,
-    );
+    const valid = nameError("group", group) === undefined ? group : toLabel(group);
+    const advice =
+      valid === undefined || nameError("group", valid) !== undefined
+        ? existing
+        : directory.group(valid) === undefined
+          ? `${existing} (create it with provision add-group ${valid})`
+          : `did you mean ${valid}?`;
+    report(["groups"], `there is no group ${group}; ${advice}`);
   }
 }
 

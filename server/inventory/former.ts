@@ -4,6 +4,7 @@ import type { DescribedNode, Description } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
 import type { Group } from "../model/node.ts";
 import type { FormerNode, HistoryStore } from "../store/history-store.ts";
+import { describeNode } from "./merge.ts";
 
 /** A source of desired state: a cluster file or an earlier state from the history. */
 export type Described = {
@@ -57,12 +58,7 @@ async function nodesOf(
 ): Promise<DescribedNode[]> {
   const here = new Set(directory.nodes().map((node) => node.machineId));
   const unchanged = directory.nodes().filter(({ machineId }) => !former.has(machineId));
-  const kept = await inSlices(
-    mapInSteps(
-      unchanged,
-      ({ id: _id, sshPublicKey: _key, addedAtMs: _added, ...node }): DescribedNode => node,
-    ),
-  );
+  const kept = await inSlices(mapInSteps(unchanged, describeNode));
   const back: DescribedNode[] = [];
   const pause = pacer();
   for (const node of former.values()) {

@@ -1,6 +1,7 @@
-import { type Ipv4, ipv4FromNumber, ipv4ToNumber, parseIpv4 } from "../lib/ipv4.ts";
+import { type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../lib/ipv4.ts";
 import { exceedsLimit, limits } from "../lib/limits.ts";
-import { type Mac, nextMac, parseMac } from "../lib/mac.ts";
+import { type Mac, nextMac } from "../lib/mac.ts";
+import { type Reading, readIpv4, readMac } from "../lib/read-address.ts";
 import type { NodeFields, PerNode } from "../model/change-requests.ts";
 import {
   type ClientId,
@@ -17,30 +18,30 @@ import { below, type Report } from "./validate/report.ts";
 
 /** A type of value that differs from node to node. */
 type Kind<T> = {
-  parse: (text: string) => T | undefined;
-  expected: string;
+  read: (text: string) => Reading<T>;
   /** Absent if values of this type do not count up. */
   next?: (value: T, step: number) => T | undefined;
   /** Default: the value itself. */
   format?: (value: T) => string;
 };
 
-const macKind: Kind<Mac> = {
-  parse: parseMac,
-  next: nextMac,
-  expected: "a MAC address such as 52:54:00:12:34:56",
-};
-const ipKind: Kind<Ipv4> = { parse: parseIpv4, next: nextIp, expected: "an IPv4 address such as 10.0.1.1" };
-const uuidKind: Kind<Uuid> = { parse: parseUuid, expected: "a UUID in the format that dmidecode prints" };
+function reader<T>(parseText: (text: string) => T | undefined, expected: string): Kind<T>["read"] {
+  return (text) => {
+    const value = parseText(text);
+    return value === undefined ? { error: `is not ${expected}` } : { value };
+  };
+}
+
+const macKind: Kind<Mac> = { read: readMac, next: nextMac };
+const ipKind: Kind<Ipv4> = { read: readIpv4, next: nextIp };
+const uuidKind: Kind<Uuid> = { read: reader(parseUuid, "a UUID in the format that dmidecode prints") };
 const clientIdKind: Kind<ClientId> = {
-  parse: parseClientId,
-  expected: "a client identifier such as 01:52:54:00:aa:00:01 or text:rack1-node1",
+  read: reader(parseClientId, "a client identifier such as 01:52:54:00:aa:00:01 or text:rack1-node1"),
 };
 const relayPortKind: Kind<RelayPort> = {
-  parse: parseRelayPort,
+  read: reader(parseRelayPort, "a relay port of the form REMOTE/CIRCUIT, each part as text or hex:…"),
   next: nextRelayPort,
   format: relayPortText,
-  expected: "a relay port of the form REMOTE/CIRCUIT, each part as text or hex:…",
 };
 
 function nextIp(ip: Ipv4, step: number): Ipv4 | undefined {
@@ -98,8 +99,8 @@ function parse<T>(text: string, kind: Kind<T>, report: Report): PerNode<T> {
 function parseList<T>(text: string, kind: Kind<T>, report: Report): readonly T[] {
   const items = text.split(",").map((item) => item.trim());
   const values = items.flatMap((item) => {
-    const value = kind.parse(item);
-    if (value === undefined) report([], `${JSON.stringify(item)} is not ${kind.expected}`);
+    const { value, error } = kind.read(item);
+    if (error !== undefined) report([], `${JSON.stringify(item)} ${error}`);
     return value === undefined ? [] : [value];
   });
   return values.length === items.length ? values : [];

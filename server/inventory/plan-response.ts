@@ -29,7 +29,7 @@ export function* planResponse(
     ...removedGroups.map((group) => diffGroup(group, undefined, secret)),
   ];
   const nodes = [
-    ...(yield* mapInSteps(added, (node) => diffNode(undefined, node, secret))),
+    ...(yield* mapInSteps(added, (node) => markChosen(diffNode(undefined, node, secret), target))),
     ...(yield* mapInSteps(updated, ({ before, after }) => diffNode(before, after, secret))),
     ...(yield* mapInSteps(removed, (node) => diffNode(node, undefined, secret))),
   ];
@@ -42,6 +42,14 @@ export function* planResponse(
     reboots: yield* rebootsOf(target, directory, isUp),
     protected: removed.filter(isUp).map((node) => node.name),
     applied: false,
+  };
+}
+
+function markChosen(node: PlannedChange, { chosenAddresses }: Target): PlannedChange {
+  if (!chosenAddresses.has(node.name)) return node;
+  return {
+    ...node,
+    values: node.values.map((value) => (value.path === "ip" ? { ...value, chosen: true } : value)),
   };
 }
 

@@ -8,6 +8,7 @@ import { secretPathsOf, withKeptSecrets } from "../model/settings/secret-files.t
 import { asNode, type Change, type InventoryView } from "./change.ts";
 import { freeIps, saidIps } from "./free-addresses.ts";
 import { LiveDirectory } from "./live-directory.ts";
+import { describeNode, mergeGroup, mergeNode } from "./merge.ts";
 import type { NewNode } from "../store/node-store.ts";
 import { diffGroup, diffNode, isEmptyDiff } from "./diff.ts";
 import { validateChange } from "./validate/change.ts";
@@ -19,6 +20,8 @@ export type Target = Change & {
   directory: LiveDirectory;
   /** Files whose text is never shown. */
   secret: ReadonlySet<string>;
+  /** Names of the new nodes whose address was chosen by the plan. */
+  chosenAddresses: ReadonlySet<string>;
 };
 
 /** A desired node and the stored node that it matches. `before` is undefined for a new node. */
@@ -37,9 +40,13 @@ export function* planTarget(
     ...directory.nodes(),
   ]);
   const leftOut = described.hasSecrets === true ? new Set<string>() : secret;
-  const groups = described.groups.map((group) => withSettings(group, directory.group(group.name), leftOut));
-  const matches = yield* matchedNodes(described.nodes, directory.nodes());
   const errors = new ErrorList();
+  const given = {
+    groups: described.groups,
+    matches: yield* matchedNodes(described.nodes, directory.nodes()),
+  };
+  const { matches, ...wanted } = described.merge === true ? withStored(given, view, errors.report) : given;
+  const groups = wanted.groups.map((group) => withSettings(group, directory.group(group.name), leftOut));
   const ips = yield* addressesOf(matches, groups, view, errors.report);
   const nodes = yield* mapInSteps(matches, ({ desired, before }, at) =>
     before === undefined
@@ -50,6 +57,33 @@ export function* planTarget(
   const found = yield* validateChange(target, view, target.directory, described.isFormer);
   for (const { desired, before } of matches) checkIdentity(desired, before, errors.report);
   return { target, faults: [...errors.list(), ...found] };
+}
+
+type Entries = { groups: readonly Group[]; matches: readonly Match[] };
+
+/** Completes the entries of a partial description with the stored groups, nodes and fields that it omits. */
+function withStored({ groups, matches }: Entries, { directory }: InventoryView, report: Report): Entries {
+  const groupNames = new Set(groups.map(({ name }) => name));
+  const nodeNames = new Set(matches.map(({ desired }) => desired.name));
+  const matched = new Set(matches.map(({ before }) => before));
+  const others = directory.nodes().filter((node) => !matched.has(node));
+  for (const { name } of others.filter((node) => nodeNames.has(node.name)))
+    report(
+      ["node", name, "machineId"],
+      "differs from that of the existing node, which a merge cannot remove",
+    );
+  return {
+    groups: [
+      ...directory.groups().filter(({ name }) => !groupNames.has(name)),
+      ...groups.map((group) => mergeGroup(group, directory.group(group.name))),
+    ],
+    matches: [
+      ...others
+        .filter(({ name }) => !nodeNames.has(name))
+        .map((before) => ({ desired: describeNode(before), before })),
+      ...matches.map(({ desired, before }) => ({ desired: mergeNode(desired, before), before })),
+    ],
+  };
 }
 
 function withSettings<T extends Group | DescribedNode>(
@@ -175,6 +209,11 @@ function* targetOf({ groups, nodes, matches, secret, view: { directory } }: Targ
     removedGroups: directory.groups().filter((group) => !names.has(group.name)),
     directory: now,
     secret,
+    chosenAddresses: new Set(
+      matches.flatMap(({ desired, before }) =>
+        (desired.ip ?? before?.ip) === undefined ? [desired.name] : [],
+      ),
+    ),
   };
 }
 

@@ -142,9 +142,9 @@ export function loaderFiles(): readonly string[] {
   return [loader, grub, shim, pxelinux].flatMap((files) => Object.values(files));
 }
 
-/** Reads a loader's name; undefined for any other word. */
+/** Reads a loader's name in any case; undefined for any other word. */
 export function parseLoaderKind(text: string): LoaderKind | undefined {
-  return loaderKinds.find((kind) => kind === text);
+  return loaderKinds.find((kind) => kind === text.trim().toLowerCase());
 }
 
 /**

@@ -1,6 +1,5 @@
 import { z } from "zod";
-import { parseIpv4 } from "../lib/ipv4.ts";
-import { parseMac } from "../lib/mac.ts";
+import { readIpv4, readMac } from "../lib/read-address.ts";
 import { loaderKinds } from "./arch.ts";
 import { parseClientId, parseStoredRelayPort, parseUuid } from "./machine-identity.ts";
 import type { PlannedChange } from "./plan-responses.ts";
@@ -31,8 +30,8 @@ function perNode<T>(value: z.ZodType<T>): z.ZodType<PerNode<T>> {
   return z.union([z.array(value), z.strictObject({ start: value })]);
 }
 
-const mac = branded(parseMac, "a MAC address");
-const ip = branded(parseIpv4, "an IPv4 address");
+const mac = branded((input) => readMac(input).value, "a MAC address");
+const ip = branded((input) => readIpv4(input).value, "an IPv4 address");
 const uuid = branded(parseUuid, "a UUID");
 const clientId = branded(parseClientId, "a client identifier in hexadecimal");
 const relayPort = branded(parseStoredRelayPort, "REMOTE/CIRCUIT, both in hexadecimal");

@@ -9,11 +9,15 @@ export type Description = {
   hasSecrets?: true;
   /** True: it is an earlier state of this inventory. */
   isFormer?: true;
+  /** True: the description is partial. Stored nodes, groups and fields that it omits are kept. */
+  merge?: true;
 };
 
 export type DescribedNode = Omit<ClusterNode, "id" | "ip" | "machineId" | "sshPublicKey" | "addedAtMs"> & {
   /** Absent: the one that the node has, or the lowest that is free. */
   ip?: Ipv4;
+  /** What an imported file has in place of a usable `ip`. */
+  unreadAddress?: string;
   /** Absent: the node's, or made. */
   machineId?: string;
   /** Absent: the node's, or made. A secret. */

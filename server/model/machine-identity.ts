@@ -1,4 +1,5 @@
 import { parseMac } from "../lib/mac.ts";
+import { plainValue } from "../lib/read-address.ts";
 
 /** By what a machine is known besides the MAC addresses of its ports. Each is a text in one canonical form. */
 
@@ -16,7 +17,10 @@ export type Identifier = Uuid | ClientId | RelayPort;
 
 /** Also without hyphens. Undefined for what names no machine: all zeros and all ones, as boards without a UUID have it. */
 export function parseUuid(text: string): Uuid | undefined {
-  const digits = text.trim().toLowerCase().replaceAll("-", "");
+  const digits = plainValue(text)
+    .toLowerCase()
+    .replace(/^\{(.*)\}$/, "$1")
+    .replaceAll("-", "");
   if (!/^[0-9a-f]{32}$/.test(digits) || /^(?:0+|f+)$/.test(digits)) return undefined;
   return digits.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, "$1-$2-$3-$4-$5") as Uuid;
 }
@@ -105,7 +109,14 @@ function idText(hex: string, plain: RegExp): string {
 }
 
 function hexDigits(text: string): string | undefined {
-  const digits = text.toLowerCase().replaceAll(":", "");
+  const groups = plainValue(text)
+    .toLowerCase()
+    .replace(/^0x/, "")
+    .split(/[:. -]/);
+  // dhcpd omits the leading zero of a byte. In longer groups, an odd number of digits is ambiguous.
+  const areBytes = groups.length > 1 && groups.every((group) => group.length === 1 || group.length === 2);
+  if (!areBytes && groups.some((group) => group.length % 2 === 1)) return undefined;
+  const digits = groups.map((group) => (areBytes ? group.padStart(2, "0") : group)).join("");
   return /^(?:[0-9a-f]{2}){1,255}$/.test(digits) ? digits : undefined;
 }
 

@@ -3,8 +3,8 @@ import { evaluateRange, type Operand, RangeSyntaxError } from "../../common/node
 import { AppError } from "../lib/errors.ts";
 import { exceedsLimit, limits } from "../lib/limits.ts";
 import { namesText } from "./names-text.ts";
+import { bracketedRange, readHostName } from "./host-name.ts";
 import { nearestName } from "./nearest-name.ts";
-import { isNodeName } from "./node.ts";
 
 /** What a range is read against: names of the inventory, in its order. */
 export type RangeLookup = {
@@ -40,10 +40,10 @@ export function expandRange(text: string, lookup: RangeLookup): readonly string[
 
 /**
  * Expands a range into names for new nodes. Brackets, `!` and `&` are allowed; groups and `all` are rejected because they
- * select existing nodes. Every name must be a host name label.
+ * select existing nodes. Names are converted to lower case and lose their domain.
  */
 export function expandNewNames(text: string): readonly string[] {
-  const names = evaluate(text, (operand) => {
+  const written = evaluate(text, (operand) => {
     if (operand.kind === "names") return operand.names;
     throw new AppError(
       "invalid",
@@ -54,13 +54,22 @@ export function expandNewNames(text: string): readonly string[] {
       },
     );
   });
-  const wrong = names.filter((name) => !isNodeName(name));
+  const readings = written.map(readHostName);
+  const wrong = written.filter((_, index) => (readings[index]?.value ?? "all") === "all");
   if (wrong.length > 0) {
-    throw new AppError("invalid", `not a valid host name: ${namesText(wrong)}`, {
-      faults: [{ path: ["range"], message: `not a valid host name: ${namesText(wrong)}` }],
-      hint: "use up to 63 lower-case letters, digits and hyphens, with no hyphen at either end",
-    });
+    const suggestion =
+      wrong.length === 1 ? /; did you mean.*/.exec(readHostName(wrong.join()).error ?? "") : null;
+    throw invalidNames(
+      `not a valid host name: ${namesText(wrong)}${suggestion?.[0] ?? ""}`,
+      "use up to 63 letters, digits and hyphens, with no hyphen at either end",
+    );
   }
+  const names = readings.flatMap(({ value }) => value ?? []);
+  if (new Set(names).size < names.length)
+    throw invalidNames(
+      `${text} has names that differ only in case or domain`,
+      "give each node its own host name",
+    );
   return names;
 }
 
@@ -76,6 +85,10 @@ export function countNames(text: string): number {
     if (!(error instanceof RangeSyntaxError)) throw error;
   }
   return count;
+}
+
+function invalidNames(message: string, hint: string): AppError {
+  return new AppError("invalid", message, { faults: [{ path: ["range"], message }], hint });
 }
 
 /** Evaluates a range, and reports a syntax error as an AppError. */
@@ -126,9 +139,8 @@ function nodeHint(unknown: Unknown, lookup: RangeLookup): string | undefined {
   const [first] = unknown.nodes;
   if (first === undefined) return undefined;
   // xCAT's way of writing a range is a well-formed host name, so only its absence tells.
-  const bare = /^(?<stem>.*?)(?<from>\d+)-\k<stem>(?<to>\d+)$/.exec(first)?.groups;
-  if (bare !== undefined)
-    return `${bare["stem"]}[${bare["from"]}-${bare["to"]}] (ranges are written with brackets)`;
+  const bracketed = bracketedRange(first);
+  if (bracketed !== undefined) return `${bracketed} (ranges are written with brackets)`;
   if (lookup.group(first) !== undefined) return `@${first} (groups are written with @)`;
   const near = nearestName(first, lookup.all());
   return near === undefined ? undefined : `${near} (the closest existing name)`;

@@ -4,7 +4,12 @@
 export type ClusterResponse = { text: string };
 
 /** `file` is what faults call the text. */
-export type PlanRequest = { text: string; file: string };
+export type PlanRequest = {
+  text: string;
+  file: string;
+  /** Keep the nodes, groups and fields that the file omits. */
+  merge?: boolean;
+};
 
 export type ApplyRequest = PlanRequest & {
   /** The hash of the plan that is to be carried out: refused when the inventory or the text is another now. */
@@ -17,7 +22,13 @@ export type ApplyRequest = PlanRequest & {
 export type RollbackRequest = { to: number; plan?: string; force?: boolean; dryRun?: boolean };
 
 /** A value of a group or a node by its place: `settings.bonds.bond0.mode`. Absent `before`: it is new; absent `after`: it goes. */
-export type ValueChange = { path: string; before?: unknown; after?: unknown };
+export type ValueChange = {
+  path: string;
+  before?: unknown;
+  after?: unknown;
+  /** Set on an address that the head chose because the file has none. */
+  chosen?: boolean;
+};
 
 export type PlannedChange = {
   name: string;

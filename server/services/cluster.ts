@@ -29,8 +29,16 @@ type ApplyOptions = Omit<RollbackRequest, "to">;
 type Plan = { target: Target; answer: PlanResponse };
 
 /** Returns the desired state that a cluster file describes. The file is parsed when it is needed, in a worker thread. */
-export function clusterFile({ text, file }: PlanRequest): Described {
-  return { text, read: () => readClusterAside(text, file) };
+export function clusterFile({ text, file, merge = false }: PlanRequest): Described {
+  if (!merge) return { text, read: () => readClusterAside(text, file) };
+  return {
+    // The prefix gives a merge its own plan hash.
+    text: `merge\0${text}`,
+    read: async () => {
+      const { description, check } = await readClusterAside(text, file);
+      return { description: { ...description, merge }, check };
+    },
+  };
 }
 
 /** Works on the inventory as a whole: export, plan, apply, history and rollback. */

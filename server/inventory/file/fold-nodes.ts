@@ -47,6 +47,7 @@ function likeness(node: DescribedNode): string {
     settings,
     macs.length,
     ip === undefined,
+    node.unreadAddress,
     relayPort === undefined,
   ]);
 }

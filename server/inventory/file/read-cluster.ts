@@ -4,9 +4,10 @@ import { AppError, messageOf, type ValidationError } from "../../lib/errors.ts";
 import { exceedsLimit, limits } from "../../lib/limits.ts";
 import { type PlacedYaml, parsePlacedYaml } from "../../lib/placed-yaml.ts";
 import { protoKeyErrors } from "../../lib/reserved-keys.ts";
-import { loaderKinds } from "../../model/arch.ts";
+import { loaderKinds, parseLoaderKind } from "../../model/arch.ts";
 import type { DescribedNode, Description } from "../../model/description.ts";
 import { naturalOrder } from "../../../common/natural-order.ts";
+import { nearestName } from "../../model/nearest-name.ts";
 import { countNames, expandNewNames } from "../../model/node-range.ts";
 import { type DhcpOption, type Group, nameError } from "../../model/node.ts";
 import { readSettings, type Settings } from "../../model/settings/settings.ts";
@@ -18,7 +19,7 @@ import {
   type PerNodeText,
 } from "../per-node.ts";
 import { ErrorList, type Report } from "../validate/report.ts";
-import { clusterFileVersion } from "./write-cluster.ts";
+import { clusterFileVersion, unknownAddress } from "./write-cluster.ts";
 
 /** A parsed cluster file. If there are errors, `description` holds only the valid parts. */
 export type ReadCluster = {
@@ -153,27 +154,61 @@ function placedAt(yaml: PlacedYaml, file: string, path: readonly string[], messa
 
 const text = z.string("expected text; put it in quotes if it looks like a number");
 const word = z.union([text, z.number(), z.boolean()], "expected text").transform(String);
-const texts = z.array(text, "expected a list");
+/** A list, or a single value in place of a list of one. */
+const texts = z.preprocess(
+  (value) => (typeof value === "string" ? [value] : value),
+  z.array(text, "expected a list"),
+);
+/** A list, or text that is split at `separator`. */
+const separated = <T>(item: z.ZodType<T>, separator: RegExp) =>
+  z.preprocess(
+    (value) => (typeof value === "string" ? value.split(separator).filter((part) => part !== "") : value),
+    z.array(item, "expected a list"),
+  );
 const optionValue = z
   .union([word, z.array(word)], "expected a value or a list")
   .transform((value) => [value].flat().join(","));
 
 const shared = {
-  groups: texts.exactOptional(),
+  groups: separated(text, /[\s,]+/).exactOptional(),
   image: text.exactOptional(),
-  loader: z.enum(loaderKinds, `expected one of ${loaderKinds.join(", ")}`).exactOptional(),
-  kernelArguments: z.array(word, "expected a list").exactOptional(),
+  loader: z
+    .preprocess(
+      (value) => (typeof value === "string" ? parseLoaderKind(value) : value),
+      z.enum(loaderKinds, `expected one of ${loaderKinds.join(", ")}`),
+    )
+    .exactOptional(),
+  kernelArguments: separated(word, /\s+/).exactOptional(),
   options: z
     .record(z.string(), optionValue, "expected options such as ntp-servers: 10.0.1.1")
     .exactOptional(),
   settings: z.unknown().optional(),
 };
+export const sshHostKeySchema = z.strictObject({
+  privateKey: z
+    .string()
+    .regex(
+      /^-----BEGIN OPENSSH PRIVATE KEY-----\n[A-Za-z0-9+/=\n]+-----END OPENSSH PRIVATE KEY-----\n?$/,
+      "expected an OpenSSH private key",
+    ),
+  publicKey: z
+    .string()
+    .regex(
+      /^ssh-ed25519 [A-Za-z0-9+/]+=*(?: [^\n]*)?\n?$/,
+      "expected an OpenSSH public key of type ssh-ed25519",
+    ),
+});
 const groupSchema = z.strictObject(shared, "expected a map of group fields, such as image or settings");
 const nodeSchema = z.strictObject(
   {
     ...shared,
     macs: texts.exactOptional(),
-    ip: text.exactOptional(),
+    ip: text
+      .refine(
+        (value) => value !== unknownAddress,
+        "the import could not read this node's address; enter it, or delete this line to keep the current address or get a free one",
+      )
+      .exactOptional(),
     uuid: text.exactOptional(),
     clientIds: texts.exactOptional(),
     relayPort: text.exactOptional(),
@@ -181,22 +216,7 @@ const nodeSchema = z.strictObject(
       .string()
       .regex(/^[0-9a-f]{32}$/, "expected 32 hexadecimal digits")
       .exactOptional(),
-    sshHostKey: z
-      .strictObject({
-        privateKey: z
-          .string()
-          .regex(
-            /^-----BEGIN OPENSSH PRIVATE KEY-----\n[A-Za-z0-9+/=\n]+-----END OPENSSH PRIVATE KEY-----\n?$/,
-            "expected an OpenSSH private key",
-          ),
-        publicKey: z
-          .string()
-          .regex(
-            /^ssh-ed25519 [A-Za-z0-9+/]+=*(?: [^\n]*)?\n?$/,
-            "expected an OpenSSH public key of type ssh-ed25519",
-          ),
-      })
-      .exactOptional(),
+    sshHostKey: sshHostKeySchema.exactOptional(),
   },
   "expected a map of node fields, such as macs or ip",
 );
@@ -300,15 +320,18 @@ function readEntry<Shape extends z.ZodRawShape>(
   for (const issue of result.error.issues) {
     const path = issue.path.map(String);
     if (issue.code !== "unrecognized_keys") report(path, issue.message);
-    else
-      for (const key of issue.keys)
-        report([...path, key], `unknown key; valid keys are ${Object.keys(schema.shape).join(", ")}`);
+    else for (const key of issue.keys) report([...path, key], unknownKey(key, Object.keys(schema.shape)));
   }
   const sound = Object.entries(schema.shape).flatMap(([key, type]) => {
     const part = z.safeParse(type, (Object(value) as Record<string, unknown>)[key]);
     return part.success && part.data !== undefined ? [[key, part.data]] : [];
   });
   return Object.fromEntries(sound) as Partial<z.output<z.ZodObject<Shape>>>;
+}
+
+function unknownKey(key: string, keys: readonly string[]): string {
+  const near = nearestName(key, keys);
+  return `unknown key${near === undefined ? "" : ` (did you mean ${near}?)`}; valid keys are ${keys.join(", ")}`;
 }
 
 function unique(names: readonly string[]): readonly string[] {

@@ -1,4 +1,4 @@
-import { Document, isCollection, isScalar, visit } from "yaml";
+import { Document, isCollection, isScalar, Scalar, visit } from "yaml";
 import { escapeControlsInLines } from "../../../common/escape-controls.ts";
 import { optionNameAndText, readOptionValue } from "../../dhcp/option-text.ts";
 import { atOnce, inBatches, mapInSteps, type Steps } from "../../lib/steps.ts";
@@ -12,6 +12,9 @@ import { foldNodes, type NodeRun } from "./fold-nodes.ts";
 
 /** The version of the form of cluster files. */
 export const clusterFileVersion = 1;
+
+/** Stands for an address that an import could not read. A file that contains it cannot be applied. */
+export const unknownAddress = "unknown";
 
 /** Collections that take more than this are written a line an item. */
 const longestFlow = 100;
@@ -76,7 +79,7 @@ function nodeEntry({ first, count }: NodeRun): Map<string, unknown> {
   const counting = count > 1 ? "+" : "";
   return said([
     ["macs", listed(macs.map((mac) => mac + counting))],
-    ["ip", ip === undefined ? undefined : ip + counting],
+    ["ip", ip === undefined ? unreadEntry(first) : ip + counting],
     ["uuid", uuid],
     ["clientIds", listed(clientIds.map(clientIdText))],
     ["relayPort", relayPort === undefined ? undefined : counted(relayPortText(relayPort), counting)],
@@ -86,6 +89,13 @@ function nodeEntry({ first, count }: NodeRun): Map<string, unknown> {
     ["machineId", machineId],
     ["sshHostKey", sshHostKey],
   ]);
+}
+
+function unreadEntry({ unreadAddress }: DescribedNode): Scalar | undefined {
+  if (unreadAddress === undefined) return undefined;
+  const entry = new Scalar(unknownAddress);
+  entry.comment = ` was ${unreadAddress.slice(0, 80).replaceAll(/[^ -~]/g, "?")}; enter the address, or delete this line to get a free one`;
+  return entry;
 }
 
 /** A port whose name ends in a plus needs one more, or it would be taken for the sign of counting. */

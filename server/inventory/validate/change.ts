@@ -55,7 +55,12 @@ export function* validateChange(
     const claimants = [...change.added, ...moved.map(({ after }) => after)];
     yield* validateUnique(claimants, { directory: view.directory, replaced }, report);
   } else {
-    yield* validateUnique(result.nodes(), undefined, report);
+    // Unchanged nodes claim their values first, so that a conflict is reported at the entry that causes it.
+    const changed = new Set(nodes.map(({ after }) => after.name));
+    const ordered = result
+      .nodes()
+      .toSorted((a, b) => Number(changed.has(a.name)) - Number(changed.has(b.name)));
+    yield* validateUnique(ordered, undefined, report);
   }
   return [...errors.list(), ...(yield* validateSettings(change, view, proposed, result !== undefined))];
 }
@@ -67,7 +72,7 @@ export function addressError(ip: Ipv4, site: Site): string | undefined {
   if (network === undefined) return `${ip} is not a host address in ${subnetsText(site.networks)}`;
   const pool = poolOf(ip, network);
   if (pool !== undefined)
-    return `${ip} is in the DHCP pool ${formatIpv4Range(pool)}, which is reserved for unknown machines`;
+    return `${ip} is in the DHCP pool ${formatIpv4Range(pool)}, which is reserved for unknown machines; choose another address, or move or split the pool in the configuration`;
   if (ip === site.address) return `${ip} is the head's own address`;
   return ip === network.router ? `${ip} is the router's address` : undefined;
 }

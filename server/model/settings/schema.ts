@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { parseMac } from "../../lib/mac.ts";
+import { readMac } from "../../lib/read-address.ts";
 import {
   isCleanPath,
   isSize,
@@ -96,7 +96,9 @@ const addressing = {
 /** Identifies a NIC in exactly one way: by `mac`, by `card` and `port`, or by `pci`. */
 const networkInterface = thing({
   /** Selects the NIC by MAC address, which must be one of the node's MAC addresses. */
-  mac: read(parseMac, "a MAC address such as 52:54:00:12:34:56").exactOptional(),
+  mac: read((text) => readMac(text).value, "a MAC address such as 52:54:00:12:34:56")
+    .overwrite((text) => readMac(text).value ?? text)
+    .exactOptional(),
   /**
    * Selects the NIC by card, together with `port`: `znyx` is the first four-port ZNYX card, `znyx2` the second, and
    * `onboard` covers all other NICs. A ZNYX card has subsystem vendor 110d, or four identical functions behind one bridge

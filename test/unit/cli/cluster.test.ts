@@ -61,9 +61,10 @@ const shown = `~ group compute
     kernelArguments: quiet -> loud x
 + n[1-2]
     ip: 10.9.0.11 to 10.9.0.12
+    macs: none (cannot boot until it has a MAC address)
     image: a
 ~ n3 (renamed from n30)
-    settings.files./etc/motd.content: (3 characters) -> c
+    settings.files./etc/motd.content: "a\\nb" -> c
 nodes: 2 added, 1 changed, 0 removed; groups: 0 added, 1 changed, 0 removed
 reboot required: n3 (name, kernelArguments)
 takes effect at next boot: n4 (kernelArguments)

@@ -29,7 +29,7 @@ test("a client identifier is read as bytes or as text", () => {
   assert.equal(parseClientId("01:52:54:00:AA:00:01"), "01525400aa0001");
   assert.equal(parseClientId("hex:ff00"), "ff00");
   assert.equal(parseClientId("text:rack1"), "7261636b31");
-  for (const none of ["", "0", "01", "hex:", "rack1", "text:", "01:5"]) {
+  for (const none of ["", "0", "01", "hex:", "rack1", "text:", "01:005"]) {
     assert.equal(parseClientId(none), undefined, none);
   }
 });

@@ -163,7 +163,7 @@ describe("names for new nodes", () => {
   }
   it("must be host name labels; the wrong ones are named", () => {
     const error = refusal(() => expandNewNames("n1,N[2-3],n_4,n-"));
-    assert.equal(error.message, "not a valid host name: n_4,n-,N[2-3]");
+    assert.equal(error.message, "not a valid host name: n_4,n-");
   });
 });
 

@@ -2,6 +2,7 @@ import { foldNames } from "../../../../common/fold-names.ts";
 import type { PlanResponse, PlannedChange, ValueChange } from "../../../model/plan-responses.ts";
 import type { Run } from "../../run.ts";
 import type { Style } from "../../output/terminal.ts";
+import { foldChanges } from "./plan-sequences.ts";
 
 const signs: Readonly<Record<PlannedChange["change"], { sign: string; style: Style }>> = {
   added: { sign: "+", style: "green" },
@@ -9,14 +10,14 @@ const signs: Readonly<Record<PlannedChange["change"], { sign: string; style: Sty
   changed: { sign: "~", style: "yellow" },
 };
 
-/** Prints a plan. Nodes with identical changes are printed once, as a range. */
+/** Prints a plan. Nodes whose values are equal or count up are printed once, as a range. */
 export function reportPlan({ terminal }: Run, answer: PlanResponse): void {
   const { groups, nodes, reboots } = answer;
   for (const group of groups) {
     for (const line of changeLines(`group ${group.name}`, group, [group]))
       terminal.out(terminal.paint(signs[group.change].style, line));
   }
-  for (const alike of Map.groupBy(nodes, likeness).values()) {
+  for (const alike of foldChanges(nodes)) {
     const [first] = alike;
     if (first === undefined) continue;
     const names = foldNames(alike.map(({ name }) => name));
@@ -32,16 +33,11 @@ export function reportPlan({ terminal }: Run, answer: PlanResponse): void {
     );
 }
 
-/** Returns a key that is equal for nodes that can be printed together, ignoring per-node values of added and removed nodes. */
-function likeness({ change, renamedFrom, values }: PlannedChange): string {
-  const alike = values.map(({ path, before, after }) =>
-    ownPaths.has(path) && change !== "changed" ? [path] : [path, before, after],
-  );
-  return JSON.stringify([change, renamedFrom, alike]);
-}
+/** The fields by which the head recognizes a machine. */
+const identifiers = ["macs", "uuid", "clientIds", "relayPort"];
 
-/** What every node has another of. */
-const ownPaths = new Set(["ip", "macs", "uuid", "clientIds", "relayPort"]);
+/** Only the content of a file is longer than this. */
+const longestValue = 2000;
 
 function changeLines(
   name: string,
@@ -52,25 +48,30 @@ function changeLines(
   const was = renamedFrom === undefined ? "" : ` (renamed from ${renamedFrom})`;
   // Of what goes its name says enough.
   const listed = change === "removed" ? [] : values;
-  return [`${sign} ${name}${was}`, ...listed.map((value) => `    ${valueText(value, change, alike)}`)];
+  const lines = listed.map((value) => valueText(value, change, alike));
+  const has = (path: string): boolean => values.some((value) => value.path === path);
+  if (change === "added" && has("ip") && !identifiers.some(has))
+    lines.splice(1, 0, "macs: none (cannot boot until it has a MAC address)");
+  return [`${sign} ${name}${was}`, ...lines.map((line) => `    ${line}`)];
 }
 
 function valueText(
-  { path, before, after }: ValueChange,
+  { path, before, after, chosen }: ValueChange,
   change: PlannedChange["change"],
   alike: readonly PlannedChange[],
 ): string {
   if (change === "changed") return `${path}: ${shown(before)} -> ${shown(after)}`;
   const last = alike.at(-1)?.values.find((value) => value.path === path)?.after;
   const isRow = alike.length > 1 && JSON.stringify(last) !== JSON.stringify(after);
-  return `${path}: ${shown(after)}${isRow ? ` to ${shown(last)}` : ""}`;
+  return `${path}: ${shown(after)}${isRow ? ` to ${shown(last)}` : ""}${chosen === true ? " (chosen automatically)" : ""}`;
 }
 
 function shown(value: unknown): string {
   if (value === undefined) return "none";
   if (Array.isArray(value) && value.every((item) => typeof item === "string")) return value.join(" ");
   const text = typeof value === "string" ? value : JSON.stringify(value);
-  return /\p{Cc}/u.test(text) || text.length > 120 ? `(${text.length} characters)` : text;
+  if (text.length > longestValue) return `(${text.length} characters; use --json to see them)`;
+  return /\p{Cc}/u.test(text) ? JSON.stringify(text) : text;
 }
 
 function countsText(nodes: readonly PlannedChange[], groups: readonly PlannedChange[]): string {

@@ -8,7 +8,7 @@ const text: CommandText = {
   summary: "show what a cluster file would change",
   description: `Compares a cluster file with the inventory and shows what would be added, removed and changed, with old and new values. Also lists the nodes that need a reboot to apply the changes. Nothing is changed.
 
-The file describes the whole inventory, so nodes and groups that are not in it would be removed. All errors in the file are reported together, with line and column. The files of every affected node are rendered as a test, so template errors are reported too. A cluster file looks like this:
+The file describes the whole inventory, so nodes and groups that are not in it would be removed, unless you add --merge. All errors in the file are reported together, with line and column. The files of every affected node are rendered as a test, so template errors are reported too. A cluster file looks like this:
 
     version: 1
     groups:
@@ -18,7 +18,7 @@ The file describes the whole inventory, so nodes and groups that are not in it w
       n[001-014]: {macs: [52:54:00:12:34:01+], ip: 10.0.1.11+, groups: [compute]}
       login1: {macs: [52:54:00:12:35:01], ip: 10.0.1.9, loader: grub}
 
-Values use the same syntax as add-node and add-group; a trailing + increments the value for each node in the range. A node without ip keeps its current address, or gets the lowest free one. If a new node has the MAC address of a removed node, the change is treated as a rename.`,
+Values use the same syntax as add-node and add-group; a trailing + increments the value for each node in the range. A node without ip keeps its current address, or gets the lowest free one, which the plan marks as chosen automatically. If a new node has the MAC address of a removed node, the change is treated as a rename.`,
   examples: [
     [
       "provision plan cluster.yaml",
@@ -30,9 +30,15 @@ Values use the same syntax as add-node and add-group; a trailing + increments th
 
 /** `provision plan` */
 export function addPlan(program: Command, context: CliContext): void {
-  const command = define(program, "plan", text).argument("<file>", "cluster file, or - for standard input");
-  act(command, text, "reads", context, async (run, file = "") => {
-    const request = { text: await readTextFile(file), file };
+  const command = define(program, "plan", text)
+    .argument("<file>", "cluster file, or - for standard input")
+    .option("--merge", "keep the nodes, groups and fields that are not in the file, as apply --merge does");
+  act<{ merge?: boolean }>(command, text, "reads", context, async (run, file = "") => {
+    const request = {
+      text: await readTextFile(file),
+      file,
+      ...(run.options.merge === true ? { merge: true } : {}),
+    };
     const answer = await run.head((head) => head.call("POST /api/cluster/plan", request));
     if (run.options.json === true) run.json(answer);
     else {

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
 import type { AddNodesFlags } from "../../../api/flag-requests.ts";
-import { parseMac } from "../../../lib/mac.ts";
+import { readMac } from "../../../lib/read-address.ts";
 import { loaderKinds } from "../../../model/arch.ts";
 import { reportChange } from "../../output/changes.ts";
 import { act, collect, collectList, type CommandText, define } from "../../define.ts";
@@ -54,7 +54,7 @@ type Options = {
 /** `provision add-node` */
 export function addAddNode(program: Command, context: CliContext): void {
   const command = define(program, "add-node", text)
-    .argument("<names>", "lowercase host names of the new nodes (see provision help ranges)")
+    .argument("<names>", "host names of the new nodes (see provision help ranges)")
     .option(
       "--mac <macs>",
       "MAC address: one address, FIRST+ to increment, or a list with one per node; repeat the option for each NIC",
@@ -129,6 +129,6 @@ export function addAddNode(program: Command, context: CliContext): void {
 /** The flag's value is optional, so the word after it may be meant as the range. */
 function discoveredMacs(value: string): readonly string[] {
   const macs = value.split(",").map((item) => item.trim());
-  if (macs.every((mac) => parseMac(mac) !== undefined)) return macs;
+  if (macs.every((mac) => readMac(mac).value !== undefined)) return macs;
   throw new InvalidArgumentError("Expected MAC addresses. Put the node names before this option.");
 }

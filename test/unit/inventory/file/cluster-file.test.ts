@@ -91,7 +91,7 @@ const told = [
   `c.yaml:4:3: groups.Compute: "Compute" is not a valid group name: use up to 63 lower-case letters, digits and hyphens, with no hyphen at either end; "all" is reserved`,
   "c.yaml:4:13: groups.Compute.image: expected text; put it in quotes if it looks like a number",
   "c.yaml:6:5: groups.gpu.loader: expected one of ipxe, grub, shim, pxelinux",
-  "c.yaml:7:5: groups.gpu.kernelArgument: unknown key; valid keys are groups, image, loader, kernelArguments, options, settings",
+  "c.yaml:7:5: groups.gpu.kernelArgument: unknown key (did you mean kernelArguments?); valid keys are groups, image, loader, kernelArguments, options, settings",
   "c.yaml:8:15: groups.gpu.options.ntp-server: unknown DHCP option ntp-server (did you mean ntp-servers?); an option can also be given by its number",
   "c.yaml:8:51: groups.gpu.options.ntp-servers: is set twice, by name and by number",
   "c.yaml:11:17: groups.gpu.settings.bonds.bond0.mode: expected one of balance-rr, active-backup, balance-xor, broadcast, 802.3ad, balance-tlb, balance-alb",
@@ -101,7 +101,7 @@ const told = [
   "c.yaml:17:3: nodes.n3: n3 is already defined by the entry n[1-3]",
   'c.yaml:17:8: nodes.n3.ip: "10.0.1.300" is not an IPv4 address such as 10.0.1.1',
   `c.yaml:18:3: nodes.n[4-: malformed node range: expected a number, found the end at character 5`,
-  "c.yaml:19:3: nodes.n_7: not a valid host name: n_7",
+  "c.yaml:19:3: nodes.n_7: not a valid host name: n_7; did you mean n-7?",
   "c.yaml:20:3: nodes.n8: expected a map of node fields, such as macs or ip",
 ];
 
@@ -117,7 +117,7 @@ describe("a faulty cluster file", () => {
     { text: "version: 1\nnodes:\n  n1: {}\n  n1: {}\n", faults: ["c.yaml:4: Map keys must be unique"] },
     {
       text: "version: 1\nnodes:\n  __proto__: {ip: 10.0.1.1}\n",
-      faults: ["c.yaml:3:3: nodes.__proto__: not a valid host name: __proto__"],
+      faults: ["c.yaml:3:3: nodes.__proto__: not a valid host name: __proto__; did you mean proto?"],
     },
   ]) {
     it(`${JSON.stringify(text)} is refused`, () => {
