@@ -43,6 +43,12 @@ export const limits = {
   errors: 200,
   /** Characters printed of one line of an error. */
   errorLine: 2000,
+  /** Levels of files that an imported file includes. */
+  includeDepth: 16,
+  /** Bytes of the sheets of a workbook when unpacked. */
+  workbookBytes: 128 * mebibyte,
+  /** Cells of a workbook, including the empty ones between values. */
+  workbookCells: 10_000_000,
 } as const;
 
 /** Returns "exceeds the limit of 200,000 nodes", for the end of an error message. `unit` is a plural. */

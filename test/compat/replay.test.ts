@@ -9,9 +9,24 @@ import { runInSandbox } from "./sandbox/run.ts";
 
 const checkout = resolve(import.meta.dirname, "../..");
 
+/** Command lines that a release rejected as incomplete, and that must now succeed. */
+const nowAccepted = new Set([
+  // The format is detected.
+  "import nodes.csv",
+]);
+
 for (const release of readReleases()) {
   test(`${release.name}: every command and flag exists and takes the same arguments`, async () => {
-    assert.deepEqual(differences(release.interface.commands, await listCommands(checkout)), []);
+    const commands = await listCommands(checkout);
+    // A flag may become optional, and an argument may start to accept several values.
+    for (const [name, before] of Object.entries(release.interface.commands)) {
+      const now = commands[name];
+      if (now === undefined) continue;
+      now.mandatoryFlags = [...new Set([...before.mandatoryFlags, ...now.mandatoryFlags])];
+      for (const [index, arity] of Object.entries(before.arguments))
+        if (arity === "one" && now.arguments[index] === "many") now.arguments[index] = arity;
+    }
+    assert.deepEqual(differences(release.interface.commands, commands), []);
   });
 
   test(`${release.name}: recorded steps give the same results`, async (context) => {
@@ -30,7 +45,8 @@ for (const release of readReleases()) {
         const failures = steps.flatMap(({ step, expected }, index) => {
           const actual = results[name]?.[index] ?? { error: "was not run" };
           const { error, stderr } = (isObject(actual) ? actual : {}) as { error?: string; stderr?: string };
-          const found = error === undefined ? differences(expected, actual, known(step)) : [error];
+          const wanted = step.kind === "cli" && nowAccepted.has(step.argv.join(" ")) ? { exit: 0 } : expected;
+          const found = error === undefined ? differences(wanted, actual, known(step)) : [error];
           if (found.length === 0) return [];
           const title = `${name}.jsonl:${index + 1}: ${describeStep(step)}`;
           const lines = [title, ...found.slice(0, 10), ...(stderr ? [`stderr: ${stderr}`] : [])];

@@ -121,7 +121,8 @@ const withoutHead: Step[] = [
   read("imported.yaml"),
   fails(cli("import --from cobbler nodes.csv")),
   fails(cli("import --from csv missing.csv")),
-  fails(cli("import nodes.csv")),
+  cli("import nodes.csv dhcpd.conf --column ignore=rack --verbose --json"),
+  fails(cli("import nodes.csv --sheet rack1")),
 
   cli(`build-image busybox --force ${imageFlags} --dry-run --json`),
   fails(cli("build-image missing --dry-run")),
@@ -177,6 +178,7 @@ const reading: Step[] = [
   fails(exec("provision events -f --limit 1 --json", { until: "line" })),
   fails(exec("provision serve")),
   cli("export"),
+  cli("export --format csv"),
   cli("export --secrets secrets.yaml"),
   read("secrets.yaml"),
 ];
@@ -235,6 +237,8 @@ const cluster: Step[] = [
   }),
   cli("plan secrets.yaml --json"),
   exec("provision plan - --json", { input: clusterFile }),
+  cli("plan small.yaml --merge --json"),
+  cli("apply small.yaml --merge --dry-run --json"),
   fails(cli("plan invalid.yaml")),
   fails(cli("plan missing.yaml")),
   rejected(cli("apply conflict.yaml --yes --force")),

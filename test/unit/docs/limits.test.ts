@@ -26,6 +26,9 @@ const rows: Record<keyof typeof limits, string> = {
   templateOutputBytes: "Output of one rendering",
   kernelCommandLine: "Kernel command line",
   errors: "Errors listed",
+  includeDepth: "Nesting of included files",
+  workbookBytes: "Unpacked size of a workbook",
+  workbookCells: "Cells of a workbook",
   errorLine: "One line of an error",
 };
 

@@ -1,15 +1,18 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 import { writeTextFile } from "../../text-file.ts";
 
 const text: CommandText = {
-  summary: "export the inventory as a cluster file",
+  summary: "export the inventory as a cluster file or as CSV",
   description: `Writes all groups and nodes as one YAML file, with consecutive nodes folded into ranges. The same inventory always produces the same text. Use the file with provision plan and provision apply, on this head or another.
 
-By default the content of secret files is omitted, and applying the file leaves that content unchanged. --secrets includes it, along with the machine ID and SSH host key of every node. That is enough to recreate the same nodes on another head.`,
+By default the content of secret files is omitted, and applying the file leaves that content unchanged. --secrets includes it, along with the machine ID and SSH host key of every node. That is enough to recreate the same nodes on another head.
+
+With --format csv, each node is a row, and each group is a row named @GROUP. provision import converts the table back to a cluster file.`,
   examples: [
     ["provision export cluster.yaml", "write a file to edit and pass to provision plan and provision apply"],
+    ["provision export --format csv nodes.csv", "write a table for a spreadsheet"],
     ["provision export", "print the cluster file"],
     ["provision export --secrets all.yaml", "include secrets; only the owner can read the file (mode 0600)"],
   ],
@@ -19,12 +22,28 @@ By default the content of secret files is omitted, and applying the file leaves 
 export function addExport(program: Command, context: CliContext): void {
   const command = define(program, "export", text)
     .argument("[file]", "output file (default: standard output)")
+    .addOption(new Option("--format <format>", "output format").choices(["yaml", "csv"]).default("yaml"))
     .option("--secrets", "include the content of secret files, machine IDs and SSH host keys");
-  act<{ secrets?: boolean }>(command, text, "reads", context, async (run, file?: string) => {
-    const { secrets = false, json = false } = run.options;
-    const answer = await run.head((head) => head.call("GET /api/cluster", { secrets }));
-    if (file === undefined && json) run.json(answer);
-    else if (file === undefined || file === "-") run.terminal.out(answer.text.trimEnd());
-    else writeTextFile(file, answer.text, secrets ? 0o600 : 0o644);
-  });
+  act<{ secrets?: boolean; format: "yaml" | "csv" }>(
+    command,
+    text,
+    "reads",
+    context,
+    async (run, file?: string) => {
+      const { secrets = false, json = false } = run.options;
+      const cluster = await run.head((head) => head.call("GET /api/cluster", { secrets }));
+      const answer = run.options.format === "csv" ? { text: await asTable(cluster.text) } : cluster;
+      if (file === undefined && json) run.json(answer);
+      else if (file === undefined || file === "-") run.terminal.out(answer.text.replace(/\n$/, ""));
+      else writeTextFile(file, answer.text, secrets ? 0o600 : 0o644);
+    },
+  );
+}
+
+async function asTable(cluster: string): Promise<string> {
+  const { checkFaults, readCluster } = await import("../../../inventory/file/read-cluster.ts");
+  const { writeTable } = await import("../../../inventory/file/write-table.ts");
+  const { description, faults } = readCluster(cluster, "the inventory");
+  checkFaults("the inventory", faults);
+  return writeTable(description);
 }

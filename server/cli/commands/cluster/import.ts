@@ -1,87 +1,133 @@
-import { basename } from "node:path";
-import { type Command, Option } from "commander";
-import { importCsv } from "../../../inventory/file/import/csv.ts";
-import { importDhcpd } from "../../../inventory/file/import/dhcpd.ts";
-import { importDnsmasq } from "../../../inventory/file/import/dnsmasq.ts";
-import type { Imported } from "../../../inventory/file/import/notes.ts";
-import { importWarewulf } from "../../../inventory/file/import/warewulf.ts";
-import { writeCluster } from "../../../inventory/file/write-cluster.ts";
+import { type Command, InvalidArgumentError, Option } from "commander";
+import {
+  type ColumnChoice,
+  columnFields,
+  type Format,
+  formats,
+} from "../../../inventory/file/import/formats.ts";
+import { AppError } from "../../../lib/errors.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import type { CliContext } from "../../run.ts";
-import { readTextFile, writeTextFile } from "../../text-file.ts";
-
-const importers = {
-  warewulf: importWarewulf,
-  dnsmasq: importDnsmasq,
-  isc: importDhcpd,
-  csv: importCsv,
-} satisfies Record<string, (text: string, file: string) => Imported>;
-
-type Kind = keyof typeof importers;
+import type { CliContext, Run } from "../../run.ts";
+import { inputName, writeTextFile } from "../../text-file.ts";
+import { countImported, countLines, noteLines } from "./import-report.ts";
 
 const text: CommandText = {
-  summary: "convert a Warewulf, dnsmasq, ISC dhcpd or CSV file to a cluster file",
-  description: `Reads host definitions from another tool and prints them as a cluster file (see provision help plan), or writes them to --output. The inventory is not changed: review the result, then run provision plan and provision apply. The formats are:
+  summary: "convert a spreadsheet or another tool's files to a cluster file",
+  description: `Reads host definitions and prints them as a cluster file (see provision help plan), or writes them to --output. The inventory is not changed: review the result, then run provision plan and provision apply. The format of each file is detected:
 
+    csv       a table: CSV, tab-separated text or an .xlsx workbook
+    isc       dhcpd.conf or dhcpd.leases of ISC dhcpd
+    dnsmasq   a configuration, a dhcp-hostsfile or a lease file
     warewulf  nodes.conf of Warewulf 4
-    dnsmasq   dhcp-host lines of a configuration file, or a dhcp-hostsfile
-    isc       host blocks of an ISC dhcpd.conf, at any nesting level
-    csv       a table with a header line
+    kea       a Kea DHCPv4 configuration
+    xcat      xCAT stanzas, as lsdef -z prints them
+    cobbler   Cobbler's JSON files, or the output of cobbler system report
+    grendel   Grendel's JSON
+    ethers    /etc/ethers
+    hosts     /etc/hosts, which also resolves the names in the other files
 
-The CSV columns are: name, mac, ip, groups, image, loader, uuid, client id, relay port, kernel arguments, option. For several MAC addresses, separate them with spaces or add the columns mac2, mac3 and so on.
+Columns are recognized by their header or content. Assign others with --column FIELD=HEADER, where HEADER may also be the column's number. The fields are: ${columnFields.join(", ")}.
 
-Anything that cannot be imported is listed on standard error with its line number and the reason.`,
+The report on standard error lists what was lost, changed or irrelevant, and ends with counts. A node whose address could not be read gets "ip: unknown", which plan and apply refuse.`,
   examples: [
     [
-      "provision import --from warewulf /etc/warewulf/nodes.conf --output cluster.yaml",
-      "convert a Warewulf inventory; then run provision plan cluster.yaml",
+      "provision import rack1.xlsx --output cluster.yaml",
+      "convert a workbook; then run provision plan cluster.yaml",
     ],
-    ["provision import --from dnsmasq /etc/dnsmasq.conf", "print the converted file"],
-    ["provision import --from csv rack1.csv --strict", "fail if anything cannot be imported"],
+    ["provision import dhcpd.conf hosts", "convert ISC dhcpd's hosts, with names resolved from a hosts file"],
+    [
+      "provision import rack1.csv --column name=Label --column ignore=Serial --strict",
+      "assign columns, and fail if anything is lost",
+    ],
+    ["provision import rack2.csv | provision apply - --merge", "add a rack to the inventory"],
   ],
   exitStatus: [
-    "0  success, even if some entries were not imported",
-    "1  failure; with --strict, also if any entry was not imported",
-    "2  usage error, or the file cannot be parsed",
+    "0  success, even if something was lost",
+    "1  failure, or no nodes were found; with --strict, also if anything was lost",
+    "2  usage error, or a file cannot be parsed",
   ],
+};
+
+type Options = {
+  from?: Format;
+  column?: readonly ColumnChoice[];
+  sheet?: string;
+  output?: string;
+  strict?: boolean;
+  verbose?: boolean;
 };
 
 /** `provision import` */
 export function addImport(program: Command, context: CliContext): void {
   const command = define(program, "import", text)
-    .argument("<file>", "file to convert, or - for standard input")
+    .argument("<files...>", "files or directories to convert, or - for standard input")
     .addOption(
-      new Option("--from <format>", "format of the file: warewulf, dnsmasq, isc or csv")
-        .choices(Object.keys(importers))
-        .makeOptionMandatory(),
+      new Option("--from <format>", "format of the files (default: detected)").choices(Object.keys(formats)),
     )
+    .option(
+      "--column <field=header>",
+      "read a field from the column with this header or number; repeatable",
+      collectColumn,
+    )
+    .option("--sheet <name>", "read only this sheet of a workbook (default: all sheets)")
     .option("--output <file>", "write the cluster file to this path instead of standard output")
-    .option("--strict", "fail without writing output if anything cannot be imported");
-  act<{ from: Kind; output?: string; strict?: boolean }>(
-    command,
-    text,
-    "reads",
-    context,
-    async (run, file = "") => {
-      const { from, output, strict = false, json = false } = run.options;
-      const shownAs = file === "-" ? "standard input" : basename(file);
-      const { description, leftOut } = importers[from](await readTextFile(file), shownAs);
-      const cluster = writeCluster(description, { secrets: false });
-      const isRefused = strict && leftOut.length > 0;
-      if (json) run.json({ cluster, leftOut });
-      else {
-        for (const { line, what, why } of leftOut)
-          run.terminal.err(`${shownAs}:${line}: warning: ${what}: ${why}`);
-        if (output === undefined && !isRefused) run.terminal.out(cluster.trimEnd());
-      }
-      if (output !== undefined && !isRefused) {
-        writeTextFile(output, cluster, 0o644);
-        if (!json)
-          run.terminal.err(
-            `wrote ${output} (nodes: ${description.nodes.length}, groups: ${description.groups.length}); next: provision plan ${output}`,
-          );
-      }
-      return isRefused ? 1 : 0;
-    },
+    .option("--strict", "fail without writing output if anything is lost")
+    .option("--verbose", "print every note on its own line");
+  act<Options>(command, text, "reads", context, (run, ...files) => runImport(run, files));
+}
+
+async function runImport(run: Run<Options>, files: readonly string[]): Promise<number> {
+  const { from, column, sheet, output, strict = false, verbose = false, json = false } = run.options;
+  // Loaded here, so that other commands start without the importers.
+  const { localFiles, readInputs } = await import("./import-inputs.ts");
+  const { importFiles } = await import("../../../inventory/file/import/import-files.ts");
+  const { writeCluster } = await import("../../../inventory/file/write-cluster.ts");
+  const { secretPathsOf } = await import("../../../model/settings/secret-files.ts");
+  const imported = importFiles(await readInputs(files, sheet), {
+    format: from,
+    columns: column,
+    files: localFiles,
+  });
+  const { description, notes, inputs } = imported;
+  const counts = countImported(imported);
+  const print = (lines: readonly string[]): void => {
+    for (const line of lines) run.terminal.err(line);
+  };
+  if (!json || counts.nodes === 0) print(noteLines(notes, verbose));
+  if (counts.nodes === 0) {
+    const read = [...new Set(inputs.map(({ format }) => formats[format]))].join(" and ");
+    throw new AppError(
+      "not-found",
+      `no machines found in ${files.map(inputName).join(", ")}${read === "" ? "" : `, read as ${read}`}`,
+    );
+  }
+  // Only a table from `export --secrets` has secrets, and importing it must restore them.
+  const cluster = writeCluster(description, { secrets: true });
+  const hasSecrets =
+    secretPathsOf([...description.groups, ...description.nodes]).size > 0 ||
+    description.nodes.some(({ sshHostKey }) => sshHostKey !== undefined);
+  const isRefused = strict && counts.lost > 0;
+  const isWritten = output !== undefined && !isRefused;
+  if (isWritten) writeTextFile(output, cluster, hasSecrets ? 0o600 : 0o644);
+  if (json) run.json({ cluster, leftOut: notes, inputs, counts });
+  else {
+    if (output === undefined && !isRefused) run.terminal.out(cluster.replace(/\n$/, ""));
+    if (isWritten) print([`wrote ${output}; next: provision plan ${output}`]);
+    if (isRefused) print(["--strict: no cluster file was written, because something was lost"]);
+    print(countLines(counts));
+  }
+  return isRefused ? 1 : 0;
+}
+
+function collectColumn(value: string, before: readonly ColumnChoice[] = []): readonly ColumnChoice[] {
+  const [, name = "", header = ""] = /^([^=]+)=(.+)$/s.exec(value) ?? [];
+  const wanted = name.trim().toLowerCase().replaceAll(/[ _]/g, "-");
+  const field = columnFields.find(
+    (each) => each === wanted || each === `${wanted}s` || `${each}s` === wanted,
   );
+  if (field === undefined)
+    throw new InvalidArgumentError(
+      `Expected FIELD=HEADER, where FIELD is one of: ${columnFields.join(", ")}.`,
+    );
+  return [...before, { field, header: header.trim() }];
 }

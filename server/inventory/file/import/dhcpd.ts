@@ -1,194 +1,238 @@
-import { readOptionValue } from "../../../dhcp/option-text.ts";
-import { parseIpv4 } from "../../../lib/ipv4.ts";
-import { parseMac } from "../../../lib/mac.ts";
-import type { DescribedNode } from "../../../model/description.ts";
-import { parseClientId } from "../../../model/machine-identity.ts";
-import type { DhcpOption } from "../../../model/node.ts";
-import { parseDhcpd, type Statement, type Word } from "./dhcpd-statements.ts";
-import { type Imported, ImportNotes } from "./notes.ts";
+import { isBootStatement, itemOfStatement, reasonOf, settingName } from "./dhcpd-notes.ts";
+import { parseDhcpd, type Statement } from "./dhcpd-statements.ts";
+import { type Draft, type DraftGroup, itemOf, type Machine, newMachine, type SharedValues } from "./draft.ts";
+import type { Source } from "./includes.ts";
+import { isBmcName, splitName } from "./node-names.ts";
+import {
+  convertOption,
+  iscOptionCodes,
+  optionExclusion,
+  optionItem,
+  type OptionType,
+  optionTypeOf,
+  vendorOption,
+} from "./options.ts";
+import { changed, lost, type Place, reasons } from "./report.ts";
 
-/** Where a statement stands: the groups around it, the innermost first. */
-type Around = { groups: readonly string[]; place: "file" | "network" | "group" };
+/** `values` receives the options of the enclosing group or host. It is undefined at the level of the file or a network. */
+type Scope = { values?: SharedValues; group?: DraftGroup; host?: Host; booting: Booting };
 
-/**
- * Imports the `host` blocks of a dhcpd.conf(5) at any depth. An enclosing `group` becomes a group with its options. Subnet
- * and global statements are skipped, because they belong in the head's configuration. @throws AppError("invalid") with the line
- */
-export function importDhcpd(text: string, file: string): Imported {
-  const notes = new ImportNotes();
-  for (const statement of parseDhcpd(text, file)) read(statement, { groups: [], place: "file" }, notes);
-  return notes.result();
-}
+/** `deny booting` applies to its whole scope, wherever it is written. */
+type Booting = { isDenied?: boolean; outer?: Booting };
 
-function read(statement: Statement, around: Around, notes: ImportNotes): void {
-  const { line, words, block = [] } = statement;
-  const keyword = words[0]?.text.toLowerCase() ?? "";
-  if (keyword === "host" && statement.block !== undefined) return readHost(statement, around, notes);
-  if (keyword === "group" && statement.block !== undefined) return readGroup(statement, around, notes);
-  if (keyword === "subnet" || keyword === "shared-network" || keyword === "subnet6") {
-    notes.leave(line, shown(words), "defines a network; add it under networks in the head's configuration");
-    for (const each of block) read(each, { ...around, place: "network" }, notes);
-    return undefined;
-  }
-  if (keyword === "include")
-    return notes.leave(
-      line,
-      shown(words),
-      "refers to another file, which is not read; import that file separately",
-    );
-  if (keyword === "option" && around.place === "group") return readGroupOption(statement, around, notes);
-  return leaveBlock(statement, reasonOf(keyword, around.place), notes);
-}
-
-/** A statement, and all that stands in its block. */
-function leaveBlock({ line, words, block = [] }: Statement, why: string, notes: ImportNotes): void {
-  notes.leave(line, shown(words), why);
-  for (const each of block) leaveBlock(each, "is inside a block that is not imported", notes);
-}
-
-function reasonOf(keyword: string, place: Around["place"]): string {
-  const bootReason = bootReasons.has(keyword)
-    ? "not needed: the head selects the boot file for each firmware type automatically"
-    : undefined;
-  if (bootReason !== undefined) return bootReason;
-  if (/^(?:min-|max-|default-)?lease-time$/.test(keyword))
-    return "lease times are set per network, with leaseSeconds in the head's configuration";
-  if (/^(?:class|subclass|if|elsif|else|match|on|switch)$/.test(keyword))
-    return "classes and conditional statements are not supported";
-  if (place === "network") return "is a network setting; set it under networks in the head's configuration";
-  if (place === "file")
-    return keyword === "option"
-      ? "applies to all clients; set it under options in the head's configuration"
-      : "is a global dhcpd setting; the head has its own configuration file";
-  return "Provision has no equivalent node or group setting";
-}
-
-const bootReasons = new Set(["filename", "next-server", "server-name"]);
-
-function readGroup({ line, words, block = [] }: Statement, around: Around, notes: ImportNotes): void {
-  const given = words[1]?.text;
-  const wanted = given === undefined ? `group-${line}` : notes.groupName(line, given);
-  const isTaken = wanted !== undefined && notes.hasGroup(wanted);
-  const name = wanted === undefined || isTaken ? `group-${line}` : wanted;
-  if (given === undefined || name !== wanted)
-    notes.leave(line, shown(words), `has no valid, unique name; the group is named ${name}`);
-  const [parent] = around.groups;
-  notes.setGroup({ name, ...(parent === undefined ? {} : { groups: [parent] }), kernelArguments: [] });
-  for (const each of block) read(each, { groups: [name, ...around.groups], place: "group" }, notes);
-}
-
-function readGroupOption(statement: Statement, { groups }: Around, notes: ImportNotes): void {
-  const option = optionOf(statement, notes);
-  if (option !== undefined) notes.addOption(groups[0] ?? "", option);
-}
-
-function readHost(statement: Statement, { groups }: Around, notes: ImportNotes): void {
-  const { line, words, block = [] } = statement;
-  const name = notes.nodeName(line, words[1]?.text ?? "");
-  if (name === undefined) return leaveBlock(statement, "the host name is not a valid node name", notes);
-  if (notes.node(name) !== undefined)
-    return notes.leave(line, shown(words), `the host ${name} is already defined earlier in the file`);
-  const node: { -readonly [Key in keyof DescribedNode]: DescribedNode[Key] } = {
-    name,
-    macs: [],
-    groups: groups.slice(0, 1),
-    kernelArguments: [],
-  };
-  const options = new Map<number, DhcpOption>();
-  for (const each of block) {
-    const fault = readHostStatement(each, node, options, notes);
-    if (fault !== undefined) leaveBlock(each, fault, notes);
-  }
-  if (options.size > 0) node.options = [...options.values()].sort((left, right) => left.code - right.code);
-  notes.setNode(node);
-}
-
-type Draft = { -readonly [Key in keyof DescribedNode]: DescribedNode[Key] };
-
-/** The reason why the statement was not taken, or was taken in part only. */
-function readHostStatement(
-  statement: Statement,
-  node: Draft,
-  options: Map<number, DhcpOption>,
-  notes: ImportNotes,
-): string | undefined {
-  const { words } = statement;
-  const values = words.slice(1).filter(({ text }) => text !== ",");
-  switch (words[0]?.text.toLowerCase()) {
-    case "hardware": {
-      const mac = parseMac(values[1]?.text ?? "");
-      if (values[0]?.text.toLowerCase() !== "ethernet" || mac === undefined)
-        return "is not a valid Ethernet MAC address";
-      node.macs = [...node.macs, mac];
-      return undefined;
-    }
-    case "fixed-address": {
-      const [ip, ...others] = values.map(({ text }) => parseIpv4(text));
-      if (ip === undefined) return "is not an IPv4 address; the importer does not resolve host names";
-      node.ip = ip;
-      return others.length === 0 ? undefined : `a node can have only one address; ${ip} was imported`;
-    }
-    case "option": {
-      return readHostOption(statement, node, options, notes);
-    }
-    case "dynamic":
-    case "deleted": {
-      return "is internal state written by dhcpd";
-    }
-    case "include": {
-      return "refers to another file, which is not read; import that file separately";
-    }
-    default: {
-      return reasonOf(words[0]?.text.toLowerCase() ?? "", "group");
-    }
-  }
-}
-
-function readHostOption(
-  statement: Statement,
-  node: Draft,
-  options: Map<number, DhcpOption>,
-  notes: ImportNotes,
-): string | undefined {
-  const [, name, value] = statement.words;
-  if (name?.text === "host-name") {
-    const hostName = value?.text.split(".")[0]?.toLowerCase();
-    return hostName === node.name
-      ? undefined
-      : `the head always sends the node name (${node.name}) as the host name`;
-  }
-  if (name?.text === "dhcp-client-identifier") {
-    const id = parseClientId(value?.quoted === true ? `text:${value.text}` : (value?.text ?? ""));
-    if (id === undefined) return "is not a valid client identifier (2 to 255 bytes)";
-    node.clientIds = [id];
-    return undefined;
-  }
-  const option = optionOf(statement, notes);
-  if (option !== undefined) options.set(option.code, option);
-  return undefined;
-}
-
-/** dhcp-options(5) has some names that differ from ours. */
-const optionNames: Readonly<Record<string, string>> = {
-  "rfc3442-classless-static-routes": "classless-routes",
-  "dhcp-renewal-time": "renewal-time",
-  "dhcp-rebinding-time": "rebinding-time",
-  "vendor-class-identifier": "vendor-class",
-  "tftp-server-name": "tftp-server",
-  "bootfile-name": "boot-file",
+type Host = {
+  machine: Machine;
+  label: string;
+  booting: Booting;
+  isDynamic: boolean;
+  isDeleted: boolean;
+  ddnsName?: string;
 };
 
-/** The option of `option NAME VALUE, VALUE`; undefined, and noted, where it cannot be one of ours. */
-function optionOf({ line, words }: Statement, notes: ImportNotes): DhcpOption | undefined {
-  const [, name, ...rest] = words;
-  const value = rest.map(({ text }) => text).join("");
-  const read = readOptionValue(optionNames[name?.text ?? ""] ?? name?.text ?? "", value);
-  if ("option" in read) return read.option;
-  notes.leave(line, shown(words), read.fault);
-  return undefined;
+/** Imports dhcpd.conf(5) and dhcpd.leases(5). A `group` becomes a group with its options. @throws AppError("invalid") */
+export function importDhcpd(sources: readonly Source[], draft: Draft): void {
+  const reader = new DhcpdReader(draft);
+  const scope = { booting: {} };
+  draft.includes.readAll(sources, (source) => reader.read(parseDhcpd(source), scope));
+  reader.finish();
 }
 
-function shown(words: readonly Word[]): string {
-  const texts = words.map(({ text, quoted }) => (quoted ? JSON.stringify(text) : text));
-  return texts.join(" ").replaceAll(" ,", ",");
+class DhcpdReader {
+  readonly #draft: Draft;
+  readonly #definitions = new Map<
+    string,
+    { code: number; type: OptionType | undefined; isRecord: boolean }
+  >();
+  readonly #groups = new Map<string, DraftGroup>();
+  /** By label. */
+  readonly #hosts = new Map<string, Host[]>();
+  /** By address. A lease file is a log, in which the last entry counts. */
+  readonly #leases = new Map<string, Machine>();
+
+  constructor(draft: Draft) {
+    this.#draft = draft;
+  }
+
+  read(statements: readonly Statement[], scope: Scope): void {
+    for (const statement of statements) {
+      if (scope.host !== undefined && this.#readHostStatement(statement, scope.host)) continue;
+      this.#readStatement(statement, scope);
+    }
+  }
+
+  finish(): void {
+    for (const { machine, label, booting } of [...this.#hosts.values()].flat()) {
+      if (isDenied(booting)) this.#draft.note(machine.place, label, reasons.ignoredHost);
+      else this.#draft.add(machine);
+    }
+    for (const lease of this.#leases.values()) this.#draft.leases.push(lease);
+  }
+
+  #readStatement(statement: Statement, scope: Scope): void {
+    const { place, keyword, words, block } = statement;
+    const argument = words[1]?.text ?? "";
+    if (keyword === "include")
+      return this.#draft.includes.follow(argument, place, (source) => this.read(parseDhcpd(source), scope));
+    if (/^(?:allow|deny|ignore)$/.test(keyword) && argument.toLowerCase() === "booting") {
+      scope.booting.isDenied = keyword !== "allow";
+      return;
+    }
+    if (
+      block === undefined &&
+      /^(?:option|supersede)$/.test(keyword) &&
+      !settingName(statement).startsWith("server.")
+    )
+      return this.#readOption(statement, scope);
+    if (block !== undefined && keyword === "host") return this.#readHost(argument, place, block, scope);
+    if (block !== undefined && keyword === "group") return this.#readGroup(argument, place, block, scope);
+    if (block !== undefined && keyword === "lease") return this.#readLease(argument, place, block);
+    this.#draft.note(place, itemOfStatement(statement), reasonOf(statement));
+    const inner = {
+      ...(scope.group === undefined ? {} : { group: scope.group }),
+      booting: { outer: scope.booting },
+    };
+    if (/^(?:subnet6?|shared-network|pool6?)$/.test(keyword)) this.read(block ?? [], inner);
+    else this.read(declarationsIn(block ?? []), inner);
+  }
+
+  #readGroup(name: string, place: Place, block: readonly Statement[], scope: Scope): void {
+    const group = this.#draft.defineGroup(name, place);
+    this.#groups.set(name, group);
+    if (scope.group !== undefined) group.groups.push(scope.group.name);
+    this.read(block, { values: group, group, booting: { outer: scope.booting } });
+  }
+
+  #readHost(label: string, place: Place, block: readonly Statement[], scope: Scope): void {
+    const machine = newMachine(place, label);
+    if (scope.group !== undefined) machine.groups.push(scope.group.name);
+    const host: Host = {
+      machine,
+      label,
+      booting: { outer: scope.booting },
+      isDynamic: false,
+      isDeleted: false,
+    };
+    this.read(block, { values: machine, host, booting: host.booting });
+    if (machine.name === label && host.ddnsName !== undefined) machine.name = host.ddnsName;
+    const isRenamed = splitName(machine.name).label !== splitName(label).label;
+    // A BMC often has the host name of its node, and must not become one of the node's NICs.
+    if (isBmcName(label) && !isBmcName(machine.name)) machine.name = label;
+    else if (isRenamed)
+      this.#draft.note(
+        place,
+        `${label} -> ${machine.name}`,
+        changed("the node is named after the host name that dhcpd sends"),
+      );
+    else if (splitName(machine.name).domain === "") machine.name = label;
+    // In a lease file, a later declaration replaces or deletes an earlier one.
+    if (host.isDeleted) this.#hosts.delete(label);
+    else if (host.isDynamic || !this.#hosts.has(label)) this.#hosts.set(label, [host]);
+    else this.#hosts.get(label)?.push(host);
+  }
+
+  /** Returns false for a statement that is not specific to a host. */
+  #readHostStatement(statement: Statement, host: Host): boolean {
+    const draft = this.#draft;
+    const { place, keyword } = statement;
+    const { machine } = host;
+    const name = settingName(statement).replace(/^server\./, "");
+    const values = statement.words
+      .slice(name === keyword ? 1 : 2)
+      .filter(({ text, quoted }) => quoted || !/^[,=]$/.test(text));
+    const [first = { text: "", quoted: false }, second, third] = values;
+    const addClientId = ({ text, quoted }: typeof first): void =>
+      draft.addClientId(machine, quoted ? Buffer.from(text, "latin1").toString("hex") : text, place);
+    if (keyword === "hardware") {
+      if (first.text.toLowerCase() === "ethernet") draft.addMac(machine, second?.text ?? "", place);
+      else
+        draft.note(
+          place,
+          itemOf(machine, `${first.text} ${second?.text}`),
+          lost("only Ethernet addresses are supported"),
+        );
+    } else if (keyword === "fixed-address") {
+      for (const { text } of values) {
+        if (!/[a-z]/i.test(text)) draft.addAddress(machine, text, place);
+        else if ((machine.ip ?? machine.addressName ?? machine.unreadAddress) === undefined)
+          machine.addressName = text;
+        else draft.note(place, itemOf(machine, text), reasons.secondAddress);
+      }
+    } else if (name === "host-name" && values.length === 1) machine.name = first.text || host.label;
+    else if (name === "ddns-hostname" && values.length === 1 && first.text !== "") host.ddnsName = first.text;
+    else if (name === "dhcp-client-identifier" || keyword === "uid") addClientId(first);
+    else if (keyword === "host-identifier" && third !== undefined) {
+      if (/client-id/i.test(second?.text ?? "")) addClientId(third);
+      else
+        draft.note(
+          place,
+          itemOf(machine, `${second?.text} ${third.text}`),
+          /^agent\./i.test(second?.text ?? "") ? reasons.circuit : reasons.unsupported,
+        );
+    } else if (keyword === "group" && statement.block === undefined) {
+      const group = this.#groups.get(first.text) ?? draft.group(first.text, place);
+      if (group !== undefined) machine.groups.unshift(group.name);
+    } else if (keyword === "dynamic") host.isDynamic = true;
+    else if (keyword === "deleted") host.isDeleted = true;
+    else return false;
+    return true;
+  }
+
+  #readOption(statement: Statement, { values }: Scope): void {
+    const { place, words } = statement;
+    const name = settingName(statement);
+    if (name === "space") return;
+    if (words[2]?.text === "code") {
+      const definition = words
+        .slice(4)
+        .map(({ text }) => text)
+        .join(" ");
+      this.#definitions.set(name, {
+        code: Number(words[3]?.text),
+        type: optionTypeOf(definition),
+        isRecord: definition.includes("{"),
+      });
+      return;
+    }
+    const items = words.slice(2).filter(({ text, quoted }) => quoted || !/^[,=]$/.test(text));
+    const note = (reason: Parameters<Draft["note"]>[2]): void =>
+      this.#draft.note(place, optionItem(name, items), reason);
+    if (isBootStatement(statement)) return note(reasons.boot);
+    if (name.includes(".")) return note(vendorOption);
+    const defined = this.#definitions.get(name);
+    const numbered = /^(?:option|unknown)-(\d{1,3})$/.exec(name)?.[1];
+    const code =
+      defined?.code ?? iscOptionCodes.get(name) ?? (numbered === undefined ? undefined : Number(numbered));
+    if (values === undefined) return note(optionExclusion(code) ?? reasons.sharedOption);
+    if (
+      items.some(({ text, quoted }) => !quoted && text === "(") ||
+      (defined?.isRecord === true && code !== 121 && code !== 249)
+    )
+      return note(optionExclusion(code) ?? lost("expressions and record types are not supported"));
+    const option = convertOption(code, items, defined?.type);
+    if ("code" in option) values.options.set(option.code, option);
+    else note(option);
+  }
+
+  #readLease(address: string, place: Place, block: readonly Statement[]): void {
+    const value = (keyword: string, index: number): string | undefined =>
+      block.find((each) => each.keyword === keyword)?.words[index]?.text;
+    const mac = value("hardware", 2);
+    this.#leases.delete(address);
+    if (mac === undefined || (value("binding", 2) ?? "active") !== "active") return;
+    const lease = newMachine(place, value("client-hostname", 1));
+    this.#draft.addMac(lease, mac, place);
+    this.#draft.addAddress(lease, address, place);
+    this.#leases.set(address, lease);
+  }
+}
+
+function isDenied(booting: Booting | undefined): boolean {
+  return booting !== undefined && (booting.isDenied ?? isDenied(booting.outer));
+}
+
+/** Host declarations are global, so they count even inside a class or a condition. */
+function declarationsIn(block: readonly Statement[]): Statement[] {
+  return block.flatMap((each) =>
+    /^(?:host|group)$/.test(each.keyword) ? [each] : declarationsIn(each.block ?? []),
+  );
 }

@@ -1,0 +1,55 @@
+import { accessSync, constants, readdirSync, readFileSync, statSync } from "node:fs";
+import { join, resolve } from "node:path";
+import type { Workbook } from "../../../inventory/file/import/import-files.ts";
+import { type FileSystem, isBackupName, type Source } from "../../../inventory/file/import/includes.ts";
+import { decodeText } from "../../../lib/decode-text.ts";
+import { AppError } from "../../../lib/errors.ts";
+import { exceedsLimit, limits } from "../../../lib/limits.ts";
+import { usageError } from "../../output/problem.ts";
+import { inputName, readInputFile } from "../../text-file.ts";
+
+/** The files of this machine, for includes. Devices and pipes count as unreadable, because reading them might never end. */
+export const localFiles: FileSystem = {
+  inspect: (path) => {
+    try {
+      accessSync(path, constants.R_OK);
+      const stats = statSync(path);
+      return stats.isDirectory() ? readdirSync(path).sort() : stats.isFile() ? stats.size : undefined;
+    } catch {
+      return undefined;
+    }
+  },
+  read: (path) => readFileSync(path),
+};
+
+/** Reads the files named on the command line. A directory stands for the files in it. @throws AppError */
+export async function readInputs(
+  names: readonly string[],
+  sheet: string | undefined,
+): Promise<(Source | Workbook)[]> {
+  const inputs: (Source | Workbook)[] = [];
+  let total = 0;
+  for (const file of new Set(names.flatMap(filesIn))) {
+    const [name, bytes] = [inputName(file), await readInputFile(file)];
+    total += bytes.length;
+    if (total > limits.inputFileBytes)
+      throw new AppError(
+        "invalid",
+        `the total size of the files ${exceedsLimit(limits.inputFileBytes, "bytes")}`,
+      );
+    if (bytes.toString("latin1", 0, 4) === "PK\u0003\u0004") {
+      const { readWorkbook } = await import("../../../inventory/file/import/workbook.ts");
+      inputs.push({ name, sheets: await readWorkbook(bytes, name, sheet) });
+    } else inputs.push({ name, path: resolve(file), text: decodeText(bytes, name, { exact: false }) });
+  }
+  if (sheet !== undefined && inputs.every((input) => "text" in input))
+    throw usageError("--sheet", "none of the files is a workbook");
+  return inputs;
+}
+
+function filesIn(name: string): string[] {
+  const found = name === "-" ? undefined : localFiles.inspect(name);
+  if (typeof found !== "object") return [name];
+  const paths = found.filter((each) => !isBackupName(each)).map((each) => join(name, each));
+  return paths.filter((path) => typeof localFiles.inspect(path) !== "object");
+}

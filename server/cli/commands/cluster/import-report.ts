@@ -1,0 +1,50 @@
+import type { Imported } from "../../../inventory/file/import/import-files.ts";
+import type { Note, NoteKind } from "../../../inventory/file/import/report.ts";
+
+export type ImportCounts = Record<
+  "nodes" | "groups" | "withoutMac" | "withoutAddress" | "unreadAddresses" | NoteKind,
+  number
+>;
+
+export function countImported({ description: { nodes, groups }, notes }: Imported): ImportCounts {
+  const ofKind = (kind: NoteKind): number => notes.filter((note) => note.kind === kind).length;
+  return {
+    nodes: nodes.length,
+    groups: groups.length,
+    withoutMac: nodes.filter(({ macs }) => macs.length === 0).length,
+    withoutAddress: nodes.filter(({ ip }) => ip === undefined).length,
+    unreadAddresses: nodes.filter(({ unreadAddress }) => unreadAddress !== undefined).length,
+    lost: ofKind("lost"),
+    changed: ofKind("changed"),
+    irrelevant: ofKind("irrelevant"),
+  };
+}
+
+/** Items that a folded note names. */
+const namedItems = 6;
+
+/** Formats the notes with the most important last, next to the counts. Unless `verbose`, notes with the same reason share a line. */
+export function noteLines(notes: readonly Note[], verbose: boolean): string[] {
+  return (["irrelevant", "changed", "lost"] as const).flatMap((kind) => {
+    const some = notes.filter((note) => note.kind === kind);
+    const sets = verbose ? some.map((note) => [note]) : [...Map.groupBy(some, ({ why }) => why).values()];
+    return sets.flatMap((set) => {
+      const [first] = set;
+      if (first === undefined) return [];
+      const items = [...new Set(set.map(({ what }) => what))];
+      const hidden = items.length - namedItems;
+      const more = hidden > 0 ? ` and ${hidden} more (--verbose lists them)` : "";
+      const times = hidden <= 0 && set.length > items.length ? ` (${set.length} times)` : "";
+      return `${first.file}:${first.line}: ${kind}: ${items.slice(0, namedItems).join(", ")}${more}${times}: ${first.why}`;
+    });
+  });
+}
+
+export function countLines(counts: ImportCounts): string[] {
+  const { nodes, groups, withoutMac, withoutAddress, unreadAddresses, lost, changed, irrelevant } = counts;
+  const warning = `warning: addresses that could not be read: ${unreadAddresses}; plan and apply refuse the file until you replace each "ip: unknown"`;
+  return [
+    ...(unreadAddresses === 0 ? [] : [warning]),
+    `nodes: ${nodes} (${withoutMac} without MAC, ${withoutAddress} without address); groups: ${groups}; notes: ${lost} lost, ${changed} changed, ${irrelevant} irrelevant`,
+  ];
+}

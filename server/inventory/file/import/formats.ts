@@ -1,0 +1,44 @@
+/** The formats that can be imported, each with its name in messages. */
+export const formats = {
+  csv: "a table",
+  isc: "an ISC dhcpd file",
+  dnsmasq: "a dnsmasq file",
+  warewulf: "a Warewulf nodes.conf",
+  kea: "a Kea configuration",
+  xcat: "an xCAT stanza file",
+  cobbler: "a Cobbler file",
+  grendel: "a Grendel file",
+  ethers: "an ethers file",
+  hosts: "a hosts file",
+} as const;
+
+export type Format = keyof typeof formats;
+
+/** What a column of a table can hold. */
+export const columnFields = [
+  "name",
+  "mac",
+  "ip",
+  "groups",
+  "image",
+  "loader",
+  "uuid",
+  "client-id",
+  "relay-port",
+  "switch",
+  "interface",
+  "kernel-arguments",
+  "option",
+  "settings",
+  "machine-id",
+  "ssh-host-key",
+  "bmc-address",
+  "bmc-mac",
+  "bmc-user",
+  "ignore",
+] as const;
+
+export type ColumnField = (typeof columnFields)[number];
+
+/** Assigns a field to the column with this header, or with this number counted from 1. */
+export type ColumnChoice = { field: ColumnField; header: string };

@@ -1,0 +1,104 @@
+import type { ColumnField } from "./formats.ts";
+import { isBmcName } from "./node-names.ts";
+import { isSecretName } from "./report.ts";
+
+/** `other-address` is an address or MAC that the node does not boot with. Of several columns for one value, the highest rank wins. */
+export type HeaderMeaning = { field: ColumnField | "other-address"; rank: number };
+
+/** Headers without spaces, punctuation or a trailing number. */
+const exactHeaders: readonly (readonly [RegExp, ColumnField])[] = [
+  [/^(?:(?:node|host|functional)?groups?(?:names?)?|(?:node|device)?roles?|tags?)$/, "groups"],
+  [/^(?:os|boot)?image(?:name)?$/, "image"],
+  [/^(?:boot)?loader$/, "loader"],
+  [/^(?:system|smbios|machine)?uuid$/, "uuid"],
+  [/^(?:dhcp)?clientid(?:s|entifiers?)?$/, "client-id"],
+  [/^(?:relay|switch)port$/, "relay-port"],
+  [/^switch(?:name)?$/, "switch"],
+  [/^(?:(?:interface|nic|iface|adapter)(?:name|type)?|ifname|netdev|network|port)$/, "interface"],
+  [/^(?:kernel(?:arguments?|args?|options|parameters|cmdline)|cmdline|kargs)$/, "kernel-arguments"],
+  [/^(?:dhcp)?options?$/, "option"],
+  [/^settings$/, "settings"],
+  [/^machineid$/, "machine-id"],
+  [/^sshhostkey$/, "ssh-host-key"],
+];
+
+/** In falling order of rank. A number makes these the name of a node, not a header. */
+const nameHeaders: readonly RegExp[] = [
+  /^(?:node|server|short|new|os)?hostname$/,
+  /^(?:node|server|machine|computer|system|device|rechner|knoten)name$/,
+  /^(?:name|nom|nombre|nome)$/,
+  /^(?:fqdn|dnsname|hostnamefqdn)$/,
+  /^host$/,
+  /^(?:nodes?|server|machine|computer|system|device|rechner|knoten)$/,
+];
+
+/** Splits `ADMIN_MAC`, `MainMACAddress` and `IPv4 Address` into lower-case words. */
+function wordsOf(header: string): string {
+  return header
+    .normalize("NFKD")
+    .replaceAll(/\p{M}/gu, "")
+    .replaceAll(/ipv([46])/gi, " ipv$1 ")
+    .replaceAll(/idrac|ipoib|infiniband|macs\b|ips\b/gi, (word) => word.toLowerCase())
+    .replaceAll(/(?<=[a-z])(?=[A-Z])|(?<=[A-Z]{2})(?=[A-Z][a-z])/g, " ")
+    .toLowerCase()
+    .replaceAll(/[^a-z0-9]+/g, " ")
+    .trim();
+}
+
+/** Returns the form in which a header is compared with the one that the user names. */
+export function headerKey(header: string): string {
+  return header
+    .normalize("NFKC")
+    .toLowerCase()
+    .replaceAll(/[^\p{L}\p{N}]/gu, "");
+}
+
+/** Recognizes a column by its header. */
+export function classifyHeader(header: string): HeaderMeaning | undefined {
+  if (header.length > 60 || /^\s*'|=/.test(header)) return undefined;
+  const words = wordsOf(header);
+  const joined = wordsOf(header.replace(/\(.*\)/, "")).replaceAll(" ", "");
+  const exact = exactHeaders.find(([pattern]) => pattern.test(joined.replace(/\d+$/, "")));
+  if (exact !== undefined && !isBmcName(words)) return { field: exact[1], rank: 0 };
+  if (isSecretName(words)) return undefined;
+  const isMac =
+    /\b(?:[a-z]*mac(?:s|id|add?r[a-z]*)?|hw ?addr[a-z]*|(?:hardware|physical|ethernet) ?addr[a-z]*)\d*\b|^ether(?:net)?\d*$/.test(
+      words,
+    );
+  const isIp =
+    /\b(?:(?:bmc|ipmi|idrac|ilo|ib|mgmt|admin|host|node|pxe)?ip(?:s|v4|add?r[a-z]*)?)\d*\b|^(?:fixed )?add?ress?e?\d*$/.test(
+      words,
+    );
+  if (isBmcName(words) || /^(?:bmc|ipmi|idrac|ilo)/.test(joined)) return bmcMeaning(words, isMac, isIp);
+  if (isMac || isIp) return addressMeaning(words, isMac ? "mac" : "ip");
+  const rank = nameHeaders.findIndex((pattern) => pattern.test(joined));
+  return rank === -1 ? undefined : { field: "name", rank: nameHeaders.length - rank };
+}
+
+function bmcMeaning(words: string, isMac: boolean, isIp: boolean): HeaderMeaning | undefined {
+  if (isMac) return { field: "bmc-mac", rank: 0 };
+  if (/user|login/.test(words)) return { field: "bmc-user", rank: 0 };
+  if (/gateway|mask/.test(words)) return undefined;
+  return isIp || /^\S+(?: address)?$/.test(words) ? { field: "bmc-address", rank: 0 } : undefined;
+}
+
+function addressMeaning(words: string, field: "mac" | "ip"): HeaderMeaning | undefined {
+  if (/\b(?:gateway|gw|dns|router|(?:net)?mask|subnet|switch|pdu|ipv6|type|mode|vendor|count)\b/.test(words))
+    return undefined;
+  if (/\b(?:ib(?:ip|mac)?\d*|infiniband|ipoib|opa|hsn|old|previous|wifi|wlan)\b/.test(words))
+    return { field: "other-address", rank: 0 };
+  if (/\b(?:pxe|boot|admin|provision[a-z]*|primary)/.test(words)) return { field, rank: 4 };
+  // Some sites mean the boot network by "management", and others the BMC.
+  if (/\b(?:mgmt|mgt|management)/.test(words)) return { field, rank: 0 };
+  const qualifier = words
+    .replaceAll(/\b(?:mac|ip|hw|add?r|hardware|physical|fixed|static)[a-z]*4?/g, "")
+    .trim();
+  if (qualifier === "") return { field, rank: 3 };
+  return { field, rank: /public|external|storage|data/.test(qualifier) ? 1 : 2 };
+}
+
+/** Counts how many of name, MAC and IP address these headers provide. */
+export function countKeyColumns(headers: readonly string[]): number {
+  const fields = new Set(headers.map((header) => classifyHeader(header)?.field));
+  return (["name", "mac", "ip"] as const).filter((field) => fields.has(field)).length;
+}

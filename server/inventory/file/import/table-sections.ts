@@ -1,0 +1,76 @@
+import type { ColumnChoice } from "./formats.ts";
+import { isBmcName } from "./node-names.ts";
+import { filledCells, holdsData, type Row } from "./table-cells.ts";
+import { classifyHeader, countKeyColumns, headerKey } from "./table-headers.ts";
+
+/** Rows under one header. `header` is undefined if the table has none. */
+export type Section = { header: Row | undefined; rows: Row[] };
+
+/** Finds the header of a table and its repetitions. `preamble` has the rows above it. */
+export function splitSections(
+  rows: readonly Row[],
+  choices: readonly ColumnChoice[],
+): { preamble: readonly Row[]; sections: Section[] } {
+  const start = findHeader(rows, choices);
+  const first = rows[start];
+  if (first === undefined) {
+    const data = Math.max(0, rows.findIndex(holdsData));
+    return { preamble: rows.slice(0, data), sections: [{ header: undefined, rows: rows.slice(data) }] };
+  }
+  const header = withCaptions(first, rows[start - 1]);
+  const sections: Section[] = [{ header, rows: [] }];
+  const keyOf = ({ cells }: Row): string => cells.map(headerKey).filter(Boolean).join();
+  const firstKey = keyOf(first);
+  const needed = Math.max(2, countKeyColumns(first.cells));
+  for (const row of rows.slice(start + 1)) {
+    if (holdsData(row)) sections.at(-1)?.rows.push(row);
+    else if (row.cells.join() === first.cells.join()) sections.push({ header, rows: [] });
+    else if (keyOf(row) === firstKey || countKeyColumns(row.cells) >= needed)
+      sections.push({ header: row, rows: [] });
+    else sections.at(-1)?.rows.push(row);
+  }
+  return { preamble: rows.slice(0, start), sections };
+}
+
+/** The header is among the first rows of a table. */
+const searchedRows = 200;
+
+/** Returns the index of the row that is most like a header, or -1. */
+function findHeader(rows: readonly Row[], choices: readonly ColumnChoice[]): number {
+  const chosen = new Set(choices.map(({ header }) => headerKey(header)).filter((key) => !/^\d*$/.test(key)));
+  const top = rows.slice(0, searchedRows);
+  const dataIndex = top.findIndex(holdsData);
+  const width = filledCells(top[dataIndex] ?? { line: 0, cells: [] }).length;
+  const scores = top.map((row, index) => {
+    const cells = filledCells(row);
+    // A single cell above several columns is a title, even if it contains "MAC".
+    if (holdsData(row) || (cells.length === 1 && width > 1)) return 0;
+    const keys = countKeyColumns(cells) + cells.filter((cell) => chosen.has(headerKey(cell))).length;
+    // A title block may contain an address. Below one, only a clear header counts.
+    if (keys < (dataIndex !== -1 && index > dataIndex ? 2 : 1)) return 0;
+    return (
+      Math.min(keys, 2) * 100 + Math.min(2, cells.filter((cell) => classifyHeader(cell) !== undefined).length)
+    );
+  });
+  const best = Math.max(0, ...scores);
+  if (best > 0) return scores.indexOf(best);
+  // Headers in another language: a full row of text directly above the data.
+  const above = top[dataIndex - 1];
+  return above !== undefined && width > 1 && filledCells(above).length >= width ? dataIndex - 1 : -1;
+}
+
+/** Prefixes headers with a merged cell above them, as in "BMC" over "MAC" and "IP". */
+function withCaptions(header: Row, above: Row | undefined): Row {
+  const isOtherNetwork = (text: string): boolean => isBmcName(text) || /^(?:ib|infiniband)\b/i.test(text);
+  if (above === undefined || !above.cells.slice(1).some(isOtherNetwork)) return header;
+  let caption = "";
+  const cells = header.cells.map((cell, index) => {
+    const own = above.cells[index]?.trim() ?? "";
+    if (own !== "" && index > 0) caption = own;
+    const field = classifyHeader(cell)?.field;
+    return isOtherNetwork(caption) && (field === "mac" || field === "ip")
+      ? `${caption} ${cell}`
+      : cell || own;
+  });
+  return { line: header.line, cells };
+}
