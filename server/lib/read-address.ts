@@ -26,6 +26,11 @@ export function readMac(text: string): Reading<Mac> {
   const isWellFormed =
     width % 2 === 0 && digits.every((group) => group.length === width && /^[0-9a-f]+$/.test(group));
   if (!isWellFormed) return { error: macError(plain, groups) };
+  // Programs that omit leading zeros omit all of them, so a single short byte among padded ones may be a typing error.
+  if (groups.filter((group) => group.length === 1).length === 1 && groups.some((group) => /^0./.test(group)))
+    return {
+      error: `is ambiguous: one byte has a single digit; write ${digits.join(":")} if no digit is missing`,
+    };
   const value = parseMac(digits.join(""));
   if (value !== undefined) return { value };
   return {

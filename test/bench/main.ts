@@ -5,6 +5,7 @@ import { parseArguments, usage } from "./arguments.ts";
 import { dhcpSuite } from "./dhcp-suite.ts";
 import { gossipSuite } from "./gossip-suite.ts";
 import { httpSuite } from "./http-suite.ts";
+import { importSuite } from "./import-suite.ts";
 import { compileLoads } from "./loads.ts";
 import type { Bench } from "./measuring.ts";
 import { mexecSuite } from "./mexec-suite.ts";
@@ -26,6 +27,7 @@ const runners: Record<Suite, (bench: Bench) => Promise<Row[]>> = {
   http: httpSuite,
   storm: stormSuite,
   scale: scaleSuite,
+  import: importSuite,
   gossip: gossipSuite,
   placement: placementSuite,
   mpmake: mpmakeSuite,

@@ -6,6 +6,7 @@ export const suites = [
   "http",
   "storm",
   "scale",
+  "import",
   "gossip",
   "placement",
   "mpmake",

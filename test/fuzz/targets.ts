@@ -3,6 +3,7 @@ import { dhcpCodec, dhcpDecisions, dhcpOptions, proxyDecisions } from "./targets
 import { dhcp6Decisions, routerSolicitation } from "./targets/dhcp6.ts";
 import { gossipMessage } from "./targets/gossip.ts";
 import { httpRequest, simulatedNode } from "./targets/http.ts";
+import { importerTargets } from "./targets/importers.ts";
 import { probeAnswer } from "./targets/probe.ts";
 import { bootPath, configuration, nodeRange, nodeSettings, rpcReply } from "./targets/text.ts";
 import { tftpCodec, tftpTransfer } from "./targets/tftp.ts";
@@ -26,4 +27,5 @@ export const fuzzTargets: readonly FuzzTarget[] = [
   httpRequest,
   simulatedNode,
   gossipMessage,
+  ...importerTargets,
 ];

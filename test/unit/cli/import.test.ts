@@ -17,7 +17,7 @@ describe("provision import", () => {
     ]);
     assert.equal(status, 0, stderr);
     assert.match(stdout, /^version: 1\ngroups:\n {2}compute: \{\}\n/);
-    assert.match(stderr, /^nodes\.csv:1: warning: Asset tag: there is no such column for a node$/m);
+    assert.match(stderr, /nodes\.csv:1: lost: Asset tag, column 9: this column was not recognized/);
   });
 
   it("writes it to a file, with nothing on standard output", async (t) => {

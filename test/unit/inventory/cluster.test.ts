@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, describe, it } from "node:test";
 import { fc } from "../../support/fast-check.ts";
-import { importWarewulf } from "../../../server/inventory/file/import/warewulf.ts";
+import { importTexts } from "../../support/importing.ts";
 import { checkFaults, readCluster } from "../../../server/inventory/file/read-cluster.ts";
 import { writeCluster } from "../../../server/inventory/file/write-cluster.ts";
 import { HistoryStore } from "../../../server/store/history-store.ts";
@@ -87,7 +87,7 @@ describe("a whole inventory", () => {
 
   it("of Warewulf's, nodes with several network devices among them, is accepted as it is imported", async (t) => {
     const file = join(import.meta.dirname, "./file/fixtures/nodes.conf");
-    const { description } = importWarewulf(readFileSync(file, "utf8"), file);
+    const { description } = importTexts(readFileSync(file, "utf8"));
     const address = parseIpv4("10.0.0.1") ?? assert.fail();
     const subnet = parseSubnet("10.0.0.0/22") ?? assert.fail();
     const site: Site = { dhcp: { mode: "server" }, networks: [{ subnet, wire: "eth1", pools: [] }], address };

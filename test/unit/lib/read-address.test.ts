@@ -26,6 +26,7 @@ describe("values that people write", () => {
       ["5.254E+11", /spreadsheet/],
       ["2590123456", /spreadsheet/],
       ["11:22:33:44:55:66", /group \(multicast\) address/],
+      ["02:00:5e:0a:00:1", /write 02:00:5e:0a:00:01 if no digit is missing/],
       ["0:0:0:0:0:0", /all zeros/],
       ["02:00:5e:0a:00", /5 bytes instead of 6/],
       ["O2:00:5e:0a:00:01", /did you mean 02:00:5e:0a:00:01/],

@@ -1,6 +1,14 @@
 import { isBootStatement, itemOfStatement, reasonOf, settingName } from "./dhcpd-notes.ts";
 import { parseDhcpd, type Statement } from "./dhcpd-statements.ts";
-import { type Draft, type DraftGroup, itemOf, type Machine, newMachine, type SharedValues } from "./draft.ts";
+import {
+  type Draft,
+  type DraftGroup,
+  itemOf,
+  type Machine,
+  newMachine,
+  padBytes,
+  type SharedValues,
+} from "./draft.ts";
 import type { Source } from "./includes.ts";
 import { isBmcName, splitName } from "./node-names.ts";
 import {
@@ -143,7 +151,7 @@ class DhcpdReader {
     const addClientId = ({ text, quoted }: typeof first): void =>
       draft.addClientId(machine, quoted ? Buffer.from(text, "latin1").toString("hex") : text, place);
     if (keyword === "hardware") {
-      if (first.text.toLowerCase() === "ethernet") draft.addMac(machine, second?.text ?? "", place);
+      if (first.text.toLowerCase() === "ethernet") draft.addMac(machine, padBytes(second?.text ?? ""), place);
       else
         draft.note(
           place,

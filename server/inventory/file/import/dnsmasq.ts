@@ -1,7 +1,7 @@
 import { readIpv4 } from "../../../lib/read-address.ts";
 import { type Directive, readDirectives } from "./dnsmasq-lines.ts";
 import { type TaggedHost, TagRules } from "./dnsmasq-tags.ts";
-import { type Draft, newMachine } from "./draft.ts";
+import { type Draft, newMachine, padBytes } from "./draft.ts";
 import type { Source } from "./includes.ts";
 import { irrelevant, lost, type Reason, reasons } from "./report.ts";
 
@@ -50,7 +50,8 @@ function readHost({ place, items }: Directive, draft: Draft): TaggedHost | undef
       draft.note(place, text, lost("conditions are not supported; the node is imported without this one"));
     else if (text.startsWith("[")) draft.note(place, text, reasons.ipv6);
     else if (text.includes("*")) draft.note(place, text, lost("wildcard MAC addresses are not supported"));
-    else if (!names.includes(text)) draft.addMac(machine, text.replace(/^0?1-(?=[\da-f]{1,2}:)/i, ""), place);
+    else if (!names.includes(text))
+      draft.addMac(machine, padBytes(text.replace(/^0?1-(?=[\da-f]{1,2}:)/i, "")), place);
   }
   const isEmpty =
     machine.name === "" && machine.macs.length + machine.clientIds.length === 0 && machine.ip === undefined;

@@ -66,6 +66,11 @@ export function itemOf({ name }: { name: string }, item: string): string {
   return name === "" ? item : `${name} ${item}`;
 }
 
+/** Restores leading zeros in a MAC address, for programs that define a single digit as a whole byte. */
+export function padBytes(text: string): string {
+  return text.replaceAll(/(?<=^|:)[\da-f](?=:|$)/gi, "0$&");
+}
+
 export function splitWords(text: string): string[] {
   return text.split(/\s+/).filter((word) => word !== "");
 }

@@ -1,5 +1,5 @@
 import { readIpv4 } from "../../../lib/read-address.ts";
-import { type Draft, newMachine, splitWords } from "./draft.ts";
+import { type Draft, newMachine, padBytes, splitWords } from "./draft.ts";
 import type { Source } from "./includes.ts";
 import { irrelevant, lost, type Place, reasons } from "./report.ts";
 
@@ -40,7 +40,7 @@ function readHost(address: string, names: readonly string[], place: Place, draft
 function readEther(mac: string, host: string, place: Place, draft: Draft): void {
   const isAddress = /^\d+\.[\d.]+$/.test(host);
   const machine = newMachine(place, isAddress ? "" : host);
-  draft.addMac(machine, mac, place);
+  draft.addMac(machine, padBytes(mac), place);
   if (isAddress) draft.addAddress(machine, host, place);
   if (host !== "" || machine.macs.length > 0) draft.add(machine);
 }

@@ -1,4 +1,4 @@
-import { type Draft, type DraftGroup, itemOf, newMachine, type SharedValues } from "./draft.ts";
+import { type Draft, type DraftGroup, itemOf, newMachine, padBytes, type SharedValues } from "./draft.ts";
 import { type Entry, findEntries, type KeyRules, reportKeys } from "./entry.ts";
 import type { Source } from "./includes.ts";
 import { parseJson } from "./json.ts";
@@ -93,7 +93,7 @@ class KeaReader {
     ];
     const classes = entry.texts("client-classes");
     if (classes.includes("DROP")) return draft.note(entry.place, itemOf(machine, mac), reasons.ignoredHost);
-    if (mac !== "") draft.addMac(machine, mac, entry.placeOf("hw-address"));
+    if (mac !== "") draft.addMac(machine, padBytes(mac), entry.placeOf("hw-address"));
     if (address !== "" && address !== "0.0.0.0")
       draft.addAddress(machine, address, entry.placeOf("ip-address"));
     for (const key of ["client-id", "duid"])

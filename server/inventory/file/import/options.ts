@@ -39,7 +39,7 @@ export const dnsmasqOptionCodes =
   119 domain-search 121 classless-static-route 125 vendor-id-encap 150 tftp-server-address 255 server-ip-address`);
 
 /** Standard options that the head's own table lacks, or reads differently: the time offset may be negative. */
-const standardTypes: ReadonlyMap<number, OptionType> = new Map([
+const standardTypes = new Map<number, OptionType>([
   ...[20, 27, 29, 30, 31, 37, 46].map((code) => [code, 1] as const),
   ...[2, 35, 38].map((code) => [code, 4] as const),
   ...[32, 44, 45, 48, 49, 65, 68, 70, 71, 72, 74].map((code) => [code, "ip"] as const),

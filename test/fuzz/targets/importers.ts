@@ -1,0 +1,69 @@
+import assert from "node:assert/strict";
+import { type Format, formats } from "../../../server/inventory/file/import/formats.ts";
+import { readCluster } from "../../../server/inventory/file/read-cluster.ts";
+import { writeCluster } from "../../../server/inventory/file/write-cluster.ts";
+import { decodeText } from "../../../server/lib/decode-text.ts";
+import { AppError } from "../../../server/lib/errors.ts";
+import { generatedFile, importTexts } from "../../support/importing.ts";
+import type { FuzzTarget } from "../fuzzer.ts";
+
+const words: Record<Format, readonly string[]> = {
+  csv: ["sep=;\n", "#N/A", "n[1-3]", "+", ",BMC IP", ",switch port", ",settings", "'@a", "Total"],
+  isc: [
+    'include "other";',
+    "deleted;",
+    "deny booting;",
+    'option host-name "a";',
+    "option x code 121 = text;",
+    "lease 10.0.0.2 {",
+  ],
+  dnsmasq: ["conf-file=other\n", "tag-if=set:b,tag:!a\n", "id:", "option:router", "0.0.0.0", "host-record="],
+  warewulf: [
+    "~a",
+    "type: bond, ",
+    "device: eth0.5, ",
+    "tags: {master: b}, ",
+    "netmask: 255.0.0.0, ",
+    "&a ",
+    "*a",
+  ],
+  kea: ['<?include "other"?>', "/*", '"client-classes":["a"],', '"option-data":[{"code":6,"data":"1"}],'],
+  xcat: ["nicips.eth1=10.2.0.1\n", "nicdevices.bond0=eth0\n", "default-node:\n", "|", "objtype=group\n"],
+  cobbler: [
+    '"interface_type":"bond",',
+    '"interface_master":"eth0",',
+    '"kernel_options":{"a":null},',
+    "Name : a\n",
+  ],
+  grendel: ['"bmc":true,', '"ifname":"a",', '"bonds":[{"ifname":"b","peers":["a"]}],', '"tags":["A b"],'],
+  ethers: ["n1", "+\n"],
+  hosts: ["::1 ", ".example", "02:00:00:00:00:01 n1\n"],
+};
+
+/** An importer either refuses a file, or writes a cluster file that is valid apart from the addresses that it marked. */
+export const importerTargets: readonly FuzzTarget[] = (Object.keys(formats) as Format[]).map((format) => ({
+  name: `import-${format}`,
+  seeds: [Buffer.from(generatedFile(format, 2))],
+  words: [...words[format], '"', "\n", ",", "{", "}", "all"].map((word) => Buffer.from(word)),
+  longest: 500,
+  rooms: ["/server/inventory/file/import/"],
+  run: (bytes) => {
+    try {
+      const text = decodeText(bytes, "input", { exact: false });
+      const { description } = importTexts(text, { format, others: { "/in/other": text } });
+      const { faults } = readCluster(writeCluster(description, { secrets: true }), "cluster.yaml");
+      assert.deepEqual(
+        faults.filter(({ message }) => !message.startsWith("the import could not read")),
+        [],
+      );
+      const claims = description.nodes.flatMap(({ name, macs, ip }) => [
+        name,
+        ...macs,
+        ...(ip === undefined ? [] : [ip]),
+      ]);
+      assert.equal(new Set(claims).size, claims.length);
+    } catch (error) {
+      if (!(error instanceof AppError)) throw error;
+    }
+  },
+}));
