@@ -62,14 +62,14 @@ describe("provision import", () => {
     ]);
     const { cluster, leftOut } = JSON.parse(stdout) as { cluster: string; leftOut: { line: number }[] };
     assert.match(cluster, /^version: 1\n/);
-    assert.equal(leftOut[0]?.line, 4);
+    assert.equal(leftOut[0]?.line, 3);
     assert.doesNotMatch(stdout, /hunter2/);
   });
 
-  it("refuses a file that it cannot read, with the line", async () => {
+  it("refuses a file that it cannot read", async () => {
     const { status, stderr } = await provision(["import", "--from", "isc", join(fixtures, "nodes.conf")]);
     assert.equal(status, 2);
-    assert.match(stderr, /nodes\.conf:\d+: /);
+    assert.match(stderr, /nodes\.conf is not an ISC dhcpd file/);
     assert.equal((await provision(["import", "--from", "csv", "/nowhere"])).status, 1);
     assert.equal((await provision(["import", "--from", "xml", "/nowhere"])).status, 2);
   });

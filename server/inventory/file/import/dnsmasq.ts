@@ -29,7 +29,10 @@ export function importDnsmasq(sources: readonly Source[], draft: Draft): void {
 
 function readHost({ place, items }: Directive, draft: Draft): TaggedHost | undefined {
   const texts = items.map(({ text }) => text);
-  if (texts.includes("ignore")) return void draft.note(place, texts.join(","), reasons.ignoredHost);
+  if (texts.includes("ignore")) {
+    draft.note(place, texts.join(","), reasons.ignoredHost);
+    return undefined;
+  }
   const isLeaseTime = (text: string): boolean => /^(?:infinite|deprecated|\d+[smhdw]?)$/i.test(text);
   const isAddress = (text: string): boolean => /^\d+\.[\d./]+$/.test(text);
   const names = texts.filter(

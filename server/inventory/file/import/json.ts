@@ -62,7 +62,7 @@ export function parseJson(source: Source, includes: Includes): Value[] {
 }
 
 function scalar({ text, place }: Token): string {
-  if (/^(?:true|false|-?\d[\d.e+-]*)$/i.test(text)) return text;
+  if (/^(?:true|false|-?\.?\d[\d.e+-]*)$/i.test(text)) return text;
   try {
     return String(JSON.parse(text) ?? "");
   } catch {

@@ -149,7 +149,7 @@ function linksOf(node: Entry, draft: Draft): Link[] {
         draft.note(
           tags.placeOf(key),
           `tag ${key}`,
-          /^DNS/.test(key) ? reasons.sharedOption : reasons.unsupported,
+          key.startsWith("DNS") ? reasons.sharedOption : reasons.unsupported,
         );
     if (/^(?:false|no)$/i.test(device.text("onboot")) && network !== primary)
       draft.note(

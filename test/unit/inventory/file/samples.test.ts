@@ -171,7 +171,7 @@ describe("planning and applying sample files", () => {
   it("applies a bond, merges a second file, and exports a table that changes nothing", async (t) => {
     const { run } = emptyHead(t);
     await run("import ww-primary-bond.conf --output %/a.yaml", 0);
-    await run("apply %/a.yaml", 0, "ip: 10.0.1.11 ", "settings.bonds.bond0.ports: en1 en2");
+    await run("apply %/a.yaml --yes", 0, "ip: 10.0.1.11 ", "settings.bonds.bond0.ports: en1 en2");
     await run("import other-hosts.txt --output %/a.yaml", 0);
     await run("apply %/a.yaml --merge", 0, "macs: none", "1 added, 0 changed, 0 removed");
     await run("export --format csv --secrets %/a.csv", 0);

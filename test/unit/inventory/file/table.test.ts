@@ -60,7 +60,7 @@ describe("a table", () => {
       fc.property(
         anyDescription,
         awkward,
-        fc.constantFrom("none", "007", "total", "n1-n4", "mac"),
+        fc.constantFrom("none", "008", "total", "n1-n4", "mac"),
         ({ groups, nodes }, argument, name) => {
           const description = {
             groups: [...groups, { name, kernelArguments: [argument] }],
@@ -115,7 +115,7 @@ describe("a workbook", () => {
       readWorkbook(withRows('<row r="1048576"><c r="XFD1048576"><v>1</v></c></row>'), "w"),
       /limit of .* cells/,
     );
-    const huge = Buffer.from(withRows(""));
+    const huge = Buffer.from(zipSync({ "a.xml": new Uint8Array(1) }, { level: 0 }));
     huge.writeUInt32LE(2 ** 30, huge.indexOf("PK\u0001\u0002") + 24);
     await assert.rejects(readWorkbook(huge, "w"), /unpacked size/);
   });
