@@ -45,7 +45,10 @@ for (const release of readReleases()) {
         const failures = steps.flatMap(({ step, expected }, index) => {
           const actual = results[name]?.[index] ?? { error: "was not run" };
           const { error, stderr } = (isObject(actual) ? actual : {}) as { error?: string; stderr?: string };
-          const wanted = step.kind === "cli" && nowAccepted.has(step.argv.join(" ")) ? { exit: 0 } : expected;
+          const wanted =
+            step.kind === "cli" && nowAccepted.has(step.argv.join(" "))
+              ? { exit: 0, json: "<object>" }
+              : expected;
           const found = error === undefined ? differences(wanted, actual, known(step)) : [error];
           if (found.length === 0) return [];
           const title = `${name}.jsonl:${index + 1}: ${describeStep(step)}`;
