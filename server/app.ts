@@ -4,6 +4,7 @@ import { createApi } from "./api/server.ts";
 import { familyOf } from "./boot/boot-urls.ts";
 import { openConfined, openLoader } from "./boot/confined-file.ts";
 import { makeGrubImages } from "./boot/grub-image.ts";
+import { tftpContact } from "./boot/tftp-contact.ts";
 import { createTftpFiles } from "./boot/tftp-files.ts";
 import type { Config } from "./config/config.ts";
 import { checkMachine } from "./config/machine.ts";
@@ -11,6 +12,7 @@ import { type Core, openCore } from "./core.ts";
 import { createProxyServer } from "./dhcp/proxy-server.ts";
 import { createDhcpServer, type DhcpServer } from "./dhcp/server.ts";
 import { createDhcp6Server, type Dhcp6ServerOptions } from "./dhcp6/server.ts";
+import { noteHttpContacts } from "./http/contacts.ts";
 import { defaultNodeFacingLimits, nodeFacing } from "./http/node-app.ts";
 import { createDeviceHttpServer, createSocketHttpServer } from "./http/server.ts";
 import { systemClock as clock } from "./lib/clock.ts";
@@ -21,6 +23,7 @@ import type { Rope } from "./lib/rope.ts";
 import { debianLoaderDirectories } from "./model/arch.ts";
 import type { HeadFault } from "./model/head-fault.ts";
 import type { ClusterNode } from "./model/node.ts";
+import { bootsLocally } from "./model/settings/local-boot.ts";
 import type { DeviceAddress } from "./net/device-socket.ts";
 import { createNfsServer, type NfsServer } from "./nfs/server.ts";
 import { overlayArchive } from "./nodeconfig/overlay.ts";
@@ -40,6 +43,7 @@ import {
 import { fileInMemory } from "./tftp/served-file.ts";
 import { createTftpServer } from "./tftp/server.ts";
 import { shareOpens } from "./tftp/shared-open.ts";
+import type { Fetch } from "./tftp/transfers.ts";
 
 /** Maximum number of invalid inventory values that are logged at the start. */
 const maxLoggedErrors = 20;
@@ -201,7 +205,10 @@ function httpPart(core: Core, log: Log): Part {
   if (ipv6 !== undefined) listeners.push({ device, address: ipv6.address, port });
   return {
     name: "http",
-    ...createDeviceHttpServer(listeners, app.listener, app.watch),
+    ...createDeviceHttpServer(listeners, app.listener, (server) => {
+      app.watch(server);
+      noteHttpContacts(server, tracker.contacts.note, clock);
+    }),
     status: () => ({ detail: endpoint(config, port), counters: app.counters() }),
   };
 }
@@ -223,6 +230,7 @@ function tftpPart(core: Core, log: Log): Part {
     overlay: overlayArchiver(core),
   });
   const addresses = [config.address, config.ipv6?.address ?? []].flat();
+  const note = (fetch: Fetch): void => tracker.contacts.note(tftpContact(fetch, clock.nowMs()));
   const servers = addresses.map((address) =>
     createTftpServer({
       device: config.interface,
@@ -230,7 +238,10 @@ function tftpPart(core: Core, log: Log): Part {
       port: config.ports.tftp,
       singlePort: config.tftp.singlePort,
       open: (path) => files.open(path, familyOf(address)),
-      onFetched: ({ path, bytes, durationMs, outcome }) => {
+      onRejected: note,
+      onFetched: (fetch) => {
+        const { path, bytes, durationMs, outcome } = fetch;
+        note(fetch);
         if (outcome === "done") files.fetched(path, bytes, durationMs);
       },
       log,
@@ -239,6 +250,7 @@ function tftpPart(core: Core, log: Log): Part {
   );
   return {
     name: "tftp",
+    reads: ["mtu"],
     start: async () => {
       for (const server of servers) await server.start();
     },
@@ -259,6 +271,7 @@ function dhcp6Part(core: Core, mac: Dhcp6ServerOptions["mac"], log: Log): Part {
     site: ipv6Site(core),
     directory,
     record: tracker.record,
+    note: tracker.contacts.note,
     log,
     clock,
   });
@@ -266,7 +279,12 @@ function dhcp6Part(core: Core, mac: Dhcp6ServerOptions["mac"], log: Log): Part {
     ipv6 === undefined
       ? `IPv6 is not configured; answering router solicitations on ${device} with "no router"`
       : endpoint(config, 547, ipv6.address);
-  return { name: "dhcp6", ...server, status: () => ({ detail, counters: server.counters() }) };
+  return {
+    name: "dhcp6",
+    reads: ["mac"],
+    ...server,
+    status: () => ({ detail, counters: server.counters() }),
+  };
 }
 
 function ipv6Site({ config, loaderFor, urls6: urls }: Core): Dhcp6ServerOptions["site"] {
@@ -284,10 +302,11 @@ function proxyDhcpPart({ config, loaderFor, urls, directory, tracker }: Core, lo
     dhcp: { mode },
   } = config;
   const server = createProxyServer({
-    config: { ...config, loaderFor, mode },
+    config: { ...config, loaderFor, bootsLocally: (node) => bootsLocally(node, directory), mode },
     urls,
     directory,
     record: tracker.record,
+    note: tracker.contacts.note,
     log,
     clock,
   });
@@ -308,11 +327,12 @@ function createAddressServer(
   log: Log,
 ): DhcpServer {
   return createDhcpServer({
-    config: { ...config, loaderFor },
+    config: { ...config, loaderFor, bootsLocally: (node) => bootsLocally(node, directory) },
     store: leaseLog,
     urls,
     directory,
     record: tracker.record,
+    note: tracker.contacts.note,
     log,
     clock,
   });
@@ -321,6 +341,7 @@ function createAddressServer(
 function dhcpPart(config: Config, server: DhcpServer, log: Log): Part {
   const part: Part = {
     name: "dhcp",
+    reads: ["mac"],
     ...server,
     status: () => ({ detail: endpoint(config, config.ports.dhcp), counters: server.counters() }),
   };

@@ -196,6 +196,7 @@ function createBootScriptService({
   return new BootScriptService({
     directory,
     nodeSeenAt: (mac) => tracker.nodeSeenAt(mac),
+    firmwareOf: (node, mac) => tracker.firmwareOf(node, mac),
     catalog,
     credentials,
     urls: { ipv4: urls, ipv6: urls6 },

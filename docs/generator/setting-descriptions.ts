@@ -10,6 +10,7 @@ function addressing(section: string): Record<string, string> {
 
 /** The Markdown description of each per-node setting, by path. The code that applies a setting chooses its default. */
 export const settingDescriptions: Readonly<Record<string, string>> = {
+  boot: "What the node starts: its image from the head (`network`) or the system on its own disk (`local`). Default: `network`.",
   root: "Where the root file system is: on the head (`nfs`) or in the node's memory (`ram`). Default: `nfs`.",
   "network.renderer": "The program in the image that configures the network. Default: `networkd`.",
 

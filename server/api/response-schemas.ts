@@ -32,7 +32,7 @@ const optionalText = text.exactOptional();
 const optionalTexts = texts.exactOptional();
 const optionalNumber = number.exactOptional();
 const counters = z.record(text, number);
-const phase = z.enum(["new", ...bootSteps, "lost", "down", "failed"]);
+const phase = z.enum(["new", ...bootSteps, "lost", "down", "failed", "local"]);
 const loader = z.enum(loaderKinds);
 
 function branded<T extends string>(schema: z.ZodType<string>): z.ZodType<T> {
@@ -150,6 +150,7 @@ export const nodeSchema = schemaFor<answers.NodeResponse>()(
     imageFrom: text,
     effectiveLoader: loader,
     loaderFrom: text,
+    bootsLocally: flag.exactOptional(),
     phaseSinceMs: optionalNumber,
     hardware: hardwareSchema.exactOptional(),
     load: loadSchema.exactOptional(),
@@ -349,7 +350,7 @@ export const eventSchema = schemaFor<answers.EventResponse>()(
     event.extend({ kind: z.literal("waiting"), before: number }),
     event.extend({ kind: z.literal("starting"), uptimeSeconds: optionalNumber, message: optionalText }),
     event.extend({ kind: z.enum(["root", "up"]), uptimeSeconds: optionalNumber }),
-    event.extend({ kind: z.enum(["stopping", "returned"]) }),
+    event.extend({ kind: z.enum(["stopping", "returned", "local"]) }),
     event.extend({ kind: z.literal("failed"), message: text }),
     event.extend({
       kind: z.literal("storage"),

@@ -26,6 +26,8 @@ export type ScriptResponse =
     }
   | { kind: "busy"; machine: BootIdentity; node: ClusterNode; before: number; seconds: number }
   | { kind: "no-image"; machine: BootIdentity; node: ClusterNode; reference: string }
+  | { kind: "wrong-architecture"; machine: BootIdentity; node: ClusterNode; reason: string }
+  | { kind: "local"; machine: BootIdentity; node: ClusterNode }
   | { kind: "wait"; machine: BootIdentity };
 
 /** How long a machine that waits sleeps between two questions. */
@@ -95,6 +97,12 @@ export function scriptView(
         image: answer.reference,
         imageName: imageNameOf(answer.reference),
       };
+    }
+    case "wrong-architecture": {
+      return { ...always, node: answer.node.name, reason: answer.reason };
+    }
+    case "local": {
+      return { ...always, node: answer.node.name };
     }
     case "wait": {
       return always;

@@ -96,6 +96,11 @@ export function readIdentity(segment: string): BootIdentity | undefined {
   return isNodeName(name) ? { mac, name } : undefined;
 }
 
+/** Returns the machine of any path below `boot/IDENTITY/`, even if no such file exists. */
+export function machineInPath(path: string): BootIdentity | undefined {
+  return readIdentity(/^\/*boot\/([^/]{12,81})\//.exec(path)?.[1] ?? "");
+}
+
 /** What a machine asks for by a path of its own. */
 export type OwnPath = {
   machine: BootIdentity;

@@ -11,10 +11,10 @@ const images = [
   { format: "arm64-efi", file: grub.arm64Http },
 ] as const;
 
-/** What it takes to fetch by HTTP or TFTP, to run a script of ours and to start Linux; GRUB adds what these need. */
+/** What it takes to fetch by HTTP or TFTP, to run a script of ours and to start Linux or a local disk; GRUB adds what these need. */
 const modules = (
   "all_video boot configfile echo efinet halt http linux minicmd net normal reboot serial sleep terminal test " +
-  "tftp true"
+  "tftp true chain fat part_gpt part_msdos search"
 ).split(" ");
 
 /**

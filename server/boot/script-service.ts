@@ -7,8 +7,10 @@ import { type BootIdentity, identityOf, nodeOfIdentity, subjectOf } from "../mod
 import type { Directory } from "../model/directory.ts";
 import type { ImageCatalog, ImageVersion } from "../model/image.ts";
 import type { ClusterNode } from "../model/node.ts";
+import { bootsLocally } from "../model/settings/local-boot.ts";
 import type { Templates } from "../template/engine.ts";
 import type { Admission } from "./admission.ts";
+import { architectureFault } from "./architecture-fault.ts";
 import { type BootPlan, kernelArguments, lacking, planBoot, type RootPlace } from "./boot-plan.ts";
 import { type Asker, ipxeAsker, type ScriptResponse, scriptView } from "./boot-script.ts";
 import type { BootFile, BootUrls, Dialect, IpFamily } from "./boot-urls.ts";
@@ -19,6 +21,8 @@ export type BootScriptServiceDeps = {
   directory: Directory;
   /** Whose machine has this port, by what else it said of itself when it asked for an address. */
   nodeSeenAt: (mac: Mac) => ClusterNode | undefined;
+  /** Returns the firmware type in the latest boot request from a NIC of a node. */
+  firmwareOf?: (node: ClusterNode, mac: Mac) => string | undefined;
   catalog: ImageCatalog;
   credentials: Credentials;
   templates: Readonly<Record<Dialect, Templates>>;
@@ -87,11 +91,21 @@ export class BootScriptService {
     if (node === undefined) return this.#tell({ kind: "wait", machine: asked }, asker);
     const machine = identityOf(asked.mac, node);
     const subject = subjectOf(machine.mac, node);
+    if (bootsLocally(node, this.#deps.directory)) {
+      record({ kind: "local", ...subject, atMs: clock.nowMs() });
+      return this.#render({ kind: "local", machine, node }, asker);
+    }
     const plan = this.#currentPlan(node);
     const { reference, image, root } = plan;
     if (image === undefined) {
       const text = this.#tell({ kind: "no-image", machine, node, reference }, asker);
       record({ kind: "refused", ...subject, atMs: clock.nowMs(), step: "script", message: lacking(plan) });
+      return text;
+    }
+    const reason = architectureFault(node, image, this.#deps.firmwareOf?.(node, machine.mac))?.message;
+    if (reason !== undefined) {
+      const text = this.#tell({ kind: "wrong-architecture", machine, node, reason }, asker);
+      record({ kind: "refused", ...subject, atMs: clock.nowMs(), step: "script", message: reason });
       return text;
     }
     const turn = admission.ask(node.id, elapsedMs());
@@ -128,6 +142,8 @@ export class BootScriptService {
     const node = this.#nodeOf(asked);
     if (node === undefined) return this.#render({ kind: "wait", machine: asked }, asker);
     const machine = identityOf(asked.mac, node);
+    if (bootsLocally(node, this.#deps.directory))
+      return this.#render({ kind: "local", machine, node }, asker);
     const { reference, image, root } = this.planOf(node);
     if (image === undefined) return this.#render({ kind: "no-image", machine, node, reference }, asker);
     return this.#bootScript({ machine, node, image, root, nonce: previewNumber }, asker).text;
@@ -207,7 +223,10 @@ export class BootScriptService {
     );
   }
 
-  #tell(answer: Extract<ScriptResponse, { kind: "wait" | "no-image" }>, asker: Asker): string {
+  #tell(
+    answer: Extract<ScriptResponse, { kind: "wait" | "no-image" | "wrong-architecture" }>,
+    asker: Asker,
+  ): string {
     const text = this.#render(answer, asker);
     const { record, clock } = this.#deps;
     record({

@@ -41,6 +41,9 @@ export function bootOffer(
   const machine = identityOf(request.mac, node);
   if (client.kind === "ipxe" && client.http) return { kind: "script", url: site.urls.script(machine) };
   const { architecture } = client;
+  // Without a loader there is no script. Firmware that is offered no boot file continues with its next boot device.
+  if (architecture.loader === undefined && node !== undefined && site.bootsLocally?.(node) === true)
+    return { kind: "none" };
   if (architecture === raspberryPi && site.raspberryPiDirectory !== undefined)
     return { kind: "raspberry-pi" };
   const loader = loaderOf(architecture, client.kind === "ipxe" ? "ipxe" : site.loaderFor(node));

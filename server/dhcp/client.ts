@@ -1,6 +1,6 @@
 import { type Architecture, architectureOf, raspberryPi } from "../model/arch.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
-import { type Mac, macFromBytes } from "../lib/mac.ts";
+import type { Mac } from "../lib/mac.ts";
 import {
   type ClientId,
   parseUuid,
@@ -8,10 +8,11 @@ import {
   relayPortOf,
   type Uuid,
 } from "../model/machine-identity.ts";
-import { option, readOption } from "./option-table.ts";
+import { hasMacField, macOfPacket, substituteMac } from "./hardware-address.ts";
+import { option, readClientOption } from "./option-table.ts";
 import { type RelayAgent, readRelayAgent } from "./relay-agent.ts";
 import type { MessageType } from "./option-values.ts";
-import { type DhcpPacket, bootRequest, ethernet, noAddress } from "./packet.ts";
+import { type DhcpPacket, bootRequest, broadcastFlag, noAddress } from "./packet.ts";
 import { isRaspberryPi } from "./raspberry-pi.ts";
 
 /** A client's message with all that decides the answer read out and checked. */
@@ -19,6 +20,7 @@ export type DhcpRequest = {
   packet: DhcpPacket;
   /** Without option 53 a message is BOOTP's (RFC 1534 section 2). */
   type: MessageType | "BOOTP";
+  /** A substitute, if the client has none. */
   mac: Mac;
   /** Option 61, else the MAC: as a lease records it. */
   identity: string;
@@ -55,7 +57,7 @@ export type DhcpClient =
 /** A client that boots. */
 export type BootingClient = Exclude<DhcpClient, { kind: "system" }>;
 
-/** Why a message is nothing for a DHCP server of Ethernet clients; these are counter names too. */
+/** Why a message is nothing for a DHCP server; these are counter names too. */
 export type NoRequest = "not-a-request" | "not-ethernet" | "bad-mac";
 
 export type ReadRequest = { kind: "request"; request: DhcpRequest } | { kind: "ignore"; reason: NoRequest };
@@ -66,14 +68,25 @@ const ipxeHttpFeature = 19;
 /** RFC 951 section 3. */
 const leastMessageBytes = 300;
 
-/** Reads who asks for what; throws DecodeError when an option that matters is malformed. */
-export function readRequest(packet: DhcpPacket, messageBytes = leastMessageBytes): ReadRequest {
-  if (packet.op !== bootRequest) return { kind: "ignore", reason: "not-a-request" };
-  const type = readOption(packet.options, option.messageType) ?? "BOOTP";
-  if (packet.htype !== ethernet || packet.hlen !== 6) return { kind: "ignore", reason: "not-ethernet" };
-  const mac = macFromBytes(packet.chaddr);
-  if (mac === undefined) return { kind: "ignore", reason: "bad-mac" };
-  const clientId = readOption(packet.options, option.clientId);
+/** Reads who asks for what. Malformed options count as absent. @throws DecodeError for an unknown message type */
+export function readRequest(received: DhcpPacket, messageBytes = leastMessageBytes): ReadRequest {
+  if (received.op !== bootRequest) return { kind: "ignore", reason: "not-a-request" };
+  const { options } = received;
+  const type = readClientOption(options, option.messageType, 1) ?? "BOOTP";
+  const clientId = readClientOption(options, option.clientId);
+  const ownMac = macOfPacket(received);
+  const mac = ownMac ?? substituteMac(received, clientId);
+  if (mac === undefined)
+    return { kind: "ignore", reason: hasMacField(received) ? "bad-mac" : "not-ethernet" };
+  const requestedIp = realAddress(readClientOption(options, option.requestedIp, 4));
+  const serverId = readClientOption(options, option.serverId, 4);
+  let packet = received;
+  // Only a broadcast reaches a client without a MAC address (RFC 4390 section 2.2).
+  if (ownMac === undefined) packet = { ...packet, flags: packet.flags | broadcastFlag };
+  // Some clients leave their previous address in `ciaddr` while they request a new one.
+  const isRenewal = requestedIp === undefined || (requestedIp === packet.ciaddr && serverId === undefined);
+  if (type === "REQUEST" && packet.ciaddr !== noAddress && !isRenewal)
+    packet = { ...packet, ciaddr: noAddress };
   const id = clientId === undefined ? undefined : (Buffer.from(clientId).toString("hex") as ClientId);
   const relay = readRelayAgent(packet);
   const client = readClient(packet, mac);
@@ -85,18 +98,18 @@ export function readRequest(packet: DhcpPacket, messageBytes = leastMessageBytes
       mac,
       identity: id === undefined ? `mac:${mac}` : `id:${id}`,
       client,
-      vendorClass: printable(readOption(packet.options, option.vendorClass)),
-      requestedIp: realAddress(readOption(packet.options, option.requestedIp)),
-      serverId: readOption(packet.options, option.serverId),
-      maxMessageBytes: readOption(packet.options, option.maxMessageBytes),
+      vendorClass: printable(readClientOption(packet.options, option.vendorClass)),
+      requestedIp,
+      serverId,
+      maxMessageBytes: readClientOption(packet.options, option.maxMessageBytes, 2),
       messageBytes,
-      subnetSelection: realAddress(readOption(packet.options, option.subnetSelection)),
+      subnetSelection: realAddress(readClientOption(packet.options, option.subnetSelection, 4)),
       relay,
       uuid: readUuid(packet),
       isOwnUuid: client.kind === "firmware" && client.architecture === raspberryPi,
       clientId: id === undefined || id.length < 4 ? undefined : id,
       relayPort: relay.circuitId === undefined ? undefined : portOf(relay.circuitId, relay.remoteId, packet),
-      hostname: plausibleHostname(readOption(packet.options, option.hostname)),
+      hostname: plausibleHostname(readClientOption(packet.options, option.hostname)),
     },
   };
 }
@@ -123,11 +136,11 @@ export function firmwareOf(client: DhcpClient): string {
 }
 
 function readClient(packet: DhcpPacket, mac: Mac): DhcpClient {
-  const vendorClass = readOption(packet.options, option.vendorClass) ?? "";
-  const classes = readOption(packet.options, option.userClass) ?? [];
+  const vendorClass = readClientOption(packet.options, option.vendorClass) ?? "";
+  const classes = readClientOption(packet.options, option.userClass) ?? [];
   const isHttp = vendorClass.startsWith("HTTPClient");
   if (classes.includes("iPXE")) {
-    const http = readOption(packet.options, option.ipxe)?.has(ipxeHttpFeature) === true;
+    const http = readClientOption(packet.options, option.ipxe)?.has(ipxeHttpFeature) === true;
     return { kind: "ipxe", http, architecture: preferred(readArchitectures(packet, vendorClass)) };
   }
   if (!isHttp && !vendorClass.startsWith("PXEClient")) return { kind: "system" };
@@ -143,8 +156,11 @@ function readClient(packet: DhcpPacket, mac: Mac): DhcpClient {
  * class (`PXEClient:Arch:00000:UNDI:002001`), or are BIOS.
  */
 function readArchitectures(packet: DhcpPacket, vendorClass: string): readonly number[] {
+  const wholeCodes = (packet.options.get(option.architectures.code)?.length ?? 0) & ~1;
   return (
-    readOption(packet.options, option.architectures) ?? [Number(/:Arch:(\d{5})/.exec(vendorClass)?.[1] ?? 0)]
+    readClientOption(packet.options, option.architectures, wholeCodes) ?? [
+      Number(/:Arch:(\d{5})/.exec(vendorClass)?.[1] ?? 0),
+    ]
   );
 }
 

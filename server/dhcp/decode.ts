@@ -2,6 +2,7 @@ import { DecodeError } from "../lib/errors.ts";
 import { type Ipv4, ipv4FromNumber } from "../lib/ipv4.ts";
 import {
   type DhcpPacket,
+  chaddrAt,
   cookieAt,
   endCode,
   headerBytes,
@@ -13,14 +14,17 @@ import {
 } from "./packet.ts";
 
 /** Values of options by code; those that came in several pieces once more, every piece in the order of arrival. */
-type Found = { options: Map<number, Uint8Array>; pieces: Map<number, Uint8Array[]> | undefined };
+type Found = {
+  options: Map<number, Uint8Array>;
+  pieces: Map<number, Uint8Array[]> | undefined;
+  isLenient: boolean;
+};
 
 // RFC 2132 section 9.3.
 const overloadFile = 1;
 const overloadSname = 2;
 
 // RFC 2131 section 2, figure 1: offsets of the fields.
-const chaddrAt = 28;
 const chaddrBytes = 16;
 const snameAt = chaddrAt + chaddrBytes;
 const fileAt = snameAt + snameBytes;
@@ -31,6 +35,15 @@ const fileAt = snameAt + snameBytes;
  * Fields and options are views of `bytes`, not copies.
  */
 export function decode(bytes: Uint8Array): DhcpPacket {
+  return decodePacket(bytes, false);
+}
+
+/** Reads a client's message as dnsmasq does: a truncated option ends the options, and a malformed option 52 is tolerated. */
+export function decodeLeniently(bytes: Uint8Array): DhcpPacket {
+  return decodePacket(bytes, true);
+}
+
+function decodePacket(bytes: Uint8Array, isLenient: boolean): DhcpPacket {
   // A client of BOOTP that has nothing to say may leave out its vendor field (klibc's ipconfig does).
   if (bytes.length < cookieAt) {
     throw new DecodeError(
@@ -42,7 +55,7 @@ export function decode(bytes: Uint8Array): DhcpPacket {
   const hlen = bytes[2] ?? 0;
   if (hlen > chaddrBytes)
     throw new DecodeError("bad-value", 2, `the hardware address is ${hlen} bytes long; the maximum is 16`);
-  const found: Found = { options: new Map(), pieces: undefined };
+  const found: Found = { options: new Map(), pieces: undefined, isLenient };
   // Without the cookie it is BOOTP of before RFC 1048: the rest is in a vendor's own format, which is nobody's business.
   if (u32(bytes, cookieAt) === magicCookie) readOptions(bytes, headerBytes, bytes.length, found);
   const overload = readOverload(found);
@@ -83,6 +96,7 @@ function readOptions(bytes: Uint8Array, start: number, end: number, found: Found
     const valueAt = at + 2;
     const valueEnd = valueAt + (bytes[at + 1] ?? 0);
     if (valueAt > end || valueEnd > end) {
+      if (found.isLenient) return;
       throw new DecodeError("truncated", at, `option ${code} is truncated`);
     }
     keep(found, code, bytes.subarray(valueAt, valueEnd));
@@ -107,10 +121,11 @@ function join(options: Map<number, Uint8Array>, pieces: ReadonlyMap<number, read
 }
 
 /** What option 52 says; 0 when there is none. */
-function readOverload({ options, pieces }: Found): number {
+function readOverload({ options, pieces, isLenient }: Found): number {
   const value = options.get(overloadCode);
   if (value === undefined) return 0;
   const bits = value[0] ?? 0;
+  if (isLenient) return bits & (overloadFile | overloadSname);
   if (pieces?.has(overloadCode) === true || value.length !== 1 || bits < 1 || bits > 3) {
     throw new DecodeError("bad-value", cookieAt, "option 52 must be one byte with a value from 1 to 3");
   }

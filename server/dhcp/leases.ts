@@ -223,6 +223,11 @@ export class LeaseTable {
     return lease?.state === "bound" ? lease : undefined;
   }
 
+  /** Returns whether the machine has a pool address on any segment, or had one that has not been reassigned. */
+  hasPoolLease(mac: Mac): boolean {
+    return this.#wires.values().some(({ machines }) => machines.get(mac)?.last !== undefined);
+  }
+
   /** The latest lease of a pool address on the wire to this machine. */
   poolLeaseOf(wire: string, mac: Mac): Lease | undefined {
     const ip = this.#wires.get(wire)?.machines.get(mac)?.last;

@@ -120,6 +120,22 @@ export function readOption<T>(options: ReadonlyMap<number, Uint8Array>, entry: O
   }
 }
 
+/** Reads an option that a client sent. As in dnsmasq, a malformed one counts as absent, and bytes after `maxBytes` are ignored. */
+export function readClientOption<T>(
+  options: ReadonlyMap<number, Uint8Array>,
+  entry: OptionRow<T>,
+  maxBytes = Number.POSITIVE_INFINITY,
+): T | undefined {
+  const bytes = options.get(entry.code);
+  if (bytes === undefined || bytes.length === 0) return undefined;
+  try {
+    return entry.value.decode(bytes.length > maxBytes ? bytes.subarray(0, maxBytes) : bytes);
+  } catch (error) {
+    if (error instanceof DecodeError && error.code !== "unsupported") return undefined;
+    throw error;
+  }
+}
+
 /** An entry for a packet's option map. */
 export function optionOf<T>(entry: OptionRow<T>, value: T): readonly [number, Uint8Array] {
   return [entry.code, entry.value.encode(value)];

@@ -36,6 +36,8 @@ export const broadcastFlag = 0x8000;
 
 export const noAddress = "0.0.0.0" as Ipv4;
 
+/** Offset of `chaddr` (RFC 2131 section 2, figure 1). */
+export const chaddrAt = 28;
 /** Bytes before the options field, or BOOTP's vendor field (RFC 951 section 3), and the cookie that it begins with. */
 export const cookieAt = 236;
 export const cookieBytes = 4;

@@ -4,11 +4,13 @@ import { DecodeError, messageOf } from "../lib/errors.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import type { Log } from "../lib/log.ts";
 import type { Record as RecordEvent } from "../model/boot-event.ts";
+import type { NoteContact } from "../model/contact.ts";
 import type { Directory } from "../model/directory.ts";
 import { UuidSightings } from "../model/uuid-sightings.ts";
 import { type DeviceAddress, deviceUdpSocket } from "../net/device-socket.ts";
 import { type DhcpRequest, readRequest } from "./client.ts";
-import { decode } from "./decode.ts";
+import { DhcpContacts } from "./contacts.ts";
+import { decodeLeniently } from "./decode.ts";
 import { encode, replyLimit } from "./encode.ts";
 import { noAddress } from "./packet.ts";
 import { type ProxyDecision, decideBootServer, decideProxy, type ProxyView } from "./proxy.ts";
@@ -31,6 +33,7 @@ export type ProxyServerOptions = {
   urls: BootUrls;
   directory: Directory;
   record: RecordEvent;
+  note?: NoteContact;
   log: Log;
   clock: Clock;
   /** Default: a socket bound to the interface. */
@@ -63,10 +66,12 @@ class Server {
   readonly #options: ProxyServerOptions;
   readonly #view: ProxyView;
   readonly #counts = new Map<string, number>();
+  readonly #contacts: DhcpContacts;
   #sockets: ProxySocket[] = [];
 
   constructor(options: ProxyServerOptions) {
     this.#options = options;
+    this.#contacts = new DhcpContacts("proxyDHCP", options);
     this.#view = {
       directory: options.directory,
       sightings: new UuidSightings(),
@@ -107,8 +112,8 @@ class Server {
   #receive(service: Service, socket: ProxySocket, bytes: Uint8Array, from: Sender): void {
     this.#count("received");
     try {
-      const reading = readRequest(decode(bytes));
-      if (reading.kind === "ignore") return this.#count(`dropped.${reading.reason}`);
+      const reading = readRequest(decodeLeniently(bytes));
+      if (reading.kind === "ignore") return this.#dropUnread(bytes, reading.reason);
       const { request } = reading;
       this.#count(`received.${request.type}`);
       const nowMs = this.#options.clock.nowMs();
@@ -119,16 +124,27 @@ class Server {
           : decideBootServer(request, this.#view, nowMs);
       this.#carryOut(request, decision, socket, from);
     } catch (error) {
-      if (error instanceof DecodeError) return this.#count(`dropped.malformed.${error.code}`);
-      this.#count("dropped.defect");
+      if (error instanceof DecodeError)
+        return this.#dropUnread(bytes, `malformed.${error.code}`, error.message);
+      this.#dropUnread(bytes, "defect");
       this.#options.log.error({ err: error }, "proxyDHCP: cannot process a request");
     }
   }
 
+  #dropUnread(bytes: Uint8Array, reason: string, detail = reason): void {
+    this.#count(`dropped.${reason}`);
+    this.#contacts.unread(bytes, detail);
+  }
+
   #carryOut(request: DhcpRequest, decision: ProxyDecision, socket: ProxySocket, from: Sender): void {
     const { log, record } = this.#options;
-    if (decision.kind === "reply") this.#send(request, decision, socket, from);
-    else this.#count(`dropped.${decision.reason}`);
+    if (decision.kind === "reply") {
+      this.#send(request, decision, socket, from);
+      this.#contacts.answered(request, decision.type, decision.packet);
+    } else {
+      this.#count(`dropped.${decision.reason}`);
+      this.#contacts.dropped(request, decision.reason);
+    }
     for (const event of decision.events) {
       if (event.kind === "refused") log.warn({ mac: event.mac }, `proxyDHCP: ${event.message}`);
       record(event);

@@ -9,7 +9,7 @@ import type { BootingClient, DhcpRequest } from "./client.ts";
 import { type Destination, destinationOf } from "./destination.ts";
 import { loaderRefusals, offered } from "./dhcp-events.ts";
 import { linkOf } from "./link.ts";
-import { option, optionOf, readOption } from "./option-table.ts";
+import { option, optionOf, readClientOption } from "./option-table.ts";
 import type { DhcpPacket } from "./packet.ts";
 import { commonOptions, replyHeader } from "./reply.ts";
 import type { BootSite } from "./site.ts";
@@ -89,7 +89,7 @@ export function proxyOffer(
 
 /**
  * Port 4011, where PXE firmware asks the server of a proxy's offer for its boot file, with the address it has by then
- * (PXE 2.1 section 2.2.5; EDK2 does so for every proxy's offer). @throws DecodeError for a malformed option 43
+ * (PXE 2.1 section 2.2.5; EDK2 does so for every proxy's offer).
  */
 export function decideBootServer(request: DhcpRequest, view: ProxyView, nowMs: number): ProxyDecision {
   const { packet, client, serverId } = request;
@@ -124,7 +124,7 @@ export function decideBootServer(request: DhcpRequest, view: ProxyView, nowMs: n
 }
 
 function menuItem(packet: DhcpPacket): Uint8Array | undefined {
-  return readOption(packet.options, option.vendorOptions)?.get(bootItem);
+  return readClientOption(packet.options, option.vendorOptions)?.get(bootItem);
 }
 
 /**

@@ -1,4 +1,4 @@
-import { DecodeError } from "../lib/errors.ts";
+import { unlessMalformed } from "../lib/errors.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import { option, readOption } from "./option-table.ts";
 import * as values from "./option-values.ts";
@@ -20,20 +20,11 @@ const linkSelectionCode = 5;
 
 /** Never throws: a relay that writes nonsense into its option has still told us where to answer. */
 export function readRelayAgent(packet: DhcpPacket): RelayAgent {
-  const found = tolerant(() => readOption(packet.options, option.relayAgent));
+  const found = unlessMalformed(() => readOption(packet.options, option.relayAgent));
   const link = found?.get(linkSelectionCode);
   return {
-    linkSelection: link === undefined ? undefined : tolerant(() => values.ipv4.decode(link)),
+    linkSelection: link === undefined ? undefined : unlessMalformed(() => values.ipv4.decode(link)),
     circuitId: found?.get(circuitIdCode),
     remoteId: found?.get(remoteIdCode),
   };
-}
-
-function tolerant<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (error instanceof DecodeError) return undefined;
-    throw error;
-  }
 }

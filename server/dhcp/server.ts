@@ -5,6 +5,7 @@ import { DecodeError, messageOf } from "../lib/errors.ts";
 import { type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../lib/ipv4.ts";
 import type { Log } from "../lib/log.ts";
 import type { Record as RecordEvent } from "../model/boot-event.ts";
+import type { NoteContact } from "../model/contact.ts";
 import type { Directory } from "../model/directory.ts";
 import type { Lease } from "../model/node.ts";
 import { type AddressProbe, openAddressProbe } from "../net/address-probe.ts";
@@ -13,9 +14,10 @@ import { type LinkSender, openLinkSender } from "../net/link-sender.ts";
 import { type Admission, admissionFor, beginsExchange } from "./admission.ts";
 import { type DhcpRequest, readRequest } from "./client.ts";
 import { ConflictCheck, type Verdict } from "./conflict-check.ts";
+import { DhcpContacts } from "./contacts.ts";
 import { Counters, namesUnder } from "./counters.ts";
 import { type Decision, type Note, decide, foundTaken } from "./decide.ts";
-import { decode } from "./decode.ts";
+import { decodeLeniently } from "./decode.ts";
 import { everybody } from "./destination.ts";
 import { encode, replyLimit } from "./encode.ts";
 import { type LeaseStore, LeaseWriter } from "./lease-writer.ts";
@@ -74,6 +76,7 @@ export type DhcpServerOptions = {
   directory: Directory;
   store: LeaseStore;
   record: RecordEvent;
+  note?: NoteContact;
   /** Default: a port bound to the interface. */
   openPort?: OpenDatagramPort;
 } & RawSocketOptions;
@@ -115,11 +118,18 @@ const datagramsPerLook = 32;
  */
 const betweenLooksMs = 1;
 
+/** As in dnsmasq. */
+const longestRequestBytes = 16_384;
+
+/** Under overload, only this many dropped packets are traced between two checks of the load. */
+const shedTracesPerLook = 4;
+
 class Server {
   readonly #options: DhcpServerOptions;
   readonly #site: DhcpSite;
   readonly #ports: { server: number; client: number };
   readonly #counters = new Counters();
+  readonly #contacts: DhcpContacts;
   /** For every reply: what it holds is sent or copied before the next one is written. */
   readonly #reply = new ByteWriter(2048);
   #view: DhcpView;
@@ -135,6 +145,7 @@ class Server {
 
   constructor(options: DhcpServerOptions) {
     this.#options = options;
+    this.#contacts = new DhcpContacts("DHCP", options);
     this.#site = { ...options.config, urls: options.urls };
     // With a port of one's own (tests, a second head) the client's is the next one, as 68 follows 67.
     this.#ports = { server: options.config.ports.dhcp, client: options.config.ports.dhcp + 1 };
@@ -163,7 +174,7 @@ class Server {
         },
         onError: (error) => log.error({ err: error }, "DHCP socket error"),
       },
-      { restMs: betweenLooksMs },
+      { restMs: betweenLooksMs, datagramBytes: longestRequestBytes },
     );
   }
 
@@ -202,20 +213,36 @@ class Server {
     this.#counters.add("received");
     const nowMs = this.#options.clock.nowMs();
     this.#look(nowMs);
-    if (this.#admission === "none") return this.#counters.add("dropped.overloaded");
-    if (this.#admission === "finish" && beginsExchange(bytes)) return this.#counters.add("dropped.busy");
+    if (this.#admission === "none") return this.#shed(bytes, "overloaded");
+    if (this.#admission === "finish" && beginsExchange(bytes)) return this.#shed(bytes, "busy");
     try {
-      const reading = readRequest(decode(bytes), bytes.length);
-      if (reading.kind === "ignore") return this.#counters.add(droppedName(reading.reason));
+      const reading = readRequest(decodeLeniently(bytes), bytes.length);
+      if (reading.kind === "ignore") return this.#dropUnread(bytes, reading.reason);
       const { request } = reading;
       this.#counters.add(receivedName(request.type));
       this.#view.sightings.note(request, nowMs);
       this.#carryOut(request, decide(request, this.#view, nowMs));
     } catch (error) {
-      if (error instanceof DecodeError) return this.#counters.add(droppedName(`malformed.${error.code}`));
-      this.#counters.add("dropped.defect");
+      if (error instanceof DecodeError)
+        return this.#dropUnread(bytes, `malformed.${error.code}`, error.message);
+      this.#dropUnread(bytes, "defect");
       this.#options.log.error({ err: error }, "DHCP: cannot process a request");
     }
+  }
+
+  #shed(bytes: Uint8Array, reason: "busy" | "overloaded"): void {
+    this.#counters.add(droppedName(reason));
+    if (datagramsPerLook - this.#untilLook < shedTracesPerLook) this.#contacts.unread(bytes, reason);
+  }
+
+  #dropUnread(bytes: Uint8Array, reason: string, detail = reason): void {
+    this.#counters.add(droppedName(reason));
+    this.#contacts.unread(bytes, detail);
+  }
+
+  #drop(request: DhcpRequest, reason: string): void {
+    this.#counters.add(droppedName(reason));
+    this.#contacts.dropped(request, reason);
   }
 
   /** Looks at the load every few datagrams, so that it costs nearly nothing. */
@@ -237,10 +264,11 @@ class Server {
   #carryOut(request: DhcpRequest, decision: Decision): void {
     switch (decision.kind) {
       case "ignore": {
-        this.#counters.add(droppedName(decision.reason));
+        this.#drop(request, decision.reason);
         return this.#tell(decision);
       }
       case "note": {
+        this.#contacts.answered(request, "no reply is needed", request.packet);
         return this.#note(decision);
       }
       case "reply": {
@@ -259,7 +287,7 @@ class Server {
     // In Buffer's pool: an ArrayBuffer of its own costs more than the packet.
     const kept = Buffer.from(bytes);
     this.#writer.save(reply.leases, (saved) => {
-      if (!saved) return this.#counters.add("dropped.not-saved");
+      if (!saved) return this.#drop(request, "not-saved");
       this.#send(request, reply, kept);
       this.#tell(reply);
     });
@@ -282,7 +310,7 @@ class Server {
     const conflicts = this.#conflicts;
     conflicts?.count();
     if (conflicts?.isAsking(hold.ip) === true) {
-      this.#counters.add("dropped.probing");
+      this.#drop(request, "probing");
       return false;
     }
     const wasHeld = leases.holder(hold.ip, this.#options.clock.nowMs()) !== undefined;
@@ -293,6 +321,7 @@ class Server {
       return true;
     }
     this.#counters.add("probe.asked");
+    this.#contacts.dropped(request, "probing"); // replaced when the offer is sent
     const bytes = Buffer.from(this.#encode(request, reply));
     const by = request.packet.giaddr === noAddress ? "arp" : "echo";
     const asker = { mac: request.mac, identity: request.identity };
@@ -325,8 +354,10 @@ class Server {
     return bytes;
   }
 
-  #send({ mac }: DhcpRequest, { packet, type, to }: Reply, bytes: Uint8Array): void {
+  #send(request: DhcpRequest, { packet, type, to }: Reply, bytes: Uint8Array): void {
     if (this.#port === undefined) return; // stopped meanwhile: the client asks again
+    const { mac } = request;
+    this.#contacts.answered(request, type, packet);
     this.#options.log.debug({ mac, type, ip: packet.yiaddr, to: to.address }, "DHCP reply");
     this.#counters.add(sentName(type));
     const port = this.#ports[to.port];

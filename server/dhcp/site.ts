@@ -10,6 +10,8 @@ import type { UuidSightings } from "../model/uuid-sightings.ts";
 export type BootSite = Pick<Config, "address" | "unknownMachines" | "raspberryPiDirectory"> & {
   /** Which loader a node is given, or a machine that is none. */
   loaderFor: (node: ClusterNode | undefined) => LoaderKind;
+  /** Returns whether a node has `boot: local`. */
+  bootsLocally?: (node: ClusterNode) => boolean;
   urls: BootUrls;
 };
 

@@ -1,5 +1,5 @@
 import { type Architecture, architectureOf } from "../model/arch.ts";
-import { DecodeError } from "../lib/errors.ts";
+import { DecodeError, unlessMalformed } from "../lib/errors.ts";
 import type { Ipv6 } from "../lib/ipv6.ts";
 import type { Mac } from "../lib/mac.ts";
 import {
@@ -122,14 +122,17 @@ function clientIdOf(duid: Uint8Array, iaid: number): ClientId {
 
 function readClient(options: readonly Option6[]): Pick<Request6, "client" | "vendorClass"> {
   const vendor = find6(options, optionCodes.vendorClass);
-  const { enterprise, classes } =
-    vendor === undefined ? { enterprise: 0, classes: [] } : readVendorClasses(vendor);
+  const { enterprise, classes } = unlessMalformed(() => vendor && readVendorClasses(vendor)) ?? {
+    enterprise: 0,
+    classes: [],
+  };
   const [vendorClass = ""] = classes;
   const user = find6(options, optionCodes.userClass);
   const shown = vendorClass === "" ? undefined : vendorClass.replaceAll(/[^ -~]/g, ".").slice(0, 128);
   const client = (): Client6 => {
-    const architecture = bootable(readArchitectures(options));
-    if (user !== undefined && readUserClasses(user).includes("iPXE")) return { kind: "ipxe", architecture };
+    const architecture = bootable(unlessMalformed(() => readArchitectures(options)) ?? []);
+    if (unlessMalformed(() => user && readUserClasses(user))?.includes("iPXE") === true)
+      return { kind: "ipxe", architecture };
     if (vendorClass.startsWith("HTTPClient")) {
       return { kind: "firmware", transport: "http", architecture, enterprise };
     }

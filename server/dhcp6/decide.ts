@@ -33,6 +33,8 @@ export type Decision6 =
   | {
       kind: "reply";
       message: Message6;
+      /** The address that belongs to the client. */
+      address: Ipv6 | undefined;
       events: readonly BootEvent[];
       /** Addresses that the client found in use. */
       declined: readonly Ipv6[];
@@ -128,16 +130,23 @@ function unanswerable({ message, relays, duid }: Request6, { site }: View6): Ign
 }
 
 function reply(
-  { request, view }: Context,
+  context: Context,
   type: "ADVERTISE" | "REPLY",
   options: readonly Option6[],
   events: readonly BootEvent[] = [],
   declined: readonly Ipv6[] = [],
 ): Decision6 {
+  const { request, view } = context;
   const { transactionId } = request.message;
   const own: Option6[] = [{ code: optionCodes.serverId, value: view.site.duid }];
   if (request.duid !== undefined) own.unshift({ code: optionCodes.clientId, value: request.duid });
-  return { kind: "reply", message: { type, transactionId, options: [...own, ...options] }, events, declined };
+  return {
+    kind: "reply",
+    message: { type, transactionId, options: [...own, ...options] },
+    address: ownAddress(context),
+    events,
+    declined,
+  };
 }
 
 /** One address: for the first association. A port has no use for two, and firmware asks for one. */

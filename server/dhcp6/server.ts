@@ -5,14 +5,15 @@ import type { Ipv6, Ipv6Prefix } from "../lib/ipv6.ts";
 import type { Log } from "../lib/log.ts";
 import { type Mac, macToBytes } from "../lib/mac.ts";
 import type { Record as RecordEvent } from "../model/boot-event.ts";
+import { type Contact, type NoteContact, outcomeOfSilence } from "../model/contact.ts";
 import type { Directory } from "../model/directory.ts";
 import { UuidSightings } from "../model/uuid-sightings.ts";
 import { deviceUdpSocket } from "../net/device-socket.ts";
 import { type Icmpv6Socket, openIcmpv6Socket, withoutZone } from "../net/icmpv6-socket.ts";
-import { readRequest6 } from "./client.ts";
+import { type Request6, readRequest6 } from "./client.ts";
 import { decode6, encode6 } from "./codec.ts";
-import { decide6 } from "./decide.ts";
-import { linkLayerDuid } from "./option-values.ts";
+import { type Decision6, decide6 } from "./decide.ts";
+import { linkLayerDuid, macOfAddress } from "./option-values.ts";
 import { throughRelays } from "./relay.ts";
 import { answerSolicitation, decodeSolicitation, encodeAdvertisement } from "./router-discovery.ts";
 import type { Site6, View6 } from "./site.ts";
@@ -25,6 +26,7 @@ export type Dhcp6ServerOptions = {
   site: Omit<Site6, "duid"> | undefined;
   directory: Directory;
   record: RecordEvent;
+  note?: NoteContact;
   log: Log;
   clock: Clock;
 };
@@ -122,7 +124,18 @@ class Server {
   #solicited(bytes: Uint8Array, source: Ipv6, view: Parameters<typeof answerSolicitation>[2]): void {
     try {
       this.#count("received.router-solicitation");
-      const answer = answerSolicitation(source, decodeSolicitation(bytes).mac, view);
+      const { mac } = decodeSolicitation(bytes);
+      const answer = answerSolicitation(source, mac, view);
+      this.#options.note?.({
+        protocol: "ICMPv6",
+        atMs: this.#options.clock.nowMs(),
+        mac: mac ?? macOfAddress(source),
+        address: undefined,
+        request: "router solicitation",
+        ...(answer === undefined
+          ? silence("no-router")
+          : { outcome: "answered", detail: "router advertisement" }),
+      });
       if (answer === undefined) return this.#count("dropped.no-router");
       this.#router?.send(encodeAdvertisement(answer.advertisement), answer.to);
       this.#count("sent.router-advertisement");
@@ -141,6 +154,7 @@ class Server {
       const nowMs = clock.nowMs();
       this.#sightings.note(request, nowMs);
       const decision = decide6(request, this.#view, nowMs);
+      this.#note(request, decision, nowMs);
       for (const event of decision.events) record(event);
       if (decision.kind === "ignore") return this.#count(`dropped.${decision.reason}`);
       for (const ip of decision.declined) this.#decline(ip, nowMs);
@@ -153,7 +167,25 @@ class Server {
       this.#count(`sent.${decision.message.type}`);
     } catch (error) {
       this.#fault(error, "a DHCPv6 request");
+      const sender = { mac: macOfAddress(source), address: source };
+      this.#options.note?.({
+        protocol: "DHCPv6",
+        atMs: clock.nowMs(),
+        ...sender,
+        request: "packet",
+        ...silence(messageOf(error)),
+      });
     }
+  }
+
+  #note(request: Request6, decision: Decision6, atMs: number): void {
+    const { mac, vendorClass, message } = request;
+    const contact = { protocol: "DHCPv6", atMs, mac, vendorClass, request: message.type } as const;
+    const result =
+      decision.kind === "ignore"
+        ? { address: undefined, ...silence(decision.reason) }
+        : ({ address: decision.address, outcome: "answered", detail: decision.message.type } as const);
+    this.#options.note?.({ ...contact, ...result }, request);
   }
 
   #decline(ip: Ipv6, nowMs: number): void {
@@ -182,4 +214,8 @@ class Server {
   #count(name: string): void {
     this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1);
   }
+}
+
+function silence(reason: string): Pick<Contact, "outcome" | "detail"> {
+  return { outcome: outcomeOfSilence(reason), detail: reason };
 }

@@ -137,6 +137,12 @@ export function architectureNamed(name: string): Architecture {
   return table.find((row) => row.name === name) ?? { name, family: "other", transport: "tftp" };
 }
 
+/** Returns the processor architecture of a firmware type, or undefined if the type does not determine it. */
+export function processorOf(firmware: string): string | undefined {
+  if (/^(?:bios|uefi-x64)/.test(firmware)) return "amd64";
+  return /arm\d+|riscv\d+|mips\d+|loongarch\d+|sunway\d+|itanium|alpha|s390|power(?:pc)?/.exec(firmware)?.[0];
+}
+
 /** Returns the name of every loader file that the head can offer. */
 export function loaderFiles(): readonly string[] {
   return [loader, grub, shim, pxelinux].flatMap((files) => Object.values(files));

@@ -53,6 +53,8 @@ export type BootEvent = Subject & { atMs: number } & (
       }
     | ({ kind: "loader" } & Transfer)
     | { kind: "script"; bytes: number; known: boolean }
+    /** The loader was sent a script that starts the local disk. */
+    | { kind: "local" }
     /** All download slots are in use. Recorded once, when the machine joins the boot queue. */
     | { kind: "waiting"; before: number }
     | ({ kind: "kernel" } & Transfer)

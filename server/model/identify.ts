@@ -1,5 +1,6 @@
+import type { Ipv4 } from "../lib/ipv4.ts";
 import type { Mac } from "../lib/mac.ts";
-import type { BootEvent } from "./boot-event.ts";
+import type { BootEvent, DhcpClientKind } from "./boot-event.ts";
 import { subjectOf } from "./boot-identity.ts";
 import type { Directory } from "./directory.ts";
 import {
@@ -33,12 +34,19 @@ export type Said = {
   isOwnUuid?: boolean;
   clientId: ClientId | undefined;
   relayPort: RelayPort | undefined;
+  /** `system`: any client that is not firmware or a loader, such as an operating system or a BMC. */
+  client?: { kind: DhcpClientKind };
+  vendorClass?: string | undefined;
 };
 
 /** Beside another DHCP server, and by IPv6, there are no leases. */
 type Known = {
   directory: Directory;
-  leases?: { ownLeaseOf: (mac: Mac) => Lease | undefined };
+  leases?: {
+    get: (ip: Ipv4) => Lease | undefined;
+    ownLeaseOf: (mac: Mac) => Lease | undefined;
+    hasPoolLease: (mac: Mac) => boolean;
+  };
   sightings?: UuidSightings;
 };
 
@@ -48,7 +56,9 @@ type Known = {
  */
 export function identify(said: Said, known: Known, nowMs: number): Identity {
   const { mac, uuid } = said;
-  const claims = claimsOf(said, known.directory);
+  const claims = claimsOf(said, known.directory).filter(
+    (claim, _, all) => !claim.isSwitchPort || !sharesSwitchPort(said, claim.node, all, known, nowMs),
+  );
   const nodes = [...new Set(claims.map(({ node }) => node))];
   const [node] = nodes;
   if (nodes.length > 1) {
@@ -92,13 +102,45 @@ export function saidOf({ uuid, relayPort }: Pick<Said, "uuid" | "relayPort">): {
   };
 }
 
-function claimsOf(
-  { mac, machineMac, uuid, clientId, relayPort }: Said,
-  directory: Directory,
-): { what: string; node: ClusterNode }[] {
-  const claims: { what: string; node: ClusterNode }[] = [];
-  const claim = (node: ClusterNode | undefined, what: () => string): void => {
-    if (node !== undefined) claims.push({ what: what(), node });
+/** Returns a node that the request's identifiers match, without checking for conflicts. */
+export function claimedNode(said: Said, directory: Directory): ClusterNode | undefined {
+  return claimsOf(said, directory).find(({ isSwitchPort }) => !isSwitchPort || said.client?.kind !== "system")
+    ?.node;
+}
+
+/** A node that one identifier of a request matches. */
+type Claim = { what: string; node: ClusterNode; isSwitchPort: boolean };
+
+/** Vendor classes of BMCs. Others send BusyBox's `udhcp`, which an installed system may send too. */
+const bmcClass = /iDRAC|CPQRIB|iLO|BMC/;
+
+/**
+ * Returns whether a request from the switch port of `owner` is from another device on that port, such as its BMC (RFC 3046
+ * section 4). A boot request never is: it may come from the hardware that replaces the node.
+ */
+function sharesSwitchPort(
+  { mac, client, vendorClass = "" }: Said,
+  owner: ClusterNode,
+  claims: readonly Claim[],
+  { leases }: Known,
+  nowMs: number,
+): boolean {
+  if (client?.kind !== "system") return false;
+  const others = claims.filter(({ isSwitchPort }) => !isSwitchPort);
+  // A node that is registered on another switch port is miscabled, which remains a conflict.
+  if (others.length > 0) return others.every(({ node }) => node.relayPort === undefined);
+  if (leases === undefined || mac === undefined) return false;
+  const lease = leases.get(owner.ip);
+  if (lease?.mac === mac) return false;
+  if (bmcClass.test(vendorClass)) return true;
+  if (lease === undefined) return false;
+  return (lease.state === "bound" && lease.expiresAtMs > nowMs) || leases.hasPoolLease(mac);
+}
+
+function claimsOf({ mac, machineMac, uuid, clientId, relayPort }: Said, directory: Directory): Claim[] {
+  const claims: Claim[] = [];
+  const claim = (node: ClusterNode | undefined, what: () => string, isSwitchPort = false): void => {
+    if (node !== undefined) claims.push({ what: what(), node, isSwitchPort });
   };
   if (mac !== undefined) claim(directory.byMac(mac), () => `MAC ${mac}`);
   if (machineMac !== undefined && machineMac !== mac) {
@@ -109,7 +151,7 @@ function claimsOf(
     claim(nodeOfClientId(clientId, directory), () => `client identifier ${clientIdText(clientId)}`);
   }
   if (relayPort !== undefined) {
-    claim(directory.byIdentifier(relayPort), () => `switch port ${relayPortText(relayPort)}`);
+    claim(directory.byIdentifier(relayPort), () => `switch port ${relayPortText(relayPort)}`, true);
   }
   return claims;
 }

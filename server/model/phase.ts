@@ -15,8 +15,8 @@ export const bootSteps = [
 
 export type BootStep = (typeof bootSteps)[number];
 
-/** `new`: never seen to boot; `lost`: stopped answering; `down`: shut down in order; `failed`: said why it stopped. */
-export type Phase = "new" | BootStep | "lost" | "down" | "failed";
+/** `new`: never seen to boot; `lost`: stopped answering; `down`: shut down in order; `failed`: said why it stopped; `local`: boots from its own disk. */
+export type Phase = "new" | BootStep | "lost" | "down" | "failed" | "local";
 
 /** How far along a boot a phase is; -1 where it is no step of one. */
 export function stepIndex(phase: Phase): number {
@@ -35,7 +35,12 @@ export function nextPhase(phase: Phase, kind: BootEventKind): Phase {
     case "starting":
     case "root":
     case "up": {
+      // PXELINUX downloads further modules to start the disk.
+      if (phase === "local" && kind === "loader") return phase;
       return stepIndex(kind) > stepIndex(phase) ? kind : phase;
+    }
+    case "local": {
+      return "local";
     }
     case "stopping": {
       return "down";

@@ -67,6 +67,8 @@ export type NodeResponse = {
   /** What its firmware is given, where there is one for it, after groups and the site's. */
   effectiveLoader: LoaderKind;
   loaderFrom: string;
+  /** Set if the node has or inherits the setting `boot: local`. */
+  bootsLocally?: boolean;
   kernelArguments: readonly string[];
   /** Of its own. */
   options: readonly OptionResponse[];

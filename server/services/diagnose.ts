@@ -1,9 +1,15 @@
+import { architectureFault } from "../boot/architecture-fault.ts";
 import { diskFaults } from "../boot/head-faults.ts";
 import { systemClock } from "../lib/clock.ts";
 import { AppError } from "../lib/errors.ts";
-import { parseMac } from "../lib/mac.ts";
+import { type Mac, parseMac } from "../lib/mac.ts";
 import type { WhyResponse } from "../model/responses.ts";
 import { debianLoaderDirectories } from "../model/arch.ts";
+import type { BootEvent } from "../model/boot-event.ts";
+import type { Contact } from "../model/contact.ts";
+import type { HeadFault } from "../model/head-fault.ts";
+import type { ClusterNode } from "../model/node.ts";
+import { bootsLocally } from "../model/settings/local-boot.ts";
 import { storageFindings } from "../model/storage-word.ts";
 import { linkTroubles } from "../tracker/bond-changes.ts";
 import { diagnose } from "../tracker/diagnosis.ts";
@@ -55,16 +61,12 @@ export class DiagnoseService {
       ...(state?.lastHeartbeatMs === undefined ? {} : { lastHeartbeatMs: state.lastHeartbeatMs }),
       ...(before === undefined ? {} : { before }),
       events: events.map((recorded) => recorded.event),
-      headFaults: [
-        ...(running?.faults() ?? []),
-        ...(node === undefined
-          ? []
-          : diskFaults(
-              deps.desk.planOf(node),
-              [deps.config.loaderDirectory, ...debianLoaderDirectories],
-              deps.loaderFor(node),
-            )),
-      ],
+      contacts: this.#contactsOf(node, mac),
+      bootsLocally: node !== undefined && bootsLocally(node, directory),
+      headFaults: this.#faultsFor(
+        node,
+        events.map((recorded) => recorded.event),
+      ),
       unknownMachines: tracker.discovered(),
       headRuns: running !== undefined,
       nowMs: systemClock.nowMs(),
@@ -81,5 +83,47 @@ export class DiagnoseService {
         nowMs: systemClock.nowMs(),
       },
     );
+  }
+
+  #faultsFor(node: ClusterNode | undefined, events: readonly BootEvent[]): HeadFault[] {
+    const { running, desk, config, directory, loaderFor } = this.#deps;
+    const ofServers = running()?.faults() ?? [];
+    if (node === undefined) return [...ofServers];
+    if (bootsLocally(node, directory)) return ofServers.filter(({ stops }) => stops === "offered");
+    const plan = desk.planOf(node);
+    const request = events.findLast((event) => event.kind === "offered" && event.client !== "system");
+    const mismatch = architectureFault(
+      node,
+      plan.image,
+      request?.kind === "offered" ? request.firmware : undefined,
+    );
+    return [
+      ...(mismatch === undefined ? [] : [mismatch]),
+      ...ofServers,
+      ...diskFaults(plan, [config.loaderDirectory, ...debianLoaderDirectories], loaderFor(node)),
+    ];
+  }
+
+  #contactsOf(node: ClusterNode | undefined, mac: Mac | undefined): Contact[] {
+    const { tracker, running } = this.#deps;
+    const macs = node?.macs ?? (mac === undefined ? [] : [mac]);
+    const leases = (running()?.leases() ?? []).filter(
+      (lease) =>
+        lease.state !== "declined" &&
+        (macs.includes(lease.mac) || (lease.ip === node?.ip && lease.hostname === node.name)),
+    );
+    const contacts = tracker.contacts.of(node?.id, [...macs, ...leases.map((lease) => lease.mac)]);
+    if (contacts.some(({ protocol }) => protocol === "DHCP")) return contacts;
+    // Contacts are lost when the head restarts, but a lease proves a request.
+    const proven = leases.map(({ mac: holder, ip, startedAtMs }): Contact => ({
+      protocol: "DHCP",
+      atMs: startedAtMs,
+      mac: holder,
+      address: ip,
+      request: "REQUEST",
+      outcome: "answered",
+      detail: "ACK",
+    }));
+    return [...proven.slice(-1), ...contacts];
   }
 }

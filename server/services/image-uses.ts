@@ -7,7 +7,7 @@ import type { ServiceDeps } from "./deps.ts";
 export type ImageUseDeps = Pick<ServiceDeps, "config" | "directory" | "tracker" | "bootStore" | "catalog">;
 
 /** A node in one of these has let go of its image; one that is lost may only be silent. */
-const ended: ReadonlySet<Phase> = new Set(["new", "down", "failed"]);
+const ended: ReadonlySet<Phase> = new Set(["new", "down", "failed", "local"]);
 
 /** Who uses which image: what the site, groups and nodes name, and what the record of boots says that nodes have booted. */
 export async function imageUses(deps: ImageUseDeps): Promise<ImageUses> {

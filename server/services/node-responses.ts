@@ -19,6 +19,7 @@ import { clientIdText, relayPortText } from "../model/machine-identity.ts";
 import type { ClusterNode, DhcpOption, Group } from "../model/node.ts";
 import type { Settings } from "../model/settings/settings.ts";
 import { bondTrouble, linkTroubles } from "../tracker/bond-changes.ts";
+import { effectiveSettings } from "../model/settings/effective.ts";
 import { storageWord } from "../model/storage-word.ts";
 
 /** What is shown of a node besides its settings. */
@@ -58,6 +59,7 @@ export function nodeResponse(node: ClusterNode, facts: NodeFacts): NodeResponse 
     kernelArguments: node.kernelArguments,
     options: optionResponses(node.options),
     ...shownSettings(node.settings, lineage),
+    ...(effectiveSettings(node, { lineage: () => lineage }).boot === "local" ? { bootsLocally: true } : {}),
     phase: state.phase,
     ...(state.phase === "new" ? {} : { phaseSinceMs: state.phaseSinceMs }),
     ...(state.lastHeartbeatMs === undefined ? {} : { lastHeartbeatMs: state.lastHeartbeatMs }),

@@ -61,6 +61,10 @@ class ScriptRun {
   }
 
   *script(text: string): Walk<Outcome> {
+    if (/^sanboot /m.test(text))
+      throw new BootFailure(
+        "the node boots from its local disk (setting boot=local), which is not simulated",
+      );
     const script = parseScript(text);
     this.#echoes = [];
     let at = 0;

@@ -162,7 +162,15 @@ async function select(
   if (machines.kind === "ports") return selectPorts(machines.macs, firmware);
   if (machines.kind === "invented") await inventNodes(head, machines.count);
   const { nodes } = await head.nodes(machines.kind === "range" ? machines.range : undefined);
-  return selectNodes(nodes, firmware, networks);
+  const local = nodes.filter(({ bootsLocally }) => bootsLocally === true);
+  if (local.length === 0 || local.length === nodes.length) return selectNodes(nodes, firmware, networks);
+  const selection = selectNodes(
+    nodes.filter(({ bootsLocally }) => bootsLocally !== true),
+    firmware,
+    networks,
+  );
+  const skipped = `skipped ${foldNames(local.map(({ name }) => name))}: a boot from the local disk is not simulated`;
+  return { ...selection, notes: [...selection.notes, skipped] };
 }
 
 async function inventNodes(head: SimulatedHead, count: number): Promise<void> {

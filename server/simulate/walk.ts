@@ -8,7 +8,7 @@ export type WalkDeps = {
   perform: (effect: Effect) => Event | Promise<Event>;
   /** Milliseconds, from anywhere. */
   nowMs: () => number;
-  /** Called at the start of each phase. */
+  /** Called once for each phase, although a machine in the boot queue enters `script` many times. */
   reached?: (phase: WalkPhase) => void;
   /** Called for every packet. If absent, packets are not formatted. */
   entry?: (entry: TranscriptEntry, phase: WalkPhase) => void;
@@ -47,6 +47,7 @@ async function failureOf(
   { perform, nowMs, reached, entry }: WalkDeps,
 ): Promise<BootFailure | undefined> {
   const steps = boot(machine);
+  const entered = new Set<WalkPhase>();
   try {
     let step = steps.next();
     while (step.done !== true) {
@@ -58,7 +59,10 @@ async function failureOf(
       const event = performed instanceof Promise ? await performed : performed;
       const tookMs = nowMs() - sentMs;
       ledger.count(effect, event, tookMs);
-      if (effect.kind === "phase") reached?.(effect.phase);
+      if (effect.kind === "phase" && !entered.has(effect.phase)) {
+        entered.add(effect.phase);
+        reached?.(effect.phase);
+      }
       const after = entry && entryOfEvent(effect, event, tookMs);
       if (after !== undefined) entry?.(after, ledger.phase);
       step = steps.next(event);

@@ -88,8 +88,6 @@ class Rack {
       pace,
     });
     this.#started += 1;
-    // A machine in the boot queue enters the script phase again and again.
-    const reached = new Set<WalkPhase>();
     const startedMs = performance.now();
     const nowMs = (): number => performance.now();
     try {
@@ -97,8 +95,6 @@ class Rack {
         nowMs,
         perform: (effect) => wire.perform(effect),
         reached: (phase) => {
-          if (reached.has(phase)) return;
-          reached.add(phase);
           this.#phases[phase] = (this.#phases[phase] ?? 0) + 1;
         },
         ...(transcript

@@ -1,6 +1,7 @@
 import { AppError, messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import type { PartStatus } from "../model/responses.ts";
+import type { InterfaceProperty } from "./interface-monitor.ts";
 
 /** `stop` also releases whatever a failed `start` left open. */
 export type Lifecycle = { start: () => Promise<void>; stop: () => Promise<void> };
@@ -12,6 +13,8 @@ type Unseen = (typeof unseen)[number];
 /** A long-running component of the head. */
 export type Part = Lifecycle & {
   name: PartStatus["name"] | Unseen;
+  /** For `boundToInterface`: the component is also restarted when one of these properties changes. */
+  reads?: readonly InterfaceProperty[];
   /** In place of `stop` when a later part could not start: what a head before had running for nodes goes on. */
   leave?: () => Promise<void>;
   /** What `status` says of it besides its state; absent: it is not shown. `state`, where it knows better than whether it was started. */

@@ -7,6 +7,9 @@ import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import { watchLinks } from "../net/link-events.ts";
 
+/** A property of the interface that a component reads when it starts. */
+export type InterfaceProperty = "mac" | "mtu";
+
 /** Changes come in bursts, such as those of one `ifup`. The interface is read once for each burst. */
 const settleMs = 250;
 
@@ -37,9 +40,13 @@ export class InterfaceMonitor extends EventTarget {
     return this.#network;
   }
 
-  /** Changes whenever sockets must be reopened. Undefined while none can be opened. */
-  get generation(): number | undefined {
-    return this.#state.device === undefined ? undefined : this.#generation;
+  /**
+   * Returns a value that changes when the interface is replaced or one of the given properties changes. Returns undefined
+   * while no socket can be opened.
+   */
+  versionOf(properties: readonly InterfaceProperty[]): string | undefined {
+    const { device } = this.#state;
+    return device && [this.#generation, ...properties.map((name) => device[name])].join(" ");
   }
 
   start(): void {
@@ -75,7 +82,7 @@ export class InterfaceMonitor extends EventTarget {
 
   /** Resolves as soon as the head has its IPv4 address. */
   async usable(): Promise<void> {
-    while (this.generation === undefined) await once(this, "change");
+    while (this.#state.device === undefined) await once(this, "change");
   }
 
   #readSoon(): void {
@@ -95,12 +102,12 @@ export class InterfaceMonitor extends EventTarget {
     const before = this.#state;
     this.#state = interfaceState(this.#config, this.#network);
     const { device, problem } = this.#state;
-    const isReplaced = this.#wasRemoved || !isDeepStrictEqual(device, before.device);
+    const isReplaced = this.#wasRemoved || device?.index !== before.device?.index;
     const hasNewProblem = !isDeepStrictEqual(problem, before.problem);
     this.#wasRemoved = false;
     if (isReplaced) this.#generation += 1;
     if (hasNewProblem && problem !== undefined) this.#log.warn({ fix: problem.fix }, problem.message);
     else if (hasNewProblem) this.#log.info({}, `interface ${this.#config.interface} is ready`);
-    if (isReplaced || hasNewProblem) this.dispatchEvent(new Event("change"));
+    if (isReplaced || !isDeepStrictEqual(this.#state, before)) this.dispatchEvent(new Event("change"));
   }
 }

@@ -6,7 +6,7 @@ import { RivalWatch } from "../net/port-rivals.ts";
 import type { Part } from "./components.ts";
 import type { InterfaceMonitor } from "./interface-monitor.ts";
 
-type Link = Pick<InterfaceMonitor, "generation" | "problem" | "addEventListener" | "removeEventListener">;
+type Link = Pick<InterfaceMonitor, "versionOf" | "problem" | "addEventListener" | "removeEventListener">;
 
 type Status = ReturnType<NonNullable<Part["status"]>>;
 
@@ -18,22 +18,23 @@ const defaultRetryMs = 2000;
  * missing, and restarted when the interface was replaced, so it must support `start` after `stop`.
  */
 export function boundToInterface(part: Part, link: Link, log: Log, retryMs = defaultRetryMs): Part {
-  /** The generation of the interface that the component runs on. */
-  let openedOn: number | undefined;
+  const currentVersion = (): string | undefined => link.versionOf(part.reads ?? []);
+  /** The version of the interface that the component runs on. */
+  let openedOn: string | undefined;
   let failure: string | undefined;
   let isFollowing = false;
   let retry: NodeJS.Timeout | undefined;
   let pending = Promise.resolve();
 
   async function reopen(): Promise<void> {
-    const { generation } = link;
-    if (!isFollowing || generation === openedOn) return;
+    const version = currentVersion();
+    if (!isFollowing || version === openedOn) return;
     clearTimeout(retry);
     try {
       openedOn = undefined;
       await part.stop();
-      if (generation !== undefined) await part.start();
-      openedOn = generation;
+      if (version !== undefined) await part.start();
+      openedOn = version;
       failure = undefined;
     } catch (error) {
       if (messageOf(error) !== failure)
@@ -51,9 +52,9 @@ export function boundToInterface(part: Part, link: Link, log: Log, retryMs = def
   return {
     ...part,
     start: async () => {
-      const { generation } = link;
-      if (generation !== undefined) await part.start();
-      openedOn = generation;
+      const version = currentVersion();
+      if (version !== undefined) await part.start();
+      openedOn = version;
       isFollowing = true;
       link.addEventListener("change", follow);
       follow();
@@ -67,7 +68,7 @@ export function boundToInterface(part: Part, link: Link, log: Log, retryMs = def
     },
     status: () => {
       const status = statusOn(part, link.problem);
-      if (!isFollowing || link.generation === undefined || link.generation === openedOn) return status;
+      if (!isFollowing || currentVersion() === undefined || currentVersion() === openedOn) return status;
       return failure === undefined ? { ...status, state: "starting" } : withFailure(status, failure);
     },
   };

@@ -1,6 +1,6 @@
 import { assertNever } from "../lib/assert.ts";
 import { ByteReader, ByteWriter } from "../lib/bytes.ts";
-import { DecodeError } from "../lib/errors.ts";
+import { DecodeError, unlessMalformed } from "../lib/errors.ts";
 import { type TftpOption, type TftpPacket, opcodes, requestLimitBytes } from "./packet.ts";
 
 // File names are UTF-8, as on our disk: other bytes name no file of ours. An error's text is for people, any bytes do.
@@ -45,11 +45,13 @@ function readRequest(bytes: Uint8Array, reader: ByteReader): RequestFields {
   }
   const path = readText(bytes, reader);
   const mode = readText(bytes, reader);
-  return { path, mode, options: readOptions(bytes, reader) };
+  const options: TftpOption[] = [];
+  // As in dnsmasq, the options end at the first malformed one: boot ROMs send padding and leftovers of their buffers.
+  unlessMalformed(() => readOptions(bytes, reader, options));
+  return { path, mode, options };
 }
 
-function readOptions(bytes: Uint8Array, reader: ByteReader): TftpOption[] {
-  const options: TftpOption[] = [];
+function readOptions(bytes: Uint8Array, reader: ByteReader, options: TftpOption[] = []): TftpOption[] {
   while (reader.remaining > 0) {
     // Zero bytes up to the end are padding, seen from old boot ROMs.
     if (bytes.subarray(reader.offset).every((byte) => byte === 0)) break;

@@ -11,7 +11,7 @@ export type TftpCounters = {
   duplicates: number;
   /** Requests that had to wait because of a limit. */
   waited: number;
-  /** Requests left unanswered: too many waited, or the client did not ask again while it did. */
+  /** Requests refused for a temporary reason, such as a full queue. */
   busy: number;
   writesRefused: number;
   refused: number;

@@ -8,7 +8,7 @@ export type RequestedFile =
   | { kind: "opened"; file: ServedFile }
   /** `code`: RFC 1350's, for the client; `defect`: the fault is ours. */
   | { kind: "refused"; code: number; message: string; defect: boolean }
-  /** Not now: no answer, the client asks again by itself. */
+  /** A temporary failure: the same request may succeed later. */
   | { kind: "later"; message: string };
 
 /**

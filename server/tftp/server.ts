@@ -17,7 +17,7 @@ import { decode, encode } from "./codec.ts";
 import { type TftpCounters, zeroCounters } from "./counters.ts";
 import { DataPorts, frameBlockBytes } from "./data-ports.ts";
 import type { NegotiationLimits } from "./negotiate.ts";
-import { type TftpPacket, defaultBlockBytes, errorCodes } from "./packet.ts";
+import { type TftpPacket, defaultBlockBytes, errorCodes, opcodes } from "./packet.ts";
 import type { QueueLimits } from "./request-queue.ts";
 import { type Patience, defaultPatience } from "./round-trip.ts";
 import type { OpenFile } from "./served-file.ts";
@@ -32,8 +32,10 @@ export type TftpServerOptions = {
   /** Everything leaves from `port`, for firewalls that let nothing else through; default: from ports of their own. */
   singlePort?: boolean;
   open: OpenFile;
-  /** Once for every request that was answered. */
+  /** Called once for every well-formed read request. */
   onFetched: (fetch: Fetch) => void;
+  /** Called for a malformed read request and for a write request. */
+  onRejected?: (fetch: Fetch) => void;
   log: Log;
   /** Only differences count: a clock that nobody sets (performance.now) is best. */
   clock: Clock;
@@ -147,7 +149,8 @@ class Server {
     const listener = await openPort(
       { device, address, port },
       this.#handlers((bytes, from, fromPort) => this.#onListener(bytes, from, fromPort)),
-      { numbers: this.#numbers },
+      // A request that is too long must be received to be refused.
+      { numbers: this.#numbers, datagramBytes: 0xffff },
     );
     this.#listener = listener;
     if (singlePort) this.#ports.useOnly(listener);
@@ -184,25 +187,25 @@ class Server {
   #onListener(bytes: Uint8Array, address: number, port: number): void {
     // With a single port, what belongs to a transfer comes here too. No request is taken for that: a client may ask for
     // its next file before the end of its last was heard.
-    const isRequest = bytes[1] === 1;
+    const isRequest = bytes[0] === 0 && bytes[1] === opcodes.rrq;
     if (this.#options.singlePort === true && !isRequest) {
       if (this.#transfers.datagram(0, bytes, address, port)) return;
     }
-    const packet = this.#read(bytes);
     // A source port of 0 cannot be answered.
-    if (packet === undefined || port === 0 || this.#listener === undefined) return;
+    if (port === 0 || this.#listener === undefined) return;
     const peer: Peer = { address: this.#numbers.textOf(address), number: address, port };
+    const packet = this.#read(bytes, (reason) => {
+      if (isRequest) this.#refuse(peer, "", errorCodes.illegalOperation, `malformed request: ${reason}`);
+    });
+    if (packet === undefined) return;
     switch (packet.kind) {
       case "rrq":
-        this.#transfers.request(packet, peer);
+        // Windows loaders and some firmware separate directories with backslashes.
+        this.#transfers.request({ ...packet, path: packet.path.replaceAll("\\", "/") }, peer);
         break;
       case "wrq":
         this.#counters.writesRefused += 1;
-        this.#reply(address, port, {
-          kind: "error",
-          code: errorCodes.accessViolation,
-          message: "this server is read-only",
-        });
+        this.#refuse(peer, packet.path, errorCodes.accessViolation, "this server is read-only");
         break;
       case "data":
       case "ack":
@@ -216,12 +219,25 @@ class Server {
     }
   }
 
-  #read(bytes: Uint8Array): TftpPacket | undefined {
+  #refuse(peer: Peer, path: string, code: number, message: string): void {
+    this.#reply(peer.number, peer.port, { kind: "error", code, message });
+    this.#options.onRejected?.({
+      path,
+      peer: peer.address,
+      bytes: 0,
+      durationMs: 0,
+      outcome: "refused",
+      message,
+    });
+  }
+
+  #read(bytes: Uint8Array, onMalformed?: (reason: string) => void): TftpPacket | undefined {
     try {
       return decode(bytes);
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       this.#counters.dropped[error.code] += 1;
+      onMalformed?.(error.message);
       return undefined;
     }
   }

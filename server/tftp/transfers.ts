@@ -8,7 +8,7 @@ import { readAck } from "./codec.ts";
 import type { TftpCounters } from "./counters.ts";
 import { type DataPort, type DataPorts, wireTo } from "./data-ports.ts";
 import { type NegotiationLimits, negotiate } from "./negotiate.ts";
-import type { ReadRequest, TftpPacket } from "./packet.ts";
+import { errorCodes, type ReadRequest, type TftpPacket } from "./packet.ts";
 import { type QueueLimits, RequestQueue } from "./request-queue.ts";
 import { openRequested } from "./requested-file.ts";
 import type { Patience } from "./round-trip.ts";
@@ -22,7 +22,7 @@ export type Peer = { address: Ip; number: number; port: number };
 
 /** One request as it ended. */
 export type Fetch = {
-  /** As the client wrote it. */
+  /** As the client wrote it, with slashes for backslashes. */
   path: string;
   peer: Ip;
   /** Acknowledged by the client. */
@@ -77,8 +77,8 @@ export class Transfers {
     this.#options = options;
     this.#admission = new Admission(options.limits);
     this.#queue = new RequestQueue(options.limits, (entry) => {
-      options.counters.busy += 1;
       this.#entries.delete(entry.key);
+      this.#refuseAsBusy(entry, "the request waited too long for a free transfer");
     });
   }
 
@@ -117,7 +117,7 @@ export class Transfers {
       session: undefined,
     };
     if (waits && !this.#queue.add(peer.address, entry, nowMs)) {
-      counters.busy += 1;
+      this.#refuseAsBusy(entry, "too many requests are waiting");
       return;
     }
     this.#entries.set(key, entry);
@@ -150,7 +150,7 @@ export class Transfers {
         { path: entry.request.path, peer: entry.peer.address },
         `tftp: ${messageOf(error)}`,
       );
-      this.#release(entry);
+      if (this.#release(entry)) this.#refuse(entry, errorCodes.notDefined, messageOf(error));
     });
   }
 
@@ -163,16 +163,25 @@ export class Transfers {
     const current = this.#release(entry);
     if (!current) return;
     if (found.kind === "later") {
-      this.#options.counters.busy += 1;
+      this.#refuseAsBusy(entry, found.message);
       this.#options.log.warn({ path: entry.request.path, peer: entry.peer.address }, found.message);
       return;
     }
     this.#options.counters.refused += 1;
-    this.#options.reply(entry.peer, { kind: "error", code: found.code, message: found.message });
     if (found.defect) {
       this.#options.log.error({ path: entry.request.path, peer: entry.peer.address }, found.message);
     }
-    this.#report(entry, { outcome: "refused", message: found.message, bytes: 0 });
+    this.#refuse(entry, found.code, found.message);
+  }
+
+  #refuseAsBusy(entry: Entry, reason: string): void {
+    this.#options.counters.busy += 1;
+    this.#refuse(entry, errorCodes.notDefined, `${reason}; try again`);
+  }
+
+  #refuse(entry: Entry, code: number, message: string): void {
+    this.#options.reply(entry.peer, { kind: "error", code, message: message.replaceAll("\0", "") });
+    this.#report(entry, { outcome: "refused", message, bytes: 0 });
   }
 
   #transfer(entry: Entry, file: ServedFile): void {

@@ -7,10 +7,14 @@ import { type Phase, stepIndex } from "../model/phase.ts";
  */
 export function beginsBoot(phase: Phase, event: BootEvent): boolean {
   if (event.kind === "offered" && event.client === "firmware") return phase !== "offered";
+  if (phase === "local" && (event.kind === "loader" || event.kind === "local")) return false;
   if ((event.kind === "offered" && event.client === "ipxe") || event.kind === "loader") {
     return !isBetween(phase, "offered", "script");
   }
-  return (event.kind === "script" || event.kind === "waiting") && !isBetween(phase, "offered", "overlay");
+  return (
+    (event.kind === "script" || event.kind === "waiting" || event.kind === "local") &&
+    !isBetween(phase, "offered", "overlay")
+  );
 }
 
 function isBetween(phase: Phase, first: Phase, last: Phase): boolean {

@@ -1,10 +1,12 @@
 import { formatRoundedDuration } from "../../common/time.ts";
 import type { WhyResponse } from "../model/responses.ts";
 import type { BootEvent } from "../model/boot-event.ts";
+import type { Contact } from "../model/contact.ts";
 import type { HeadFault } from "../model/head-fault.ts";
 import type { ClusterNode, DiscoveredMachine } from "../model/node.ts";
 import { type Phase, stepIndex } from "../model/phase.ts";
 import { lastEventOf, stepsOf } from "./boot-steps.ts";
+import { contactAdvice, describeContact, laterContacts, mainContact } from "./contact-findings.ts";
 import { networkFallbackText, queueText, textOf } from "./event-text.ts";
 
 /** The input of `provision why`. */
@@ -21,6 +23,10 @@ export type Case = {
   linkTroubles?: readonly string[];
   /** Of the last boot, oldest first. */
   events: readonly BootEvent[];
+  /** The machine's latest request of each protocol, oldest first. */
+  contacts?: readonly Contact[];
+  /** The node has the setting `boot: local`. */
+  bootsLocally?: boolean;
   /** What is wrong on the head right now that would stop this node, one sentence each, the likeliest first. */
   headFaults: readonly HeadFault[];
   /** Machines that ask for a boot and are nobody's. */
@@ -55,10 +61,25 @@ export function diagnose(given: Case): WhyResponse {
     subject: given.subject,
     phase: given.phase,
     summary: verdict.summary,
-    steps: given.events.length === 0 ? [] : stepsOf(given.events, given.phase, verdict.stuck),
-    findings: [...verdict.findings, ...otherAddress(given), ...faults.map((fault) => fault.message)],
+    steps:
+      given.events.length === 0 || isLocal(given) ? [] : stepsOf(given.events, given.phase, verdict.stuck),
+    findings: [
+      ...verdict.findings,
+      ...otherAddress(given),
+      ...contactFindings(given, verdict),
+      ...faults.map((fault) => fault.message),
+    ],
     tryNext: [...new Set([...verdict.tryNext, ...faults.map((fault) => fault.fix)])],
   };
+}
+
+/** Lists the requests after the last event. For a node that is up or making progress, only failed ones matter. */
+function contactFindings(given: Case, { stuck, summary }: Verdict): string[] {
+  const showsAll = stuck || given.phase === "down" || isLocal(given);
+  return laterContacts(given)
+    .filter(({ outcome }) => showsAll || outcome === "failed")
+    .map((contact) => describeContact(contact, given))
+    .filter((text) => !summary.includes(text));
 }
 
 /** Beside another DHCP server: the node's address is that one's to give, and names lead to the inventory's. */
@@ -86,7 +107,8 @@ function verdictOn(given: Case): Verdict {
     return { summary, findings: [], tryNext: [outage.fix], stuck: true };
   }
   if (given.node === undefined) return unknownMachine(given);
-  if (given.events.length === 0) return neverSeen(given);
+  if (isLocal(given)) return onLocalDisk(given);
+  if (given.events.length === 0) return withoutBoot(given) ?? neverSeen(given);
   switch (given.phase) {
     case "up": {
       return isUp(given);
@@ -111,6 +133,50 @@ function verdictOn(given: Case): Verdict {
   }
 }
 
+/** A node that was switched to `boot: local` finishes the network boot that it is in. */
+function isLocal({ phase, bootsLocally = false }: Case): boolean {
+  return phase === "local" || (bootsLocally && phase !== "down" && stepIndex(phase) < stepIndex("kernel"));
+}
+
+function onLocalDisk(given: Case): Verdict {
+  const { subject, events, bootsLocally = false } = given;
+  const sent = events.findLast((event) => event.kind === "local");
+  const last = events.at(-1);
+  const summary =
+    sent === undefined
+      ? `${subject} is set to boot from its local disk`
+      : `${subject} was sent to its local disk ${ago(sent.atMs, given)}`;
+  return {
+    summary: `${summary}; the head does not monitor the system on that disk`,
+    findings:
+      sent === undefined && last !== undefined
+        ? [`last event, ${ago(last.atMs, given)}: ${textOf(last)}`]
+        : [],
+    tryNext: [
+      bootsLocally
+        ? `to boot it from the network: provision set-node ${subject} --setting boot=network`
+        : "reset the node: it is now set to boot from the network",
+    ],
+    stuck: false,
+  };
+}
+
+/** Explains a machine that has reached the head without starting a boot, such as a BMC or an installed system. */
+function withoutBoot(given: Case): Verdict | undefined {
+  const contact = mainContact(given);
+  if (contact === undefined) return undefined;
+  const state = given.node === undefined ? "is not in the inventory" : "has not booted from the network";
+  return {
+    summary: `${given.subject} ${state}: ${describeContact(contact, given)}`,
+    findings: [],
+    tryNext: [
+      ...(given.node === undefined ? [`provision add-node NAME --mac ${given.subject}`] : []),
+      contactAdvice(contact),
+    ],
+    stuck: true,
+  };
+}
+
 /** Returns the initrd's report that it fell back to the boot NIC, if there is one. */
 function networkFallback({ events }: Case): string[] {
   const messages = events.flatMap((event) => (event.kind === "starting" ? (event.message ?? []) : []));
@@ -121,16 +187,18 @@ function unknownMachine(given: Case): Verdict {
   const { machine, subject } = given;
   const add = `provision add-node NAME --from-discovered ${subject}`;
   if (machine === undefined) {
-    return {
-      summary: `${subject} is not in the inventory, and the head has never received a boot request from it`,
-      findings: [],
-      tryNext: [
-        "check the cable, the VLAN of the switch port, and that network boot is enabled in the firmware",
-        "provision list-discovered",
-        `provision add-node NAME --mac ${subject}`,
-      ],
-      stuck: true,
-    };
+    return (
+      withoutBoot(given) ?? {
+        summary: `${subject} is not in the inventory, and the head has no record of a request from it`,
+        findings: [],
+        tryNext: [
+          "check the cable, the VLAN of the switch port, and that network boot is enabled in the firmware",
+          "provision list-discovered",
+          `provision add-node NAME --mac ${subject}`,
+        ],
+        stuck: true,
+      }
+    );
   }
   const waits = given.events.some((event) => event.kind === "script");
   const got = machine.ip === undefined ? "" : ` and was offered ${machine.ip}`;
@@ -160,7 +228,7 @@ function neverSeen(given: Case): Verdict {
     );
   }
   return {
-    summary: `the head has never received a DHCP request from ${given.subject}`,
+    summary: `the head has no record of a request from ${given.subject}`,
     findings,
     tryNext,
     stuck: true,
@@ -197,8 +265,13 @@ function isUp(given: Case): Verdict {
 
 function isLost(given: Case): Verdict {
   const heard = given.lastHeartbeatMs ?? given.phaseSinceMs;
+  const lostAtMs = given.phaseSinceMs;
+  const cause =
+    given.contacts?.some(({ atMs }) => atMs > lostAtMs) === true
+      ? "it has sent other requests since, so its agent has stopped or it has started another system"
+      : "it is powered off, has crashed, or is disconnected from the network";
   return {
-    summary: `${given.subject} was up, but its last heartbeat was ${ago(heard, given)}: it is powered off, has crashed, or is disconnected from the network`,
+    summary: `${given.subject} was up, but its last heartbeat was ${ago(heard, given)}: ${cause}`,
     findings: ["the node did not report a shutdown"],
     tryNext: [
       "check the node's power and console",

@@ -28,6 +28,9 @@ export function textOf(event: BootEvent): string {
         ? `fetched its boot script, ${event.bytes} bytes`
         : "is not in the inventory; received a script that waits until it is added";
     }
+    case "local": {
+      return "was sent to its local disk";
+    }
     case "waiting": {
       return queueText(event.before);
     }

@@ -16,8 +16,10 @@ import type { Directory } from "../model/directory.ts";
 import type { HeardJobs } from "../model/job-rules.ts";
 import type { ClusterNode, DiscoveredMachine } from "../model/node.ts";
 import { type Phase, stepIndex } from "../model/phase.ts";
+import { bootsLocally } from "../model/settings/local-boot.ts";
 import { bondChanges } from "./bond-changes.ts";
 import { Bus } from "./bus.ts";
+import { Contacts } from "./contacts.ts";
 import { HeardOrder } from "./last-seen.ts";
 import { Journal } from "./journal.ts";
 import type { BootWait } from "./node-findings.ts";
@@ -63,6 +65,8 @@ type NodeBootState = BootState & {
   wait: BootWait | undefined;
   /** Its jobs, as reported last. */
   jobs: HeardJobs | undefined;
+  /** The firmware type in its latest boot request, and the NIC that sent it. */
+  firmware: { mac: Mac; name: string } | undefined;
 };
 
 function newNodeBootState(phaseSinceMs: number): NodeBootState {
@@ -75,6 +79,7 @@ function newNodeBootState(phaseSinceMs: number): NodeBootState {
     problems: [],
     wait: undefined,
     jobs: undefined,
+    firmware: undefined,
   };
 }
 
@@ -92,6 +97,7 @@ const sweepEveryMs = 600_000;
  * Tracks the boot phase of every machine; nothing else sets phases. `record` never blocks: events are saved in batches.
  */
 export class Tracker {
+  readonly contacts: Contacts;
   readonly #deps: TrackerDeps;
   readonly #bus = new Bus<RecordedEvent>();
   readonly #nodes = new Map<number, NodeBootState>();
@@ -107,6 +113,7 @@ export class Tracker {
 
   constructor(deps: TrackerDeps) {
     this.#deps = deps;
+    this.contacts = new Contacts(deps.directory);
     this.#unknownMachines = new UnknownMachines(deps.unknownMachineLimits);
     this.#journal = new Journal({
       save: (batch) => deps.store.save(batch),
@@ -212,7 +219,18 @@ export class Tracker {
   }
 
   stateOf(node: ClusterNode): NodeState {
-    return this.#stateOf(node.id) ?? { nodeId: node.id, phase: "new", phaseSinceMs: node.addedAtMs };
+    const state = this.#stateOf(node.id);
+    if (state === undefined) return { nodeId: node.id, phase: "new", phaseSinceMs: node.addedAtMs };
+    // The system on a local disk sends no heartbeats, and the firmware may start it without a request to the head.
+    const isSilent = state.phase === "lost" || state.phase === "failed";
+    return isSilent && bootsLocally(node, this.#deps.directory) ? { ...state, phase: "local" } : state;
+  }
+
+  /** Returns the firmware type in the latest boot request from a NIC of a node. */
+  firmwareOf(node: ClusterNode, mac: Mac): string | undefined {
+    const firmware = this.#nodes.get(node.id)?.firmware;
+    // The machine may have been added to the inventory while it waited in its loader.
+    return firmware?.mac === mac ? firmware.name : this.#unknownMachines.get(mac)?.machine.firmware;
   }
 
   loadOf(node: ClusterNode): Load | undefined {
@@ -314,6 +332,8 @@ export class Tracker {
   #recordNode(event: BootEvent, node: ClusterNode): void {
     const bootState = this.#bootStateOf(node);
     const step = stepOf(bootState, event);
+    if (event.kind === "offered" && event.client !== "system")
+      bootState.firmware = { mac: event.mac, name: event.firmware };
     // A running system that renews its address.
     if (!step.begins && bootState.boot === undefined && event.kind === "offered") return;
     if (!isWithinRate(bootState, event, step)) return;
@@ -379,6 +399,7 @@ export class Tracker {
   }
 
   #sweep(nowMs: number): void {
+    this.contacts.sweep();
     this.#sweptMs = nowMs;
     for (const nodeId of this.#nodes.keys()) {
       if (this.#deps.directory.byId(nodeId) === undefined) this.#nodes.delete(nodeId);

@@ -22,6 +22,8 @@ export type FirmwareMachine = {
   host: RackHost;
   bridge: string;
   memoryMebibytes: number;
+  /** A disk, second in the boot order, as the `file` of QEMU's `-drive`. It is not written to. */
+  disk?: string;
   /** For the firmware's variables and what the machine says on its serial line (`MAC/console.log`). */
   directory: string;
 };
@@ -58,6 +60,11 @@ export async function startFirmwareMachine(
     `-netdev tap,id=net0,ifname=${tap},script=no,downscript=no`,
     `-serial file:${join(directory, "console.log")}`,
     ...(machine.boots === "bios" ? biosWords(mac, directory) : uefiWords(mac, machine.boots, directory)),
+    ...(machine.disk === undefined
+      ? []
+      : [
+          `-drive if=none,id=disk,format=raw,readonly=on,file=${machine.disk} -device virtio-blk-pci,drive=disk,bootindex=2`,
+        ]),
   ];
   const child = rack.spawn(host, ["qemu-system-x86_64", ...words.flatMap((word) => word.split(" "))]);
   const switchOff = async (): Promise<void> => {

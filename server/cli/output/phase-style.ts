@@ -5,7 +5,8 @@ import type { Style } from "./terminal.ts";
 /** One colour for each kind of phase, the same in every listing. */
 export function phaseStyle(phase: Phase): Style {
   switch (phase) {
-    case "up": {
+    case "up":
+    case "local": {
       return "green";
     }
     case "lost":

@@ -287,6 +287,8 @@ const named = <T>(key: z.ZodType<string, string>, value: z.ZodType<T>, what: str
  */
 export const settingsSchema = z.strictObject(
   {
+    /** What the node starts: its image from the head (`network`) or the system on its own disk (`local`). Default: `network`. */
+    boot: choice(["network", "local"]).exactOptional(),
     /**
      * Where the root file system is: `nfs` mounts it from the head, `ram` downloads it into memory (squashfs over HTTP).
      * Default: `nfs`.

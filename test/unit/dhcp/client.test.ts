@@ -4,7 +4,6 @@ import { type DhcpRequest, readRequest } from "../../../server/dhcp/client.ts";
 import { decode } from "../../../server/dhcp/decode.ts";
 import { option, optionOf } from "../../../server/dhcp/option-table.ts";
 import type { DhcpPacket } from "../../../server/dhcp/packet.ts";
-import { DecodeError } from "../../../server/lib/errors.ts";
 import { type Ask, ask, goldenPacket } from "../../support/dhcp-scene.ts";
 
 function requestOf(packet: DhcpPacket): DhcpRequest {
@@ -95,7 +94,6 @@ test("what is no Ethernet client's DHCP message is ignored by name", () => {
   const discover = ask("DISCOVER", any);
   assert.equal(reasonOf({ ...discover, op: 2 }), "not-a-request");
   assert.equal(reasonOf({ ...discover, htype: 32, hlen: 0 }), "not-ethernet");
-  assert.equal(reasonOf({ ...discover, hlen: 16 }), "not-ethernet");
   assert.equal(reasonOf({ ...discover, chaddr: new Uint8Array(16) }), "bad-mac");
   assert.equal(reasonOf({ ...discover, chaddr: new Uint8Array(16).fill(255) }), "bad-mac");
 });
@@ -104,17 +102,35 @@ test("without a message type it is BOOTP", () => {
   assert.equal(requestOf({ ...ask("DISCOVER", any), options: new Map() }).type, "BOOTP");
 });
 
-test("malformed options that matter are errors, not absences", () => {
-  for (const [code, bytes] of [
+test("a malformed option counts as absent, and surplus bytes are ignored", () => {
+  const options = [
     [61, []],
     [50, [10]],
-    [54, [10, 0]],
+    [54, [10, 77, 0, 1, 9]],
     [57, [1]],
-    [53, [1, 1]],
-  ] as const) {
-    const packet = ask("REQUEST", { ...any, options: [[code, Uint8Array.from(bytes)]] });
-    assert.throws(() => readRequest(packet), DecodeError, String(code));
-  }
+    [53, [3, 1]],
+  ] as const;
+  const packet = ask("REQUEST", {
+    ...any,
+    options: options.map(([code, bytes]) => [code, Uint8Array.from(bytes)]),
+  });
+  const { type, clientId, requestedIp, serverId, maxMessageBytes } = requestOf(packet);
+  assert.deepEqual(
+    [type, clientId, requestedIp, serverId, maxMessageBytes],
+    ["REQUEST", undefined, undefined, "10.77.0.1", undefined],
+  );
+});
+
+test("ciaddr is ignored in a REQUEST for another address", () => {
+  const request = ask("REQUEST", { ...any, options: [[50, Uint8Array.of(10, 77, 0, 200)]] });
+  assert.equal(requestOf({ ...request, ciaddr: "192.0.2.7" as never }).packet.ciaddr, "0.0.0.0");
+});
+
+test("an InfiniBand port has one substitute MAC address under each form of its client identifier", () => {
+  const macOf = (clientId: string): string =>
+    requestOf({ ...ask("DISCOVER", { ...any, clientId }), htype: 32, hlen: 0 }).mac;
+  assert.equal(macOf("ff000000000002000002c9000002c90300112233"), macOf("200002c90300112233"));
+  assert.notEqual(macOf("200002c90300112234"), macOf("200002c90300112233"));
 });
 
 test("who holds a lease: option 61 in hexadecimal, else the MAC", () => {

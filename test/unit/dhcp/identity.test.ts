@@ -134,19 +134,45 @@ test("the machine that has the node's address by now is the node, and the former
   assert.equal(scene.at(20).join(stranger), "10.77.0.200");
 });
 
-test("where another port has the node's address, the offer's event names both", () => {
+const onPort = { giaddr: ip("10.77.0.254"), options: [agent("ge-0/0/7", "sw1")] };
+const booting: Ask = { ...stranger, ...onPort, options: [...firmware, ...onPort.options] };
+const controller: Ask = { ...onPort, mac: "52:54:00:00:00:98" };
+
+test("a boot request takes the node's address from another MAC address, and the event names both", () => {
   const scene = new Scene();
   scene.nodes.push(known({ relayPort }));
-  const relayed = { giaddr: ip("10.77.0.254"), options: [agent("ge-0/0/7", "sw1")] };
-  const controller = { ...relayed, mac: "52:54:00:00:00:98" };
-  const textAt = (seconds: number, request: Ask): string =>
-    scene.at(seconds).send(ask("DISCOVER", request)).events.map(textOf).join("\n");
-  assert.equal(textAt(0, controller), "the running system was offered 10.77.0.11");
-  scene.join(controller);
-  assert.equal(textAt(10, controller), "the running system was offered 10.77.0.11");
-  const both = `the running system was offered 10.77.0.11; the request came from ${stranger.mac}, but the address is leased to ${controller.mac}`;
-  assert.equal(textAt(20, { ...stranger, ...relayed }), both);
-  assert.equal(textAt(4000, { ...stranger, ...relayed }), "the running system was offered 10.77.0.11");
+  assert.equal(scene.join(controller), "10.77.0.11");
+  assert.match(
+    scene.at(20).send(ask("DISCOVER", booting)).events.map(textOf).join("\n"),
+    /came from 52:54:00:00:00:99, but the address is leased to 52:54:00:00:00:98/,
+  );
+  assert.equal(scene.join(booting), "10.77.0.11");
+  assert.equal(brief(scene.at(1800).send(renew(controller, "10.77.0.11"))), "NAK");
+});
+
+test("a BMC on the node's switch port gets a pool address, and keeps it when the node's lease ends", () => {
+  const scene = new Scene();
+  scene.nodes.push(known({ relayPort }));
+  assert.equal(scene.join(booting), "10.77.0.11");
+  assert.equal(brief(scene.send(select(controller, "10.77.0.11"))), "NAK");
+  assert.equal(scene.at(10).join(controller), "10.77.0.200");
+  assert.equal(scene.at(20).join({ ...stranger, ...onPort }), "10.77.0.11", "the node's own system");
+  assert.equal(scene.at(9000).join(controller), "10.77.0.200");
+});
+
+test("a recognised BMC does not get the node's address even if it asks first", () => {
+  const scene = new Scene();
+  scene.nodes.push(known({ relayPort }));
+  const options = [optionOf(option.vendorClass, "iDRAC"), ...onPort.options];
+  assert.equal(scene.join({ ...controller, options }), "10.77.0.200");
+  assert.equal(scene.join(booting), "10.77.0.11");
+});
+
+test("a BMC that is registered by its MAC address gets its own address on the node's switch port", () => {
+  const scene = new Scene();
+  scene.nodes.push(known({ relayPort }), known({ macs: [controller.mac as never] }, 2));
+  assert.equal(scene.join(controller), "10.77.0.12");
+  assert.equal(brief(scene.send(ask("DISCOVER", { ...booting, mac: controller.mac }))), "ignore conflict");
 });
 
 test("a machine that was taken off a node is not taken for it, whatever it holds", () => {

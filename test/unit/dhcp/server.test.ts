@@ -425,20 +425,20 @@ test("junk is dropped and counted by what was wrong with it, and the next packet
   wire.receive(ask("DISCOVER", { ...anna, options: [[61, new Uint8Array()]] }));
   wire.receive(Uint8Array.from(golden).with(2, 200));
   wire.receive({ ...ask("DISCOVER", anna), op: 2 });
-  wire.receive({ ...ask("DISCOVER", anna), htype: 6 });
+  wire.receive({ ...ask("DISCOVER", anna), htype: 32, hlen: 0 });
   wire.receive(new Uint8Array(65_507).fill(255));
   wire.receive(golden);
   await settled();
   assert.deepEqual(server.counters(), {
     received: 9,
-    "dropped.malformed.truncated": 2,
+    "dropped.malformed.truncated": 1,
     "received.BOOTP": 1,
     "dropped.unknown-machine": 1,
-    "dropped.malformed.bad-value": 3,
+    "dropped.malformed.bad-value": 2,
     "dropped.not-a-request": 1,
     "dropped.not-ethernet": 1,
-    "received.DISCOVER": 1,
-    "sent.OFFER": 1,
+    "received.DISCOVER": 3,
+    "sent.OFFER": 3,
   });
 });
 

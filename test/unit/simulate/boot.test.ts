@@ -168,3 +168,21 @@ test("an overlay is read as the kernel unpacks it, and one that is cut off or la
   longName.write("ffffff90", 6 + 11 * 8);
   assert.throws(() => readArchive(longName), BootFailure, "a name of 4 GiB, and no content");
 });
+
+test("a machine that waits in the boot queue reaches each phase once", async () => {
+  const queued = textReply("#!ipxe\nsleep 2\nchain --replace http://10.77.0.1:8080/again/script.ipxe\n");
+  const { perform } = new Head({ "/boot/52-54-00-00-04-01/script.ipxe": queued });
+  const reached: string[] = [];
+  await walk("n001", machineOf("bios"), { perform, nowMs: () => 0, reached: (phase) => reached.push(phase) });
+  assert.deepEqual(reached, [...walkPhases]);
+});
+
+test("a machine whose address cannot be added to the interface fails with that error", async () => {
+  const head = new Head();
+  const perform = (effect: Effect): Event =>
+    effect.kind === "address"
+      ? { kind: "broken", message: "cannot change the addresses" }
+      : head.perform(effect);
+  const { failure } = await walk("n001", machineOf("bios"), { perform, nowMs: () => 0 });
+  assert.equal(failure?.message, "cannot change the addresses");
+});

@@ -95,7 +95,11 @@ test("every shorter prefix is refused, or is a packet of its own that is written
       const packet = decode(prefix);
       // An error is understood however its text ends.
       if (packet.kind === "error") continue;
-      assert.deepEqual(Buffer.from(encode(packet)), Buffer.from(prefix), packet.kind);
+      const written = Buffer.from(encode(packet));
+      // A request is understood without its incomplete last option.
+      const read =
+        packet.kind === "rrq" || packet.kind === "wrq" ? prefix.subarray(0, written.length) : prefix;
+      assert.deepEqual(written, Buffer.from(read), packet.kind);
     }
   }
 });
@@ -121,12 +125,18 @@ test("what is wrong with a packet is said", () => {
   assert.equal(codeOf(bytesOf("\x00\x07rest")), "unsupported");
   assert.equal(codeOf(bytesOf("\x01\x01a\x00octet\x00")), "unsupported");
   assert.equal(codeOf(bytesOf("\x00\x01file\x00octet")), "truncated");
-  assert.equal(codeOf(bytesOf("\x00\x01file\x00octet\x00blksize\x00")), "truncated");
-  assert.equal(codeOf(bytesOf("\x00\x01file\x00octet\x00\x00value\x00")), "bad-value");
   assert.equal(codeOf(bytesOf("\x00\x01fil\xff\x00octet\x00")), "bad-value");
   assert.equal(codeOf(bytesOf(`\x00\x01${"a".repeat(1470)}\x00octet\x00`)), "too-long");
   assert.equal(codeOf(bytesOf("\x00\x04\x00")), "truncated");
   assert.equal(codeOf(bytesOf("\x00\x05\x00")), "truncated");
+});
+
+test("the options of a request end at the first malformed one", () => {
+  for (const rest of ["blksize\x00", "blks", "\x00value\x00", "\xff\x001\x00"])
+    assert.deepEqual(
+      decode(bytesOf(`\x00\x01file\x00octet\x00tsize\x000\x00${rest}`)),
+      rrq("file", { tsize: "0" }),
+    );
 });
 
 test("clients that pad their packets, or leave an error's last zero byte out, are understood", () => {

@@ -148,6 +148,12 @@ test("requests above the limits wait, fairly between clients; what waits is boun
   await writer.next();
   const { active, waiting, waited, busy } = server.counters();
   assert.deepEqual({ active, waiting, waited, busy }, { active: 1, waiting: 2, waited: 2, busy: 1 });
+  assert.deepEqual(await others[2]?.next(), {
+    kind: "error",
+    code: 0,
+    message: "too many requests are waiting; try again",
+  });
+  assert.equal((await fetched()).outcome, "refused");
   client.send({ kind: "error", code: 0, message: "enough" });
   assert.equal((await fetched()).outcome, "aborted");
   for (const other of others.slice(0, 2)) {
@@ -273,6 +279,11 @@ test("hostile packets are dropped and counted, and the server goes on serving", 
     `0001${"61".repeat(3000)}00`,
   ];
   for (const hex of hostile) client.raw(Buffer.from(hex, "hex"));
+  // Each malformed read request gets an error.
+  for (const hex of hostile.filter((each) => each.startsWith("0001"))) {
+    const packet = await client.next();
+    assert.equal(packet.kind === "error" && packet.code, 4, hex);
+  }
   assert.deepEqual(await client.fetch("exact"), loader.subarray(0, 1024));
   assert.equal((await fetched()).outcome, "done");
   const { dropped, active } = server.counters();

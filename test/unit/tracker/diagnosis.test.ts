@@ -112,13 +112,13 @@ test("a machine that nobody knows and that waits: how to make it a node", () => 
 
 test("a MAC that was never seen", () => {
   const { node: _, ...rest } = caseOf("new", [], 0, { subject: mac });
-  assert.match(diagnose(rest).summary, /never received a boot request/);
+  assert.match(diagnose(rest).summary, /no record of a request from it/);
 });
 
 test("a node never seen to boot: unknown machines that may be it", () => {
   const machine = { mac: "52:54:00:00:00:99" as Mac, firstSeenMs: 0, lastSeenMs: 0 };
   const answer = diagnose(caseOf("new", [], 60_000, { unknownMachines: [machine] }));
-  assert.match(answer.summary, /never received a DHCP request from n1/);
+  assert.match(answer.summary, /no record of a request from n1/);
   assert.ok(answer.tryNext.some((line) => line.includes("set-node n1 --add-mac 52:54:00:00:00:99")));
 });
 

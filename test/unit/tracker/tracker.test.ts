@@ -291,3 +291,26 @@ test("old boots are forgotten with their events, the newest of each machine stay
     [4, 4, 5, 5, 6],
   );
 });
+
+test("a node with boot=local is in the phase local, and never lost", async (t) => {
+  const r = await rack(t);
+  t.after(r.close);
+  const phase = (): string => r.tracker.stateOf(r.node()).phase;
+  r.see(offered("ipxe"));
+  r.tracker.heartbeat(r.node(), report);
+  await r.inventory.setNodes({ range: "n1", settings: ["boot=local"] });
+  assert.equal(phase(), "up");
+  pass(lostAfterMs, r.clock, r.tracker);
+  assert.equal(phase(), "local");
+  for (const event of [
+    offered("firmware"),
+    { kind: "local" },
+    { kind: "loader", ...transfer },
+    offered("system"),
+  ])
+    r.see(event);
+  pass(lostAfterMs, r.clock, r.tracker);
+  assert.equal(phase(), "local");
+  r.see(offered("firmware"));
+  assert.equal(phase(), "offered");
+});

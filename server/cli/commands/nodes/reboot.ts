@@ -78,7 +78,7 @@ async function waitUntilUp(
   const ordered = new Set([...answer.changed, ...answer.unchanged]);
   const ran = new Map(before.filter(({ phase }) => phase === "up").map(({ name, bootId }) => [name, bootId]));
   const isLeft = ({ name, phase, rebooting }: JobStatus): boolean =>
-    ordered.has(name) && (rebooting !== undefined || phase !== "up");
+    ordered.has(name) && (rebooting !== undefined || (phase !== "up" && phase !== "local"));
   const interrupted = `the reboot is still pending; to cancel it: provision reboot '${range}' --cancel`;
   const statuses = await followJobStatus(run, head, { range, isLeft, leftText, interrupted });
   const {
