@@ -27,7 +27,7 @@ export function parsePlacedYaml(text: string, file: string): PlacedYaml {
     // The parser may have stopped before it counted the lines.
     source: `${file}:${document === undefined ? lineAt(text, offset) : position(offset).line}`,
     path: [],
-    message,
+    message: message + pasteHint(text, offset),
   }));
   let value: unknown;
   try {
@@ -59,6 +59,13 @@ function lineAt(text: string, offset: number): number {
   let line = 1;
   for (let at = text.indexOf("\n"); at !== -1 && at < offset; at = text.indexOf("\n", at + 1)) line += 1;
   return line;
+}
+
+/** Names what copying from a web page has left at a syntax error, because it is hard to see. */
+function pasteHint(text: string, offset: number): string {
+  const [line = ""] = text.slice(text.lastIndexOf("\n", offset - 1) + 1, offset + 200).split("\n", 1);
+  if (line.startsWith("```")) return "; remove the Markdown code fence";
+  return line.includes("\u00A0") ? "; this line has a no-break space, which is not a space in YAML" : "";
 }
 
 /** The pairs of maps by their keys, made when first asked for: a map of a thousand nodes is asked for each of them. */

@@ -37,6 +37,7 @@ function wordsOf(header: string): string {
   return header
     .normalize("NFKD")
     .replaceAll(/\p{M}/gu, "")
+    .replaceAll(/(?<=^|[^a-z]|ip|mac)(?:i?drac|bmc|ipmi|ilo)(?=$|[^a-z]|ip|mac)/gi, " $& ")
     .replaceAll(/ipv([46])/gi, " ipv$1 ")
     .replaceAll(/idrac|ipoib|infiniband|macs\b|ips\b/gi, (word) => word.toLowerCase())
     .replaceAll(/(?<=[a-z])(?=[A-Z])|(?<=[A-Z]{2})(?=[A-Z][a-z])/g, " ")

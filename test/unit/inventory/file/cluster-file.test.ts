@@ -125,6 +125,11 @@ describe("a faulty cluster file", () => {
     });
   }
 
+  it("names a no-break space or a code fence as the cause", () => {
+    assert.match(faultsOf("version:\u00A01\nnodes: {}\n").join(), /no-break space/);
+    assert.match(faultsOf("```yaml\nversion: 1\n```\n").join(), /code fence/);
+  });
+
   it("of aliases that make more and more of themselves is refused and not followed", () => {
     const levels = Array.from(
       { length: 12 },

@@ -24,6 +24,7 @@ describe("a table", () => {
     "a repeated header and a total": `name,mac,ip\nn1,${a},10.0.1.11\n\nRack 2,,\nname,mac,ip\nn2,${b},10.0.1.12\nTotal,2,2\n`,
     "a second header in another order": `name,mac,ip\nn1,${a},10.0.1.11\nip,name,mac\n10.0.1.12,n2,${b}\n`,
     "captions above the header": `,BMC,,Boot,\nname,mac,ip,mac,ip\nn1,02:00:00:00:01:01,10.9.0.1,${a},10.0.1.11\nn2,,,${b},10.0.1.12\n`,
+    "headers without spaces": `hostname,DRACMACAddress,MainMACAddress,IPDRAC,IPMain\nn1,02:00:00:00:01:01,${a},10.9.0.1,10.0.1.11\nn2,,${b},,10.0.1.12\n`,
     "one row per NIC": `name,interface,mac,ip\nn1,bmc,02:00:00:00:01:01,10.9.0.1\n,eth0,${a},10.0.1.11\nn2,eth0,${b},10.0.1.12\n`,
     "aligned columns": `name  mac  ip\nn1    ${a}  10.0.1.11\nn2    ${b}  10.0.1.12\n`,
     "unknown headers": `Kone,Kortti,Osoite\nn1,${a},10.0.1.11\nn2,${b},10.0.1.12\n`,
