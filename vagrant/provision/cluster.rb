@@ -10,7 +10,7 @@ unless Vagrant.has_plugin?("vagrant-libvirt")
   )
 end
 
-%w[project checks head node boot_watcher domain_xml provider_patches].each { |name| require_relative name }
+%w[project checks ssh head node boot_watcher domain_xml provider_patches].each { |name| require_relative name }
 
 module ProvisionCluster
   @members = {}

@@ -3,11 +3,9 @@ require "open3"
 require "shellwords"
 
 module ProvisionCluster
-  # The head's machine. Commands reach it through the ssh program, as Vagrant's own connection is not thread-safe.
+  # The head's machine.
   class Head
     SETUP_SCRIPT = File.join(__dir__, "setup-head.sh")
-    SSH_OPTIONS = %w[BatchMode=yes IdentitiesOnly=yes StrictHostKeyChecking=no UserKnownHostsFile=/dev/null
-                     LogLevel=ERROR ConnectTimeout=60 ServerAliveInterval=30].freeze
 
     def initialize(project)
       @project = project
@@ -25,6 +23,7 @@ module ProvisionCluster
     def configure(config)
       config.vm.box = @project.settings[:box]
       config.vm.box_check_update = false
+      config.vm.guest = :debian
       config.vm.boot_timeout = 900
       config.vm.graceful_halt_timeout = 180
       config.vm.allow_fstab_modification = false
@@ -75,7 +74,7 @@ module ProvisionCluster
     def destroy(env)
       machine = env[:machine]
       own_box = machine.config.vm.box == Checks::OWN_BOX && machine.state.id != :not_created
-      copy = backing_files(machine)[machine.provider.driver.get_domain.volumes_path.first] if own_box
+      copy = backing_files(machine)[machine.provider.driver.get_domain.volumes.first&.path] if own_box
       yield
       if copy && !backing_files(machine).value?(copy)
         machine.provider.driver.connection.client.lookup_volume_by_path(copy).delete
@@ -89,10 +88,8 @@ module ProvisionCluster
 
     # Returns the command line of an SSH connection to the head, or nil if it is not running.
     def ssh(vagrant, *options)
-      info = @lock.synchronize { machine(vagrant).ssh_info } or return
-      settings = SSH_OPTIONS + (info[:proxy_command] ? ["ProxyCommand=#{info[:proxy_command]}"] : [])
-      ["ssh", *settings.flat_map { |setting| ["-o", setting] }, *info[:private_key_path].flat_map { |key| ["-i", key] },
-       "-p", info[:port].to_s, *options, "#{info[:username]}@#{info[:host]}"]
+      info = @lock.synchronize { machine(vagrant).ssh_info }
+      info && Ssh.command(info, *options)
     end
 
     # Runs a command as root. Returns its output, or nil if it fails.

@@ -21,6 +21,7 @@ module ProvisionCluster
 
     def configure(config)
       config.vm.synced_folder ".", "/vagrant", disabled: true
+      config.vm.guest = :linux
       config.vm.graceful_halt_timeout = 180
       config.nfs.functional = false
       config.ssh.username = "root"
@@ -73,6 +74,23 @@ module ProvisionCluster
       return env[:ui].info("The node is up.") if @was_running && details(env[:env])&.fetch("phase") == "up"
 
       watcher.wait(@was_running ? %w[up returned] : %w[up])
+    end
+
+    # Shuts the node down over SSH. Returns true if it has powered off.
+    def shut_down(env)
+      machine = env[:machine]
+      info = machine.ssh_info or return false
+      machine.ui.info("Shutting down...")
+      IO.popen([*Ssh.command(info, "-n"), "echo connected; poweroff"], err: File::NULL) do |output|
+        next false unless output.gets
+
+        machine.config.vm.graceful_halt_timeout.times.any? do
+          sleep 1
+          env[:interrupted] || machine.provider.state.id == :shutoff
+        end
+      ensure
+        Process.kill("TERM", output.pid)
+      end
     end
 
     # Wraps `vagrant destroy`.

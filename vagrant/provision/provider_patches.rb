@@ -76,6 +76,17 @@ module ProvisionCluster
     end
   end
 
+  # Vagrant's own shutdown sends many commands and reconnects whenever one takes 5 s, as they can under emulation.
+  module ShutDownNode
+    def call(env)
+      node = ProvisionCluster.member(env[:machine])
+      return super unless node.is_a?(Node)
+
+      env[:result] = !env[:force_halt] && node.shut_down(env)
+      @app.call(env)
+    end
+  end
+
   # A node that cannot be halted over SSH is powered off. Firmware ignores the ACPI request that the plugin would send.
   module SkipAcpiShutdown
     def call(env)
@@ -86,6 +97,7 @@ module ProvisionCluster
     end
   end
 
+  Vagrant::Action::Builtin::GracefulHalt.prepend(ShutDownNode)
   VagrantPlugins::ProviderLibvirt::Provider.prepend(ProviderPatch)
   VagrantPlugins::ProviderLibvirt::Driver.prepend(DriverPatch)
   VagrantPlugins::ProviderLibvirt::Action::SetBootOrder.prepend(CustomizeDomain)

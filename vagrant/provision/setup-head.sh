@@ -94,6 +94,10 @@ configure_head() {
 
 wait_for_head() {
   systemctl start provision.service
+  # `provision status` takes many seconds under emulation, so it runs only once for each start of the service.
+  local invocation
+  invocation=$(systemctl show --value --property InvocationID provision.service)
+  is_applied ready "$invocation" && return
   local deadline=$((SECONDS + 300))
   until [ -S /run/provision/api.sock ] && provision status >/dev/null 2>&1; do
     if [ $SECONDS -ge $deadline ] || systemctl --quiet is-failed provision.service; then
@@ -101,6 +105,7 @@ wait_for_head() {
     fi
     sleep 2
   done
+  mark_applied ready "$invocation"
 }
 
 apply_cluster_file() {
