@@ -1,7 +1,6 @@
 import { basename, dirname, join } from "node:path";
 import { storedErrors } from "./api/flag-adapter.ts";
 import { createApi } from "./api/server.ts";
-import { familyOf } from "./boot/boot-urls.ts";
 import { openConfined, openLoader } from "./boot/confined-file.ts";
 import { makeGrubImages } from "./boot/grub-image.ts";
 import { tftpContact } from "./boot/tftp-contact.ts";
@@ -223,6 +222,8 @@ function tftpPart(core: Core, log: Log): Part {
     clock,
     record: tracker.record,
     credentials,
+    access: core.access,
+    addresses: core.addresses,
     catalog,
     openLoader: shareOpens((path) => openLoader(directories, path), clock),
     openImageFile: shareOpens((path) => openConfined(dirname(path), basename(path)), clock),
@@ -237,12 +238,12 @@ function tftpPart(core: Core, log: Log): Part {
       address,
       port: config.ports.tftp,
       singlePort: config.tftp.singlePort,
-      open: (path) => files.open(path, familyOf(address)),
+      open: files.open,
       onRejected: note,
       onFetched: (fetch) => {
-        const { path, bytes, durationMs, outcome } = fetch;
+        const { path, peer, bytes, durationMs, outcome } = fetch;
         note(fetch);
-        if (outcome === "done") files.fetched(path, bytes, durationMs);
+        if (outcome === "done") files.fetched(path, peer, bytes, durationMs);
       },
       log,
       clock: { nowMs: () => performance.now() },

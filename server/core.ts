@@ -1,4 +1,6 @@
 import { randomBytes } from "node:crypto";
+import { BootAccess } from "./boot/access.ts";
+import { AddressBook } from "./boot/address-book.ts";
 import { Admission, defaultTurnLimits } from "./boot/admission.ts";
 import { commandLineMeter } from "./boot/command-line-meter.ts";
 import { BootScriptService } from "./boot/script-service.ts";
@@ -30,7 +32,9 @@ import { SecretStore } from "./store/secret-store.ts";
 import { StorageStore } from "./store/storage-store.ts";
 import { TrustStore } from "./store/trust-store.ts";
 import { WipeOrders } from "./store/wipe-orders.ts";
+import { ownAddressCheck } from "./system/own-addresses.ts";
 import { createTemplates } from "./template/engine.ts";
+import { RefusalLog } from "./tracker/refusal-log.ts";
 import { StorageWatch } from "./tracker/storage-watch.ts";
 import { Tracker } from "./tracker/tracker.ts";
 import { Registry } from "./trust/registry.ts";
@@ -39,6 +43,9 @@ import { Registry } from "./trust/registry.ts";
 export type Core = ServiceDeps & {
   services: Services;
   credentials: Credentials;
+  access: BootAccess;
+  addresses: AddressBook;
+  refusals: RefusalLog;
   /** The boot URLs for IPv6, if the site has it. */
   urls6: BootUrls | undefined;
   registry: Registry;
@@ -65,7 +72,7 @@ async function compose(config: Config, database: Database, log: Log): Promise<Co
   const { directory, tracker, credentials, storage, wipeOrders, jobRules, leaseLog } = state;
   const inventory = createInventory(state);
   const registry = createRegistry(state);
-  for (const each of [inventory, credentials, tracker, storage, wipeOrders, jobRules, registry])
+  for (const each of [inventory, credentials, state.addresses, tracker, storage, wipeOrders, jobRules, registry])
     await each.load();
 
   let running: RunningHead | undefined;
@@ -81,6 +88,9 @@ async function compose(config: Config, database: Database, log: Log): Promise<Co
     ...deps,
     services: createServices(deps),
     credentials,
+    access: state.access,
+    addresses: state.addresses,
+    refusals: state.refusals,
     urls6: state.urls6,
     registry,
     programs: state.nodeFiles.programs,
@@ -90,6 +100,7 @@ async function compose(config: Config, database: Database, log: Log): Promise<Co
     close: async () => {
       await tracker.flush();
       await credentials.stop();
+      await state.addresses.stop();
       await leaseLog.close();
       await database.close();
     },
@@ -98,7 +109,7 @@ async function compose(config: Config, database: Database, log: Log): Promise<Co
 
 /** The stores and their in-memory views, not yet loaded. */
 type State = Omit<ServiceDeps, "inventory" | "desk" | "loaderFor" | "overlay" | "running"> &
-  Pick<Core, "credentials" | "urls6"> & {
+  Pick<Core, "credentials" | "access" | "addresses" | "refusals" | "urls6"> & {
     directory: LiveDirectory;
     nodeStore: NodeStore;
     nodeFiles: NodeFiles;
@@ -107,10 +118,18 @@ type State = Omit<ServiceDeps, "inventory" | "desk" | "loaderFor" | "overlay" | 
 function createState(config: Config, database: Database, log: Log): State {
   const directory = new LiveDirectory();
   const bootStore = new BootStore(database, { bootsKept: () => bootsKept(directory.count()) });
-  const tracker = new Tracker({ directory, store: bootStore, clock, log });
+  const tracker: Tracker = new Tracker({
+    directory,
+    store: bootStore,
+    clock,
+    log,
+    onOffered: (event, node) => accessControl.addresses.observe(event, node),
+  });
+  const accessControl = createAccessControl({ config, database, directory, tracker }, log);
   const storageStore = new StorageStore(database);
   const urls = bootUrls(config.address, config.ports.http);
   return {
+    ...accessControl,
     config,
     database,
     directory,
@@ -136,6 +155,31 @@ function createState(config: Config, database: Database, log: Log): State {
     }),
     jobRules: new JobRulesTable(new NodeValuesStore(database, "job_rules")),
   };
+}
+
+function createAccessControl(
+  { config, database, directory, tracker }: Pick<State, "config" | "database" | "directory" | "tracker">,
+  log: Log,
+): Pick<Core, "access" | "addresses" | "refusals"> {
+  const refusals = new RefusalLog({ record: tracker.record, subjectOf: (node) => tracker.subjectOf(node), clock, log });
+  const addresses = new AddressBook({
+    directory,
+    store: new NodeValuesStore(database, "node_addresses"),
+    networks: config.networks,
+    ipv6: config.ipv6?.address,
+    phaseOf: (node) => tracker.stateOf(node).phase,
+    discovered: (mac) => tracker.machineAt(mac),
+    onUnsaved: (error) => log.error({ error: messageOf(error) }, "cannot save node addresses; retrying"),
+  });
+  const access = new BootAccess({
+    addresses,
+    natAddresses: config.boot.natAddresses,
+    isHeadAddress: ownAddressCheck([config.address, config.ipv6?.address ?? []].flat()),
+    stateOf: (node) => tracker.stateOf(node),
+    refuse: refusals.record,
+    clock,
+  });
+  return { access, addresses, refusals };
 }
 
 function createInventory({
@@ -189,6 +233,7 @@ function createBootScriptService({
   tracker,
   catalog,
   credentials,
+  access,
   urls,
   urls6,
 }: State): BootScriptService {
@@ -199,6 +244,7 @@ function createBootScriptService({
     firmwareOf: (node, mac) => tracker.firmwareOf(node, mac),
     catalog,
     credentials,
+    access,
     urls: { ipv4: urls, ipv6: urls6 },
     clock,
     templates: {

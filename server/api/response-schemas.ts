@@ -378,6 +378,7 @@ export const eventSchema = schemaFor<answers.EventResponse>()(
       kind: z.literal("refused"),
       step: z.enum(["offered", "loader", "script", "kernel", "initrd", "overlay", "image", "credential"]),
       message: text,
+      address: text.exactOptional(),
     }),
   ]),
 );

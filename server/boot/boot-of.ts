@@ -5,20 +5,28 @@ import { type BootIdentity, nodeOfIdentity, subjectOf } from "../model/boot-iden
 import type { Directory } from "../model/directory.ts";
 import type { ImageCatalog, ImageVersion } from "../model/image.ts";
 import type { ClusterNode } from "../model/node.ts";
+import type { BootAccess } from "./access.ts";
+import type { AddressBook } from "./address-book.ts";
+import type { BootFile } from "./boot-urls.ts";
 import type { Credentials } from "./credentials.ts";
 
-export type BootOfDeps = { directory: Directory; credentials: Credentials };
+export type BootOfDeps = {
+  directory: Directory;
+  credentials: Credentials;
+  access: BootAccess;
+  addresses: AddressBook;
+};
+
+/** A request for one of a node's files. `address` is its source address. */
+export type FileRequest = { machine: BootIdentity; address: string; file: BootFile | "image" };
 
 /**
- * Returns a machine's node and validates its boot ID.
- * @throws AppError "not-found" for an unknown machine or the ID of an earlier boot
+ * Returns the node of a request and validates its boot ID.
+ * @throws AppError "not-found" for an unknown machine or the ID of an earlier boot, "forbidden" for another client
  */
-export function bootOf(
-  { directory, credentials }: BootOfDeps,
-  machine: BootIdentity,
-  nonce: string,
-): { subject: Subject; node: ClusterNode } {
-  const { subject, node } = nodeOf({ directory }, machine);
+export function bootOf(deps: BootOfDeps, request: FileRequest, nonce: string): { subject: Subject; node: ClusterNode } {
+  const { credentials } = deps;
+  const { subject, node } = nodeOf(deps, request);
   if (credentials.stateOfBoot(node, nonce) === "unknown") {
     throw new AppError(
       "not-found",
@@ -28,14 +36,18 @@ export function bootOf(
   return { subject, node };
 }
 
-/** Returns a machine's node. @throws AppError "not-found" for an unknown machine */
+/**
+ * Returns the node of a request.
+ * @throws AppError "not-found" for an unknown machine, "forbidden" for another client
+ */
 export function nodeOf(
-  { directory }: Pick<BootOfDeps, "directory">,
-  machine: BootIdentity,
+  { directory, access }: BootOfDeps,
+  { machine, address, file }: FileRequest,
 ): { subject: Subject; node: ClusterNode } {
   const node = nodeOfIdentity(machine, directory);
   if (node === undefined)
     throw new AppError("not-found", `${machine.mac} is not in the inventory; add it with provision add-node`);
+  access.requireAddress(node, { address, mac: machine.mac }, file);
   return { subject: subjectOf(machine.mac, node), node };
 }
 
@@ -53,17 +65,22 @@ export function imageOf(catalog: Pick<ImageCatalog, "find">, reference: string):
   );
 }
 
-/** Returns the node's overlay for this boot. @throws AppError "forbidden" if the boot token has been used */
+/**
+ * Returns the node's overlay for this boot.
+ * @throws AppError "forbidden" if the boot token has been used, or the node's previous system is still reporting
+ */
 export async function overlayOf(
   deps: BootOfDeps & { overlay: (node: ClusterNode, token: string) => Promise<Rope> },
   node: ClusterNode,
-  nonce: string,
+  { nonce, address }: { nonce: string; address: string },
 ): Promise<Rope> {
+  deps.access.requireSilence(node, { address }, "overlay");
   if (deps.credentials.stateOfBoot(node, nonce) === "spent") {
     throw new AppError(
       "forbidden",
       "the node's overlay cannot be downloaded again because the one-time boot token has already been used; reboot the node",
     );
   }
+  deps.addresses.beginBoot(node);
   return await deps.overlay(node, deps.credentials.tokenOf(node, nonce));
 }

@@ -25,6 +25,7 @@ export type ScriptResponse =
       arguments: readonly string[];
     }
   | { kind: "busy"; machine: BootIdentity; node: ClusterNode; before: number; seconds: number }
+  | { kind: "denied"; machine: BootIdentity; reason: string; seconds: number }
   | { kind: "no-image"; machine: BootIdentity; node: ClusterNode; reference: string }
   | { kind: "wrong-architecture"; machine: BootIdentity; node: ClusterNode; reason: string }
   | { kind: "local"; machine: BootIdentity; node: ClusterNode }
@@ -89,6 +90,9 @@ export function scriptView(
     case "busy": {
       const { node, before, seconds } = answer;
       return { ...always, node: node.name, before, seconds };
+    }
+    case "denied": {
+      return { ...always, reason: answer.reason, seconds: answer.seconds };
     }
     case "no-image": {
       return {

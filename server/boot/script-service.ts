@@ -9,6 +9,7 @@ import type { ImageCatalog, ImageVersion } from "../model/image.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { bootsLocally } from "../model/settings/local-boot.ts";
 import type { Templates } from "../template/engine.ts";
+import { type BootAccess, denialText } from "./access.ts";
 import type { Admission } from "./admission.ts";
 import { architectureFault } from "./architecture-fault.ts";
 import { type BootPlan, kernelArguments, lacking, planBoot, type RootPlace } from "./boot-plan.ts";
@@ -25,6 +26,7 @@ export type BootScriptServiceDeps = {
   firmwareOf?: (node: ClusterNode, mac: Mac) => string | undefined;
   catalog: ImageCatalog;
   credentials: Credentials;
+  access: BootAccess;
   templates: Readonly<Record<Dialect, Templates>>;
   /** Of a family that the head has no address of: none asks by it. */
   urls: Readonly<{ ipv4: BootUrls; ipv6: BootUrls | undefined }>;
@@ -84,11 +86,20 @@ export class BootScriptService {
     return kernelArguments({ node, image, directory, siteArguments, rootArgument });
   }
 
-  /** Starts a boot if a download slot is free. Returns the boot script, or a script that waits and retries. */
-  beginBoot(asked: BootIdentity, asker: Asker = ipxeAsker): string {
+  /**
+   * Starts a boot if the client at `address` may boot as the node and a download slot is free. Returns the boot script,
+   * or a script that waits and retries.
+   */
+  beginBoot(asked: BootIdentity, address: string, asker: Asker = ipxeAsker): string {
     const { credentials, record, clock, admission, elapsedMs } = this.#deps;
     const node = this.#nodeOf(asked);
     if (node === undefined) return this.#tell({ kind: "wait", machine: asked }, asker);
+    const denial = this.#deps.access.denyBoot(node, { address, mac: asked.mac });
+    if (denial !== undefined) {
+      // A node that was reset continues as soon as its previous system counts as silent.
+      const seconds = denial === "running" ? 1 : 10;
+      return this.#render({ kind: "denied", machine: asked, reason: denialText(denial, address), seconds }, asker);
+    }
     const machine = identityOf(asked.mac, node);
     const subject = subjectOf(machine.mac, node);
     if (bootsLocally(node, this.#deps.directory)) {

@@ -4,26 +4,22 @@ import type { Clock } from "../lib/clock.ts";
 import { messageOf } from "../lib/errors.ts";
 import type { Record as RecordEvent, Subject } from "../model/boot-event.ts";
 import { type BootIdentity, nodeOfIdentity, subjectOf } from "../model/boot-identity.ts";
-import type { Directory } from "../model/directory.ts";
 import type { ImageCatalog, ImageVersion } from "../model/image.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { BootScriptService } from "./script-service.ts";
 import type { Asker } from "./boot-script.ts";
-import { bootOf, imageOf, overlayOf } from "./boot-of.ts";
+import { bootOf, type BootOfDeps, type FileRequest, imageOf, overlayOf } from "./boot-of.ts";
 import {
   type BootFile,
-  type IpFamily,
+  familyOf,
   type OwnPath,
   readGrubConfig,
   readOwnPath,
   readPxelinuxConfig,
 } from "./boot-urls.ts";
-import type { Credentials } from "./credentials.ts";
 
-export type TftpFilesDeps<File> = {
+export type TftpFilesDeps<File> = BootOfDeps & {
   desk: BootScriptService;
-  directory: Directory;
-  credentials: Credentials;
   catalog: Pick<ImageCatalog, "find">;
   record: RecordEvent;
   clock: Clock;
@@ -40,18 +36,19 @@ export type TftpFiles<File> = {
   /**
    * Opens a TFTP path: a machine's files under `boot/MACHINE/` (see BootUrls), a loader configuration such as
    * `grub.cfg` in any directory, or a file in a loader directory, for machines that use another DHCP server.
+   * `address` is the client's.
    */
-  open: (path: string, family: IpFamily) => Promise<File | undefined>;
+  open: (path: string, address: string) => Promise<File | undefined>;
   /** Notes a whole transfer of a machine's own file. */
-  fetched: (path: string, bytes: number, durationMs: number) => void;
+  fetched: (path: string, address: string, bytes: number, durationMs: number) => void;
 };
 
 /** Maps TFTP paths to boot scripts, loaders, image files and overlays. */
 export function createTftpFiles<File>(deps: TftpFilesDeps<File>): TftpFiles<File> {
   const files = new Files(deps);
   return {
-    open: (path, family) => files.open(path, family),
-    fetched: (path, bytes, durationMs) => files.fetched(path, bytes, durationMs),
+    open: (path, address) => files.open(path, address),
+    fetched: (path, address, bytes, durationMs) => files.fetched(path, address, bytes, durationMs),
   };
 }
 
@@ -62,45 +59,48 @@ class Files<File> {
     this.#deps = deps;
   }
 
-  async open(path: string, family: IpFamily): Promise<File | undefined> {
+  async open(path: string, address: string): Promise<File | undefined> {
+    const family = familyOf(address);
     const grub = readGrubConfig(path);
     if (grub !== undefined)
       return this.#fromText(this.#deps.desk.grubConfig(grub.machine, { via: "tftp", family }));
     const pxelinux = readPxelinuxConfig(path);
     if (pxelinux !== undefined) {
       const asker: Asker = { dialect: "pxelinux", via: pxelinux.via, family };
-      return this.#fromText(this.#deps.desk.beginBoot(pxelinux.machine, asker));
+      return this.#fromText(this.#deps.desk.beginBoot(pxelinux.machine, address, asker));
     }
     const own = readOwnPath(path);
-    return own === undefined ? await this.#deps.openLoader(path) : await this.#openOwn(own, family);
+    return own === undefined ? await this.#deps.openLoader(path) : await this.#openOwn(own, address);
   }
 
-  fetched(path: string, bytes: number, durationMs: number): void {
+  fetched(path: string, address: string, bytes: number, durationMs: number): void {
     const own = readOwnPath(path);
     if (own === undefined || own.file.kind === "script") return;
-    const { directory, desk, record, clock } = this.#deps;
+    const { directory, access, desk, record, clock } = this.#deps;
     const { step, file } = stepOf(own.file);
     const node = nodeOfIdentity(own.machine, directory);
+    // Loaders are public, but a download by another client is not a step of the node's boot.
+    if (node !== undefined && !access.isNode(node, { address, mac: own.machine.mac })) return;
     if (step !== "loader" && node !== undefined) desk.loaded(node, step);
     const subject = subjectOf(own.machine.mac, node);
     record({ kind: step, ...subject, atMs: clock.nowMs(), file, bytes, durationMs, via: "tftp" });
   }
 
-  async #openOwn({ machine, file }: OwnPath, family: IpFamily): Promise<File | undefined> {
+  async #openOwn({ machine, file }: OwnPath, address: string): Promise<File | undefined> {
     switch (file.kind) {
       case "script": {
-        const asker: Asker = { dialect: file.dialect, via: "tftp", family };
-        return this.#fromText(this.#deps.desk.beginBoot(machine, asker));
+        const asker: Asker = { dialect: file.dialect, via: "tftp", family: familyOf(address) };
+        return this.#fromText(this.#deps.desk.beginBoot(machine, address, asker));
       }
       case "loader": {
         return await this.#openLoader(machine, file.name);
       }
       case "overlay": {
-        const { node } = this.#begun(machine, file.nonce, "overlay");
-        return this.#deps.fromBytes(await overlayOf(this.#deps, node, file.nonce));
+        const { node } = this.#begun({ machine, address, file: "overlay" }, file.nonce);
+        return this.#deps.fromBytes(await overlayOf(this.#deps, node, { nonce: file.nonce, address }));
       }
       case "image-file": {
-        return await this.#openImageFile(machine, file);
+        return await this.#openImageFile(machine, address, file);
       }
     }
   }
@@ -115,17 +115,18 @@ class Files<File> {
     return file;
   }
 
-  #begun(machine: BootIdentity, nonce: string, file: BootFile): ReturnType<typeof bootOf> {
-    const begun = bootOf(this.#deps, machine, nonce);
-    this.#deps.desk.begins(begun.node, file);
+  #begun(request: FileRequest & { file: BootFile }, nonce: string): ReturnType<typeof bootOf> {
+    const begun = bootOf(this.#deps, request, nonce);
+    this.#deps.desk.begins(begun.node, request.file);
     return begun;
   }
 
   async #openImageFile(
     machine: BootIdentity,
+    address: string,
     { nonce, file, image: reference }: Extract<OwnPath["file"], { kind: "image-file" }>,
   ): Promise<File | undefined> {
-    const { subject, node } = this.#begun(machine, nonce, file);
+    const { subject, node } = this.#begun({ machine, address, file }, nonce);
     const image = this.#imageOf(reference, subject, file);
     const { desk, openImageFile } = this.#deps;
     const opened = await openImageFile(image[file], () => desk.progress(node));

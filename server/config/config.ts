@@ -65,6 +65,8 @@ export type Config = {
     concurrent: number;
     /** Memory for the files that nodes boot from, in MiB. */
     cacheMebibytes: number;
+    /** Source addresses that may boot as any node and mount NFS. */
+    natAddresses: readonly Subnet[];
   };
   /** With `none`, the administrator exports the directories. */
   nfs: { backend: "auto" | "ganesha" | "kernel" | "none" };

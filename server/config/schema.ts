@@ -72,6 +72,10 @@ function parseUserRule(text: string): UserRule | undefined {
 }
 
 const subnet = parsed((text) => parseSubnet(withCanonicalAddresses(text)), "a subnet such as 10.0.1.0/24");
+const addressOrSubnet = parsed((text) => {
+  const base = parseIpv4(text.replace(/\/32$/, ""));
+  return base === undefined ? parseSubnet(text) : { base, bits: 32 };
+}, "an IPv4 address or a subnet such as 10.0.1.0/24");
 const poolText = "a range of addresses such as 10.0.1.200-10.0.1.250";
 const pool = z
   .union([z.string(), z.array(z.string())], { error: `expected ${poolText}, or a list of them` })
@@ -189,6 +193,7 @@ export const configSchema = z.strictObject({
         .min(0, "must be at least 0")
         .max(1_048_576, "must be at most 1048576 (1 TiB)")
         .default(256),
+      natAddresses: z.array(addressOrSubnet, "expected a list of addresses or subnets").default([]),
     })
     .prefault({}),
   nfs: z

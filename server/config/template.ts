@@ -241,11 +241,13 @@ function entriesOf(values: ConfigValues): Entry[] {
     {
       key: "boot",
       value: undefined,
-      fallback: { concurrent: 64, cacheMebibytes: 256 },
+      fallback: { concurrent: 64, cacheMebibytes: 256, natAddresses: [] },
       comment:
         "concurrent: the number of machines that can download a kernel and initrd at the same time; the rest are queued.\n" +
         "  At 20 MB/s each, 64 machines saturate a 10 Gb/s link. On a 1 Gb/s link each of them gets 1.8 MB/s.\n" +
-        "cacheMebibytes: the size of the in-memory cache for boot files, in MiB.",
+        "cacheMebibytes: the size of the in-memory cache for boot files, in MiB.\n" +
+        "natAddresses: the addresses or subnets of NAT gateways between the nodes and the head. Normally a node's boot files\n" +
+        "  go only to its own address. These addresses can boot as any node that is not running, and can mount NFS.",
     },
     {
       key: "tftp",

@@ -78,10 +78,17 @@ export type BootEvent = Subject & { atMs: number } & (
     /** We could not give what was asked for: the step it would have been, and why. */
     | {
         kind: "refused";
-        step: "offered" | "loader" | "script" | "kernel" | "initrd" | "overlay" | "image" | "credential";
+        step: RefusedStep;
         message: string;
+        /** Source address of the request, if the head did not accept its sender as the node. */
+        address?: string;
       }
   );
+
+type RefusedStep = "offered" | "loader" | "script" | "kernel" | "initrd" | "overlay" | "image" | "credential";
+
+/** A request whose sender the head did not accept as the node. `mac` is the NIC that the request named. */
+export type AccessRefusal = { step: RefusedStep; message: string; address: string; mac?: Mac };
 
 /** `failover`: another port is in use; `degraded`: ports have no link; `recovered`: all have one again. */
 export type BondChange = "failover" | "degraded" | "recovered";

@@ -11,6 +11,7 @@ import type { HeadFault } from "../model/head-fault.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { bootsLocally } from "../model/settings/local-boot.ts";
 import { storageFindings } from "../model/storage-word.ts";
+import { isAccessRefusal, withAccessFindings } from "../tracker/access-findings.ts";
 import { linkTroubles } from "../tracker/bond-changes.ts";
 import { diagnose } from "../tracker/diagnosis.ts";
 import { withNodeFindings } from "../tracker/node-findings.ts";
@@ -50,7 +51,8 @@ export class DiagnoseService {
     const state = node === undefined ? undefined : tracker.stateOf(node);
     const before = node === undefined ? undefined : deps.desk.placeOf(node);
     const machine = tracker.discovered().find((seen) => seen.mac === mac);
-    const answer = diagnose({
+    const timeline = events.map((recorded) => recorded.event);
+    const diagnosis = diagnose({
       subject: node?.name ?? mac ?? subject,
       phase: state?.phase ?? (mac === undefined ? "new" : tracker.phaseOfMachine(mac)),
       phaseSinceMs: state?.phaseSinceMs ?? 0,
@@ -60,17 +62,15 @@ export class DiagnoseService {
       ...(machine === undefined ? {} : { machine }),
       ...(state?.lastHeartbeatMs === undefined ? {} : { lastHeartbeatMs: state.lastHeartbeatMs }),
       ...(before === undefined ? {} : { before }),
-      events: events.map((recorded) => recorded.event),
+      events: timeline.filter((event) => !isAccessRefusal(event)),
       contacts: this.#contactsOf(node, mac),
       bootsLocally: node !== undefined && bootsLocally(node, directory),
-      headFaults: this.#faultsFor(
-        node,
-        events.map((recorded) => recorded.event),
-      ),
+      headFaults: this.#faultsFor(node, timeline),
       unknownMachines: tracker.discovered(),
       headRuns: running !== undefined,
       nowMs: systemClock.nowMs(),
     });
+    const answer = withAccessFindings(diagnosis, timeline, systemClock.nowMs());
     if (node === undefined) return answer;
     const storage = deps.storage.stateOf(node.id);
     const findings = [...answer.findings, ...(storage === undefined ? [] : storageFindings(storage))];

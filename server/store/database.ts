@@ -17,6 +17,7 @@ import * as history from "./migrations/0008-history.ts";
 import * as trust from "./migrations/0009-trust.ts";
 import * as jobRules from "./migrations/0010-job-rules.ts";
 import { leasesApart } from "./migrations/0011-leases-apart.ts";
+import * as nodeAddresses from "./migrations/0012-node-addresses.ts";
 import { backUp, copyTo, newestBackup } from "./backups.ts";
 import { DurableWriter } from "./durable-writer.ts";
 import { keepFormerLeases } from "./leases/lease-log.ts";
@@ -171,6 +172,7 @@ async function migrate(
     "0009-trust": trust,
     "0010-job-rules": jobRules,
     "0011-leases-apart": leasesApart((leases) => keepFormerLeases(stateDirectory, leases as Lease[])),
+    "0012-node-addresses": nodeAddresses,
   };
   const migrator = new Migrator({ db, provider: { getMigrations: async () => migrations } });
   const fail = (error: unknown): AppError =>

@@ -2,7 +2,7 @@ import type { Database } from "./database.ts";
 import { onConflict } from "./statements.ts";
 
 /** Tables that have at most one JSON value for each node. */
-type Table = "node_storage" | "wipe_orders" | "member_keys" | "job_rules";
+type Table = "node_storage" | "wipe_orders" | "member_keys" | "job_rules" | "node_addresses";
 
 /** Rows read at once. */
 const rowsAtOnce = 5000;

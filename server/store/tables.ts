@@ -81,6 +81,8 @@ export type Tables = {
   member_keys: { node_id: number; value: string };
   /** JSON: JobRules */
   job_rules: { node_id: number; value: string };
+  /** JSON: SeenAddresses */
+  node_addresses: { node_id: number; value: string };
   history: {
     number: number;
     bytes: number;

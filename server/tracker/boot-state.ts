@@ -11,6 +11,8 @@ export type BootState = {
   boot: Boot | undefined;
   /** Events of this boot since the head began. */
   events: number;
+  /** Those of them that the node reported itself. They have their own limit, which other clients cannot use up. */
+  ownEvents: number;
   /** For what anybody can make the head see in this machine's name. */
   seen: Allowance | undefined;
   /** For what the node says of itself. */
@@ -35,8 +37,13 @@ const ownWords: ReadonlySet<BootEvent["kind"]> = new Set([
   "storage",
 ]);
 
+/** Returns true for an event from an authenticated report of the node. */
+export function isOwnEvent({ kind }: BootEvent): boolean {
+  return ownWords.has(kind);
+}
+
 export function newBootState(phaseSinceMs: number): BootState {
-  return { phase: "new", phaseSinceMs, boot: undefined, events: 0, seen: undefined, said: undefined };
+  return { phase: "new", phaseSinceMs, boot: undefined, events: 0, ownEvents: 0, seen: undefined, said: undefined };
 }
 
 /** Where an event takes a machine. */
@@ -58,7 +65,8 @@ export function isKept({ events }: BootState, { kind }: BootEvent): boolean {
 /** False when the machine has caused more than any does: the event is then as if it had not been. */
 export function isWithinRate(state: BootState, event: BootEvent, step: Step): boolean {
   if (event.kind === "lost" || event.kind === "returned") return true; // the head's own word, after seconds of silence
-  if (state.events >= eventsOfBoot && step.phase === state.phase && !step.begins) return false;
-  if (ownWords.has(event.kind)) return (state.said ??= new Allowance(eventRate)).take(event.atMs);
+  const count = isOwnEvent(event) ? state.ownEvents : state.events;
+  if (count >= eventsOfBoot && step.phase === state.phase && !step.begins) return false;
+  if (isOwnEvent(event)) return (state.said ??= new Allowance(eventRate)).take(event.atMs);
   return (state.seen ??= new Allowance(eventRate)).take(event.atMs);
 }

@@ -20,10 +20,11 @@ import { bootsLocally } from "../model/settings/local-boot.ts";
 import { bondChanges } from "./bond-changes.ts";
 import { Bus } from "./bus.ts";
 import { Contacts } from "./contacts.ts";
+import { HeldEvents } from "./held-events.ts";
 import { HeardOrder } from "./last-seen.ts";
 import { Journal } from "./journal.ts";
 import type { BootWait } from "./node-findings.ts";
-import { isKept, isWithinRate, newBootState, type BootState, type Step, stepOf } from "./boot-state.ts";
+import { isKept, isOwnEvent, isWithinRate, newBootState, type BootState, type Step, stepOf } from "./boot-state.ts";
 import {
   machineSeen,
   type UnknownMachine,
@@ -51,6 +52,8 @@ type TrackerDeps = {
   clock: Clock;
   log: Log;
   unknownMachineLimits?: UnknownMachineLimits;
+  /** Called for every DHCP offer, including those that the timeline holds back or drops. */
+  onOffered?: (event: BootEvent & { kind: "offered" }, node: ClusterNode | undefined) => void;
 };
 
 /** A node's place, and what it said of itself last. */
@@ -105,6 +108,7 @@ export class Tracker {
   readonly #unknownMachines: UnknownMachines;
   /** The nodes that are up. */
   readonly #heard = new HeardOrder();
+  readonly #held = new HeldEvents();
   readonly #journal: Journal;
   #sweptMs = 0;
   #bootId = 0;
@@ -164,7 +168,9 @@ export class Tracker {
   record = (event: BootEvent): void => {
     const { directory } = this.#deps;
     const node = event.nodeId === undefined ? directory.byMac(event.mac) : directory.byId(event.nodeId);
+    if (event.kind === "offered") this.#deps.onOffered?.(event, node);
     if (node === undefined) this.#recordUnknownMachine(event);
+    else if (this.#wouldInterrupt(node, event)) this.#held.hold(node.id, event);
     else this.#recordNode(event, node);
   };
 
@@ -173,6 +179,8 @@ export class Tracker {
     const nowMs = this.#deps.clock.nowMs();
     const subject = this.subjectOf(node);
     const bootState = this.#bootStateOf(node);
+    const warning = this.#held.discard(node.id, nowMs);
+    if (warning !== undefined) this.record(warning);
     if (subject !== undefined && bootState.phase === "lost") {
       this.record({ kind: "returned", ...subject, atMs: nowMs });
     } else if (subject !== undefined && bootState.phase !== "up" && bootState.phase !== "down") {
@@ -211,8 +219,8 @@ export class Tracker {
     for (const { nodeId, silentMs } of silent) {
       const node = this.#deps.directory.byId(nodeId);
       const subject = node === undefined ? undefined : this.subjectOf(node);
-      if (subject === undefined) this.#heard.forget(nodeId);
-      else this.record({ kind: "lost", ...subject, atMs: nowMs, silentMs });
+      if (node === undefined || subject === undefined) this.#heard.forget(nodeId);
+      else if (!this.#beginHeldBoot(node)) this.record({ kind: "lost", ...subject, atMs: nowMs, silentMs });
     }
     if (Math.abs(nowMs - this.#sweptMs) >= sweepEveryMs) this.#sweep(nowMs);
     return silent.length >= lostAtOnce;
@@ -294,6 +302,11 @@ export class Tracker {
     return mac === undefined ? undefined : { mac, nodeId: node.id };
   }
 
+  /** Returns what was seen of a NIC while it was not in the inventory. */
+  machineAt(mac: Mac): DiscoveredMachine | undefined {
+    return this.#unknownMachines.get(mac)?.machine;
+  }
+
   phaseOfMachine(mac: Mac): Phase {
     return this.#unknownMachines.get(mac)?.phase ?? "new";
   }
@@ -329,6 +342,17 @@ export class Tracker {
     if (this.lookForSilence()) setImmediate(() => this.#lookOn());
   }
 
+  #wouldInterrupt(node: ClusterNode, event: BootEvent): boolean {
+    const bootState = this.#nodes.get(node.id);
+    return bootState?.phase === "up" && stepOf(bootState, event).begins;
+  }
+
+  /** Records the held events of a silent node, which was therefore reset. Returns true if they began a boot. */
+  #beginHeldBoot(node: ClusterNode): boolean {
+    for (const event of this.#held.take(node.id)) this.#recordNode(event, node);
+    return this.stateOf(node).phase !== "up";
+  }
+
   #recordNode(event: BootEvent, node: ClusterNode): void {
     const bootState = this.#bootStateOf(node);
     const step = stepOf(bootState, event);
@@ -344,6 +368,7 @@ export class Tracker {
       bootState.problems = [];
       bootState.wait = undefined;
     }
+    if (event.kind === "stopping") this.#held.take(node.id);
     if (bootState.phase !== "up") this.#heard.forget(node.id);
     else if (!this.#heard.has(node.id)) this.#heard.hear(node.id, this.#deps.clock.nowMs());
     this.#journal.state(node.id);
@@ -368,10 +393,12 @@ export class Tracker {
       begun = { id: this.#bootId, mac: event.mac, startedAtMs: event.atMs, nodeId };
       bootState.boot = begun;
       bootState.events = 0;
+      bootState.ownEvents = 0;
     }
     bootState.phase = step.phase;
     bootState.phaseSinceMs = step.phaseSinceMs;
     bootState.events += 1;
+    if (isOwnEvent(event)) bootState.ownEvents += 1;
     this.#sequence += 1;
     const recorded = { sequence: this.#sequence, bootId: bootState.boot?.id ?? 0, nodeId, event, begun };
     if (isKept(bootState, event)) this.#journal.event(recorded);

@@ -47,7 +47,9 @@ export async function prepareHead(
   const { boot, ...values } = change;
   // Nobody else is on the wire, and the rivals do not look either: dnsmasq --no-ping, ISC's ping-check false; Kea cannot.
   const probe = `dhcp:\n  probe: "off"\n`;
-  const more = boot === undefined ? probe : `${probe}boot:\n  concurrent: ${boot.concurrent}\n`;
+  // The load generator requests the files of all nodes from a few addresses.
+  const nat = `  natAddresses: [${network.subnet}]\n`;
+  const more = boot === undefined ? probe : `${probe}boot:\n  concurrent: ${boot.concurrent}\n${nat}`;
   writeFileSync(
     config,
     more +

@@ -198,14 +198,14 @@ describe("a stranger asks the head for a certificate or the members", { timeout:
     assert.equal((await ask("b", "/node/n002/members", secret)).status, 403);
     const { status } = await ask("b", "/node/n002/certificate", secret, { publicKey });
     assert.equal(status, 403);
-    await logged(/"node":"n002".*rejected a credential that does not match/);
+    await logged(/"node":"n002".*10\.77\.0\.99 sent a credential that does not match/);
   });
 
   it("with one that has been certified already, for a key of its own; the same key brings the same certificate", async () => {
     const own = freshKey().publicKey.export({ type: "spki", format: "pem" });
     const stolen = await ask("b", "/node/n001/certificate", secret, { publicKey: own });
     assert.equal(stolen.status, 403);
-    await logged(/"node":"n001".*rejected a certificate request/);
+    await logged(/"node":"n001".*10\.77\.0\.99 sent a certificate request/);
     const replayed = await ask("b", "/node/n001/certificate", secret, { publicKey });
     const { certificate } = JSON.parse(replayed.text) as CertificateResponse;
     assert.equal(
@@ -218,7 +218,7 @@ describe("a stranger asks the head for a certificate or the members", { timeout:
     const before = secret;
     await bootNode();
     await refusedBy("b", before);
-    await logged(/"node":"n001".*rejected a credential that does not match/);
+    await logged(/"node":"n001".*10\.77\.0\.99 sent a credential that does not match/);
     assert.equal((await ask("a", "/node/n001/members", secret)).status, 200);
   });
 });

@@ -34,7 +34,7 @@ async function rackWithHead(
 
 test("a machine added while the head runs is served by the next packet, by DHCP and HTTP", async (t) => {
   const { rack, head } = await rackWithHead(t, {
-    clients: [{ name: "a" }, { name: "b", address: "10.77.0.5/24" }],
+    clients: ["a"],
   });
   await head.start();
   assert.match(await leaseByUdhcpc(rack, "a"), /^10\.77\.0\.2(?:0\d|[1-4]\d|50)$/);
@@ -42,7 +42,8 @@ test("a machine added while the head runs is served by the next packet, by DHCP 
   assert.equal(added.exitCode, 0, added.stderr);
   assert.equal(await leaseByUdhcpc(rack, "a"), "10.77.0.11");
   const url = `http://10.77.0.1:8080/boot/${rack.client("a").mac.replaceAll(":", "-")}/script.ipxe`;
-  const { stdout } = await rack.exec(rack.client("b"), ["curl", "-sS", "-m", "60", url]);
+  await rack.exec(rack.client("a"), ["ip", "address", "add", "10.77.0.11/24", "dev", "eth0"]);
+  const { stdout } = await rack.exec(rack.client("a"), ["curl", "-sS", "-m", "60", url]);
   assert.match(stdout, /n001 needs image debian-13, which/);
 });
 

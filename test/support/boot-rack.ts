@@ -3,6 +3,8 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
+import { BootAccess } from "../../server/boot/access.ts";
+import { AddressBook } from "../../server/boot/address-book.ts";
 import { Admission, type AdmissionLimits, defaultTurnLimits } from "../../server/boot/admission.ts";
 import { BootScriptService } from "../../server/boot/script-service.ts";
 import { bootUrls } from "../../server/boot/boot-urls.ts";
@@ -21,10 +23,12 @@ import { NodeValuesStore } from "../../server/store/node-values-store.ts";
 import { WipeOrders } from "../../server/store/wipe-orders.ts";
 import { SecretStore } from "../../server/store/secret-store.ts";
 import type { Ipv4 } from "../../server/lib/ipv4.ts";
+import type { Ipv6 } from "../../server/lib/ipv6.ts";
 import { silentLog } from "../../server/lib/log.ts";
 import { Rope } from "../../server/lib/rope.ts";
 import type { ImageCatalog, ImageVersion } from "../../server/model/image.ts";
 import { createTemplates } from "../../server/template/engine.ts";
+import { RefusalLog } from "../../server/tracker/refusal-log.ts";
 import { StorageWatch } from "../../server/tracker/storage-watch.ts";
 import { Tracker } from "../../server/tracker/tracker.ts";
 import { Registry } from "../../server/trust/registry.ts";
@@ -94,8 +98,28 @@ export async function openBootRack(
   const { aheadMs = 0 } = options;
   const clock = { nowMs: () => Date.now() + aheadMs };
   const store = new BootStore(database, { bootsKept: () => 20 });
-  const tracker = new Tracker({ directory, store, clock, log: silentLog });
+  const tracker: Tracker = new Tracker({ directory, store, clock, log: silentLog, onOffered: (event, node) => addresses.observe(event, node) });
   await tracker.load();
+  const refusals = new RefusalLog({ record: tracker.record, subjectOf: (node) => tracker.subjectOf(node), clock, log: silentLog });
+  const addresses = new AddressBook({
+    directory,
+    store: new NodeValuesStore(database, "node_addresses"),
+    networks: ["10.0.1.0", "127.0.0.0"].map((base) => ({ subnet: { base: base as Ipv4, bits: 24 } })),
+    ipv6: "fd77::1" as Ipv6,
+    phaseOf: (node) => tracker.stateOf(node).phase,
+    discovered: (mac) => tracker.machineAt(mac),
+    onUnsaved: () => undefined,
+  });
+  await addresses.load();
+  const access = new BootAccess({
+    addresses,
+    // Tests connect from 127.0.0.1 in the name of any node.
+    natAddresses: [{ base: "127.0.0.1" as Ipv4, bits: 32 }],
+    isHeadAddress: (address) => address === "10.0.1.1",
+    stateOf: (node) => tracker.stateOf(node),
+    refuse: refusals.record,
+    clock,
+  });
   const credentials = new Credentials(new SecretStore(database));
   await credentials.load();
   const server = createBoundedServer(() => undefined, { ...defaultConnectionLimits, ...options.connections });
@@ -108,6 +132,7 @@ export async function openBootRack(
     directory,
     nodeSeenAt: (mac) => tracker.nodeSeenAt(mac),
     credentials,
+    access,
     urls: { ipv4: urls, ipv6: urls6 },
     clock,
     catalog,
@@ -153,6 +178,9 @@ export async function openBootRack(
       jobRules,
       directory,
       credentials,
+      access,
+      addresses,
+      refusals,
       catalog,
       desk,
       tracker,
@@ -171,6 +199,7 @@ export async function openBootRack(
     server.close();
     await tracker.stop();
     await credentials.stop();
+    await addresses.stop();
     await database.close();
   };
   /** As kill -9: what was not on the disk yet is gone. The database is given up, or no other head could open it. */
@@ -190,6 +219,9 @@ export async function openBootRack(
     tracker,
     store,
     credentials,
+    access,
+    addresses,
+    clock,
     catalog,
     images,
     image,

@@ -4,6 +4,8 @@ import { type PhaseReport, rebootHeader } from "../../../common/contract.ts";
 import { membersHeader } from "../../../common/membership.ts";
 import type { JobRulesTable } from "../../store/job-rules-table.ts";
 import type { WipeOrders } from "../../store/wipe-orders.ts";
+import type { BootAccess } from "../../boot/access.ts";
+import type { AddressBook } from "../../boot/address-book.ts";
 import type { Credentials, Proof } from "../../boot/credentials.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { AppError } from "../../lib/errors.ts";
@@ -11,10 +13,12 @@ import type { Log } from "../../lib/log.ts";
 import type { BootEvent, Subject } from "../../model/boot-event.ts";
 import type { Directory } from "../../model/directory.ts";
 import type { ClusterNode } from "../../model/node.ts";
+import type { RefusalLog } from "../../tracker/refusal-log.ts";
 import type { Tracker } from "../../tracker/tracker.ts";
 import type { StorageWatch } from "../../tracker/storage-watch.ts";
 import type { Registry } from "../../trust/registry.ts";
 import { checked } from "../checked.ts";
+import { clientAddress } from "../client-address.ts";
 import {
   certificateRequestSchema,
   credentialRequestSchema,
@@ -26,6 +30,9 @@ import {
 export type NodeRouteDeps = {
   directory: Directory;
   credentials: Credentials;
+  access: BootAccess;
+  addresses: AddressBook;
+  refusals: RefusalLog;
   tracker: Tracker;
   storage: StorageWatch;
   wipeOrders: WipeOrders;
@@ -42,7 +49,7 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
 
   router.post("/node/:id/phase", body, (request, response) => {
     const { node, proof } = senderOf(deps, request);
-    if (proof === "nothing") throw refusal(deps, node, "a phase report with an invalid token or credential");
+    if (proof === "nothing") throw refusal(deps, request, node, "a phase report with an invalid token or credential");
     const report = checked(phaseReportSchema, request.body);
     const subject = deps.tracker.subjectOf(node);
     if (report.phase === "waiting") deps.tracker.waiting(node, report.message ?? "an unknown cause");
@@ -56,16 +63,18 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
     // Before it has a credential, by which it would hear of the order again.
     if (proof === "boot-token") await deps.jobRules.booted(node.id);
     if (!(await deps.credentials.exchange(node, bearer, credentialDigest))) {
-      throw refusal(deps, node, "a boot token that is invalid or already used");
+      throw refusal(deps, request, node, "a boot token that is invalid or already used");
     }
+    if (proof === "boot-token") deps.addresses.finishBoot(node, deps.clock.nowMs());
     response.status(204).end();
   });
 
   router.post("/node/:id/report", body, async (request, response) => {
     const { node, proof } = senderOf(deps, request);
     if (proof !== "credential")
-      throw refusal(deps, node, "a credential that does not match the node's current boot");
+      throw refusal(deps, request, node, "a credential that does not match the node's current boot");
     const report = checked(nodeReportSchema, request.body);
+    deps.access.confirm(node, clientAddress(request));
     deps.tracker.heartbeat(node, report);
     if (report.storage !== undefined) deps.storage.heard(node, report.storage);
     deps.registry.heardFrom(node, request.ip);
@@ -78,14 +87,14 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
   router.post("/node/:id/certificate", body, async (request, response) => {
     const { node, proof, bearer } = senderOf(deps, request);
     if (proof !== "credential")
-      throw refusal(deps, node, "a credential that does not match the node's current boot");
+      throw refusal(deps, request, node, "a credential that does not match the node's current boot");
     const { publicKey } = checked(certificateRequestSchema, request.body);
     const credentialDigest = createHash("sha256").update(bearer).digest("hex");
     const asked = { credentialDigest, publicKey, nowMs: deps.clock.nowMs() };
     const certified = await deps.registry.certify(node, asked);
     if (certified === undefined)
       throw refusal(
-        deps,
+        deps, request,
         node,
         "a certificate request with an invalid key, or with a second key for the same credential",
       );
@@ -95,7 +104,7 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
   router.get("/node/:id/members", async (request, response) => {
     const { node, proof } = senderOf(deps, request);
     if (proof !== "credential")
-      throw refusal(deps, node, "a credential that does not match the node's current boot");
+      throw refusal(deps, request, node, "a credential that does not match the node's current boot");
     response.json(await deps.registry.membership(deps.clock.nowMs()));
   });
 
@@ -106,7 +115,7 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
     const order = ofThisBoot ? await deps.wipeOrders.spend(node.id, { ...asked, token: bearer }) : undefined;
     if (order === undefined)
       throw refusal(
-        deps,
+        deps, request,
         node,
         "a wipe request that is already used or does not belong to the node's current boot",
       );
@@ -129,10 +138,12 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
 /** Maximum number of characters of an untrusted value in the log. */
 const maxLoggedLength = 64;
 
+/** Authenticates a request. @throws AppError "forbidden" for an unknown node, or a boot token from another client */
 function senderOf(
   deps: NodeRouteDeps,
   request: Request,
 ): { node: ClusterNode; bearer: string; proof: Proof } {
+  const address = clientAddress(request);
   const id = String(request.params["id"]);
   const bearer = /^Bearer ([\x21-\x7e]{1,200})$/.exec(request.get("authorization") ?? "")?.[1];
   // An agent that an older head gave its address to has the node's name there, which may be another's number.
@@ -145,9 +156,9 @@ function senderOf(
     const asked = {
       id: id.slice(0, maxLoggedLength),
       path: request.path.slice(-maxLoggedLength),
-      ip: request.ip,
+      ip: address,
     };
-    deps.log.warn(
+    deps.refusals.warn(
       asked,
       first === undefined
         ? "rejected a request for an unknown node"
@@ -156,21 +167,19 @@ function senderOf(
     throw new AppError("forbidden", "not a member of this cluster");
   }
   const senders = nodes.map((node) => ({ node, bearer, proof: deps.credentials.prove(node, bearer) }));
-  return senders.find(({ proof }) => proof !== "nothing") ?? { node: first, bearer, proof: "nothing" };
+  const sender = senders.find(({ proof }) => proof !== "nothing");
+  if (sender === undefined) return { node: first, bearer, proof: "nothing" };
+  if (sender.proof !== "credential") {
+    deps.access.requireAddress(sender.node, { address }, "credential");
+    if (sender.proof === "boot-token") deps.access.requireSilence(sender.node, { address }, "credential");
+    deps.access.confirm(sender.node, address);
+  }
+  return sender;
 }
 
-function refusal(deps: NodeRouteDeps, node: ClusterNode, what: string): AppError {
-  deps.log.warn({ node: node.name }, `rejected ${what}`);
-  const subject = deps.tracker.subjectOf(node);
-  if (subject !== undefined) {
-    deps.tracker.record({
-      kind: "refused",
-      ...subject,
-      atMs: deps.clock.nowMs(),
-      step: "credential",
-      message: `a client claiming to be this node sent ${what}`,
-    });
-  }
+function refusal(deps: NodeRouteDeps, request: Request, node: ClusterNode, what: string): AppError {
+  const address = clientAddress(request);
+  deps.refusals.record(node, { step: "credential", address, message: `${address} sent ${what}` });
   return new AppError("forbidden", "not a member of this cluster");
 }
 

@@ -1,9 +1,8 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { BootScriptService } from "../../boot/script-service.ts";
-import { bootOf, imageOf, nodeOf, overlayOf } from "../../boot/boot-of.ts";
+import { bootOf, type BootOfDeps, imageOf, nodeOf, overlayOf } from "../../boot/boot-of.ts";
 import type { Asker } from "../../boot/boot-script.ts";
 import { type Dialect, readIdentity } from "../../boot/boot-urls.ts";
-import type { Credentials } from "../../boot/credentials.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { AppError, errnoOf, httpStatusOf, messageOf } from "../../lib/errors.ts";
 import type { Log } from "../../lib/log.ts";
@@ -11,9 +10,9 @@ import type { Rope } from "../../lib/rope.ts";
 import { loaderFiles, placesOfLoader } from "../../model/arch.ts";
 import type { Record as RecordEvent, Subject } from "../../model/boot-event.ts";
 import { type BootIdentity, nodeOfIdentity, subjectOf } from "../../model/boot-identity.ts";
-import type { Directory } from "../../model/directory.ts";
 import type { ImageCatalog, ImageVersion } from "../../model/image.ts";
 import type { ClusterNode } from "../../model/node.ts";
+import { clientAddress } from "../client-address.ts";
 import { type FileSending, sendBytes, sendFile, sendText } from "./boot-response.ts";
 import { type BootTarget, readBootTarget } from "./boot-target.ts";
 import type { FileCache } from "./file-cache.ts";
@@ -21,9 +20,7 @@ import { memoryFile } from "./open-file.ts";
 import type { ScriptBatch } from "./script-batch.ts";
 import type { Transfers } from "./transfers.ts";
 
-export type BootHandlerDeps = {
-  directory: Directory;
-  credentials: Credentials;
+export type BootHandlerDeps = BootOfDeps & {
   catalog: Pick<ImageCatalog, "find">;
   desk: BootScriptService;
   record: RecordEvent;
@@ -50,7 +47,7 @@ type Exchange = { request: IncomingMessage; response: ServerResponse };
 
 /**
  * Serves the files that firmware and loaders fetch. It bypasses Express, which would cost more than the responses do.
- * A machine is identified by the path, never by its address:
+ * A machine is identified by the path. Except for loaders, its source address must be the node's:
  *
  *     /boot/MACHINE/loader/FILE             a boot loader, for UEFI HTTP Boot
  *     /boot/MACHINE/script.{ipxe,grub}      begins a boot
@@ -128,9 +125,10 @@ function sendScript(
   const { desk, scripts } = deps;
   const machine = machineOf(target.machine);
   const asker = askerOf(request, target.dialect);
+  const address = clientAddress(request);
   scripts.add({
     response,
-    render: () => (request.method === "HEAD" ? desk.peek(machine, asker) : desk.beginBoot(machine, asker)),
+    render: () => (request.method === "HEAD" ? desk.peek(machine, asker) : desk.beginBoot(machine, address, asker)),
     onError: (error) => fail(deps, exchange, error),
   });
 }
@@ -158,13 +156,16 @@ async function sendLoader(
 ): Promise<void> {
   const { file } = target;
   const machine = machineOf(target.machine);
-  const subject = subjectOf(machine.mac, nodeOfIdentity(machine, deps.directory));
+  const node = nodeOfIdentity(machine, deps.directory);
+  const subject = subjectOf(machine.mac, node);
+  // Loaders are public, but a download by another client is not a step of the node's boot.
+  const isOwn = node === undefined || deps.access.isNode(node, { address: clientAddress(request), mac: machine.mac });
   if (!loaderFiles().includes(file)) throw new AppError("not-found", `unknown boot loader ${file}`);
   const sending = sendingOf(deps, subject, "loader", file);
   const opened = await openLoader(deps, file).catch((error: unknown) => {
     throw missing(deps, subject, "loader", `the boot loader ${file} ${faultOf(error)}`);
   });
-  sendFile(request, response, opened, sending);
+  sendFile(request, response, opened, isOwn ? sending : { ...sending, onSent: () => undefined });
 }
 
 async function openLoader(
@@ -187,9 +188,8 @@ async function sendImageFile(
   { request, response }: Exchange,
   target: Extract<BootTarget, { kind: "image-file" }>,
 ): Promise<void> {
-  const machine = machineOf(target.machine);
-  const { subject, node } =
-    target.nonce === undefined ? nodeOf(deps, machine) : bootOf(deps, machine, target.nonce);
+  const asked = { machine: machineOf(target.machine), address: clientAddress(request), file: target.file };
+  const { subject, node } = target.nonce === undefined ? nodeOf(deps, asked) : bootOf(deps, asked, target.nonce);
   const step = target.file;
   const image = storedImage(deps, subject, target);
   const file = step === "image" ? (image.squashfs ?? image.root) : image[step];
@@ -234,9 +234,11 @@ async function sendOverlay(
   target: { machine: string; nonce: string },
 ): Promise<void> {
   const { desk } = deps;
-  const { subject, node } = bootOf(deps, machineOf(target.machine), target.nonce);
+  const { nonce } = target;
+  const address = clientAddress(request);
+  const { subject, node } = bootOf(deps, { machine: machineOf(target.machine), address, file: "overlay" }, nonce);
   const sending = sendingOf(deps, subject, "overlay", "overlay");
-  const archive = await overlayOf(deps, node, target.nonce);
+  const archive = await overlayOf(deps, node, { nonce, address });
   const onProgress = (): void => desk.progress(node);
   const onSent = (bytes: number): void => {
     sending.onSent(bytes);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Asker } from "../../../server/boot/boot-script.ts";
 import { parseMac } from "../../../server/lib/mac.ts";
-import { openTftp } from "./tftp-scene.ts";
+import { clientAddresses, openTftp } from "./tftp-scene.ts";
 
 const mac = parseMac("52:54:00:00:00:01");
 assert.ok(mac);
@@ -28,7 +28,7 @@ test("every loader is told to fetch by the family by which it asked, the same ma
     for (const family of ["ipv4", "ipv6", "ipv4"] as const) {
       const whole: Asker = { ...asker, family };
       const label = JSON.stringify(whole);
-      const script = desk.beginBoot({ mac }, whole);
+      const script = desk.beginBoot({ mac }, clientAddresses[family], whole);
       assert.match(script, /kernel|linux/i, label);
       assert.deepEqual(addressesIn(script), here[family], label);
       assert.deepEqual(addressesIn(desk.peek({ mac }, whole)), here[family], label);

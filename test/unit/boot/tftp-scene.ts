@@ -5,6 +5,9 @@ import { Rope } from "../../../server/lib/rope.ts";
 import type { BootEvent } from "../../../server/model/boot-event.ts";
 import { openBootRack } from "../../support/boot-rack.ts";
 
+/** Addresses that the boot rack accepts for n1. */
+export const clientAddresses = { ipv4: "127.0.0.1", ipv6: "fd77::1:5254:0:1" };
+
 /** What TFTP serves of a boot rack, each file as a text, and what is recorded of it. */
 export async function openTftp(t: TestContext, options: Parameters<typeof openBootRack>[2] = {}) {
   const rack = await openBootRack(t, undefined, options);
@@ -16,6 +19,8 @@ export async function openTftp(t: TestContext, options: Parameters<typeof openBo
     desk: rack.desk,
     directory: rack.directory,
     credentials: rack.credentials,
+    access: rack.access,
+    addresses: rack.addresses,
     catalog: rack.catalog,
     record: (event) => events.push(event),
     clock: { nowMs: () => Date.now() },
@@ -28,6 +33,8 @@ export async function openTftp(t: TestContext, options: Parameters<typeof openBo
     overlay: async (_node, token) => new Rope([Buffer.from(`token ${token}`)]),
   });
   const open = (path: string, family: IpFamily = "ipv4"): Promise<string | undefined> =>
-    files.open(path, family);
-  return { ...rack, open, fetched: files.fetched, events, progresses };
+    files.open(path, clientAddresses[family]);
+  const fetched = (path: string, bytes: number, durationMs: number): void =>
+    files.fetched(path, clientAddresses.ipv4, bytes, durationMs);
+  return { ...rack, open, fetched, tftp: files, events, progresses };
 }

@@ -97,6 +97,8 @@ test("a firmware that asks again after the system was up begins another boot, by
   r.see(offered("ipxe"));
   r.see({ kind: "up" });
   r.see(offered("ipxe"), "52:54:00:00:01:01" as Mac);
+  assert.equal(r.tracker.stateOf(r.node()).phase, "up");
+  pass(lostAfterMs, r.clock, r.tracker);
   assert.equal(r.tracker.stateOf(r.node()).phase, "offered");
   assert.equal(r.tracker.lastBootOf(r.node())?.id, 2);
   assert.equal(r.tracker.subjectOf(r.node())?.mac, "52:54:00:00:01:01");
@@ -143,6 +145,7 @@ test("ports that a node says it has not are known while it is up", async (t) => 
   assert.deepEqual(r.tracker.missingPortsOf(r.node()), []);
   r.tracker.heartbeat(r.node(), { ...report, missingPorts: ["zn4"] });
   r.see(offered("firmware"));
+  pass(lostAfterMs, r.clock, r.tracker);
   assert.deepEqual(r.tracker.missingPortsOf(r.node()), []);
 });
 

@@ -1,0 +1,116 @@
+import { lostAfterMs } from "../../common/contract.ts";
+import type { Clock } from "../lib/clock.ts";
+import { AppError } from "../lib/errors.ts";
+import { isIpv4, type Subnet, subnetContains } from "../lib/ipv4.ts";
+import type { Mac } from "../lib/mac.ts";
+import type { AccessRefusal } from "../model/boot-event.ts";
+import type { NodeState } from "../model/boot-record.ts";
+import type { ClusterNode } from "../model/node.ts";
+import type { AddressBook } from "./address-book.ts";
+
+export type BootAccessDeps = {
+  addresses: AddressBook;
+  /** Source addresses that are accepted for every node. */
+  natAddresses: readonly Subnet[];
+  isHeadAddress: (address: string) => boolean;
+  stateOf: (node: ClusterNode) => NodeState;
+  refuse: (node: ClusterNode, refusal: AccessRefusal) => void;
+  clock: Clock;
+};
+
+/** The source address of a request, and the NIC that its path names. */
+export type Caller = { address: string; mac?: Mac };
+
+/** `head`: an address of the head. `address`: not the node's address. `running`: the node is still reporting. */
+export type DenialReason = "head" | "address" | "running";
+
+type Step = Exclude<AccessRefusal["step"], "offered" | "loader">;
+
+const requests: Readonly<Record<Step, string>> = {
+  script: "requested the boot script",
+  kernel: "requested the kernel",
+  initrd: "requested the initrd",
+  overlay: "requested the overlay",
+  image: "requested the root file system",
+  credential: "sent the boot token",
+};
+
+/** Decides which clients may boot as a node. A denial is recorded and changes nothing else. */
+export class BootAccess {
+  readonly #deps: BootAccessDeps;
+
+  constructor(deps: BootAccessDeps) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Returns why the caller may not start a boot, or undefined if it may. After a restart of the head, a node that was up
+   * counts as running until it has had time to report.
+   */
+  denyBoot(node: ClusterNode, caller: Caller): DenialReason | undefined {
+    const isUp = this.#deps.stateOf(node).phase === "up";
+    const reason = this.#denyAddress(node, caller) ?? (isUp ? "running" : undefined);
+    if (reason !== undefined) this.#record(node, caller, "script", reason);
+    return reason;
+  }
+
+  /** @throws AppError "forbidden" unless the caller has an address of the node */
+  requireAddress(node: ClusterNode, caller: Caller, step: Step): void {
+    const reason = this.#denyAddress(node, caller);
+    if (reason !== undefined) throw this.#error(node, caller, step, reason);
+  }
+
+  /**
+   * Guards a boot whose token is unused. Such a boot can have started while the node was briefly silent, and must not
+   * replace the system that has resumed reporting.
+   * @throws AppError "forbidden" if the node has reported recently
+   */
+  requireSilence(node: ClusterNode, caller: Caller, step: Step): void {
+    const { phase, lastHeartbeatMs = -Infinity } = this.#deps.stateOf(node);
+    if (phase === "up" && this.#deps.clock.nowMs() - lastHeartbeatMs < lostAfterMs)
+      throw this.#error(node, caller, step, "running");
+  }
+
+  /** Returns true if the caller has an address of the node. Records nothing. */
+  isNode(node: ClusterNode, caller: Caller): boolean {
+    return this.#denyAddress(node, caller) === undefined;
+  }
+
+  /** Records the source address of an authenticated request, so that the node keeps its NFS access. */
+  confirm(node: ClusterNode, address: string): void {
+    if (!this.#isNat(address) && !this.#deps.isHeadAddress(address)) this.#deps.addresses.confirm(node, address);
+  }
+
+  #denyAddress(node: ClusterNode, { address, mac }: Caller): DenialReason | undefined {
+    if (this.#deps.isHeadAddress(address)) return "head";
+    return this.#deps.addresses.has(node, address, mac) || this.#isNat(address) ? undefined : "address";
+  }
+
+  #isNat(address: string): boolean {
+    return isIpv4(address) && this.#deps.natAddresses.some((subnet) => subnetContains(subnet, address));
+  }
+
+  #error(node: ClusterNode, caller: Caller, step: Step, reason: DenialReason): AppError {
+    this.#record(node, caller, step, reason);
+    return new AppError("forbidden", denialText(reason, caller.address));
+  }
+
+  #record(node: ClusterNode, { address, mac }: Caller, step: Step, reason: DenialReason): void {
+    const cause = {
+      head: "but that is an address of the head",
+      address: `but the node's address is ${node.ip}`,
+      running: "while the node was still sending reports",
+    }[reason];
+    const message = `${address} ${requests[step]}, ${cause}`;
+    this.#deps.refuse(node, { step, address, message, ...(mac === undefined ? {} : { mac }) });
+  }
+}
+
+/** Explains a denial to the client, without revealing the node's name or address. */
+export function denialText(reason: DenialReason, address: string): string {
+  return {
+    head: `${address} is an address of the head, which cannot boot as a node`,
+    address: `${address} is not an address of this node`,
+    running: "this node is still sending reports, so a new boot has to wait",
+  }[reason];
+}

@@ -1,0 +1,211 @@
+import { type Ipv4, isIpv4, type Subnet } from "../lib/ipv4.ts";
+import { type Ip, type Ipv6, ipv6ToBytes, isLinkLocal, parseIpv6, prefixOf } from "../lib/ipv6.ts";
+import { type Mac, macToBytes } from "../lib/mac.ts";
+import type { BootEvent } from "../model/boot-event.ts";
+import { nodeOfSeen } from "../model/boot-identity.ts";
+import type { Directory } from "../model/directory.ts";
+import { networkOf } from "../model/network.ts";
+import { configuredAddresses, type SeenAddresses } from "../model/node-addresses.ts";
+import type { ClusterNode, DiscoveredMachine } from "../model/node.ts";
+import type { Phase } from "../model/phase.ts";
+
+export type AddressBookDeps = {
+  directory: Directory;
+  store: {
+    all: () => Promise<Map<number, SeenAddresses>>;
+    saveAll: (values: readonly (readonly [nodeId: number, value: SeenAddresses | undefined])[]) => Promise<void>;
+  };
+  networks: readonly { subnet: Subnet }[];
+  /** The head's IPv6 address, if it has one. */
+  ipv6: Ipv6 | undefined;
+  phaseOf: (node: ClusterNode) => Phase;
+  /** Returns what the head saw of a NIC while it was not in the inventory. */
+  discovered: (mac: Mac) => DiscoveredMachine | undefined;
+  onUnsaved: (error: unknown) => void;
+};
+
+/** Firmware, loader and initrd can each get their own address, and a node can have several NICs. */
+const maxPerList = 4;
+const saveAfterMs = 200;
+const none: SeenAddresses = { assigned: [], active: [] };
+
+/** Phases in which the initrd or the system requests the address that it mounts its root from. */
+const mountingPhases: ReadonlySet<Phase> = new Set(["overlay", "starting", "root", "failed"]);
+const offPhases: ReadonlySet<Phase> = new Set(["new", "down", "lost"]);
+
+/**
+ * Tracks which addresses each node has. They differ from the inventory when another DHCP server assigns them, over IPv6,
+ * when a machine is added while it waits with a pool address, and when a running node's address is changed.
+ */
+export class AddressBook {
+  readonly #deps: AddressBookDeps;
+  #seen = new Map<number, SeenAddresses>();
+  /** The node that was last seen with each address. */
+  readonly #holders = new Map<Ip, number>();
+  readonly #unsaved = new Set<number>();
+  #timer: NodeJS.Timeout | undefined;
+  #saving: Promise<void> = Promise.resolve();
+  #revision = 0;
+
+  constructor(deps: AddressBookDeps) {
+    this.#deps = deps;
+  }
+
+  async load(): Promise<void> {
+    this.#seen = await this.#deps.store.all();
+    for (const [nodeId, seen] of this.#seen) {
+      for (const address of addressesIn(seen)) this.#holders.set(address, nodeId);
+    }
+  }
+
+  /** Returns true if `address` belongs to the node. `mac` is the NIC that the request names, if it names one. */
+  has(node: ClusterNode, address: string, mac?: Mac): boolean {
+    if (address === node.ip) return true;
+    const seen = this.#seen.get(node.id) ?? none;
+    const machine = mac === undefined ? undefined : this.#discoveredAs(node, mac, seen);
+    const ipv6 = parseIpv6(address);
+    if (ipv6 === undefined) {
+      const known = [...addressesIn(seen), ...configuredAddresses(node, this.#deps.directory), machine?.ip];
+      return known.includes(address as Ipv4);
+    }
+    const macs = [...node.macs, ...seen.assigned.map((each) => each.mac), machine?.mac ?? []].flat();
+    return addressesIn(seen).includes(ipv6) || (this.#isOnLink(ipv6) && macs.some((each) => embeds(ipv6, each)));
+  }
+
+  /** Returns the addresses from which nodes mount NFS. */
+  systemAddresses(): Ipv4[] {
+    const { directory } = this.#deps;
+    return directory
+      .nodes()
+      .flatMap((node) => [...configuredAddresses(node, directory), ...(this.#seen.get(node.id)?.active ?? [])]);
+  }
+
+  /** Changes when `systemAddresses` changes for a reason other than the inventory. */
+  revision(): number {
+    return this.#revision;
+  }
+
+  /** Processes an address assignment by any DHCP server. `node` is undefined for an unknown machine. */
+  observe(event: BootEvent & { kind: "offered" }, node: ClusterNode | undefined): void {
+    const { ip: address, mac, client } = event;
+    if (address === undefined || (isIpv4(address) && !this.#isServed(address))) return;
+    this.#reassign(address, node);
+    if (node === undefined || address === node.ip) return;
+    const seen = this.#seen.get(node.id) ?? none;
+    if (seen.assigned[0]?.address !== address) {
+      const others = seen.assigned.filter((each) => each.address !== address);
+      this.#set(node, { ...seen, assigned: [{ address, mac }, ...others].slice(0, maxPerList) });
+    }
+    // DHCP is not authenticated, so it grants NFS access only between the release of an overlay and the first report.
+    if (client === "system" && mountingPhases.has(this.#deps.phaseOf(node))) this.confirm(node, address);
+  }
+
+  /** Records that the node's initrd or agent uses this address. */
+  confirm(node: ClusterNode, address: string): void {
+    const seen = this.#seen.get(node.id) ?? none;
+    if (!isIpv4(address) || seen.active.includes(address) || !this.#isServed(address)) return;
+    this.#set(node, { ...seen, active: [address, ...seen.active].slice(0, maxPerList) });
+  }
+
+  /** Forgets the addresses of the node's previous system. Called when a new boot receives its overlay. */
+  beginBoot(node: ClusterNode): void {
+    const seen = this.#seen.get(node.id);
+    if (seen === undefined || seen.active.every((address) => address === node.ip)) return;
+    // A loader can get the previous system's address from a DHCP exchange that the head did not see.
+    const [mac] = node.macs;
+    const former = mac === undefined ? [] : seen.active.map((address) => ({ address, mac }));
+    this.#set(node, { ...seen, active: [], assigned: [...seen.assigned, ...former].slice(0, maxPerList) });
+  }
+
+  /** Forgets the addresses of the firmware and the loader. Called after the token exchange. */
+  finishBoot(node: ClusterNode, nowMs: number): void {
+    this.#set(node, { ...(this.#seen.get(node.id) ?? none), assigned: [], bootedAtMs: nowMs });
+  }
+
+  /** Saves pending changes and stops the timer. */
+  async stop(): Promise<void> {
+    await this.#save();
+    clearTimeout(this.#timer);
+  }
+
+  /** A machine that is added while it waits in its loader keeps its pool address until the initrd starts. */
+  #discoveredAs(node: ClusterNode, mac: Mac, { bootedAtMs = 0 }: SeenAddresses): DiscoveredMachine | undefined {
+    const machine = this.#deps.discovered(mac);
+    if (machine === undefined || machine.lastSeenMs < bootedAtMs) return undefined;
+    return nodeOfSeen(machine, this.#deps.directory)?.id === node.id ? machine : undefined;
+  }
+
+  /** Removes an address from its previous holder. A running node keeps it, because the DHCP request may be forged. */
+  #reassign(address: Ip, to: ClusterNode | undefined): void {
+    const holderId = this.#holders.get(address);
+    const holder = holderId === undefined || holderId === to?.id ? undefined : this.#deps.directory.byId(holderId);
+    if (holder === undefined || !offPhases.has(this.#deps.phaseOf(holder))) return;
+    const seen = this.#seen.get(holder.id) ?? none;
+    this.#set(holder, {
+      ...seen,
+      assigned: seen.assigned.filter((each) => each.address !== address),
+      active: seen.active.filter((each) => each !== address),
+    });
+  }
+
+  #set(node: ClusterNode, seen: SeenAddresses): void {
+    const before = this.#seen.get(node.id) ?? none;
+    for (const address of addressesIn(before)) {
+      if (this.#holders.get(address) === node.id) this.#holders.delete(address);
+    }
+    for (const address of addressesIn(seen)) this.#holders.set(address, node.id);
+    this.#seen.set(node.id, seen);
+    const extra = ({ active }: SeenAddresses): string => active.filter((each) => each !== node.ip).join();
+    if (extra(before) !== extra(seen)) this.#revision += 1;
+    this.#saveSoon(node.id);
+  }
+
+  #saveSoon(nodeId: number): void {
+    this.#unsaved.add(nodeId);
+    this.#timer ??= setTimeout(() => void this.#save(), saveAfterMs).unref();
+  }
+
+  #save(): Promise<void> {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    this.#saving = this.#saving.then(() => this.#write());
+    return this.#saving;
+  }
+
+  async #write(): Promise<void> {
+    const ids = [...this.#unsaved];
+    this.#unsaved.clear();
+    if (ids.length === 0) return;
+    try {
+      await this.#deps.store.saveAll(ids.map((id) => [id, this.#seen.get(id)]));
+    } catch (error) {
+      this.#deps.onUnsaved(error);
+      for (const id of ids) this.#saveSoon(id);
+    }
+  }
+
+  #isServed(address: Ipv4): boolean {
+    return networkOf(address, this.#deps.networks) !== undefined;
+  }
+
+  #isOnLink(address: Ipv6): boolean {
+    const { ipv6 } = this.#deps;
+    return ipv6 !== undefined && (isLinkLocal(address) || prefixOf(address).base === prefixOf(ipv6).base);
+  }
+}
+
+function addressesIn({ assigned, active }: SeenAddresses): Ip[] {
+  return [...assigned.map(({ address }) => address), ...active];
+}
+
+/**
+ * Returns true if the interface identifier is derived from the MAC: by the head's DHCPv6 server (dhcp6/addresses.ts), or
+ * by the loader itself as a modified EUI-64 (RFC 4291 appendix A).
+ */
+function embeds(address: Ipv6, mac: Mac): boolean {
+  const identifier = Buffer.from(ipv6ToBytes(address).subarray(8));
+  const bytes = macToBytes(mac);
+  const [first = 0] = bytes;
+  const eui64 = Uint8Array.of(first ^ 2, ...bytes.subarray(1, 3), 0xff, 0xfe, ...bytes.subarray(3));
+  return identifier.equals(eui64) || (identifier[0] === 0 && identifier.subarray(2).equals(bytes));
+}

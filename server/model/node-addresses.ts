@@ -1,0 +1,31 @@
+import { type Ipv4, isIpv4 } from "../lib/ipv4.ts";
+import type { Ip } from "../lib/ipv6.ts";
+import type { Mac } from "../lib/mac.ts";
+import type { Directory } from "./directory.ts";
+import type { ClusterNode } from "./node.ts";
+import { effectiveSettings } from "./settings/effective.ts";
+
+/** The addresses that the head has seen a node use. They can differ from the inventory. */
+export type SeenAddresses = {
+  /** Assigned by DHCP or DHCPv6 since the last token exchange, newest first. */
+  assigned: readonly { address: Ip; mac: Mac }[];
+  /** Used by the initrd or the running system, newest first. */
+  active: readonly Ipv4[];
+  /** Time of the last token exchange. */
+  bootedAtMs?: number;
+};
+
+/** Returns a node's inventory address and the static IPv4 addresses of its network settings. */
+export function configuredAddresses(node: ClusterNode, directory: Directory): Ipv4[] {
+  const { interfaces, bonds, vlans, bridges } = effectiveSettings(node, directory);
+  const found = [node.ip];
+  for (const links of [interfaces, bonds, vlans, bridges]) {
+    if (links === undefined) continue;
+    for (const { addresses = [] } of Object.values(links)) {
+      for (const address of addresses) {
+        if (typeof address !== "string" && isIpv4(address.ip)) found.push(address.ip);
+      }
+    }
+  }
+  return found;
+}

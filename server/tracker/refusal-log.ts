@@ -1,0 +1,49 @@
+import type { Clock } from "../lib/clock.ts";
+import type { Log } from "../lib/log.ts";
+import type { AccessRefusal, Record as RecordEvent, Subject } from "../model/boot-event.ts";
+import type { ClusterNode } from "../model/node.ts";
+import { Allowance } from "./allowance.ts";
+
+export type RefusalLogDeps = {
+  record: RecordEvent;
+  subjectOf: (node: ClusterNode) => Subject | undefined;
+  clock: Clock;
+  log: Log;
+};
+
+/** The same refusal is recorded at most once in this interval. */
+const repeatMs = 60_000;
+const nodeRate = { burst: 20, perSecond: 0.1 };
+const logRate = { burst: 100, perSecond: 1 };
+
+/** Records refused requests in the timeline and the log, at a limited rate. */
+export class RefusalLog {
+  readonly #deps: RefusalLogDeps;
+  readonly #nodes = new Map<number, { allowance: Allowance; recent: { message: string; atMs: number }[] }>();
+  readonly #logLines = new Allowance(logRate);
+
+  constructor(deps: RefusalLogDeps) {
+    this.#deps = deps;
+  }
+
+  /** Records a refused request that was made in a node's name. */
+  record = (node: ClusterNode, { mac, ...refusal }: AccessRefusal): void => {
+    const { record, subjectOf, clock } = this.#deps;
+    const atMs = clock.nowMs();
+    const { address, message } = refusal;
+    const state = this.#nodes.get(node.id) ?? { allowance: new Allowance(nodeRate), recent: [] };
+    this.#nodes.set(node.id, state);
+    state.recent = state.recent.filter((each) => Math.abs(atMs - each.atMs) < repeatMs);
+    if (state.recent.some((each) => each.message === message) || !state.allowance.take(atMs)) return;
+    state.recent.push({ message, atMs });
+    this.warn({ node: node.name, address }, `rejected a request: ${message}`);
+    // A node that is identified by its UUID or switch port has no MAC before its first boot.
+    const subject = subjectOf(node) ?? (mac === undefined ? undefined : { mac, nodeId: node.id });
+    if (subject !== undefined) record({ kind: "refused", ...subject, atMs, ...refusal });
+  };
+
+  /** Logs a refused request that cannot be attributed to a node. */
+  warn(fields: Record<string, string>, message: string): void {
+    if (this.#logLines.take(this.#deps.clock.nowMs())) this.#deps.log.warn(fields, message);
+  }
+}
