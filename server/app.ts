@@ -64,7 +64,7 @@ export async function createHead(
   const link = new InterfaceMonitor(config, log);
   if (interfaceTimeoutMs === 0) checkMachine(config, link.network);
   const core = await openCore(config, { log });
-  const nfs = createNfsServer({ config, log, clock, reachable: () => link.usable(), searchPath });
+  const nfs = createNfsServer({ config, nodes: core.nfsNodes, log, clock, reachable: () => link.usable(), searchPath });
   const dhcp = config.dhcp.mode === "proxy" ? undefined : createAddressServer(core, log);
   // In start order. The API is first, so that `status` works during the start. The tracker starts with HTTP, which
   // receives the heartbeats. DHCP is the last server, so that a client with an address finds the others running.
@@ -147,11 +147,11 @@ function nfsPart(config: Config, nfs: NfsServer): Part {
     name: "nfs",
     ...nfs,
     status: () => {
-      const { state, restarts, backend, message } = nfs.status();
+      const { state, restarts, backend, message, unconfined } = nfs.status();
       const server = `${backend ?? "no server"} at ${endpoint(config, config.ports.nfs)}`;
       const restarted = restarts === 0 ? "" : `, restarted ${restarts} time${restarts === 1 ? "" : "s"}`;
       const detail = `${server}${restarted}${message === undefined ? "" : `: ${message}`}`;
-      return { state, detail, counters: { restarts } };
+      return { state, detail, counters: { restarts, ...(unconfined ? { unconfined: 1 } : {}) } };
     },
   };
 }

@@ -15,6 +15,7 @@ import { messageOf } from "./lib/errors.ts";
 import type { Log } from "./lib/log.ts";
 import type { ImageVersion } from "./model/image.ts";
 import { inherited } from "./model/inherited.ts";
+import type { NfsNodes } from "./nfs/clients.ts";
 import { exportsOf, rootMount } from "./nfs/exports.ts";
 import { generateSshHostKey } from "./nodeconfig/ssh-host-key.ts";
 import { templateDirectory } from "./paths.ts";
@@ -46,6 +47,7 @@ export type Core = ServiceDeps & {
   access: BootAccess;
   addresses: AddressBook;
   refusals: RefusalLog;
+  nfsNodes: NfsNodes;
   /** The boot URLs for IPv6, if the site has it. */
   urls6: BootUrls | undefined;
   registry: Registry;
@@ -91,6 +93,7 @@ async function compose(config: Config, database: Database, log: Log): Promise<Co
     access: state.access,
     addresses: state.addresses,
     refusals: state.refusals,
+    nfsNodes: nfsNodesOf(state),
     urls6: state.urls6,
     registry,
     programs: state.nodeFiles.programs,
@@ -180,6 +183,15 @@ function createAccessControl(
     clock,
   });
   return { access, addresses, refusals };
+}
+
+function nfsNodesOf({ directory, addresses, tracker }: State): NfsNodes {
+  return {
+    revision: () => directory.revision() + addresses.revision(),
+    addresses: () => addresses.systemAddresses(),
+    count: directory.count,
+    anyRunning: () => directory.nodes().some((node) => ["starting", "root", "up"].includes(tracker.stateOf(node).phase)),
+  };
 }
 
 function createInventory({

@@ -68,8 +68,12 @@ export type Config = {
     /** Source addresses that may boot as any node and mount NFS. */
     natAddresses: readonly Subnet[];
   };
-  /** With `none`, the administrator exports the directories. */
-  nfs: { backend: "auto" | "ganesha" | "kernel" | "none" };
+  nfs: {
+    /** With `none`, the administrator exports the directories. */
+    backend: "auto" | "ganesha" | "kernel" | "none";
+    /** Who may mount: the nodes of the inventory, or every host in `networks`. */
+    clients: "nodes" | "subnet";
+  };
   /** `singlePort`: files leave from the port of the requests, for firewalls; else from ports of their own. */
   tftp: { singlePort: boolean };
   /** Whose jobs run on other machines than their own: users in this range of numbers; root where `rootJobs` says so. */

@@ -197,7 +197,8 @@ export const configSchema = z.strictObject({
     })
     .prefault({}),
   nfs: z
-    .strictObject({ backend: z.enum(["auto", "ganesha", "kernel", "none"]).default("auto") })
+    .strictObject({ backend: z.enum(["auto", "ganesha", "kernel", "none"]).default("auto"),
+ clients: z.enum(["nodes", "subnet"]).default("subnet") })
     .prefault({}),
   tftp: z
     .strictObject({ singlePort: z.boolean({ error: "expected true or false" }).default(false) })

@@ -2,12 +2,13 @@ import type { Config } from "../config/config.ts";
 import { debianLoaderDirectories, grub, placesOfLoader, pxelinux, shim } from "../model/arch.ts";
 import { addressCommand, type MachineNetwork, machineFaults } from "../config/machine.ts";
 import { type AppError, type ErrorDetail, messageOf } from "../lib/errors.ts";
-import type { StatusResponse } from "../model/responses.ts";
+import type { PartStatus, StatusResponse } from "../model/responses.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { rivalAmong } from "../net/port-rivals.ts";
 import type { UdpListener } from "../net/udp-listeners.ts";
 import { type Check, fail, ok, warn } from "./check.ts";
 import { kernelArgumentChecks } from "./kernel-argument-checks.ts";
+import { nfsAccessChecks } from "./nfs-checks.ts";
 import type { DhcpSearch } from "./other-servers.ts";
 
 /** A TCP or UDP port that the head listens on. `problem` is set if it could not be bound. */
@@ -46,6 +47,7 @@ export function headChecks(config: Config, facts: HeadFacts): readonly Check[] {
     ...loaderChecks(config, facts),
     ...kernelArgumentChecks(config, "images" in facts.store ? facts.store.images : []),
     nfsCheck(facts),
+    ...nfsAccessChecks(config, nfsPartOf(facts)),
     ...portChecks(config, facts),
     ...otherServersCheck(config, facts),
     spaceCheck("image store space", config.imageStore, storeBytes, facts),
@@ -135,8 +137,15 @@ const nfsNames: Readonly<Record<string, string>> = {
   none: "not managed by Provision (nfs.backend: none)",
 };
 
-function nfsCheck({ nfs }: HeadFacts): Check {
-  if ("backend" in nfs) return ok("nfs server", nfsNames[nfs.backend] ?? nfs.backend);
+function nfsPartOf({ store }: HeadFacts): PartStatus | undefined {
+  return "status" in store ? store.status.parts.find(({ name }) => name === "nfs") : undefined;
+}
+
+function nfsCheck(facts: HeadFacts): Check {
+  const { nfs } = facts;
+  // With `auto`, a running head may have kept Ganesha for its nodes although the kernel server is available.
+  const [inUse = ""] = nfsPartOf(facts)?.detail.split(" ") ?? [];
+  if ("backend" in nfs) return ok("nfs server", nfsNames[inUse] ?? nfsNames[nfs.backend] ?? nfs.backend);
   return fail(
     "nfs server",
     nfs.problem.message,

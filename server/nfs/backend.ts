@@ -7,7 +7,9 @@ import type { Command } from "./process-table.ts";
 export type NfsBackend = {
   name: BackendName;
   command: Command;
-  /** Hash of the server's configuration. A running server with a different digest is restarted. */
+  /** Working directory and additional environment of the command. */
+  context?: { cwd: string; env: Readonly<Record<string, string>> };
+  /** Hash of the server's configuration without its clients. A running server with a different digest is restarted. */
   digest: string;
   /** Where to read why it died. */
   logFile: string;
@@ -15,6 +17,8 @@ export type NfsBackend = {
   prepare: () => Promise<void>;
   /** Puts back what has gone missing while the process lives: exports that someone took away. */
   repair: () => Promise<void>;
+  /** Applies the current clients without interrupting any. Returns false if they were unchanged. */
+  update: (pid: number) => Promise<boolean>;
   /** Takes away what outlives the process. */
   release: () => Promise<void>;
 };

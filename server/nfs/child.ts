@@ -42,7 +42,7 @@ export type ChildHost = {
 };
 
 /** `logFile`: for standard output and error, too. */
-type Server = Pick<NfsBackend, "name" | "command" | "digest" | "logFile">;
+type Server = Pick<NfsBackend, "name" | "command" | "context" | "digest" | "logFile">;
 
 export type ChildPlaces = {
   /** Where the running child is written down. */
@@ -100,7 +100,7 @@ function runningProcess(record: ChildRecord): ProcessIdentity | undefined {
 }
 
 async function startedChild(
-  { command, logFile }: Server,
+  { command, context, logFile }: Server,
   places: ChildPlaces,
 ): Promise<{ child: Child; identity: ProcessIdentity }> {
   // A file stream is handed over as its descriptor: what the child writes does not pass through the head.
@@ -113,7 +113,8 @@ async function startedChild(
     stdout: log,
     stderr: log,
     buffer: false,
-    env: { PATH: places.searchPath },
+    ...context,
+    env: { ...context?.env, PATH: places.searchPath },
   });
   log.close();
   // The head may end without waiting for it.

@@ -1,5 +1,5 @@
 import { AppError, type ValidationError } from "../lib/errors.ts";
-import type { Ipv4, Subnet } from "../lib/ipv4.ts";
+import type { Ipv4 } from "../lib/ipv4.ts";
 import type { Config } from "../config/config.ts";
 
 /**
@@ -11,8 +11,8 @@ export type NfsExports = {
   /** The head's address on the served network: what the server listens on. */
   address: Ipv4;
   port: number;
-  /** The only clients: the machines of the networks that are served. */
-  subnets: readonly Subnet[];
+  /** Every export. Append new ones: Ganesha's file handles contain the position in this list. */
+  directories: readonly ExportedDirectory[];
   /** The image store as a whole: a new image version needs no reload of the server. */
   images: ExportedDirectory;
   shared: ExportedDirectory;
@@ -41,7 +41,7 @@ const standardPort = 2049;
 export type ExportConfig = Pick<
   Config,
   "address" | "imageStore" | "sharedDirectory" | "stateDirectory" | "ports"
-> & { networks: readonly { subnet: Subnet }[] };
+>;
 
 /** Returns the exports for a configuration. Throws if a directory is unsafe to export or its path is invalid. */
 export function exportsOf(config: ExportConfig): NfsExports {
@@ -49,12 +49,14 @@ export function exportsOf(config: ExportConfig): NfsExports {
   if (faults.length > 0) {
     throw new AppError("invalid", "the configured directories cannot be exported over NFS", { faults });
   }
+  const images: ExportedDirectory = { path: withoutSlash(config.imageStore), access: "ro", trustRoot: true };
+  const shared: ExportedDirectory = { path: withoutSlash(config.sharedDirectory), access: "rw", trustRoot: false };
   return {
     address: config.address,
     port: config.ports.nfs,
-    subnets: config.networks.map(({ subnet }) => subnet),
-    images: { path: withoutSlash(config.imageStore), access: "ro", trustRoot: true },
-    shared: { path: withoutSlash(config.sharedDirectory), access: "rw", trustRoot: false },
+    directories: [images, shared],
+    images,
+    shared,
   };
 }
 

@@ -1,37 +1,60 @@
 import { createHash } from "node:crypto";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import net from "node:net";
 import path from "node:path";
 import { AppError, errnoOf } from "../lib/errors.ts";
 import { ownerOfPort } from "../net/port-owner.ts";
 import type { NfsBackend } from "./backend.ts";
+import type { NfsClients } from "./clients.ts";
 import type { NfsExports } from "./exports.ts";
 import { ganeshaConfig } from "./ganesha-config.ts";
+
+/** Returns the path of Ganesha's configuration. The file exists if Ganesha was the last server that the head ran. */
+export function ganeshaConfigFile(directory: string): string {
+  return path.join(directory, "ganesha.conf");
+}
 
 /** NFS-Ganesha, in the foreground. Everything it writes lies in `directory`. */
 export function ganeshaBackend(options: {
   program: string;
   release?: number;
   exports: NfsExports;
+  clients: () => NfsClients;
   directory: string;
+  env: Readonly<Record<string, string>>;
 }): NfsBackend {
-  const { program, exports, directory } = options;
+  const { program, exports, clients, directory, env } = options;
   const files = {
-    config: path.join(directory, "ganesha.conf"),
+    config: ganeshaConfigFile(directory),
     log: path.join(directory, "ganesha.log"),
     pid: path.join(directory, "ganesha.pid"),
     recovery: path.join(directory, "recovery"),
   };
-  const text = ganeshaConfig(exports, files.recovery, options.release);
+  const render = (subnets: NfsClients["subnets"]): string => ganeshaConfig(exports, subnets, files.recovery, options.release);
+  let applied: NfsClients | undefined;
+  const writeConfig = ({ subnets }: NfsClients): void => {
+    writeFileSync(`${files.config}.new`, render(subnets), { mode: 0o600 });
+    renameSync(`${files.config}.new`, files.config);
+  };
   return {
     name: "ganesha",
     command: { file: program, args: ["-F", "-f", files.config, "-L", files.log, "-p", files.pid] },
-    digest: createHash("sha256").update(text).digest("hex"),
+    context: { cwd: directory, env },
+    digest: createHash("sha256").update(render([])).update(JSON.stringify(env)).digest("hex"),
     logFile: files.log,
     prepare: async () => {
       await checkPortFree(exports);
       mkdirSync(files.recovery, { recursive: true, mode: 0o700 });
-      writeFileSync(files.config, text, { mode: 0o600 });
+      applied = clients();
+      writeConfig(applied);
+    },
+    update: async (pid) => {
+      const current = clients();
+      if (current === applied) return false;
+      writeConfig(current);
+      process.kill(pid, "SIGHUP");
+      applied = current;
+      return true;
     },
     repair: async () => undefined,
     release: async () => undefined,

@@ -1,9 +1,10 @@
 import { createHash } from "node:crypto";
-import { formatSubnet } from "../lib/ipv4.ts";
+import { formatSubnet, type Subnet } from "../lib/ipv4.ts";
 import { type ExportedDirectory, type NfsExports, nobodyId } from "./exports.ts";
+import type { ExportEntry } from "./kernel-exports.ts";
 import type { Command } from "./process-table.ts";
 
-/** The commands that make the kernel export our directories and stop it again (exportfs(8), rpc.nfsd(8), rpc.mountd(8)). */
+/** The commands that start and stop the kernel's NFS server (rpc.nfsd(8), rpc.mountd(8)). */
 export type KernelPlan = {
   loadModule: Command;
   /** The file system by which nfsd is controlled. */
@@ -11,31 +12,23 @@ export type KernelPlan = {
   startThreads: Command;
   stopThreads: Command;
   mountd: Command;
-  publish: readonly Command[];
-  /** The same exports as a file for /etc/exports.d (exports(5)). */
-  exportsFile: string;
-  withdraw: readonly Command[];
 };
 
 /** Where nfsd's control files are. */
 export const controlDirectory = "/proc/fs/nfsd";
 
 /** Requests served at once. A disk, not the processor, is what they wait for. */
-const threads = 16;
+const minThreads = 16;
+/** Each thread reserves a buffer of up to 1 MiB. */
+const maxThreads = 256;
+/** Unless `max_connections` is set, Linux before 6.14 drops connections above (threads + 3) × 20. */
+const connectionsPerThread = 20;
 
 /** A node that comes back after a restart of the server has this long to claim its locks; others wait meanwhile. */
 const graceSeconds = 10;
 const leaseSeconds = 10;
 
 export function kernelPlan(exports: NfsExports): KernelPlan {
-  const directories = [exports.images, exports.shared];
-  const published = directories.flatMap((directory) =>
-    exports.subnets.map((subnet) => ({
-      path: directory.path,
-      subnet: formatSubnet(subnet),
-      options: exportOptions(directory),
-    })),
-  );
   return {
     loadModule: { file: "modprobe", args: ["nfsd"] },
     mountControl: { file: "mount", args: ["-t", "nfsd", "nfsd", controlDirectory] },
@@ -43,29 +36,40 @@ export function kernelPlan(exports: NfsExports): KernelPlan {
       file: "rpc.nfsd",
       // -N, -V: no NFSv3. -G, -L: seconds of grace and of a lease; the long forms are spelt differently in manual page
       // and program.
-      args: `-N 3 -V 4 -H ${exports.address} -p ${exports.port} -G ${graceSeconds} -L ${leaseSeconds} ${threads}`.split(
+      args: `-N 3 -V 4 -H ${exports.address} -p ${exports.port} -G ${graceSeconds} -L ${leaseSeconds} ${minThreads}`.split(
         " ",
       ),
     },
     stopThreads: { file: "rpc.nfsd", args: ["0"] },
     // Without version 3 it opens no port: it only answers the kernel.
     mountd: { file: "rpc.mountd", args: ["-F", "-N", "3", "-V", "4", "-u"] },
-    publish: published.map(({ path, subnet, options }) => ({
-      file: "exportfs",
-      args: ["-o", options, `${subnet}:${path}`],
-    })),
-    exportsFile: published.map(({ path, subnet, options }) => `${path} ${subnet}(${options})\n`).join(""),
-    withdraw: published.map(({ path, subnet }) => ({ file: "exportfs", args: ["-u", `${subnet}:${path}`] })),
   };
 }
 
+/** Returns the number of server threads for this many connections. */
+export function threadsFor(connections: number): number {
+  return Math.min(maxThreads, Math.max(minThreads, Math.ceil(connections / connectionsPerThread)));
+}
+
+/** Returns one entry for each export and client. A prefix length, even /32, keeps exportfs from querying DNS. */
+export function exportEntries(
+  { directories }: NfsExports,
+  clients: readonly Subnet[],
+  isOwnFileSystem: (path: string) => boolean,
+): ExportEntry[] {
+  return directories.flatMap((directory) => {
+    const options = exportOptions(directory, isOwnFileSystem(directory.path));
+    return clients.map((subnet) => ({ path: directory.path, client: formatSubnet(subnet), options }));
+  });
+}
+
 /**
- * exports(5). `secure`: only root of a node may say who its users are. `fsid`: file handles outlive a reboot of the head
- * and work on file systems that have no identity of their own. `subtree_check` for the images, as the manual advises for
- * file systems that are mostly read: without it a forged handle reads any file of the head that lies on the same file
- * system, and root is trusted there. Not for the shared directory, where files are renamed while they are open.
+ * exports(5). `secure`: only root on a node may state which user a request is from. `fsid`: file handles survive a reboot
+ * of the head, also on file systems without a UUID. `subtree_check`: without it, a guessed file handle reaches any file
+ * on the same file system. It changes the handle of a file that is moved to another directory, so it is omitted for a
+ * writable export that is a whole file system.
  */
-function exportOptions(directory: ExportedDirectory): string {
+function exportOptions(directory: ExportedDirectory, isWholeFileSystem: boolean): string {
   return [
     directory.access,
     "sync",
@@ -74,7 +78,7 @@ function exportOptions(directory: ExportedDirectory): string {
     directory.trustRoot ? "no_root_squash" : "root_squash",
     `anonuid=${nobodyId}`,
     `anongid=${nobodyId}`,
-    directory.access === "ro" ? "subtree_check" : "no_subtree_check",
+    directory.access === "rw" && isWholeFileSystem ? "no_subtree_check" : "subtree_check",
     `fsid=${identityOfPath(directory.path)}`,
   ].join(",");
 }

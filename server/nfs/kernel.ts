@@ -3,8 +3,11 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node
 import path from "node:path";
 import { AppError } from "../lib/errors.ts";
 import type { NfsBackend, Run } from "./backend.ts";
+import type { NfsClients } from "./clients.ts";
 import type { NfsExports } from "./exports.ts";
-import { controlDirectory, kernelPlan } from "./kernel-plan.ts";
+import { entriesWithout, exportCommands, type ExportEntry, readExportsFile, unexportCommands, writeExportsFile } from "./kernel-exports.ts";
+import { controlDirectory, exportEntries, kernelPlan, threadsFor } from "./kernel-plan.ts";
+import { isOwnFileSystem } from "./mounts.ts";
 import type { Command } from "./process-table.ts";
 
 /**
@@ -13,29 +16,28 @@ import type { Command } from "./process-table.ts";
  */
 export const exportsFile = "/etc/exports.d/provision.exports";
 
+/** The connection limit of a small cluster, which leaves room for other clients of the same server. */
+const minConnections = 4096;
+
 /**
  * The kernel's NFS server. There is one in a machine, and somebody else may use it too: when its threads run already
- * and not because of us, our exports are added to it and nothing else is touched, neither now nor at the end.
+ * and not because of us, our exports are added to it and its connection limit is raised; nothing else is touched.
  */
 export function kernelBackend(options: {
   exports: NfsExports;
+  clients: () => NfsClients;
   directory: string;
   run: Run;
   /** nfsd's control files; elsewhere in tests. */
   control?: string;
   exportsFile: string;
 }): NfsBackend {
-  const { exports, directory, run, exportsFile: listed } = options;
+  const { exports, clients, directory, run, exportsFile: listed } = options;
   const plan = kernelPlan(exports);
   const control = options.control ?? controlDirectory;
   const marker = path.join(directory, "kernel-threads-are-ours");
   const mark = `${bootId()} ${plan.startThreads.args.join(" ")}`;
   const must = (command: Command): Promise<void> => runOrThrow(run, command);
-  const publish = async (): Promise<void> => {
-    mkdirSync(path.dirname(listed), { recursive: true });
-    writeFileSync(listed, plan.exportsFile);
-    for (const command of plan.publish) await must(command);
-  };
   const startThreads = async (): Promise<void> => {
     if (runningThreads(control) > 0) {
       if (!isOurs(marker)) {
@@ -50,6 +52,28 @@ export function kernelBackend(options: {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     writeFileSync(marker, mark);
   };
+  const raiseLimits = async ({ connections }: NfsClients): Promise<void> => {
+    const limit = path.join(control, "max_connections");
+    const wanted = Math.max(minConnections, connections);
+    if (existsSync(limit) && Number(readOrEmpty(limit)) < wanted) writeFileSync(limit, `${wanted}\n`);
+    const threads = threadsFor(connections);
+    if (isOurs(marker) && runningThreads(control) < threads) await must({ file: "rpc.nfsd", args: [String(threads)] });
+  };
+  let applied: NfsClients | undefined;
+  let applying: Promise<void> = Promise.resolve();
+  // One at a time: the supervisor's repair can coincide with an update.
+  const apply = (): Promise<void> => {
+    applying = applying
+      .catch(() => undefined)
+      .then(async () => {
+        const current = clients();
+        await publish(exportEntries(exports, current.subnets, isOwnFileSystem), listed, run);
+        await startThreads();
+        await raiseLimits(current);
+        applied = current;
+      });
+    return applying;
+  };
   return {
     name: "kernel",
     command: plan.mountd,
@@ -61,26 +85,37 @@ export function kernelBackend(options: {
         // Loading the module mounts it where systemd has a unit for that.
         if (!existsSync(path.join(control, "threads"))) await must(plan.mountControl);
       }
-      await publish();
-      await startThreads();
+      await apply();
     },
-    repair: async () => {
-      await publish();
-      await startThreads();
+    repair: apply,
+    update: async () => {
+      if (clients() === applied) return false;
+      await apply();
+      return true;
     },
     release: async () => {
-      rmSync(listed, { force: true });
-      for (const command of plan.withdraw) await run(command);
+      await publish([], listed, run);
       if (isOurs(marker)) await run(plan.stopThreads);
       rmSync(marker, { force: true });
     },
   };
 }
 
+/** Makes `entries` the head's exports. New ones are added before old ones are removed, so that no client is locked out meanwhile. */
+async function publish(entries: readonly ExportEntry[], file: string, run: Run): Promise<void> {
+  const obsolete = entriesWithout(readExportsFile(file), entries);
+  // Until they are removed, the file lists the obsolete entries too, in case the head is killed.
+  writeExportsFile(file, [...entries, ...obsolete]);
+  for (const command of exportCommands(entries)) await runOrThrow(run, command);
+  // exportfs fails for an entry that is not exported, as after a reboot, but removes the others.
+  for (const command of unexportCommands(obsolete)) await run(command);
+  if (obsolete.length > 0) writeExportsFile(file, entries);
+}
+
 async function runOrThrow(run: Run, command: Command): Promise<void> {
   const { exitCode, output } = await run(command);
   if (exitCode === 0) return;
-  const line = [command.file, ...command.args].join(" ");
+  const line = [command.file, ...command.args.slice(0, 20)].join(" ");
   const detail = output.trim() === "" ? `exit status ${exitCode}` : output.trim();
   throw new AppError("environment", `"${line}" failed: ${detail}`, {
     hint: 'set nfs.backend to "ganesha" to use NFS-Ganesha instead of the kernel NFS server',

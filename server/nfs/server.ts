@@ -1,4 +1,4 @@
-import { chmodSync, mkdirSync, realpathSync, rmSync, statSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, realpathSync, rmSync, statSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { execa } from "execa";
@@ -9,9 +9,13 @@ import type { Log } from "../lib/log.ts";
 import type { BackendName, NfsBackend, Run } from "./backend.ts";
 import { type ChildHost, createChildHost } from "./child.ts";
 import { chooseBackend } from "./choice.ts";
+import { ClientUpdates } from "./client-updates.ts";
+import { type ClientConfig, type NfsNodes, trackClients } from "./clients.ts";
 import { type ExportConfig, type NfsExports, exportsOf } from "./exports.ts";
-import { ganeshaBackend } from "./ganesha.ts";
+import { ganeshaBackend, ganeshaConfigFile } from "./ganesha.ts";
+import { hasHandleKey, prepareHandleSigning, signsHandles } from "./handle-signing.ts";
 import { exportsFile, kernelBackend } from "./kernel.ts";
+import { isOwnFileSystem } from "./mounts.ts";
 import { type ProbeResult, createProbe } from "./probe.ts";
 import { findServers, withSystemDirectories } from "./servers-found.ts";
 import { type Sleep, Supervisor, type SupervisorStatus } from "./supervisor.ts";
@@ -19,6 +23,8 @@ import { type Sleep, Supervisor, type SupervisorStatus } from "./supervisor.ts";
 export type NfsStatus = SupervisorStatus & {
   /** Absent before the start has chosen one. */
   backend?: BackendName;
+  /** True if a guessed file handle can reach files outside the exports. */
+  unconfined: boolean;
   exports: readonly { path: string; access: "ro" | "rw" }[];
 };
 
@@ -39,7 +45,8 @@ export type NfsServer = {
 };
 
 export type NfsServerOptions = {
-  config: ExportConfig & Pick<Config, "nfs">;
+  config: ExportConfig & ClientConfig & Pick<Config, "nfs">;
+  nodes: NfsNodes;
   log: Log;
   clock: Clock;
   /** Resolves when the head has its address. Health checks pause until then: a restart would not help. */
@@ -52,7 +59,7 @@ export type NfsServerOptions = {
 
 /** Creates the head's NFS component. Throws if the configured directories cannot be exported. */
 export function createNfsServer(options: NfsServerOptions): NfsServer {
-  const { config, log, clock, exportsFile: listed = exportsFile } = options;
+  const { config, nodes, log, clock, exportsFile: listed = exportsFile } = options;
   const exports = exportsOf(config);
   const searchPath = withSystemDirectories(options.searchPath);
   const direct = createProbe(exports);
@@ -63,9 +70,11 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
   const probe = { ...direct, alive };
   const run = runIn(searchPath);
   const directory = path.join(config.stateDirectory, "nfs");
-  const kernel = kernelBackend({ exports, directory, run, exportsFile: listed });
+  const clients = trackClients(config, nodes);
+  const kernel = kernelBackend({ exports, clients, directory, run, exportsFile: listed });
   const children = createChildHost({ record: path.join(directory, "child.json"), searchPath });
   let running: { supervisor: Supervisor; backend: BackendName } | undefined;
+  let updates: ClientUpdates | undefined;
   return {
     exports,
     start: async () => {
@@ -77,33 +86,64 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
       }
       prepareDirectories(exports);
       const found = await findServers(searchPath, run);
-      const backend =
-        chooseBackend(wanted, found) === "kernel"
-          ? kernel
-          : ganeshaBackend({ program: "ganesha.nfsd", ...found.ganesha, exports, directory });
+      // File handles work only with the server that issued them, so running nodes keep Ganesha and its kind of handles.
+      const isGaneshaInUse = existsSync(ganeshaConfigFile(directory)) && nodes.anyRunning();
+      const keepsGanesha = wanted === "auto" && isGaneshaInUse && found.ganesha.program !== undefined;
+      let backend = kernel;
+      if (chooseBackend(keepsGanesha ? "ganesha" : wanted, found) === "ganesha") {
+        const env = await ganeshaEnvironment({ directory, exports, run, log }, isGaneshaInUse);
+        backend = ganeshaBackend({ program: "ganesha.nfsd", ...found.ganesha, exports, clients, directory, env });
+      }
       await endOther(children, kernel, backend.name);
-      const paths = [exports.images.path, exports.shared.path];
+      const paths = exports.directories.map((each) => each.path);
       const supervisor = new Supervisor({ backend, paths, children, probe, clock, sleep, log });
       running = { supervisor, backend: backend.name };
       await supervisor.start();
+      if (backend === kernel) rmSync(ganeshaConfigFile(directory), { force: true });
+      updates = new ClientUpdates({ backend, status: () => supervisor.status(), sleep, log });
     },
     stop: async () => {
+      await updates?.stop();
       await running?.supervisor.stop();
     },
     leave: async () => {
+      await updates?.stop();
       await running?.supervisor.leave();
     },
-    status: () => ({
-      ...(running === undefined
-        ? notStarted(config.nfs.backend)
-        : { ...running.supervisor.status(), backend: running.backend }),
-      exports: [exports.images, exports.shared].map(({ path, access }) => ({ path, access })),
-    }),
+    status: () => {
+      const status = running?.supervisor.status() ?? notStarted(config.nfs.backend);
+      const message = status.message ?? updates?.problem();
+      return {
+        ...status,
+        ...(running === undefined ? {} : { backend: running.backend }),
+        ...(message === undefined ? {} : { message }),
+        unconfined: running?.backend === "ganesha" && isUnconfined(status, exports),
+        exports: exports.directories.map(({ path, access }) => ({ path, access })),
+      };
+    },
     checkExports: () =>
-      Promise.all(
-        [exports.images, exports.shared].map(async ({ path }) => ({ path, ...(await probe.serves(path)) })),
-      ),
+      Promise.all(exports.directories.map(async ({ path }) => ({ path, ...(await probe.serves(path)) }))),
   };
+}
+
+/** Returns the environment that makes Ganesha sign its file handles, or an empty one if it cannot start signing now. */
+async function ganeshaEnvironment(
+  { directory, exports, run, log }: { directory: string; exports: NfsExports; run: Run; log: Log },
+  isInUse: boolean,
+): Promise<Record<string, string>> {
+  if (hasHandleKey(directory)) return await prepareHandleSigning(directory, exports, run);
+  try {
+    if (!isInUse) return await prepareHandleSigning(directory, exports, run);
+    log.warn({}, "NFS file handles stay unsigned until the head starts while no node is running");
+  } catch (error) {
+    log.warn({ error: messageOf(error) }, "NFS file handles are not signed");
+  }
+  return {};
+}
+
+function isUnconfined({ state, pid }: SupervisorStatus, { directories }: NfsExports): boolean {
+  if (state !== "running" || pid === undefined || signsHandles(pid)) return false;
+  return directories.some((each) => !isOwnFileSystem(each.path));
 }
 
 function notStarted(wanted: Config["nfs"]["backend"]): SupervisorStatus {
@@ -126,11 +166,9 @@ async function endOther(children: ChildHost, kernel: NfsBackend, wanted: Backend
 
 /** Makes what is missing. What is there keeps its owner and mode: they are the administrator's. */
 function prepareDirectories(exports: NfsExports): void {
-  for (const [directory, mode] of [
-    [exports.images.path, 0o755],
-    // As /tmp: every user of every node may write, and delete only what is his.
-    [exports.shared.path, 0o1777],
-  ] as const) {
+  for (const { path: directory, access } of exports.directories) {
+    // A writable directory is like /tmp: every user may create files, and delete only their own.
+    const mode = access === "rw" ? 0o1777 : 0o755;
     if (statSync(directory, { throwIfNoEntry: false }) === undefined) makeDirectory(directory, mode);
     const real = realpathSync(directory);
     if (real !== directory) {

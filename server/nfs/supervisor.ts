@@ -23,7 +23,7 @@ export type SupervisorStatus = {
 export type Sleep = (ms: number, signal: AbortSignal) => Promise<void>;
 
 export type SupervisorOptions = {
-  backend: NfsBackend;
+  backend: Omit<NfsBackend, "update">;
   /** Directories that must be served. */
   paths: readonly string[];
   children: ChildHost;

@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { execa } from "execa";
 import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
 import { labBuild, writeProgram } from "../support/lab-build.ts";
+import { longTest } from "../support/long-test.ts";
 
 /** The image without systemd: n001 has its root by NFS, n002 in its memory. Booted once, side by side. */
 const cluster = bootLab(`busybox-${process.pid}`);
@@ -90,6 +94,58 @@ test(
     assert.deepEqual(build.compiledOn(), new Set(["n001", "n002"]));
   },
 );
+
+const bootId = "cat /proc/sys/kernel/random/boot_id";
+
+test("another host cannot take over a running node, whose job continues", { timeout: 300_000 }, async (t) => {
+  const { namespace, shared } = cluster.paths;
+  const host = `${namespace}-host`;
+  const inHost = async (line: string): Promise<string> =>
+    (await execa("ip", ["netns", "exec", host, ...line.split(" ")], { all: true, reject: false })).all;
+  await execa("ip", ["netns", "add", host]);
+  t.after(() => execa("ip", ["netns", "delete", host]));
+  await execa("ip", `link add eth0 netns ${host} type veth peer name host netns ${namespace}`.split(" "));
+  await execa("ip", `-n ${namespace} link set host master br0 up`.split(" "));
+  await inHost("ip address add 10.77.0.99/24 dev eth0");
+  await inHost("ip link set eth0 up");
+
+  const asUser = "cd /shared && /bin/busybox start-stop-daemon -S -n job -c 2001:2001 -a /usr/bin/mexec --";
+  const wait = "touch job-started; until [ -e /tmp/enough ]; do sleep 1; done; hostname";
+  const job = on("n002", `${asUser} -n n001 sh -c '${wait}'`);
+  await Promise.race([job, eventually("the job runs", 60, async () => existsSync(join(shared, "job-started")) || undefined)]);
+  const boot = (await cluster.eventsOf("n001")).at(-1)?.boot;
+
+  const script = `http://10.77.0.1:8080/boot/${(await nodeOf("n001")).macs[0]}/script.ipxe`;
+  assert.match(await inHost(`curl -sS ${script}`), /10\.77\.0\.99 is not an address of this node/);
+  const fromHead = await execa("ip", ["netns", "exec", namespace, "curl", "-sS", script]);
+  assert.match(fromHead.stdout, /is an address of the head/);
+  assert.match(await on("n001", `wget -qO- ${script}`), /still sending reports/);
+  assert.match(await inHost(`nfs-ls nfs://10.77.0.1${shared}?version=4`), /NFS4ERR/);
+  // The client list of the NFS server changes under the running nodes.
+  expectSuccess(await provision("add-node", "n099", "--ip", "10.77.0.99"), ["add-node"]);
+  await eventually("the added host can mount", 30, async () =>
+    (await inHost(`nfs-ls nfs://10.77.0.1${shared}?version=4`)).includes("job-started") || undefined,
+  );
+
+  await on("n001", "touch /tmp/enough; echo still mounted >/shared/note");
+  assert.equal(await job, "n001");
+  assert.equal((await cluster.eventsOf("n001")).at(-1)?.boot, boot);
+  const why = await cluster.why("n001");
+  assert.equal(why.phase, "up");
+  assert.match(why.findings.join("\n"), /10\.77\.0\.99 requested the boot script/);
+});
+
+longTest("a node that is reset boots again by itself", { timeout: 300_000 }, async (t) => {
+  const before = await on("n001", bootId);
+  const resetAtMs = Date.now();
+  expectSuccess(await lab("power", "n001", "reset"), ["power reset"]);
+  await waitForPhase("n001", 120, "kernel", "initrd", "overlay", "starting", "root");
+  await waitForPhase("n001", 200, "up");
+  assert.notEqual(await on("n001", bootId), before);
+  const { steps } = await cluster.why("n001");
+  assert.equal(steps[0]?.step, "offered");
+  t.diagnostic(steps.map(({ step, atMs = 0 }) => `${step} ${(atMs - resetAtMs) / 1000} s`).join(", "));
+});
 
 test(
   "a killed agent restarts, and nodes report a shutdown and reboot on request",

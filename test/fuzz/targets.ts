@@ -4,6 +4,7 @@ import { dhcp6Decisions, routerSolicitation } from "./targets/dhcp6.ts";
 import { gossipMessage } from "./targets/gossip.ts";
 import { httpRequest, simulatedNode } from "./targets/http.ts";
 import { importerTargets } from "./targets/importers.ts";
+import { nodeReport } from "./targets/node-report.ts";
 import { probeAnswer } from "./targets/probe.ts";
 import { bootPath, configuration, nodeRange, nodeSettings, rpcReply } from "./targets/text.ts";
 import { tftpCodec, tftpTransfer } from "./targets/tftp.ts";
@@ -26,6 +27,7 @@ export const fuzzTargets: readonly FuzzTarget[] = [
   nodeSettings,
   httpRequest,
   simulatedNode,
+  nodeReport,
   gossipMessage,
   ...importerTargets,
 ];

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { existsSync, mkdirSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { describe, it } from "node:test";
 import type { NfsStatus } from "../../server/nfs/server.ts";
@@ -18,6 +18,8 @@ import {
   until,
   url,
 } from "../support/ganesha-scene.ts";
+
+const staleHandle = 70;
 
 describe("NFS-Ganesha under the supervisor", { timeout: 180_000 }, () => {
   let head: Head;
@@ -74,6 +76,38 @@ describe("NFS-Ganesha under the supervisor", { timeout: 180_000 }, () => {
     assert.equal(text, "second");
   });
 
+  it("serves only the nodes, and applies changes without a restart or a failed request", async () => {
+    const isServed = async (from: string): Promise<boolean> => (await head.ask<number>(`lookup ${from} ${shared}`)) === 0;
+    assert.equal(await isServed("10.77.9.10"), false);
+    // Blocks of one, two and four addresses.
+    const hosts = [10, 11, 13, 20, 21, 22, 23].map((host) => `10.77.9.${host}`);
+    await head.ask(`nodes ${hosts.join(" ")}`);
+    await until("the new node", 30, async () => (await isServed("10.77.9.10")) || undefined);
+    for (let host = 9; host <= 24; host += 1) {
+      const from = `10.77.9.${host}`;
+      assert.equal(await isServed(from), hosts.includes(from), from);
+    }
+    assert.deepEqual(await head.ask(`churn 10.77.9.10 ${root}/secret`), []);
+    await head.ask("nodes");
+    await until("the removal", 30, async () => !(await isServed("10.77.9.10")) || undefined);
+    assert.equal((await head.status()).pid, status.pid);
+  });
+
+  it("refuses file handles that lead outside the exports", async () => {
+    assert.equal(status.unconfined, false);
+    for (const inside of [`${root}/secret`, `${shared}/file`]) {
+      assert.equal(await head.ask(`forge ${inside} ${inside}`), 0);
+      assert.equal(await head.ask(`forge ${inside} ${directory}/input`), staleHandle);
+    }
+    assert.equal(await head.ask(`parent ${root} ${images}`), 0);
+    assert.notEqual(await head.ask(`parent ${images} ${shared}`), 0);
+  });
+
+  it("holds 2,000 connections and still passes its health check", async () => {
+    assert.equal(await head.ask("connections 2000"), 2000);
+    assert.equal((await head.status()).restarts, 0);
+  });
+
   it("starts a killed server again", async () => {
     const before = Number(status.pid);
     process.kill(before, "SIGKILL");
@@ -108,21 +142,25 @@ describe("NFS-Ganesha under the supervisor", { timeout: 180_000 }, () => {
     assert.match(status.lastExit?.description ?? "", /a previous head process started it/);
   });
 
-  it("starts anew when the configuration has changed meanwhile", async () => {
+  it("applies other clients to an adopted server without restarting it", async () => {
+    await head.kill();
+    head = new Head({ nfs: { backend: "auto", clients: "subnet" } });
+    assert.equal((await head.answer<NfsStatus>()).pid, status.pid);
+    await until("any host of the subnet", 30, async () => (await head.ask(`lookup 10.77.9.99 ${shared}`)) === 0 || undefined);
+  });
+
+  it("keeps the unsigned file handles of an earlier release while nodes are running, and reports that", async () => {
     const before = Number(status.pid);
     await head.kill();
-    head = new Head({ networks: [{ subnet: { base: "10.88.0.0", bits: 24 } }] });
+    rmSync(path.join(directory, "state/nfs/handle-key"));
+    head = new Head({ nodesRunning: true });
     status = await head.answer<NfsStatus>();
     assert.notEqual(status.pid, before);
     assert.equal(alive(before), false);
-    // Nobody outside the subnet sees anything: here, the head itself.
-    assert.doesNotMatch(await client("nfs-cat", url(`${root}/secret`)), /of root/);
-    const checks = await head.ask<{ ok: boolean }[]>("check");
-    assert.deepEqual(
-      checks.map((check) => check.ok),
-      [false, false],
-    );
-    assert.match((await head.status()).message ?? "", /export \S+ is unavailable/);
+    assert.equal(status.unconfined, true);
+    // These succeed without signing, so the refusals above are meaningful.
+    assert.equal(await head.ask(`forge ${root}/secret ${directory}/input`), 0);
+    assert.equal(await head.ask(`parent ${images} ${shared}`), 0);
   });
 
   it("leaves nothing behind when it is stopped in order", async () => {

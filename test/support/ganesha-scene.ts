@@ -24,7 +24,8 @@ const config = {
   imageStore: images,
   sharedDirectory: shared,
   stateDirectory: path.join(directory, "state"),
-  nfs: { backend: "auto" },
+  nfs: { backend: "auto", clients: "nodes" },
+  boot: { natAddresses: [] },
   ports: { dhcp: 67, bootServer: 4011, tftp: 69, http: 8080, nfs: 2049 },
 };
 

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../server/lib/errors.ts";
 import { rootMount, sharedMount } from "../../server/nfs/exports.ts";
 import { kernelNfsServer } from "./kernel-nfs-server.ts";
+import { changeClientsDuringReads, forgedHandleStatus, heldConnections, lookUpStatus } from "./nfs-client.ts";
 
 /**
  * Proves the kernel backend on a machine whose kernel has nfsd and an NFS client: a booted node of the Debian 13 image.
@@ -16,7 +17,7 @@ import { kernelNfsServer } from "./kernel-nfs-server.ts";
  */
 const base = "/run/provision-kernel-nfs";
 const [address = "127.0.0.1", subnet = "127.0.0.0/8"] = process.argv.slice(2);
-const { server, images, shared, served } = kernelNfsServer(base, address, subnet);
+const { server, nodes, images, shared, served } = kernelNfsServer(base, address, subnet);
 const root = path.join(images, "debian-13/20260101-00000000/rootfs");
 const mounts = { images: path.join(base, "mnt-images"), shared: path.join(base, "mnt-shared") };
 
@@ -121,6 +122,40 @@ const steps: readonly [name: string, act: () => void | Promise<void>][] = [
       run("mount", "-t", "nfs4", "-o", options, source, mount);
       expect("the file", readFileSync(path.join(mount, "file"), "utf8") === "second\n");
       run("umount", mount);
+    },
+  ],
+  [
+    "only nodes are served, as soon as they are added",
+    async () => {
+      const from = "127.0.0.9";
+      const isServed = async (): Promise<boolean> => (await lookUpStatus({ address, from }, shared)) === 0;
+      expect("another host is refused", !(await isServed()));
+      nodes.set([from]);
+      await until("the node is served", 30, isServed);
+      const failures = await changeClientsDuringReads({ address, from }, root, nodes, 3);
+      expect(`no failed request, but ${failures.join()}`, failures.length === 0);
+      nodes.set([]);
+      await until("the removed node is refused", 30, async () => !(await isServed()));
+    },
+  ],
+  [
+    "a file handle outside the exports is refused",
+    async () => {
+      const outside = path.join(base, "outside");
+      writeFileSync(outside, "");
+      for (const inside of [path.join(root, "secret"), path.join(shared, "file")]) {
+        expect("the real handle works", (await forgedHandleStatus({ address }, inside, inside)) === 0);
+        expect(`refused beside ${inside}`, (await forgedHandleStatus({ address }, inside, outside)) !== 0);
+      }
+    },
+  ],
+  [
+    "2,000 connections stay open, and the threads follow the inventory",
+    async () => {
+      const held = await heldConnections({ address }, 2000);
+      expect(`2000 connections, but ${held}`, held === 2000);
+      nodes.set(Array.from({ length: 250 }, (_, index) => `127.0.1.${index}`));
+      await until("more threads", 30, () => threads() > 16);
     },
   ],
   [

@@ -3,8 +3,10 @@ import { systemClock } from "../../server/lib/clock.ts";
 import { parseIpv4, parseSubnet } from "../../server/lib/ipv4.ts";
 import { silentLog } from "../../server/lib/log.ts";
 import { createNfsServer, type NfsServer } from "../../server/nfs/server.ts";
+import { FakeNodes } from "./nfs-nodes.ts";
 
 export type KernelNfsServer = {
+  nodes: FakeNodes;
   server: NfsServer;
   /** Directories that are exported, below `base`: to be there before it starts. */
   images: string;
@@ -21,6 +23,7 @@ export function kernelNfsServer(base: string, on: string, clients: string): Kern
     throw new Error(`not an address and a subnet: ${on} ${clients}`);
   const images = path.join(base, "images");
   const shared = path.join(base, "shared");
+  const nodes = new FakeNodes();
   const server = createNfsServer({
     config: {
       address,
@@ -28,13 +31,15 @@ export function kernelNfsServer(base: string, on: string, clients: string): Kern
       imageStore: images,
       sharedDirectory: shared,
       stateDirectory: path.join(base, "state"),
-      nfs: { backend: "kernel" },
+      nfs: { backend: "kernel", clients: "nodes" },
+      boot: { natAddresses: [] },
       ports: { dhcp: 67, bootServer: 4011, tftp: 69, http: 8080, nfs: 2049 },
     },
+    nodes,
     log: silentLog,
     clock: systemClock,
     searchPath: process.env["PATH"] ?? "/usr/sbin:/usr/bin:/sbin:/bin",
   });
   const served = async (): Promise<boolean> => (await server.checkExports()).every(({ ok }) => ok);
-  return { server, images, shared, served };
+  return { server, nodes, images, shared, served };
 }

@@ -3,14 +3,19 @@ import { systemClock } from "../../server/lib/clock.ts";
 import { AppError, messageOf } from "../../server/lib/errors.ts";
 import { silentLog } from "../../server/lib/log.ts";
 import { type NfsServerOptions, createNfsServer } from "../../server/nfs/server.ts";
+import { changeClientsDuringReads, forgedHandleStatus, heldConnections, lookUpStatus, parentStatus } from "./nfs-client.ts";
+import { FakeNodes } from "./nfs-nodes.ts";
 
 /**
  * A head that is nothing but its NFS server, to be run in a namespace and killed: the configuration is the first
  * argument, as JSON. Every line of standard input is a command, every answer a line of JSON.
  */
-const config = JSON.parse(process.argv[2] ?? "{}") as NfsServerOptions["config"];
+const config = JSON.parse(process.argv[2] ?? "{}") as NfsServerOptions["config"] & { nodesRunning?: boolean };
+const { address } = config;
+const nodes = new FakeNodes(config.nodesRunning);
 const server = createNfsServer({
   config,
+  nodes,
   log: silentLog,
   clock: systemClock,
   searchPath: process.env["PATH"] ?? "",
@@ -30,6 +35,17 @@ try {
 for await (const line of createInterface({ input: process.stdin })) {
   if (line === "status") answer(server.status());
   if (line === "check") answer(await server.checkExports());
+  const [command, ...args] = line.split(" ");
+  const [first = "", second = ""] = args;
+  if (command === "nodes") {
+    nodes.set(args);
+    answer(true);
+  }
+  if (command === "lookup") answer(await lookUpStatus({ address, from: first }, second));
+  if (command === "churn") answer(await changeClientsDuringReads({ address, from: first }, second, nodes, 4));
+  if (command === "forge") answer(await forgedHandleStatus({ address }, first, second));
+  if (command === "parent") answer(await parentStatus({ address }, first, second));
+  if (command === "connections") answer(await heldConnections({ address }, Number(first)));
   if (line === "stop") {
     await server.stop();
     answer(server.status());

@@ -15,7 +15,7 @@ import { kernelNfsServer } from "./kernel-nfs-server.ts";
  */
 const [program = "", pairs = "", options] = process.argv.slice(2);
 const base = "/run/provision-nfs-pairs";
-const { server, images, shared, served } = kernelNfsServer(base, "10.9.0.1", "10.9.0.0/16");
+const { server, nodes, images, shared, served } = kernelNfsServer(base, "10.9.0.1", "10.9.0.0/16");
 const clients = [1, 2, 3];
 
 const run = (line: string): string =>
@@ -33,6 +33,7 @@ for (const client of clients) {
     ip -n c${client} route add default via 10.9.${client}.1`);
 }
 
+nodes.set(clients.map((client) => `10.9.${client}.2`));
 await server.start();
 while (!(await served())) await sleep(200);
 

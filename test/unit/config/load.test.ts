@@ -57,11 +57,25 @@ test("every setting that init leaves at its default stands in the file as a comm
     "stateDirectory",
     "socket",
     "tftp",
-    "nfs",
     "ports",
   ]) {
     assert.match(text, new RegExp(`^# ${key}:`, "m"), key);
   }
+});
+
+test("init limits NFS to the nodes, and a configuration without the key keeps the subnet", () => {
+  const text = renderConfigFile(sound);
+  assert.equal(parseConfig(text, "head.yaml").nfs.clients, "nodes");
+  assert.equal(parseConfig(text.replace("  clients: nodes\n", ""), "head.yaml").nfs.clients, "subnet");
+});
+
+test("boot.natAddresses takes addresses and subnets", () => {
+  const text = `${renderConfigFile(sound)}boot: { natAddresses: [10.0.1.254, 10.9.0.0/24] }\n`;
+  assert.deepEqual(parseConfig(text, "head.yaml").boot.natAddresses, [
+    { base: "10.0.1.254", bits: 32 },
+    { base: "10.9.0.0", bits: 24 },
+  ]);
+  assert.match(faultsOf(text.replace("10.9.0.0/24", "router"))[0]?.message ?? "", /is not an IPv4 address or a subnet/);
 });
 
 test("tftp.singlePort is written, read back, and is true or false", () => {

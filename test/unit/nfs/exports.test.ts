@@ -7,7 +7,6 @@ import { exportFaults, exportsOf, rootMount, sharedMount } from "../../../server
 
 const config = {
   address: "10.0.1.1" as Ipv4,
-  networks: [{ subnet: { base: "10.0.1.0" as Ipv4, bits: 24 } }],
   imageStore: "/var/lib/provision/images",
   sharedDirectory: "/srv/shared/",
   stateDirectory: "/var/lib/provision/state",
@@ -16,13 +15,9 @@ const config = {
 
 describe("exports", () => {
   it("are the image store, read-only, and the shared directory, where root is nobody", () => {
-    assert.deepEqual(exportsOf(config), {
-      address: "10.0.1.1",
-      port: 2049,
-      subnets: [{ base: "10.0.1.0", bits: 24 }],
-      images: { path: "/var/lib/provision/images", access: "ro", trustRoot: true },
-      shared: { path: "/srv/shared", access: "rw", trustRoot: false },
-    });
+    const images = { path: "/var/lib/provision/images", access: "ro", trustRoot: true };
+    const shared = { path: "/srv/shared", access: "rw", trustRoot: false };
+    assert.deepEqual(exportsOf(config), { address: "10.0.1.1", port: 2049, directories: [images, shared], images, shared });
   });
 
   it("are mounted by their real paths", () => {

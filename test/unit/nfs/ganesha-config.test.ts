@@ -6,16 +6,15 @@ import { ganeshaConfig } from "../../../server/nfs/ganesha-config.ts";
 
 const exports = exportsOf({
   address: "10.0.1.1" as Ipv4,
-  networks: [
-    { subnet: { base: "10.0.0.0" as Ipv4, bits: 16 } },
-    { subnet: { base: "10.77.0.0" as Ipv4, bits: 24 } },
-  ],
   imageStore: "/var/lib/provision/images",
   sharedDirectory: "/srv/shared",
   stateDirectory: "/var/lib/provision/state",
   ports: { dhcp: 67, bootServer: 4011, tftp: 69, http: 8080, nfs: 12049 },
 });
-const text = ganeshaConfig(exports, "/var/lib/provision/state/nfs/recovery");
+const clients = [
+{ base: "10.0.0.0" as Ipv4, bits: 16 },
+{ base: "10.77.0.0" as Ipv4, bits: 24 }];
+const text = ganeshaConfig(exports, clients, "/var/lib/provision/state/nfs/recovery");
 const blocks = text.split(/^EXPORT /m).slice(1);
 
 describe("Ganesha's configuration", () => {
@@ -59,7 +58,7 @@ describe("Ganesha's configuration", () => {
   it("lets release 6 go on where it may not mark itself, in a word that release 4 does not know", () => {
     const option = /^ {2}Allow_Set_Io_Flusher_Fail = true;$/m;
     assert.doesNotMatch(text, option);
-    assert.doesNotMatch(ganeshaConfig(exports, "/r", 4), option);
-    assert.match(ganeshaConfig(exports, "/r", 6), option);
+    assert.doesNotMatch(ganeshaConfig(exports, clients, "/r", 4), option);
+    assert.match(ganeshaConfig(exports, clients, "/r", 6), option);
   });
 });

@@ -5,6 +5,7 @@ import path from "node:path";
 import { after, describe, it } from "node:test";
 import { AppError } from "../../../server/lib/errors.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
+import type { NfsClients } from "../../../server/nfs/clients.ts";
 import { exportsOf } from "../../../server/nfs/exports.ts";
 import { kernelBackend } from "../../../server/nfs/kernel.ts";
 
@@ -13,15 +14,15 @@ after(() => rmSync(directory, { recursive: true, force: true }));
 
 const exports = exportsOf({
   address: "10.0.1.1" as Ipv4,
-  networks: [
-    { subnet: { base: "10.0.1.0" as Ipv4, bits: 24 } },
-    { subnet: { base: "10.0.2.0" as Ipv4, bits: 24 } },
-  ],
   imageStore: "/srv/images",
   sharedDirectory: "/srv/shared",
   stateDirectory: "/var/lib/provision",
   ports: { dhcp: 67, bootServer: 4011, tftp: 69, http: 8080, nfs: 2049 },
 });
+
+function clientsOf(connections: number, ...bases: string[]): NfsClients {
+  return { connections, subnets: bases.map((base) => ({ base: base as Ipv4, bits: 24 })) };
+}
 
 let machines = 0;
 
@@ -32,16 +33,19 @@ function machine(options: { loaded?: boolean; threads?: number; portlist?: strin
   const state = path.join(directory, `state-${machines}`);
   const exportsFile = path.join(directory, `exports.d-${machines}`, "provision.exports");
   const commands: string[] = [];
+  const current = { clients: clientsOf(100, "10.0.1.0", "10.0.2.0") };
   const setThreads = (count: number): void => writeFileSync(path.join(control, "threads"), `${count}\n`);
   const load = (): void => {
     mkdirSync(control);
     writeFileSync(path.join(control, "portlist"), options.portlist ?? "");
+    writeFileSync(path.join(control, "max_connections"), "0\n");
     setThreads(options.threads ?? 0);
   };
   if (options.loaded !== false) load();
   const backendOn = (port: number) =>
     kernelBackend({
       exports: { ...exports, port },
+      clients: () => current.clients,
       directory: state,
       control,
       exportsFile,
@@ -56,14 +60,12 @@ function machine(options: { loaded?: boolean; threads?: number; portlist?: strin
         return { exitCode: 0, output: "" };
       },
     });
-  return { backend: backendOn(exports.port), backendOn, commands, setThreads, state, exportsFile };
+  return { backend: backendOn(exports.port), backendOn, commands, setThreads, state, exportsFile, current, control };
 }
 
 const publish = [
-  /^exportfs -o ro,\S+ 10\.0\.1\.0\/24:\/srv\/images$/,
-  /^exportfs -o ro,\S+ 10\.0\.2\.0\/24:\/srv\/images$/,
-  /^exportfs -o rw,\S+ 10\.0\.1\.0\/24:\/srv\/shared$/,
-  /^exportfs -o rw,\S+ 10\.0\.2\.0\/24:\/srv\/shared$/,
+  /^exportfs -o ro,\S+ 10\.0\.1\.0\/24:\/srv\/images 10\.0\.2\.0\/24:\/srv\/images$/,
+  /^exportfs -o rw,\S+ 10\.0\.1\.0\/24:\/srv\/shared 10\.0\.2\.0\/24:\/srv\/shared$/,
 ];
 const startThreads = "rpc.nfsd -N 3 -V 4 -H 10.0.1.1 -p 2049 -G 10 -L 10 16";
 
@@ -86,7 +88,7 @@ describe("the kernel's NFS server", () => {
   it("trusts root for images only, and users of privileged ports only", async () => {
     const { backend, commands } = machine();
     await backend.prepare();
-    const [images = "", , shared = ""] = commands;
+    const [images = "", shared = ""] = commands;
     const optionsOf = (line: string): Set<string> => new Set((line.split(" ")[2] ?? "").split(","));
     for (const option of ["ro", "no_root_squash", "secure", "sec=sys", "subtree_check"]) {
       assert.ok(optionsOf(images).has(option), option);
@@ -97,7 +99,7 @@ describe("the kernel's NFS server", () => {
       "secure",
       "anonuid=65534",
       "anongid=65534",
-      "no_subtree_check",
+      "subtree_check",
     ]) {
       assert.ok(optionsOf(shared).has(option), option);
     }
@@ -112,10 +114,9 @@ describe("the kernel's NFS server", () => {
     const { backend, commands, exportsFile } = machine();
     await backend.prepare();
     // exportfs -o OPTIONS CLIENT:PATH
-    const lines = commands.slice(0, publish.length).map((line) => {
-      const [, , options, exported = ""] = line.split(" ");
-      const [client, exportedPath] = exported.split(":");
-      return `${exportedPath} ${client}(${options})\n`;
+    const lines = commands.slice(0, publish.length).flatMap((line) => {
+      const [, , options, ...targets] = line.split(" ");
+      return targets.map((target) => `${target.split(":").toReversed().join(" ")}(${options})\n`);
     });
     assert.equal(readFileSync(exportsFile, "utf8"), lines.join(""));
     rmSync(exportsFile);
@@ -131,10 +132,7 @@ describe("the kernel's NFS server", () => {
     commands.length = 0;
     await backend.release();
     assertCommands(commands, [
-      "exportfs -u 10.0.1.0/24:/srv/images",
-      "exportfs -u 10.0.2.0/24:/srv/images",
-      "exportfs -u 10.0.1.0/24:/srv/shared",
-      "exportfs -u 10.0.2.0/24:/srv/shared",
+      "exportfs -u 10.0.1.0/24:/srv/images 10.0.2.0/24:/srv/images 10.0.1.0/24:/srv/shared 10.0.2.0/24:/srv/shared",
       "rpc.nfsd 0",
     ]);
     assert.equal(existsSync(path.join(state, "kernel-threads-are-ours")), false);
@@ -188,6 +186,35 @@ describe("the kernel's NFS server", () => {
     commands.length = 0;
     await backend.repair();
     assertCommands(commands, [...publish, startThreads]);
+  });
+
+  it("adds new clients before it removes old ones, including those of a previous head", async () => {
+    const { backend, backendOn, commands, current, exportsFile } = machine();
+    await backend.prepare();
+    assert.equal(await backend.update(1), false);
+    commands.length = 0;
+    current.clients = clientsOf(100, "10.0.1.0", "10.0.3.0");
+    assert.equal(await backendOn(exports.port).update(1), true);
+    assertCommands(commands, [
+      /^exportfs -o ro,.* 10\.0\.3\.0\/24:/,
+      /^exportfs -o rw,.* 10\.0\.3\.0\/24:/,
+      "exportfs -u 10.0.2.0/24:/srv/images 10.0.2.0/24:/srv/shared",
+    ]);
+    assert.doesNotMatch(readFileSync(exportsFile, "utf8"), /10\.0\.2\.0/);
+  });
+
+  it("raises its threads and its connection limit with the inventory", async () => {
+    const { backend, current, control } = machine();
+    const limits = (): number[] =>
+      ["threads", "max_connections"].map((name) => Number(readFileSync(path.join(control, name), "utf8")));
+    await backend.prepare();
+    assert.deepEqual(limits(), [16, 4096]);
+    current.clients = clientsOf(2000, "10.0.1.0");
+    await backend.update(1);
+    assert.deepEqual(limits(), [100, 4096]);
+    current.clients = clientsOf(200_000, "10.0.1.0");
+    await backend.update(1);
+    assert.deepEqual(limits(), [256, 200_000]);
   });
 
   it("says which command failed, why, and what to do", async () => {

@@ -7,6 +7,7 @@ import type { Ipv4 } from "../../../server/lib/ipv4.ts";
 import { silentLog } from "../../../server/lib/log.ts";
 import { createChildHost } from "../../../server/nfs/child.ts";
 import { createNfsServer } from "../../../server/nfs/server.ts";
+import { FakeNodes } from "../../support/nfs-nodes.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
 test("a head without an NFS server takes away the exports that its kernel's server left at a power cut, and nobody else's", async (t) => {
@@ -25,9 +26,11 @@ test("a head without an NFS server takes away the exports that its kernel's serv
       imageStore: path.join(directory, "images"),
       sharedDirectory: path.join(directory, "shared"),
       stateDirectory,
-      nfs: { backend: "none" },
+      nfs: { backend: "none", clients: "nodes" },
+      boot: { natAddresses: [] },
       ports: { dhcp: 67, bootServer: 4011, tftp: 69, http: 8080, nfs: 2049 },
     },
+    nodes: new FakeNodes(),
     log: silentLog,
     clock: systemClock,
     searchPath: directory,

@@ -1,0 +1,27 @@
+import type { Config } from "../config/config.ts";
+import type { PartStatus } from "../model/responses.ts";
+import { type Check, warn } from "./check.ts";
+
+/** Warns if NFS gives access to more than the nodes need. `part` is the NFS server's status, if the head is running. */
+export function nfsAccessChecks({ nfs, file }: Config, part: PartStatus | undefined): Check[] {
+  const checks: Check[] = [];
+  if (nfs.backend !== "none" && nfs.clients === "subnet") {
+    checks.push(
+      warn(
+        "nfs clients",
+        "every host in the configured subnets can read the images and any user's files in the shared directory",
+        `set nfs.clients to nodes in ${file}, then restart the head`,
+      ),
+    );
+  }
+  if (part?.counters?.["unconfined"] === 1) {
+    checks.push(
+      warn(
+        "nfs confinement",
+        "NFS-Ganesha does not sign its file handles, so a client can reach files of the head outside the exports",
+        "shut down all nodes, then restart the head; if the warning remains, see the head's log",
+      ),
+    );
+  }
+  return checks;
+}

@@ -1,0 +1,54 @@
+import { messageOf } from "../lib/errors.ts";
+import type { Log } from "../lib/log.ts";
+import type { NfsBackend } from "./backend.ts";
+import type { Sleep, SupervisorStatus } from "./supervisor.ts";
+
+const checkIntervalMs = 100;
+/** Lets changes accumulate, so that a boot storm causes few reloads. */
+const afterUpdateMs = 300;
+const retryMs = 5000;
+
+type ClientUpdatesDeps = {
+  backend: Pick<NfsBackend, "update">;
+  status: () => SupervisorStatus;
+  sleep: Sleep;
+  log: Log;
+};
+
+/** Applies changes of the client list to the running NFS server. */
+export class ClientUpdates {
+  readonly #stopping = new AbortController();
+  readonly #loop: Promise<void>;
+  #problem: string | undefined;
+
+  constructor(deps: ClientUpdatesDeps) {
+    this.#loop = this.#run(deps);
+  }
+
+  /** Returns why the last update failed, if it did. */
+  problem(): string | undefined {
+    return this.#problem;
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#loop;
+  }
+
+  async #run({ backend, status, sleep, log }: ClientUpdatesDeps): Promise<void> {
+    const { signal } = this.#stopping;
+    while (!signal.aborted) {
+      const { state, pid } = status();
+      try {
+        // A Ganesha that is still starting would be killed by the reload signal.
+        const updated = state === "running" && pid !== undefined && (await backend.update(pid));
+        this.#problem = undefined;
+        await sleep(updated ? afterUpdateMs : checkIntervalMs, signal);
+      } catch (error) {
+        this.#problem = `cannot update the list of NFS clients: ${messageOf(error)}`;
+        log.error({ error: messageOf(error) }, "cannot update the list of NFS clients; retrying");
+        await sleep(retryMs, signal);
+      }
+    }
+  }
+}

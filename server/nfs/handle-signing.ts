@@ -1,0 +1,60 @@
+import { createHash, randomBytes } from "node:crypto";
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { AppError } from "../lib/errors.ts";
+import { templateDirectory } from "../paths.ts";
+import type { Run } from "./backend.ts";
+import type { NfsExports } from "./exports.ts";
+
+const keyName = "handle-key";
+const libraryPrefix = "sign-handles-";
+
+/** Returns true if Ganesha has issued signed file handles from this directory, so that it must continue to. */
+export function hasHandleKey(directory: string): boolean {
+  return existsSync(path.join(directory, keyName));
+}
+
+/**
+ * Builds the library that signs Ganesha's file handles, and creates its key. Returns the environment for a Ganesha that
+ * runs in `directory`. The library's path is relative because LD_PRELOAD cannot contain spaces or colons.
+ * @throws AppError "environment" if the library cannot be compiled
+ */
+export async function prepareHandleSigning(
+  directory: string,
+  exports: NfsExports,
+  run: Run,
+): Promise<Record<string, string>> {
+  const source = path.join(templateDirectory("ganesha"), "sign-handles.c");
+  const name = `${libraryPrefix}${createHash("sha256").update(readFileSync(source)).digest("hex").slice(0, 16)}.so`;
+  const library = path.join(directory, name);
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  if (!existsSync(library)) {
+    const args = ["-std=c11", "-O2", "-shared", "-fPIC", "-s", "-o", `${library}.new`, source];
+    const { exitCode, output } = await run({ file: "cc", args });
+    if (exitCode !== 0) {
+      throw new AppError("environment", `cannot compile the library that signs NFS file handles: ${output.trim()}`, {
+        hint: "apt-get install gcc libc6-dev",
+      });
+    }
+    renameSync(`${library}.new`, library);
+  }
+  if (!hasHandleKey(directory)) {
+    const key = path.join(directory, keyName);
+    writeFileSync(`${key}.new`, randomBytes(16), { mode: 0o600, flush: true });
+    renameSync(`${key}.new`, key);
+  }
+  return {
+    LD_PRELOAD: `./${name}`,
+    PROVISION_HANDLE_KEY: keyName,
+    PROVISION_EXPORTS: exports.directories.map((each) => each.path).join(":"),
+  };
+}
+
+/** Returns true if the process has loaded the library. The dynamic linker skips one that it cannot load. */
+export function signsHandles(pid: number): boolean {
+  try {
+    return readFileSync(`/proc/${pid}/maps`, "utf8").includes(`/${libraryPrefix}`);
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,23 @@
+import type { Ipv4 } from "../../server/lib/ipv4.ts";
+import type { NfsNodes } from "../../server/nfs/clients.ts";
+
+/** An inventory for the NFS server that a test can change. */
+export class FakeNodes implements NfsNodes {
+  readonly #running: boolean;
+  #addresses: readonly Ipv4[] = [];
+  #revision = 0;
+
+  constructor(running = false) {
+    this.#running = running;
+  }
+
+  set(addresses: readonly string[]): void {
+    this.#addresses = addresses as readonly Ipv4[];
+    this.#revision += 1;
+  }
+
+  revision = (): number => this.#revision;
+  addresses = (): readonly Ipv4[] => this.#addresses;
+  count = (): number => this.#addresses.length;
+  anyRunning = (): boolean => this.#running;
+}
