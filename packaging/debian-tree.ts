@@ -14,6 +14,7 @@ import { completionScript as monCompletion } from "../agent/mon/options.ts";
 import { commandTree } from "../docs/generator/cli-page.ts";
 import { bashCompletion } from "../server/cli/commands/help/completion-script.ts";
 import { zshCompletion } from "../server/cli/commands/help/zsh-completion.ts";
+import { compileHandleSigner } from "../server/nfs/handle-signing.ts";
 import { nativeProgram } from "../server/nodeconfig/native-program.ts";
 import { installationRoot, pinnedNode } from "../server/paths.ts";
 import { writeBundle } from "./bundle.ts";
@@ -52,6 +53,9 @@ export async function writeDebianTree(tree: string, release: Release): Promise<v
   const home = join(tree, "usr/lib/provision");
   const bundled = await writeBundle(join(home, "bundle"));
   await nativeProgram(join(home, "bundle/native"));
+  const handleSigner = join(home, "bundle/native/sign-handles.so");
+  await compileHandleSigner(handleSigner);
+  chmodSync(handleSigner, 0o644);
   cpSync(pinnedNode, join(home, ".node/bin/node"), { dereference: true });
   chmodSync(join(home, ".node/bin/node"), 0o755);
   for (const file of runtimeFiles.filter((each) => existsSync(join(installationRoot, each))))

@@ -74,7 +74,16 @@ async function compose(config: Config, database: Database, log: Log): Promise<Co
   const { directory, tracker, credentials, storage, wipeOrders, jobRules, leaseLog } = state;
   const inventory = createInventory(state);
   const registry = createRegistry(state);
-  for (const each of [inventory, credentials, state.addresses, tracker, storage, wipeOrders, jobRules, registry])
+  for (const each of [
+    inventory,
+    credentials,
+    state.addresses,
+    tracker,
+    storage,
+    wipeOrders,
+    jobRules,
+    registry,
+  ])
     await each.load();
 
   let running: RunningHead | undefined;
@@ -164,7 +173,12 @@ function createAccessControl(
   { config, database, directory, tracker }: Pick<State, "config" | "database" | "directory" | "tracker">,
   log: Log,
 ): Pick<Core, "access" | "addresses" | "refusals"> {
-  const refusals = new RefusalLog({ record: tracker.record, subjectOf: (node) => tracker.subjectOf(node), clock, log });
+  const refusals = new RefusalLog({
+    record: tracker.record,
+    subjectOf: (node) => tracker.subjectOf(node),
+    clock,
+    log,
+  });
   const addresses = new AddressBook({
     directory,
     store: new NodeValuesStore(database, "node_addresses"),
@@ -190,7 +204,8 @@ function nfsNodesOf({ directory, addresses, tracker }: State): NfsNodes {
     revision: () => directory.revision() + addresses.revision(),
     addresses: () => addresses.systemAddresses(),
     count: directory.count,
-    anyRunning: () => directory.nodes().some((node) => ["starting", "root", "up"].includes(tracker.stateOf(node).phase)),
+    anyRunning: () =>
+      directory.nodes().some((node) => ["starting", "root", "up"].includes(tracker.stateOf(node).phase)),
   };
 }
 

@@ -54,6 +54,10 @@ export const nativeSources: string = join(root, "agent/native");
 export const prebuiltNativeProgram: string | undefined =
   installation === "deb" ? join(root, "bundle/native/bin/mexec") : undefined;
 
+/** The library that signs NFS-Ganesha's file handles, compiled. Only the Debian package has this file. */
+export const prebuiltHandleSigner: string | undefined =
+  installation === "deb" ? join(root, "bundle/native/sign-handles.so") : undefined;
+
 /** Entry points of the agent's programs, by the name of their bundle. */
 export const agentEntryPoints = {
   agent: join(root, "agent/main.ts"),

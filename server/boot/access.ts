@@ -78,7 +78,8 @@ export class BootAccess {
 
   /** Records the source address of an authenticated request, so that the node keeps its NFS access. */
   confirm(node: ClusterNode, address: string): void {
-    if (!this.#isNat(address) && !this.#deps.isHeadAddress(address)) this.#deps.addresses.confirm(node, address);
+    if (!this.#isNat(address) && !this.#deps.isHeadAddress(address))
+      this.#deps.addresses.confirm(node, address);
   }
 
   #denyAddress(node: ClusterNode, { address, mac }: Caller): DenialReason | undefined {

@@ -13,7 +13,9 @@ export type AddressBookDeps = {
   directory: Directory;
   store: {
     all: () => Promise<Map<number, SeenAddresses>>;
-    saveAll: (values: readonly (readonly [nodeId: number, value: SeenAddresses | undefined])[]) => Promise<void>;
+    saveAll: (
+      values: readonly (readonly [nodeId: number, value: SeenAddresses | undefined])[],
+    ) => Promise<void>;
   };
   networks: readonly { subnet: Subnet }[];
   /** The head's IPv6 address, if it has one. */
@@ -69,7 +71,9 @@ export class AddressBook {
       return known.includes(address as Ipv4);
     }
     const macs = [...node.macs, ...seen.assigned.map((each) => each.mac), machine?.mac ?? []].flat();
-    return addressesIn(seen).includes(ipv6) || (this.#isOnLink(ipv6) && macs.some((each) => embeds(ipv6, each)));
+    return (
+      addressesIn(seen).includes(ipv6) || (this.#isOnLink(ipv6) && macs.some((each) => embeds(ipv6, each)))
+    );
   }
 
   /** Returns the addresses from which nodes mount NFS. */
@@ -77,7 +81,10 @@ export class AddressBook {
     const { directory } = this.#deps;
     return directory
       .nodes()
-      .flatMap((node) => [...configuredAddresses(node, directory), ...(this.#seen.get(node.id)?.active ?? [])]);
+      .flatMap((node) => [
+        ...configuredAddresses(node, directory),
+        ...(this.#seen.get(node.id)?.active ?? []),
+      ]);
   }
 
   /** Changes when `systemAddresses` changes for a reason other than the inventory. */
@@ -129,7 +136,11 @@ export class AddressBook {
   }
 
   /** A machine that is added while it waits in its loader keeps its pool address until the initrd starts. */
-  #discoveredAs(node: ClusterNode, mac: Mac, { bootedAtMs = 0 }: SeenAddresses): DiscoveredMachine | undefined {
+  #discoveredAs(
+    node: ClusterNode,
+    mac: Mac,
+    { bootedAtMs = 0 }: SeenAddresses,
+  ): DiscoveredMachine | undefined {
     const machine = this.#deps.discovered(mac);
     if (machine === undefined || machine.lastSeenMs < bootedAtMs) return undefined;
     return nodeOfSeen(machine, this.#deps.directory)?.id === node.id ? machine : undefined;
@@ -138,7 +149,8 @@ export class AddressBook {
   /** Removes an address from its previous holder. A running node keeps it, because the DHCP request may be forged. */
   #reassign(address: Ip, to: ClusterNode | undefined): void {
     const holderId = this.#holders.get(address);
-    const holder = holderId === undefined || holderId === to?.id ? undefined : this.#deps.directory.byId(holderId);
+    const holder =
+      holderId === undefined || holderId === to?.id ? undefined : this.#deps.directory.byId(holderId);
     if (holder === undefined || !offPhases.has(this.#deps.phaseOf(holder))) return;
     const seen = this.#seen.get(holder.id) ?? none;
     this.#set(holder, {

@@ -24,7 +24,11 @@ export type FileRequest = { machine: BootIdentity; address: string; file: BootFi
  * Returns the node of a request and validates its boot ID.
  * @throws AppError "not-found" for an unknown machine or the ID of an earlier boot, "forbidden" for another client
  */
-export function bootOf(deps: BootOfDeps, request: FileRequest, nonce: string): { subject: Subject; node: ClusterNode } {
+export function bootOf(
+  deps: BootOfDeps,
+  request: FileRequest,
+  nonce: string,
+): { subject: Subject; node: ClusterNode } {
   const { credentials } = deps;
   const { subject, node } = nodeOf(deps, request);
   if (credentials.stateOfBoot(node, nonce) === "unknown") {

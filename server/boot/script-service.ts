@@ -98,7 +98,10 @@ export class BootScriptService {
     if (denial !== undefined) {
       // A node that was reset continues as soon as its previous system counts as silent.
       const seconds = denial === "running" ? 1 : 10;
-      return this.#render({ kind: "denied", machine: asked, reason: denialText(denial, address), seconds }, asker);
+      return this.#render(
+        { kind: "denied", machine: asked, reason: denialText(denial, address), seconds },
+        asker,
+      );
     }
     const machine = identityOf(asked.mac, node);
     const subject = subjectOf(machine.mac, node);

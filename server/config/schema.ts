@@ -197,8 +197,10 @@ export const configSchema = z.strictObject({
     })
     .prefault({}),
   nfs: z
-    .strictObject({ backend: z.enum(["auto", "ganesha", "kernel", "none"]).default("auto"),
- clients: z.enum(["nodes", "subnet"]).default("subnet") })
+    .strictObject({
+      backend: z.enum(["auto", "ganesha", "kernel", "none"]).default("auto"),
+      clients: z.enum(["nodes", "subnet"]).default("subnet"),
+    })
     .prefault({}),
   tftp: z
     .strictObject({ singlePort: z.boolean({ error: "expected true or false" }).default(false) })

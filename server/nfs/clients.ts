@@ -41,11 +41,15 @@ function clientsOf({ address, networks, nfs, boot }: ClientConfig, nodes: NfsNod
   const served = networks.map(({ subnet }) => subnet);
   const isServed = (ip: Ipv4): boolean => served.some((subnet) => subnetContains(subnet, ip));
   // The head is a client for its health check. Only root can use the privileged source port that the exports require.
-  const allowed = nfs.clients === "subnet" ? served : coveringSubnets([address, ...nodes.addresses().filter(isServed)]);
+  const allowed =
+    nfs.clients === "subnet" ? served : coveringSubnets([address, ...nodes.addresses().filter(isServed)]);
   const nat = boot.natAddresses.filter(
     (each) => !allowed.some(({ base, bits }) => base === each.base && bits === each.bits),
   );
-  return { subnets: [...allowed, ...nat], connections: nodes.count() * connectionsPerNode + spareConnections };
+  return {
+    subnets: [...allowed, ...nat],
+    connections: nodes.count() * connectionsPerNode + spareConnections,
+  };
 }
 
 /** Returns the fewest subnets that contain exactly these addresses. Both servers search their client list linearly. */

@@ -50,7 +50,11 @@ export function exportsOf(config: ExportConfig): NfsExports {
     throw new AppError("invalid", "the configured directories cannot be exported over NFS", { faults });
   }
   const images: ExportedDirectory = { path: withoutSlash(config.imageStore), access: "ro", trustRoot: true };
-  const shared: ExportedDirectory = { path: withoutSlash(config.sharedDirectory), access: "rw", trustRoot: false };
+  const shared: ExportedDirectory = {
+    path: withoutSlash(config.sharedDirectory),
+    access: "rw",
+    trustRoot: false,
+  };
   return {
     address: config.address,
     port: config.ports.nfs,

@@ -30,7 +30,8 @@ export function ganeshaBackend(options: {
     pid: path.join(directory, "ganesha.pid"),
     recovery: path.join(directory, "recovery"),
   };
-  const render = (subnets: NfsClients["subnets"]): string => ganeshaConfig(exports, subnets, files.recovery, options.release);
+  const render = (subnets: NfsClients["subnets"]): string =>
+    ganeshaConfig(exports, subnets, files.recovery, options.release);
   let applied: NfsClients | undefined;
   const writeConfig = ({ subnets }: NfsClients): void => {
     writeFileSync(`${files.config}.new`, render(subnets), { mode: 0o600 });

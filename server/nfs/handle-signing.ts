@@ -1,13 +1,41 @@
 import { createHash, randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { AppError } from "../lib/errors.ts";
-import { templateDirectory } from "../paths.ts";
-import type { Run } from "./backend.ts";
+import { execa } from "execa";
+import { AppError, messageOf } from "../lib/errors.ts";
+import { prebuiltHandleSigner, templateDirectory } from "../paths.ts";
 import type { NfsExports } from "./exports.ts";
 
+const source = path.join(templateDirectory("ganesha"), "sign-handles.c");
 const keyName = "handle-key";
 const libraryPrefix = "sign-handles-";
+
+/** Compiles the library that signs Ganesha's file handles. @throws AppError "environment" */
+export async function compileHandleSigner(library: string): Promise<void> {
+  try {
+    await execa("cc", [
+      "-std=c11",
+      "-O2",
+      "-shared",
+      "-fPIC",
+      "-s",
+      "-Wl,-z,relro,-z,now",
+      "-o",
+      library,
+      source,
+      "-ldl",
+    ]);
+  } catch (error) {
+    throw new AppError(
+      "environment",
+      `cannot compile the library that signs NFS file handles: ${messageOf(error)}`,
+      {
+        hint: "provision setup",
+        cause: error,
+      },
+    );
+  }
+}
 
 /** Returns true if Ganesha has issued signed file handles from this directory, so that it must continue to. */
 export function hasHandleKey(directory: string): boolean {
@@ -15,27 +43,23 @@ export function hasHandleKey(directory: string): boolean {
 }
 
 /**
- * Builds the library that signs Ganesha's file handles, and creates its key. Returns the environment for a Ganesha that
+ * Puts the library and its key into `directory`. Returns the environment for a Ganesha that
  * runs in `directory`. The library's path is relative because LD_PRELOAD cannot contain spaces or colons.
  * @throws AppError "environment" if the library cannot be compiled
  */
 export async function prepareHandleSigning(
   directory: string,
   exports: NfsExports,
-  run: Run,
 ): Promise<Record<string, string>> {
-  const source = path.join(templateDirectory("ganesha"), "sign-handles.c");
-  const name = `${libraryPrefix}${createHash("sha256").update(readFileSync(source)).digest("hex").slice(0, 16)}.so`;
+  const name = `${libraryPrefix}${createHash("sha256")
+    .update(readFileSync(prebuiltHandleSigner ?? source))
+    .digest("hex")
+    .slice(0, 16)}.so`;
   const library = path.join(directory, name);
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   if (!existsSync(library)) {
-    const args = ["-std=c11", "-O2", "-shared", "-fPIC", "-s", "-o", `${library}.new`, source];
-    const { exitCode, output } = await run({ file: "cc", args });
-    if (exitCode !== 0) {
-      throw new AppError("environment", `cannot compile the library that signs NFS file handles: ${output.trim()}`, {
-        hint: "apt-get install gcc libc6-dev",
-      });
-    }
+    if (prebuiltHandleSigner === undefined) await compileHandleSigner(`${library}.new`);
+    else copyFileSync(prebuiltHandleSigner, `${library}.new`);
     renameSync(`${library}.new`, library);
   }
   if (!hasHandleKey(directory)) {

@@ -25,12 +25,18 @@ export function writeExportsFile(file: string, entries: readonly ExportEntry[]):
     return;
   }
   mkdirSync(path.dirname(file), { recursive: true });
-  writeFileSync(`${file}.new`, entries.map((entry) => `${entry.path} ${entry.client}(${entry.options})\n`).join(""));
+  writeFileSync(
+    `${file}.new`,
+    entries.map((entry) => `${entry.path} ${entry.client}(${entry.options})\n`).join(""),
+  );
   renameSync(`${file}.new`, file);
 }
 
 /** Returns the entries whose client and path are not among `others`. */
-export function entriesWithout(entries: readonly ExportEntry[], others: readonly ExportEntry[]): ExportEntry[] {
+export function entriesWithout(
+  entries: readonly ExportEntry[],
+  others: readonly ExportEntry[],
+): ExportEntry[] {
   const targets = new Set(others.map(targetOf));
   return entries.filter((entry) => !targets.has(targetOf(entry)));
 }
@@ -47,7 +53,10 @@ export function unexportCommands(entries: readonly ExportEntry[]): Command[] {
 
 function commands(flags: readonly string[], entries: readonly ExportEntry[]): Command[] {
   const batches = Map.groupBy(entries, (_, index) => Math.floor(index / entriesPerCommand));
-  return [...batches.values()].map((batch) => ({ file: "exportfs", args: [...flags, ...batch.map(targetOf)] }));
+  return [...batches.values()].map((batch) => ({
+    file: "exportfs",
+    args: [...flags, ...batch.map(targetOf)],
+  }));
 }
 
 function targetOf(entry: ExportEntry): string {

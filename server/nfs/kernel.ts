@@ -5,7 +5,14 @@ import { AppError } from "../lib/errors.ts";
 import type { NfsBackend, Run } from "./backend.ts";
 import type { NfsClients } from "./clients.ts";
 import type { NfsExports } from "./exports.ts";
-import { entriesWithout, exportCommands, type ExportEntry, readExportsFile, unexportCommands, writeExportsFile } from "./kernel-exports.ts";
+import {
+  entriesWithout,
+  exportCommands,
+  type ExportEntry,
+  readExportsFile,
+  unexportCommands,
+  writeExportsFile,
+} from "./kernel-exports.ts";
 import { controlDirectory, exportEntries, kernelPlan, threadsFor } from "./kernel-plan.ts";
 import { isOwnFileSystem } from "./mounts.ts";
 import type { Command } from "./process-table.ts";
@@ -57,7 +64,8 @@ export function kernelBackend(options: {
     const wanted = Math.max(minConnections, connections);
     if (existsSync(limit) && Number(readOrEmpty(limit)) < wanted) writeFileSync(limit, `${wanted}\n`);
     const threads = threadsFor(connections);
-    if (isOurs(marker) && runningThreads(control) < threads) await must({ file: "rpc.nfsd", args: [String(threads)] });
+    if (isOurs(marker) && runningThreads(control) < threads)
+      await must({ file: "rpc.nfsd", args: [String(threads)] });
   };
   let applied: NfsClients | undefined;
   let applying: Promise<void> = Promise.resolve();

@@ -91,8 +91,15 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
       const keepsGanesha = wanted === "auto" && isGaneshaInUse && found.ganesha.program !== undefined;
       let backend = kernel;
       if (chooseBackend(keepsGanesha ? "ganesha" : wanted, found) === "ganesha") {
-        const env = await ganeshaEnvironment({ directory, exports, run, log }, isGaneshaInUse);
-        backend = ganeshaBackend({ program: "ganesha.nfsd", ...found.ganesha, exports, clients, directory, env });
+        const env = await ganeshaEnvironment({ directory, exports, log }, isGaneshaInUse);
+        backend = ganeshaBackend({
+          program: "ganesha.nfsd",
+          ...found.ganesha,
+          exports,
+          clients,
+          directory,
+          env,
+        });
       }
       await endOther(children, kernel, backend.name);
       const paths = exports.directories.map((each) => each.path);
@@ -128,12 +135,12 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
 
 /** Returns the environment that makes Ganesha sign its file handles, or an empty one if it cannot start signing now. */
 async function ganeshaEnvironment(
-  { directory, exports, run, log }: { directory: string; exports: NfsExports; run: Run; log: Log },
+  { directory, exports, log }: { directory: string; exports: NfsExports; log: Log },
   isInUse: boolean,
 ): Promise<Record<string, string>> {
-  if (hasHandleKey(directory)) return await prepareHandleSigning(directory, exports, run);
+  if (hasHandleKey(directory)) return await prepareHandleSigning(directory, exports);
   try {
-    if (!isInUse) return await prepareHandleSigning(directory, exports, run);
+    if (!isInUse) return await prepareHandleSigning(directory, exports);
     log.warn({}, "NFS file handles stay unsigned until the head starts while no node is running");
   } catch (error) {
     log.warn({ error: messageOf(error) }, "NFS file handles are not signed");

@@ -113,7 +113,8 @@ async function simulateInSandbox(options: SimulateOptions, context: SimulateCont
   const { machines: walked, notes: selected } = await select(options, head, sandbox.config.networks);
   const names = walked.filter(({ name }) => parseMac(name) === undefined).map(({ name }) => name);
   await makePrograms(head, names);
-  if (machines.kind !== "invented") await waitUntilSilent(head, machines.kind === "range" ? machines.range : undefined, context);
+  if (machines.kind !== "invented")
+    await waitUntilSilent(head, machines.kind === "range" ? machines.range : undefined, context);
   signal.throwIfAborted();
   const { dhcp, tftp } = sandbox.config.ports;
   const spec: WalkSpec = { ...options.walk, device: machinesDevice, machines: walked, ports: { dhcp, tftp } };
@@ -147,8 +148,13 @@ async function makePrograms(head: SimulatedHead, [node]: readonly string[]): Pro
 }
 
 /** Nodes that are up in the copied database cannot boot until the sandbox head has noticed that they do not report to it. */
-async function waitUntilSilent(head: SimulatedHead, range: string | undefined, { signal, say }: SimulateContext): Promise<void> {
-  const anyUp = async (): Promise<boolean> => (await head.nodes(range)).nodes.some(({ phase }) => phase === "up");
+async function waitUntilSilent(
+  head: SimulatedHead,
+  range: string | undefined,
+  { signal, say }: SimulateContext,
+): Promise<void> {
+  const anyUp = async (): Promise<boolean> =>
+    (await head.nodes(range)).nodes.some(({ phase }) => phase === "up");
   if (!(await anyUp())) return;
   say("waiting for the sandbox head to mark the running nodes as lost; the real head is not affected");
   do await sleep(500, undefined, { signal });

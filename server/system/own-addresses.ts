@@ -8,7 +8,9 @@ export function ownAddressCheck(configured: readonly string[]): (address: string
   let readAtMs = -Infinity;
   return (address) => {
     if (performance.now() - readAtMs > cacheMs) {
-      const current = Object.values(networkInterfaces()).flatMap((list = []) => list.map((each) => each.address));
+      const current = Object.values(networkInterfaces()).flatMap((list = []) =>
+        list.map((each) => each.address),
+      );
       addresses = new Set([...configured, ...current]);
       readAtMs = performance.now();
     }

@@ -12,7 +12,11 @@ export function isAccessRefusal(event: BootEvent): event is Refusal {
 }
 
 /** Adds the latest refused requests among `events` to a diagnosis. */
-export function withAccessFindings(why: WhyResponse, events: readonly BootEvent[], nowMs: number): WhyResponse {
+export function withAccessFindings(
+  why: WhyResponse,
+  events: readonly BootEvent[],
+  nowMs: number,
+): WhyResponse {
   const refusals = events.filter(isAccessRefusal).toReversed();
   const latest = [...Map.groupBy(refusals, ({ message }) => message).values()]
     .flatMap((same) => same.slice(0, 1))
@@ -20,7 +24,8 @@ export function withAccessFindings(why: WhyResponse, events: readonly BootEvent[
   const [last] = latest;
   if (last === undefined) return why;
   const findings = latest.map(
-    ({ atMs, message }) => `the head refused a request ${formatRoundedDuration(Math.max(0, nowMs - atMs))} ago: ${message}`,
+    ({ atMs, message }) =>
+      `the head refused a request ${formatRoundedDuration(Math.max(0, nowMs - atMs))} ago: ${message}`,
   );
   const advice =
     why.phase === "up"

@@ -43,7 +43,15 @@ export function isOwnEvent({ kind }: BootEvent): boolean {
 }
 
 export function newBootState(phaseSinceMs: number): BootState {
-  return { phase: "new", phaseSinceMs, boot: undefined, events: 0, ownEvents: 0, seen: undefined, said: undefined };
+  return {
+    phase: "new",
+    phaseSinceMs,
+    boot: undefined,
+    events: 0,
+    ownEvents: 0,
+    seen: undefined,
+    said: undefined,
+  };
 }
 
 /** Where an event takes a machine. */

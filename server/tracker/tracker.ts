@@ -24,7 +24,15 @@ import { HeldEvents } from "./held-events.ts";
 import { HeardOrder } from "./last-seen.ts";
 import { Journal } from "./journal.ts";
 import type { BootWait } from "./node-findings.ts";
-import { isKept, isOwnEvent, isWithinRate, newBootState, type BootState, type Step, stepOf } from "./boot-state.ts";
+import {
+  isKept,
+  isOwnEvent,
+  isWithinRate,
+  newBootState,
+  type BootState,
+  type Step,
+  stepOf,
+} from "./boot-state.ts";
 import {
   machineSeen,
   type UnknownMachine,

@@ -9,6 +9,7 @@
  * PROVISION_EXPORTS     the exported directories, separated by colons
  */
 #define _GNU_SOURCE
+#include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -93,6 +94,12 @@ static bool is_parent_exported(int directory) {
 static int fail(int error) {
   errno = error;
   return -1;
+}
+
+/* Ganesha loads its modules with RTLD_DEEPBIND, which would bind them to the C library instead of the functions below. */
+void *dlopen(const char *file, int mode) {
+  void *(*real_dlopen)(const char *, int) = dlsym(RTLD_NEXT, "dlopen");
+  return real_dlopen(file, mode & ~RTLD_DEEPBIND);
 }
 
 int name_to_handle_at(int directory, const char *name, struct file_handle *handle, int *mount_id, int flags) {

@@ -109,10 +109,13 @@ test("another host cannot take over a running node, whose job continues", { time
   await inHost("ip address add 10.77.0.99/24 dev eth0");
   await inHost("ip link set eth0 up");
 
-  const asUser = "cd /shared && /bin/busybox start-stop-daemon -S -n job -c 2001:2001 -a /usr/bin/mexec --";
+  // The build above left the script that drops root's privileges.
   const wait = "touch job-started; until [ -e /tmp/enough ]; do sleep 1; done; hostname";
-  const job = on("n002", `${asUser} -n n001 sh -c '${wait}'`);
-  await Promise.race([job, eventually("the job runs", 60, async () => existsSync(join(shared, "job-started")) || undefined)]);
+  const job = on("n002", `cd /shared && node as-builder.cjs 'mexec -n n001 sh -c "${wait}"'`);
+  await Promise.race([
+    job,
+    eventually("the job runs", 60, async () => existsSync(join(shared, "job-started")) || undefined),
+  ]);
   const boot = (await cluster.eventsOf("n001")).at(-1)?.boot;
 
   const script = `http://10.77.0.1:8080/boot/${(await nodeOf("n001")).macs[0]}/script.ipxe`;
@@ -123,8 +126,11 @@ test("another host cannot take over a running node, whose job continues", { time
   assert.match(await inHost(`nfs-ls nfs://10.77.0.1${shared}?version=4`), /NFS4ERR/);
   // The client list of the NFS server changes under the running nodes.
   expectSuccess(await provision("add-node", "n099", "--ip", "10.77.0.99"), ["add-node"]);
-  await eventually("the added host can mount", 30, async () =>
-    (await inHost(`nfs-ls nfs://10.77.0.1${shared}?version=4`)).includes("job-started") || undefined,
+  await eventually(
+    "the added host can mount",
+    30,
+    async () =>
+      (await inHost(`nfs-ls nfs://10.77.0.1${shared}?version=4`)).includes("job-started") || undefined,
   );
 
   await on("n001", "touch /tmp/enough; echo still mounted >/shared/note");

@@ -15,7 +15,11 @@ test("in proxy mode, the overlay and NFS go to the address that the other server
   const directory = temporaryDirectory(t);
   chmodSync(directory, 0o755);
   const rack = await createRack({
-    clients: ["node", { name: "other", address: "10.77.0.99/24" }, { name: "router", address: `${foreignServer}/24` }],
+    clients: [
+      "node",
+      { name: "other", address: "10.77.0.99/24" },
+      { name: "router", address: `${foreignServer}/24` },
+    ],
   });
   t.after(rack.dispose);
   const [node, other] = [rack.client("node"), rack.client("other")];
@@ -28,10 +32,13 @@ test("in proxy mode, the overlay and NFS go to the address that the other server
 
   const run = async (host: RackHost, line: string): Promise<string> =>
     (await rack.exec(host, line.split(" "), { reject: false })).stdout;
-  const dhcp = (options = ""): Promise<string> => run(node, `busybox udhcpc -i eth0 -nqf -t 30 -T 1 -s /bin/true${options}`);
-  const status = (host: RackHost, url: string): Promise<string> => run(host, `curl -s -o /dev/null -w %{http_code} ${url}`);
+  const dhcp = (options = ""): Promise<string> =>
+    run(node, `busybox udhcpc -i eth0 -nqf -t 30 -T 1 -s /bin/true${options}`);
+  const status = (host: RackHost, url: string): Promise<string> =>
+    run(host, `curl -s -o /dev/null -w %{http_code} ${url}`);
   const canMount = async (host: RackHost): Promise<true | undefined> =>
-    (await run(host, `nfs-cat nfs://10.77.0.1${directory}/shared/file?version=4&uid=1234&gid=1234`)) === "shared data" || undefined;
+    (await run(host, `nfs-cat nfs://10.77.0.1${directory}/shared/file?version=4&uid=1234&gid=1234`)) ===
+      "shared data" || undefined;
   const path = `boot/${node.mac.replaceAll(":", "-")}/script.ipxe`;
 
   await dhcp(" -V PXEClient:Arch:00000:UNDI:002001");
@@ -39,7 +46,10 @@ test("in proxy mode, the overlay and NFS go to the address that the other server
   const script = await run(node, `curl -s http://10.77.0.1:8080/${path}`);
   const overlay = /http\S+\/overlay/.exec(script)?.[0] ?? assert.fail(script);
   for (const server of ["http://10.77.0.1:8080", "tftp://10.77.0.1"])
-    assert.match(await run(other, `curl -s ${server}/${path}`), /10\.77\.0\.99 is not an address of this node/);
+    assert.match(
+      await run(other, `curl -s ${server}/${path}`),
+      /10\.77\.0\.99 is not an address of this node/,
+    );
   assert.match(await run(rack.head, `curl -s http://10.77.0.1:8080/${path}`), /is an address of the head/);
   assert.deepEqual([await status(other, overlay), await status(rack.head, overlay)], ["403", "403"]);
   assert.equal(await status(node, overlay), "200");

@@ -15,7 +15,10 @@ async function headFor(t: TestContext, boot: object = {}) {
   const directory = temporaryDirectory(t);
   const rack = await createRack({ clients: [{ name: "b", address: "10.77.0.5/24" }] });
   const head = createHeadProcess(rack, directory);
-  writeFileSync(head.config, `${readFileSync(head.config, "utf8")}\nboot: ${JSON.stringify({ natAddresses: ["10.77.0.5"], ...boot })}\n`);
+  writeFileSync(
+    head.config,
+    `${readFileSync(head.config, "utf8")}\nboot: ${JSON.stringify({ natAddresses: ["10.77.0.5"], ...boot })}\n`,
+  );
   t.after(async () => {
     await head.stop("SIGKILL");
     await rack.dispose();

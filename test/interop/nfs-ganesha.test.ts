@@ -77,7 +77,8 @@ describe("NFS-Ganesha under the supervisor", { timeout: 180_000 }, () => {
   });
 
   it("serves only the nodes, and applies changes without a restart or a failed request", async () => {
-    const isServed = async (from: string): Promise<boolean> => (await head.ask<number>(`lookup ${from} ${shared}`)) === 0;
+    const isServed = async (from: string): Promise<boolean> =>
+      (await head.ask<number>(`lookup ${from} ${shared}`)) === 0;
     assert.equal(await isServed("10.77.9.10"), false);
     // Blocks of one, two and four addresses.
     const hosts = [10, 11, 13, 20, 21, 22, 23].map((host) => `10.77.9.${host}`);
@@ -146,7 +147,11 @@ describe("NFS-Ganesha under the supervisor", { timeout: 180_000 }, () => {
     await head.kill();
     head = new Head({ nfs: { backend: "auto", clients: "subnet" } });
     assert.equal((await head.answer<NfsStatus>()).pid, status.pid);
-    await until("any host of the subnet", 30, async () => (await head.ask(`lookup 10.77.9.99 ${shared}`)) === 0 || undefined);
+    await until(
+      "any host of the subnet",
+      30,
+      async () => (await head.ask(`lookup 10.77.9.99 ${shared}`)) === 0 || undefined,
+    );
   });
 
   it("keeps the unsigned file handles of an earlier release while nodes are running, and reports that", async () => {

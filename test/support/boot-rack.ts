@@ -98,9 +98,20 @@ export async function openBootRack(
   const { aheadMs = 0 } = options;
   const clock = { nowMs: () => Date.now() + aheadMs };
   const store = new BootStore(database, { bootsKept: () => 20 });
-  const tracker: Tracker = new Tracker({ directory, store, clock, log: silentLog, onOffered: (event, node) => addresses.observe(event, node) });
+  const tracker: Tracker = new Tracker({
+    directory,
+    store,
+    clock,
+    log: silentLog,
+    onOffered: (event, node) => addresses.observe(event, node),
+  });
   await tracker.load();
-  const refusals = new RefusalLog({ record: tracker.record, subjectOf: (node) => tracker.subjectOf(node), clock, log: silentLog });
+  const refusals = new RefusalLog({
+    record: tracker.record,
+    subjectOf: (node) => tracker.subjectOf(node),
+    clock,
+    log: silentLog,
+  });
   const addresses = new AddressBook({
     directory,
     store: new NodeValuesStore(database, "node_addresses"),

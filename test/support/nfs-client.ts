@@ -25,7 +25,10 @@ let nextPort = 100;
 let nextXid = 1;
 
 /** Runs `use` with a connection from a privileged port. */
-async function connected<T>({ address, from = address }: Route, use: (socket: Socket) => Promise<T>): Promise<T> {
+async function connected<T>(
+  { address, from = address }: Route,
+  use: (socket: Socket) => Promise<T>,
+): Promise<T> {
   nextPort = nextPort < 500 ? nextPort + 1 : 100;
   const socket = connect({ host: address, port: 2049, localAddress: from, localPort: nextPort });
   await once(socket, "connect");
@@ -51,7 +54,10 @@ function exchange(socket: Socket, call: Uint8Array): Promise<Buffer | undefined>
 }
 
 /** Sends a COMPOUND as root. Returns its status (-1 if the call was denied) and the results of its operations. */
-async function compound(socket: Socket, operations: readonly Buffer[]): Promise<{ status: number; results: Buffer }> {
+async function compound(
+  socket: Socket,
+  operations: readonly Buffer[],
+): Promise<{ status: number; results: Buffer }> {
   const header = words(nextXid++, 0, 2, 100_003, 4, 1);
   const credential = words(1, 20, 0, 0, 0, 0, 0);
   const body = Buffer.concat([header, credential, words(0, 0, 0, 0, operations.length), ...operations]);

@@ -3,7 +3,13 @@ import { systemClock } from "../../server/lib/clock.ts";
 import { AppError, messageOf } from "../../server/lib/errors.ts";
 import { silentLog } from "../../server/lib/log.ts";
 import { type NfsServerOptions, createNfsServer } from "../../server/nfs/server.ts";
-import { changeClientsDuringReads, forgedHandleStatus, heldConnections, lookUpStatus, parentStatus } from "./nfs-client.ts";
+import {
+  changeClientsDuringReads,
+  forgedHandleStatus,
+  heldConnections,
+  lookUpStatus,
+  parentStatus,
+} from "./nfs-client.ts";
 import { FakeNodes } from "./nfs-nodes.ts";
 
 /**

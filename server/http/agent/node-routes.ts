@@ -49,7 +49,8 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
 
   router.post("/node/:id/phase", body, (request, response) => {
     const { node, proof } = senderOf(deps, request);
-    if (proof === "nothing") throw refusal(deps, request, node, "a phase report with an invalid token or credential");
+    if (proof === "nothing")
+      throw refusal(deps, request, node, "a phase report with an invalid token or credential");
     const report = checked(phaseReportSchema, request.body);
     const subject = deps.tracker.subjectOf(node);
     if (report.phase === "waiting") deps.tracker.waiting(node, report.message ?? "an unknown cause");
@@ -94,7 +95,8 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
     const certified = await deps.registry.certify(node, asked);
     if (certified === undefined)
       throw refusal(
-        deps, request,
+        deps,
+        request,
         node,
         "a certificate request with an invalid key, or with a second key for the same credential",
       );
@@ -115,7 +117,8 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
     const order = ofThisBoot ? await deps.wipeOrders.spend(node.id, { ...asked, token: bearer }) : undefined;
     if (order === undefined)
       throw refusal(
-        deps, request,
+        deps,
+        request,
         node,
         "a wipe request that is already used or does not belong to the node's current boot",
       );

@@ -128,7 +128,8 @@ function sendScript(
   const address = clientAddress(request);
   scripts.add({
     response,
-    render: () => (request.method === "HEAD" ? desk.peek(machine, asker) : desk.beginBoot(machine, address, asker)),
+    render: () =>
+      request.method === "HEAD" ? desk.peek(machine, asker) : desk.beginBoot(machine, address, asker),
     onError: (error) => fail(deps, exchange, error),
   });
 }
@@ -159,7 +160,8 @@ async function sendLoader(
   const node = nodeOfIdentity(machine, deps.directory);
   const subject = subjectOf(machine.mac, node);
   // Loaders are public, but a download by another client is not a step of the node's boot.
-  const isOwn = node === undefined || deps.access.isNode(node, { address: clientAddress(request), mac: machine.mac });
+  const isOwn =
+    node === undefined || deps.access.isNode(node, { address: clientAddress(request), mac: machine.mac });
   if (!loaderFiles().includes(file)) throw new AppError("not-found", `unknown boot loader ${file}`);
   const sending = sendingOf(deps, subject, "loader", file);
   const opened = await openLoader(deps, file).catch((error: unknown) => {
@@ -189,7 +191,8 @@ async function sendImageFile(
   target: Extract<BootTarget, { kind: "image-file" }>,
 ): Promise<void> {
   const asked = { machine: machineOf(target.machine), address: clientAddress(request), file: target.file };
-  const { subject, node } = target.nonce === undefined ? nodeOf(deps, asked) : bootOf(deps, asked, target.nonce);
+  const { subject, node } =
+    target.nonce === undefined ? nodeOf(deps, asked) : bootOf(deps, asked, target.nonce);
   const step = target.file;
   const image = storedImage(deps, subject, target);
   const file = step === "image" ? (image.squashfs ?? image.root) : image[step];
@@ -236,7 +239,11 @@ async function sendOverlay(
   const { desk } = deps;
   const { nonce } = target;
   const address = clientAddress(request);
-  const { subject, node } = bootOf(deps, { machine: machineOf(target.machine), address, file: "overlay" }, nonce);
+  const { subject, node } = bootOf(
+    deps,
+    { machine: machineOf(target.machine), address, file: "overlay" },
+    nonce,
+  );
   const sending = sendingOf(deps, subject, "overlay", "overlay");
   const archive = await overlayOf(deps, node, { nonce, address });
   const onProgress = (): void => desk.progress(node);

@@ -26,8 +26,22 @@ const ports = [
   { name: "eth1", up: false, failures: 1 },
 ];
 const bonds = [{ name: "bond0", mode: "active-backup", active: "eth0", up: true, ports, failovers: 1 }];
-const array = { name: "data", level: 5, state: "degraded", devices: 3, working: 2, bytes: 9, created: true } as const;
-const storage = { arrays: [array], filesystems: [], refusals: [{ subject: "sdb", reason: "in use" }], disks: [], done: [] };
+const array = {
+  name: "data",
+  level: 5,
+  state: "degraded",
+  devices: 3,
+  working: 2,
+  bytes: 9,
+  created: true,
+} as const;
+const storage = {
+  arrays: [array],
+  filesystems: [],
+  refusals: [{ subject: "sdb", reason: "in use" }],
+  disks: [],
+  done: [],
+};
 const hardware = {
   cpu: { model: "x", sockets: 1, cores: 2, threads: 2, mhz: 1 },
   memoryBytes: 1,
@@ -46,10 +60,25 @@ export const nodeReport: FuzzTarget = {
     { ...short, hardware, jobs: { guests: 1, drained: true, reboot: { jobsLeft: 1 } } },
     { phase: "starting", message: "the described network (bond0) was not usable in 30 s", uptimeSeconds: 9 },
     { credentialDigest: "0".repeat(64) },
-    { publicKey: `-----BEGIN PUBLIC KEY-----\nMCowBQYDK2VwAyEA${"A".repeat(43)}=\n-----END PUBLIC KEY-----\n` },
+    {
+      publicKey: `-----BEGIN PUBLIC KEY-----\nMCowBQYDK2VwAyEA${"A".repeat(43)}=\n-----END PUBLIC KEY-----\n`,
+    },
     { id: "1", nonce: "0123456789abcdef" },
   ].map((body) => bytesOf(JSON.stringify(body))),
-  words: ["null", "true", "false", "-1", "1e999", "[]", "{}", '"__proto__":1,', "\\u001b", "\\ud800", '"clean"', '"failed"'].map(bytesOf),
+  words: [
+    "null",
+    "true",
+    "false",
+    "-1",
+    "1e999",
+    "[]",
+    "{}",
+    '"__proto__":1,',
+    "\\u001b",
+    "\\ud800",
+    '"clean"',
+    '"failed"',
+  ].map(bytesOf),
   longest: 1000,
   rooms: ["/server/http/", "/server/tracker/", "/server/trust/"],
   run: (bytes) => {
@@ -75,8 +104,12 @@ function interpret(report: NodeReport): void {
   const reported = { arrays: [], refusals: [], ...report.storage, unmounted: [] };
   const messages = [
     ...linkTroubles(report.bonds ?? [], report.missingPorts ?? []),
-    ...[undefined, bonds].flatMap((before) => bondChanges(before, report.bonds ?? [])).map(({ message }) => message),
-    ...[undefined, { ...storage, unmounted: [] }].flatMap((before) => storageChanges(before, reported)).map(({ message }) => message),
+    ...[undefined, bonds]
+      .flatMap((before) => bondChanges(before, report.bonds ?? []))
+      .map(({ message }) => message),
+    ...[undefined, { ...storage, unmounted: [] }]
+      .flatMap((before) => storageChanges(before, reported))
+      .map(({ message }) => message),
   ];
   for (const message of messages) assert.notEqual(message, "");
 }

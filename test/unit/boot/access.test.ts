@@ -13,9 +13,15 @@ import { openTftp } from "./tftp-scene.ts";
 
 const mac = "52:54:00:00:00:01" as Mac;
 const own = "boot/52-54-00-00-00-01";
-const report = { uptimeSeconds: 5, load: { average: [0, 0, 0], runnable: 0, memoryAvailableBytes: 1, cpuBusy: 0 } };
-const credentialOf = (secret: string): object => ({ credentialDigest: createHash("sha256").update(secret).digest("hex") });
-const overlayIn = (script: string | undefined): string | undefined => /boot\/\S+\/overlay/.exec(script ?? "")?.[0];
+const report = {
+  uptimeSeconds: 5,
+  load: { average: [0, 0, 0], runnable: 0, memoryAvailableBytes: 1, cpuBusy: 0 },
+};
+const credentialOf = (secret: string): object => ({
+  credentialDigest: createHash("sha256").update(secret).digest("hex"),
+});
+const overlayIn = (script: string | undefined): string | undefined =>
+  /boot\/\S+\/overlay/.exec(script ?? "")?.[0];
 
 /** The rack accepts 127.0.0.1 for n1. Other loopback addresses play other hosts. */
 async function openScene(t: TestContext) {
@@ -31,12 +37,17 @@ async function openScene(t: TestContext) {
     const [response] = (await once(outgoing.end(JSON.stringify(body)), "response")) as [IncomingMessage];
     return { status: response.statusCode, text: await text(response) };
   };
-  const post = async (from: string, route: string, bearer: string, body: object): Promise<number | undefined> =>
-    (await http(from, `node/n1/${route}`, bearer, body)).status;
+  const post = async (
+    from: string,
+    route: string,
+    bearer: string,
+    body: object,
+  ): Promise<number | undefined> => (await http(from, `node/n1/${route}`, bearer, body)).status;
   const script = async (from = "127.0.0.1"): Promise<string> => (await http(from, `${own}/script.ipxe`)).text;
   const fetchToken = async (from = "127.0.0.1"): Promise<string> =>
     (await http(from, overlayIn(await script(from)) ?? assert.fail("no overlay"))).text.replace("token=", "");
-  const heartbeat = (from = "127.0.0.1"): Promise<number | undefined> => post(from, "report", "secret", report);
+  const heartbeat = (from = "127.0.0.1"): Promise<number | undefined> =>
+    post(from, "report", "secret", report);
   return {
     ...rack,
     events,
@@ -50,7 +61,14 @@ async function openScene(t: TestContext) {
       assert.equal(await heartbeat(), 204);
     },
     offer: (client: "firmware" | "system", ip: string, to: Mac = mac): void =>
-      rack.tracker.record({ kind: "offered", mac: to, atMs: time.now, client, firmware: "bios", ip: ip as never }),
+      rack.tracker.record({
+        kind: "offered",
+        mac: to,
+        atMs: time.now,
+        client,
+        firmware: "bios",
+        ip: ip as never,
+      }),
     wait: (ms: number): void => pass(ms, time, rack.tracker),
     phase: (): string => rack.tracker.stateOf(rack.node).phase,
     refusals: () => events.filter((event) => event.kind === "refused"),
@@ -61,11 +79,16 @@ test("no loader gets a boot script from another address, and the boot in progres
   const scene = await openScene(t);
   const overlay = overlayIn(await scene.script()) ?? "";
   const paths = [`${own}/script.ipxe`, `${own}/script.grub`, "boot/52-54-00-00-00-77~n1/script.ipxe"];
-  for (const path of paths) assert.match((await scene.http("127.0.0.9", path)).text, /127\.0\.0\.9 is not an address/);
+  for (const path of paths)
+    assert.match((await scene.http("127.0.0.9", path)).text, /127\.0\.0\.9 is not an address/);
   for (const path of [...paths, "pxelinux.cfg/01-52-54-00-00-00-01", `${own}/loader/pxelinux.cfg/default`]) {
     for (const from of ["10.0.1.99", "10.0.1.1", "fd77::99", "fd78::1:5254:0:1"]) {
       const script = await scene.tftp.open(path, from);
-      assert.match(script ?? "", /is (?:not an address of this node|an address of the head)/, `${path} from ${from}`);
+      assert.match(
+        script ?? "",
+        /is (?:not an address of this node|an address of the head)/,
+        `${path} from ${from}`,
+      );
       assert.equal(overlayIn(script), undefined);
     }
   }
@@ -105,7 +128,10 @@ test("while a node reports, DHCP requests and boot scripts in its name change no
     assert.equal(await scene.heartbeat(), 204);
   }
   assert.deepEqual([scene.phase(), scene.tracker.lastBootOf(scene.node)], ["up", boot]);
-  assert.deepEqual(scene.refusals().map(({ step }) => step), ["script", "offered"]);
+  assert.deepEqual(
+    scene.refusals().map(({ step }) => step),
+    ["script", "offered"],
+  );
 });
 
 test("a node that was reset boots once it is silent, and its timeline starts with its DHCP request", async (t) => {
@@ -115,7 +141,10 @@ test("a node that was reset boots once it is silent, and its timeline starts wit
   scene.offer("firmware", "10.0.1.11");
   scene.wait(lostAfterMs);
   assert.ok(overlayIn(await scene.script()));
-  assert.deepEqual(scene.events.map(({ kind }) => kind), ["offered", "script"]);
+  assert.deepEqual(
+    scene.events.map(({ kind }) => kind),
+    ["offered", "script"],
+  );
 });
 
 test("a node that announced its shutdown boots without delay", async (t) => {
@@ -143,7 +172,13 @@ test("a boot that began during a short silence cannot replace the node once it r
 test("after a restart the head protects a node that was up, and knows the addresses that it saw", async (t) => {
   const first = await openBootRack(t);
   const event = { mac, atMs: Date.now() };
-  first.tracker.record({ kind: "offered", ...event, client: "ipxe", firmware: "bios", ip: "10.0.1.120" as never });
+  first.tracker.record({
+    kind: "offered",
+    ...event,
+    client: "ipxe",
+    firmware: "bios",
+    ip: "10.0.1.120" as never,
+  });
   first.tracker.record({ kind: "up", ...event });
   first.addresses.confirm(first.node, "10.0.1.121");
   await first.close();
@@ -166,7 +201,11 @@ test("another DHCP server can give the loader and the initrd different addresses
   const other = "52:54:00:00:00:99" as Mac;
   scene.offer("system", "127.0.0.99");
   scene.offer("system", "127.0.0.21", other);
-  assert.deepEqual(scene.addresses.systemAddresses(), ["10.0.1.11", "127.0.0.21"], "forged requests change nothing");
+  assert.deepEqual(
+    scene.addresses.systemAddresses(),
+    ["10.0.1.11", "127.0.0.21"],
+    "forged requests change nothing",
+  );
   scene.wait(lostAfterMs);
   scene.offer("system", "127.0.0.21", other);
   assert.deepEqual(scene.addresses.systemAddresses(), ["10.0.1.11"]);
@@ -179,7 +218,10 @@ test("a machine that is added while it waits boots from its pool address, and on
   assert.ok(overlayIn((await scene.http("127.0.0.200", "boot/52-54-00-00-00-02/script.ipxe")).text));
   assert.equal(overlayIn(await scene.script("127.0.0.200")), undefined);
   scene.offer("firmware", "127.0.0.201", "52:54:00:00:00:03" as Mac);
-  assert.equal(overlayIn((await scene.http("127.0.0.201", "boot/52-54-00-00-00-03~n1/script.ipxe")).text), undefined);
+  assert.equal(
+    overlayIn((await scene.http("127.0.0.201", "boot/52-54-00-00-00-03~n1/script.ipxe")).text),
+    undefined,
+  );
 });
 
 test("a running node keeps NFS access when its inventory address changes, until it boots again", async (t) => {
@@ -194,14 +236,22 @@ test("a running node keeps NFS access when its inventory address changes, until 
 test("IPv6 addresses that derive from the node's MAC or were assigned to it are accepted", async (t) => {
   const scene = await openScene(t);
   scene.offer("firmware", "fd77::8001:1:2:3");
-  for (const from of ["fd77::1:5254:0:1", "fd77::5054:ff:fe00:1", "fe80::5054:ff:fe00:101", "fd77::8001:1:2:3"])
+  for (const from of [
+    "fd77::1:5254:0:1",
+    "fd77::5054:ff:fe00:1",
+    "fe80::5054:ff:fe00:101",
+    "fd77::8001:1:2:3",
+  ])
     assert.ok(overlayIn(await scene.tftp.open(`${own}/script.grub`, from)), from);
 });
 
 test("refusals are recorded with the client's address at a limited rate", async (t) => {
   const scene = await openScene(t);
   for (let count = 0; count < 50; count += 1) await scene.tftp.open(`${own}/script.ipxe`, "10.0.1.99");
-  assert.deepEqual(scene.refusals().map(({ address }) => address), ["10.0.1.99"]);
+  assert.deepEqual(
+    scene.refusals().map(({ address }) => address),
+    ["10.0.1.99"],
+  );
   for (let host = 100; host < 250; host += 1) await scene.tftp.open(`${own}/script.ipxe`, `10.0.1.${host}`);
   assert.equal(scene.refusals().length, 20);
   scene.wait(60_000);

@@ -75,7 +75,10 @@ test("boot.natAddresses takes addresses and subnets", () => {
     { base: "10.0.1.254", bits: 32 },
     { base: "10.9.0.0", bits: 24 },
   ]);
-  assert.match(faultsOf(text.replace("10.9.0.0/24", "router"))[0]?.message ?? "", /is not an IPv4 address or a subnet/);
+  assert.match(
+    faultsOf(text.replace("10.9.0.0/24", "router"))[0]?.message ?? "",
+    /is not an IPv4 address or a subnet/,
+  );
 });
 
 test("tftp.singlePort is written, read back, and is true or false", () => {

@@ -12,7 +12,7 @@ import type { StatusResponse } from "../../../server/model/responses.ts";
 import type { ImageVersion } from "../../../server/model/image.ts";
 
 const config = parseConfig(
-  "interface: eth1\naddress: 10.0.1.1\nsubnet: 10.0.1.0/24\npool: 10.0.1.200-10.0.1.250\n",
+  "interface: eth1\naddress: 10.0.1.1\nsubnet: 10.0.1.0/24\npool: 10.0.1.200-10.0.1.250\nnfs: { clients: nodes }\n",
   "provision.yaml",
 );
 

@@ -160,7 +160,8 @@ for (const [what, bytes, status, says] of [
 
 test("a script by HEAD has the length that GET's has, and begins nothing", async (t) => {
   const { say, desk, base } = await rackFor(t);
-  const kernel = /http\S+\/kernel/.exec(desk.beginBoot({ mac: "52:54:00:00:00:01" as never }, "127.0.0.1"))?.[0] ?? "";
+  const kernel =
+    /http\S+\/kernel/.exec(desk.beginBoot({ mac: "52:54:00:00:00:01" as never }, "127.0.0.1"))?.[0] ?? "";
   const [head] = answersIn(await say(`HEAD ${script} HTTP/1.1\r\n${closing}`), ["HEAD"]);
   assert.equal((await fetch(kernel)).status, 200, "the boot under way goes on");
   const text = await (await fetch(base + script)).text();

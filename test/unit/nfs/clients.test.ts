@@ -10,14 +10,22 @@ import { FakeNodes } from "../../support/nfs-nodes.ts";
 
 test("the covering subnets contain exactly the given addresses", () => {
   fc.assert(
-    fc.property(fc.array(fc.integer({ min: 0xc0a8_00f0, max: 0xc0a8_0110 }), { maxLength: 100, size: "max" }), (numbers) => {
-      const covered = coveringSubnets(numbers.map((number) => ipv4FromNumber(number))).flatMap(({ base, bits }) => {
-        const size = 2 ** (32 - bits);
-        assert.equal(ipv4ToNumber(base) % size, 0);
-        return Array.from({ length: size }, (_, offset) => ipv4ToNumber(base) + offset);
-      });
-      assert.deepEqual(covered, [...new Set(numbers)].sort((a, b) => a - b));
-    }),
+    fc.property(
+      fc.array(fc.integer({ min: 0xc0a8_00f0, max: 0xc0a8_0110 }), { maxLength: 100, size: "max" }),
+      (numbers) => {
+        const covered = coveringSubnets(numbers.map((number) => ipv4FromNumber(number))).flatMap(
+          ({ base, bits }) => {
+            const size = 2 ** (32 - bits);
+            assert.equal(ipv4ToNumber(base) % size, 0);
+            return Array.from({ length: size }, (_, offset) => ipv4ToNumber(base) + offset);
+          },
+        );
+        assert.deepEqual(
+          covered,
+          [...new Set(numbers)].sort((a, b) => a - b),
+        );
+      },
+    ),
   );
 });
 
@@ -28,7 +36,10 @@ test("100,000 consecutive addresses need few entries", () => {
 
 test("the clients are the head, the nodes in served subnets and the NAT gateways", () => {
   const nodes = new FakeNodes();
-  const clients = trackClients(configIn("/x", "nfs: { clients: nodes }\nboot: { natAddresses: [10.9.0.254] }"), nodes);
+  const clients = trackClients(
+    configIn("/x", "nfs: { clients: nodes }\nboot: { natAddresses: [10.9.0.254] }"),
+    nodes,
+  );
   nodes.set(["10.9.0.10", "10.9.0.11", "192.168.0.1"]);
   const first = clients();
   assert.deepEqual(first.subnets.map(formatSubnet), ["10.9.0.1/32", "10.9.0.10/31", "10.9.0.254/32"]);
@@ -39,7 +50,10 @@ test("the clients are the head, the nodes in served subnets and the NAT gateways
 test("without nfs.clients the whole subnet is served, and doctor warns", () => {
   const config = configIn("/x");
   assert.deepEqual(trackClients(config, new FakeNodes())().subnets.map(formatSubnet), ["10.9.0.0/24"]);
-  assert.deepEqual(nfsAccessChecks(config, undefined).map(({ name, state }) => [name, state]), [["nfs clients", "warn"]]);
+  assert.deepEqual(
+    nfsAccessChecks(config, undefined).map(({ name, state }) => [name, state]),
+    [["nfs clients", "warn"]],
+  );
   for (const nfs of ["clients: nodes", "backend: none"])
     assert.deepEqual(nfsAccessChecks(configIn("/x", `nfs: { ${nfs} }`), undefined), []);
 });

@@ -17,7 +17,13 @@ describe("exports", () => {
   it("are the image store, read-only, and the shared directory, where root is nobody", () => {
     const images = { path: "/var/lib/provision/images", access: "ro", trustRoot: true };
     const shared = { path: "/srv/shared", access: "rw", trustRoot: false };
-    assert.deepEqual(exportsOf(config), { address: "10.0.1.1", port: 2049, directories: [images, shared], images, shared });
+    assert.deepEqual(exportsOf(config), {
+      address: "10.0.1.1",
+      port: 2049,
+      directories: [images, shared],
+      images,
+      shared,
+    });
   });
 
   it("are mounted by their real paths", () => {

@@ -12,14 +12,15 @@ const exports = exportsOf({
   ports: { dhcp: 67, bootServer: 4011, tftp: 69, http: 8080, nfs: 12049 },
 });
 const clients = [
-{ base: "10.0.0.0" as Ipv4, bits: 16 },
-{ base: "10.77.0.0" as Ipv4, bits: 24 }];
+  { base: "10.0.0.0" as Ipv4, bits: 16 },
+  { base: "10.77.0.0" as Ipv4, bits: 24 },
+];
 const text = ganeshaConfig(exports, clients, "/var/lib/provision/state/nfs/recovery");
 const blocks = text.split(/^EXPORT /m).slice(1);
 
 describe("Ganesha's configuration", () => {
   it("escapes quotes and backslashes in the state directory", () => {
-    assert.ok(ganeshaConfig(exports, String.raw`/a"b\n`).includes(String.raw`RecoveryRoot = "/a\"b\\n";`));
+    assert.ok(ganeshaConfig(exports, clients, String.raw`/a"b\n`).includes(String.raw`RecoveryRoot = "/a\"b\\n";`));
   });
   it("listens on the head's address and port only, by NFSv4 only", () => {
     assert.match(

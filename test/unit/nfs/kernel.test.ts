@@ -60,7 +60,16 @@ function machine(options: { loaded?: boolean; threads?: number; portlist?: strin
         return { exitCode: 0, output: "" };
       },
     });
-  return { backend: backendOn(exports.port), backendOn, commands, setThreads, state, exportsFile, current, control };
+  return {
+    backend: backendOn(exports.port),
+    backendOn,
+    commands,
+    setThreads,
+    state,
+    exportsFile,
+    current,
+    control,
+  };
 }
 
 const publish = [
@@ -93,14 +102,7 @@ describe("the kernel's NFS server", () => {
     for (const option of ["ro", "no_root_squash", "secure", "sec=sys", "subtree_check"]) {
       assert.ok(optionsOf(images).has(option), option);
     }
-    for (const option of [
-      "rw",
-      "root_squash",
-      "secure",
-      "anonuid=65534",
-      "anongid=65534",
-      "subtree_check",
-    ]) {
+    for (const option of ["rw", "root_squash", "secure", "anonuid=65534", "anongid=65534", "subtree_check"]) {
       assert.ok(optionsOf(shared).has(option), option);
     }
     const identities = [images, shared].map(

@@ -30,7 +30,13 @@ test("a twin's configuration is the head's but for its places, the NFS server an
   const head = parseConfig(ours, "head.yaml");
   const sandbox = parseConfig(sandboxConfig(ours, places), "sandbox.yaml");
   const cluster = { ...head.cluster, agent: false };
-  assert.deepEqual(sandbox, { ...head, ...places, nfs: { backend: "none" }, cluster, file: "sandbox.yaml" });
+  assert.deepEqual(sandbox, {
+    ...head,
+    ...places,
+    nfs: { backend: "none", clients: "subnet" },
+    cluster,
+    file: "sandbox.yaml",
+  });
 });
 
 test("machines that are made up have a network of their own and the head's other settings", () => {

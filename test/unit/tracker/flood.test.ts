@@ -127,7 +127,7 @@ test("a machine that boots for ever leaves the newest boots only, without anybod
   for (let boot = 0; boot < 40; boot += 1) {
     r.clock.now += 10_000;
     r.see("52:54:00:00:00:01", asks);
-    r.see("52:54:00:00:00:01", { kind: "up" });
+    r.see("52:54:00:00:00:01", { kind: "root" });
     if (boot % 3 === 0) await r.tracker.flush();
   }
   assert.equal(await r.count("boots"), 3);

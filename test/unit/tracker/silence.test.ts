@@ -55,7 +55,7 @@ test("the lost are those that a walk over every node finds, whatever they do and
       const directory = new LiveDirectory();
       directory.apply(nodes);
       const tracker = new Tracker({ directory, store: nothing, clock, log: silentLog });
-      const naive = new Map<number, { phase: Phase; heardMs: number }>(
+      const naive = new Map<number, { phase: Phase; heardMs: number; wasReset?: boolean }>(
         nodes.map(({ id }) => [id, { phase: "new", heardMs: 0 }]),
       );
       let listenedMs = 0;
@@ -72,17 +72,20 @@ test("the lost are those that a walk over every node finds, whatever they do and
           tracker.heartbeat(subject, load);
           if (model.phase !== "down") model.phase = "up";
           model.heardMs = listenedMs;
+          model.wasReset = false;
         } else if (subject !== undefined && model !== undefined && kind === "removed") {
           directory.apply([], [subject.id]);
           naive.delete(subject.id);
         } else if (subject !== undefined && model !== undefined) {
           const event = kind === "stopping" ? { kind } : { kind, client: "ipxe", firmware: "bios" };
           tracker.record({ mac: subject.macs[0], atMs: clock.now, ...event } as BootEvent);
-          model.phase = kind === "stopping" ? "down" : "offered";
+          model.wasReset = kind === "offered" && model.phase === "up";
+          if (!model.wasReset) model.phase = kind === "stopping" ? "down" : "offered";
         }
         tracker.lookForSilence();
         for (const each of naive.values()) {
-          if (each.phase === "up" && listenedMs - each.heardMs >= lostAfterMs) each.phase = "lost";
+          if (each.phase === "up" && listenedMs - each.heardMs >= lostAfterMs)
+            each.phase = each.wasReset ? "offered" : "lost";
         }
         for (const [id, { phase }] of naive)
           assert.equal(tracker.stateOf(nodes[id - 1] as ClusterNode).phase, phase, `n${id} after ${kind}`);

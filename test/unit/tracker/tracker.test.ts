@@ -285,7 +285,7 @@ test("old boots are forgotten with their events, the newest of each machine stay
   t.after(r.close);
   for (let boot = 0; boot < 5; boot += 1) {
     r.see(offered("ipxe"));
-    r.see({ kind: "up" });
+    r.see({ kind: "root" });
   }
   r.see(offered("ipxe"), stranger);
   await r.tracker.flush();

@@ -112,6 +112,7 @@ test("an order to reboot is for the boot that runs: the next one never hears of 
   assert.equal((await ask(rack, "credential", token, { credentialDigest })).status, 204);
   assert.equal((await ask(rack, "credential", "guess", { credentialDigest })).status, 403);
   assert.deepEqual(await told("first"), "now");
+  await ask(rack, "phase", "first", { phase: "stopping" });
   await boot(rack, "second");
   assert.deepEqual(await told("second"), null);
   assert.equal(rack.jobRules.revision(), 0, "the list of members is as it was");
