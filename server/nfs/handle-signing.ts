@@ -74,11 +74,12 @@ export async function prepareHandleSigning(
   };
 }
 
-/** Returns true if the process has loaded the library. The dynamic linker skips one that it cannot load. */
-export function signsHandles(pid: number): boolean {
+/** Returns true if the Ganesha in `directory` has loaded the library. The dynamic linker skips one that it cannot load. */
+export function signsHandles(pid: number, directory: string): boolean {
   try {
     return readFileSync(`/proc/${pid}/maps`, "utf8").includes(`/${libraryPrefix}`);
   } catch {
-    return false;
+    // Reading the maps needs CAP_SYS_PTRACE, which the systemd service does not have.
+    return hasHandleKey(directory);
   }
 }

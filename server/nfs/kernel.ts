@@ -69,19 +69,15 @@ export function kernelBackend(options: {
   };
   let applied: NfsClients | undefined;
   let applying: Promise<void> = Promise.resolve();
-  // One at a time: the supervisor's repair can coincide with an update.
-  const apply = (): Promise<void> => {
-    applying = applying
-      .catch(() => undefined)
-      .then(async () => {
-        const current = clients();
-        await publish(exportEntries(exports, current.subnets, isOwnFileSystem), listed, run);
-        await startThreads();
-        await raiseLimits(current);
-        applied = current;
-      });
-    return applying;
+  const applyNow = async (): Promise<void> => {
+    const current = clients();
+    await publish(exportEntries(exports, current.subnets, isOwnFileSystem), listed, run);
+    await startThreads();
+    await raiseLimits(current);
+    applied = current;
   };
+  // One at a time: the supervisor's repair can coincide with an update.
+  const apply = (): Promise<void> => (applying = applying.then(applyNow, applyNow));
   return {
     name: "kernel",
     command: plan.mountd,

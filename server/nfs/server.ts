@@ -124,7 +124,7 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
         ...status,
         ...(running === undefined ? {} : { backend: running.backend }),
         ...(message === undefined ? {} : { message }),
-        unconfined: running?.backend === "ganesha" && isUnconfined(status, exports),
+        unconfined: running?.backend === "ganesha" && isUnconfined(status, exports, directory),
         exports: exports.directories.map(({ path, access }) => ({ path, access })),
       };
     },
@@ -148,8 +148,12 @@ async function ganeshaEnvironment(
   return {};
 }
 
-function isUnconfined({ state, pid }: SupervisorStatus, { directories }: NfsExports): boolean {
-  if (state !== "running" || pid === undefined || signsHandles(pid)) return false;
+function isUnconfined(
+  { state, pid }: SupervisorStatus,
+  { directories }: NfsExports,
+  directory: string,
+): boolean {
+  if (state !== "running" || pid === undefined || signsHandles(pid, directory)) return false;
   return directories.some((each) => !isOwnFileSystem(each.path));
 }
 

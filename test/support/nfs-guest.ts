@@ -74,6 +74,8 @@ export async function runInGuest(
     writeFileSync(path.join(files, "init"), initOf(script), { mode: 0o755 });
     const [veth = ""] = globSync(path.join(image.root, "usr/lib/modules/*/kernel/drivers/net/veth.ko.xz"));
     copyFileSync(veth, path.join(files, "veth.ko.xz"));
+    // server/paths.ts, which the bundled drivers import, reads the version from this file.
+    writeFileSync(path.join(files, "package.json"), JSON.stringify({ version: "0.0.0" }));
     await lay(files);
     await execa("bash", ["-c", packing, "pack", image.root, files]);
     const words = ["-kernel", image.kernel, "-initrd", path.join(directory, "initrd")];

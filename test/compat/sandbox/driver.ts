@@ -60,6 +60,18 @@ function clearFiles(): void {
   }
 }
 
+/** The last accepted report from each address. */
+const lastReports = new Map<string, Action & { kind: "node" }>();
+
+/** Announces the shutdown of a running node, as its agent does before a reboot. The slow clock would never time it out. */
+async function shutDown(from: string): Promise<void> {
+  const report = lastReports.get(from);
+  if (report === undefined) return;
+  lastReports.delete(from);
+  const path = report.path.replace(/report$/, "phase");
+  await readResponse(await sendAsNode({ ...report, path, body: { phase: "stopping" } }));
+}
+
 async function perform(action: Action): Promise<Record<string, Json>> {
   switch (action.kind) {
     case "cli":
@@ -81,9 +93,14 @@ async function perform(action: Action): Promise<Record<string, Json>> {
       }
       throw new Error("the stream ended without an event");
     }
-    case "node":
-      return readResponse(await sendAsNode(action));
+    case "node": {
+      const response = await sendAsNode(action);
+      if (action.path.endsWith("/report") && response.statusCode === 204)
+        lastReports.set(action.from, action);
+      return readResponse(response);
+    }
     case "boot": {
+      await shutDown(action.from);
       const result = await boot(action.from, action.mac);
       const read = (name: string): unknown =>
         JSON.parse(result.files.find(({ path }) => path.endsWith(`etc/provision/${name}`))?.text ?? "{}");
@@ -155,6 +172,7 @@ if (job.state === undefined)
 
 for (const [name, steps] of Object.entries(job.suites)) {
   clearFiles();
+  lastReports.clear();
   const isSetup = name === setupSuite;
   if (!isSetup) execFileSync("tar", ["-xzf", job.archive]);
   variables = isSetup ? {} : { ...outcome.state.variables };

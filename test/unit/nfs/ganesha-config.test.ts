@@ -20,7 +20,9 @@ const blocks = text.split(/^EXPORT /m).slice(1);
 
 describe("Ganesha's configuration", () => {
   it("escapes quotes and backslashes in the state directory", () => {
-    assert.ok(ganeshaConfig(exports, clients, String.raw`/a"b\n`).includes(String.raw`RecoveryRoot = "/a\"b\\n";`));
+    assert.ok(
+      ganeshaConfig(exports, clients, String.raw`/a"b\n`).includes(String.raw`RecoveryRoot = "/a\"b\\n";`),
+    );
   });
   it("listens on the head's address and port only, by NFSv4 only", () => {
     assert.match(
