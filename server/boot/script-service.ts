@@ -91,10 +91,18 @@ export class BootScriptService {
    * or a script that waits and retries.
    */
   beginBoot(asked: BootIdentity, address: string, asker: Asker = ipxeAsker): string {
-    const { credentials, record, clock, admission, elapsedMs } = this.#deps;
+    const { access, credentials, record, clock, admission, elapsedMs } = this.#deps;
     const node = this.#nodeOf(asked);
     if (node === undefined) return this.#tell({ kind: "wait", machine: asked }, asker);
-    const denial = this.#deps.access.denyBoot(node, { address, mac: asked.mac });
+    const machine = identityOf(asked.mac, node);
+    const subject = subjectOf(machine.mac, node);
+    const caller = { address, mac: asked.mac };
+    if (bootsLocally(node, this.#deps.directory)) {
+      // This script contains no secrets, so it is never refused.
+      if (access.isNode(node, caller)) record({ kind: "local", ...subject, atMs: clock.nowMs() });
+      return this.#render({ kind: "local", machine, node }, asker);
+    }
+    const denial = access.denyBoot(node, caller);
     if (denial !== undefined) {
       // A node that was reset continues as soon as its previous system counts as silent.
       const seconds = denial === "running" ? 1 : 10;
@@ -102,12 +110,6 @@ export class BootScriptService {
         { kind: "denied", machine: asked, reason: denialText(denial, address), seconds },
         asker,
       );
-    }
-    const machine = identityOf(asked.mac, node);
-    const subject = subjectOf(machine.mac, node);
-    if (bootsLocally(node, this.#deps.directory)) {
-      record({ kind: "local", ...subject, atMs: clock.nowMs() });
-      return this.#render({ kind: "local", machine, node }, asker);
     }
     const plan = this.#currentPlan(node);
     const { reference, image, root } = plan;

@@ -44,6 +44,7 @@ const image = {
   name: "debian-13",
   version: "20261122-3f9a1c04",
   tags: ["current"],
+  kernelArguments: [],
   current: true,
 } as Partial<ImageVersion> as ImageVersion;
 
