@@ -1,7 +1,7 @@
 import { validate } from "node-cron";
 import { z } from "zod";
 import type { ValidationError } from "../lib/errors.ts";
-import { parseIpv4Range, parseSubnet } from "../lib/ipv4.ts";
+import { parseIpv4, parseIpv4Range, parseSubnet } from "../lib/ipv4.ts";
 import { isLinkLocal, parseIpv6 } from "../lib/ipv6.ts";
 import { plainValue, readIpv4 } from "../lib/read-address.ts";
 import { readOptionValue } from "../dhcp/option-text.ts";
@@ -72,7 +72,8 @@ function parseUserRule(text: string): UserRule | undefined {
 }
 
 const subnet = parsed((text) => parseSubnet(withCanonicalAddresses(text)), "a subnet such as 10.0.1.0/24");
-const addressOrSubnet = parsed((text) => {
+const addressOrSubnet = parsed((given) => {
+  const text = withCanonicalAddresses(given);
   const base = parseIpv4(text.replace(/\/32$/, ""));
   return base === undefined ? parseSubnet(text) : { base, bits: 32 };
 }, "an IPv4 address or a subnet such as 10.0.1.0/24");

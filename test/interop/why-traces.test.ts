@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { decode } from "../../server/dhcp/decode.ts";
@@ -35,6 +35,8 @@ test("why reports every kind of request", async (t) => {
   });
   await rack.exec(rack.head, ["ip", "address", "add", "fd77::1/64", "dev", "br0", "nodad"]);
   writeSyntheticImage(join(directory, "images"), "debian-13", 4096);
+  // One client requests the scripts of several nodes.
+  appendFileSync(head.config, "boot: { natAddresses: [10.77.0.5] }\n");
   await head.start();
   const file = join(directory, "cluster.yaml");
   writeFileSync(
