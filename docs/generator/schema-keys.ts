@@ -16,6 +16,7 @@ const notations = {
   routes: "list of routes",
   carrier: "`array:NAME` or `disk:NAME`",
   "bond-option": "string, number or list",
+  content: "string or `{base64: DATA}`",
 };
 
 /** Lists all keys of a schema in the order of their declaration, each before the keys it contains. */

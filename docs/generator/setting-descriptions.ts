@@ -76,7 +76,8 @@ export const settingDescriptions: Readonly<Record<string, string>> = {
 
   files: "Files to install on the node, by absolute path. Each needs either `template` or `content`.",
   "files.NAME.template": "The name of a template in the `templates` directory, without `.hbs`.",
-  "files.NAME.content": "The text of the file. On the command line, `@FILE` reads it from a local file.",
+  "files.NAME.content":
+    "The content of the file, at most 1 MiB. The node receives it byte for byte. On the command line, `@FILE` reads it from a local text or binary file.",
   "files.NAME.mode": "The permissions in octal. Default: `0644`, or `0600` for a secret file.",
   "files.NAME.owner": "`USER` or `USER:GROUP`. Default: root.",
   "files.NAME.secret":

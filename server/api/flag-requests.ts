@@ -12,6 +12,7 @@ import type {
   SettingEdit,
   UpdateNodesRequest,
 } from "../model/change-requests.ts";
+import { contentOf, isBase64 } from "../model/settings/file-content.ts";
 import { parsePath, shapeAt } from "../model/settings/path.ts";
 import { readSettingText } from "../model/settings/text.ts";
 
@@ -122,7 +123,19 @@ function parseUnset(text: string, report: Report): SettingEdit[] {
   return [];
 }
 
+/** Parses `files.PATH.content.base64=DATA`, the form in which `content=@FILE` carries the bytes of a file. */
+function parseEncodedContent(text: string): SettingEdit | undefined {
+  const { place = "", base64 = "" } =
+    /^(?<place>files\..*?\.content)(?:=|\.base64=(?<base64>.*))/s.exec(text)?.groups ?? {};
+  const path = text.startsWith(`${place}.base64=`) ? parsePath(place) : undefined;
+  if (path?.length !== 3) return undefined;
+  // Invalid data is passed on as it is, for the schema to report.
+  return { op: "set", path, value: isBase64(base64) ? contentOf(Buffer.from(base64, "base64")) : { base64 } };
+}
+
 function parseSetting(text: string, report: Report): SettingEdit[] {
+  const encoded = parseEncodedContent(text);
+  if (encoded !== undefined) return [encoded];
   const candidates: { edit: SettingEdit; plausible: boolean }[] = [];
   // A name may contain "=" too. Take the first split that gives the path a value of the right kind.
   for (let sign = text.indexOf("="); sign !== -1; sign = text.indexOf("=", sign + 1)) {

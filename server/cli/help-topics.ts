@@ -63,7 +63,7 @@ ${settingPlaces()}
     disks.data.bus=sata                                select all SATA disks and call them "data"
     arrays.scratch.disks=data                          build the RAID array "scratch" from those disks
     filesystems./scratch.on=array:scratch              mount the array at /scratch; disk:NAME uses one disk
-    files./etc/motd.content=@motd.txt                  read the content from the local file motd.txt
+    files./etc/motd.content=@motd.txt                  read the content from a local file, text or binary
     bonds.bond0=null                                   remove an entry inherited from a group
     interfaces.eth0={"card":"znyx","port":1}           set a whole entry as JSON
 

@@ -122,7 +122,7 @@ export function settingValues(
   let values = ofSecret.get(settings);
   if (values === undefined) {
     values = [...leaves(settings, [])].map(([path, value]) => {
-      const shown = isSecret({ path }, secret) ? new HiddenValue(String(value)) : value;
+      const shown = isSecret({ path }, secret) ? new HiddenValue(JSON.stringify(value)) : value;
       return [`settings.${pathText(path)}`, shown] as const;
     });
     ofSecret.set(settings, values);

@@ -1,4 +1,5 @@
 import { AppError, type ValidationError } from "../lib/errors.ts";
+import { contentBytes } from "../model/settings/file-content.ts";
 import type { EffectiveSettings, NodeFile } from "../model/settings/settings.ts";
 import type { Templates } from "../template/engine.ts";
 import type { OverlayFile } from "./overlay-file.ts";
@@ -21,7 +22,7 @@ export function ownFiles(
   const own = ownView(settings, view);
   const made = files.map(([path, file]): OverlayFile => {
     const { secret = false, mode = secret ? "0600" : "0644" } = file;
-    const content = Buffer.from(textOf(file, own, templates));
+    const content = bytesOf(file, own, templates);
     return { place: "root", path, mode: Number.parseInt(mode, 8), content, secret };
   });
   const owners = ownersText(files);
@@ -42,7 +43,7 @@ export function ownFileFaults(
   const own = ownView(settings, view);
   return Object.entries(settings.files ?? {}).flatMap(([path, file]) => {
     try {
-      textOf(file, own, templates);
+      bytesOf(file, own, templates);
       return [];
     } catch (error) {
       if (!(error instanceof AppError)) throw error;
@@ -68,9 +69,9 @@ export function ownView({ files: _files, ...settings }: EffectiveSettings, view:
   };
 }
 
-function textOf({ template, content }: NodeFile, view: OwnView, templates: Templates | undefined): string {
-  if (template === undefined) return content ?? "";
-  if (templates !== undefined) return templates.render(template, view);
+function bytesOf({ template, content }: NodeFile, view: OwnView, templates: Templates | undefined): Buffer {
+  if (template === undefined) return contentBytes(content ?? "");
+  if (templates !== undefined) return Buffer.from(templates.render(template, view));
   throw new AppError("invalid", `cannot render template ${template}: no template directory is configured`, {
     hint: `add "templates: /etc/provision/templates" to the head's configuration`,
   });

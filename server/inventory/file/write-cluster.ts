@@ -16,6 +16,8 @@ export const clusterFileVersion = 1;
 /** Stands for an address that an import could not read. A file that contains it cannot be applied. */
 export const unknownAddress = "unknown";
 
+const invisible = /[\u007F-\u009F\u00AD\u061C\u200B-\u200F\u2028-\u202E\u2060-\u206F\uFEFF\uFFF9-\uFFFF]/g;
+
 /** Collections that take more than this are written a line an item. */
 const longestFlow = 100;
 
@@ -147,12 +149,17 @@ function textOf(file: ReadonlyMap<string, unknown>): string {
       node.flow = true;
     return undefined;
   });
-  return document.toString({ lineWidth: 0, blockQuote: "literal", flowCollectionPadding: false });
+  // Invisible characters occur only in double quotes. Escaped, they survive terminals and editors.
+  return document
+    .toString({ lineWidth: 0, blockQuote: "literal", flowCollectionPadding: false, doubleQuotedAsJSON: true })
+    .replaceAll(invisible, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
 /** Text that every form of YAML gives back as it was: printable, with line ends that nothing changes. */
 function isPlainText(text: string): boolean {
   return (
+    text !== "\n" &&
+    text.search(invisible) === -1 &&
     escapeControlsInLines(text) === text &&
     /^[\n -~\u00A1-\uD7FF\uF900-\uFDCF]*$/.test(text) &&
     !/[ \t]+\n|^\s|\s$/.test(text.replace(/\n$/, ""))

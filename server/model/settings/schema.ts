@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { readMac } from "../../lib/read-address.ts";
+import { contentError } from "./file-content.ts";
 import {
   isCleanPath,
   isSize,
@@ -13,13 +14,10 @@ import {
 /** Properties of a setting that its type does not imply. `shape.ts` reads them. */
 export const settingHints = z.registry<{
   /** The text notation of a value that is not a string, a number, a boolean or a list of strings (`text.ts`). */
-  notation?: "pairs" | "routes" | "carrier" | "bond-option";
+  notation?: "pairs" | "routes" | "carrier" | "bond-option" | "content";
   /** Sets of fields that exclude each other. Only the set that the nearest layer uses is inherited. */
   alternatives?: readonly (readonly string[])[];
 }>();
-
-/** Longest text of a file, in characters. */
-const longestContent = 1_048_576;
 
 function words(pattern: RegExp, expected: string) {
   return z.string({ error: `expected ${expected}` }).regex(pattern, `expected ${expected}`);
@@ -244,6 +242,14 @@ const filesystem = thing({
   scratch: flag.exactOptional(),
 });
 
+const fileContent = z
+  .union([z.string(), z.strictObject({ base64: z.string() })], "expected text, or {base64: DATA}")
+  .superRefine((content, context) => {
+    const message = contentError(content);
+    if (message !== undefined) context.addIssue({ code: "custom", message });
+  })
+  .register(settingHints, { notation: "content" });
+
 /** Needs exactly one of `template` (in the administrator's template directory) and `content`. */
 const file = thing({
   /** The template to render: a path in the head's `templates` directory, without the `.hbs` suffix. */
@@ -251,8 +257,8 @@ const file = thing({
     /^[A-Za-z0-9_][\w.@+-]*(?:\/[A-Za-z0-9_][\w.@+-]*)*$/,
     "a path relative to the template directory",
   ).exactOptional(),
-  /** The text of the file, at most 1 MiB. */
-  content: z.string("expected text").max(longestContent, "must be at most 1 MiB of text").exactOptional(),
+  /** The content of the file, at most 1 MiB: text, or `{base64: DATA}` for any bytes. It is not a template. */
+  content: fileContent.exactOptional(),
   /** The permissions in octal. Default: `0644`, or `0600` for a secret file. */
   mode: octal.exactOptional(),
   /** The owner, as `USER` or `USER:GROUP`. Default: root. */

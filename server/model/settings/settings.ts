@@ -1,6 +1,7 @@
 import type { z } from "zod";
 import type { ValidationError } from "../../lib/errors.ts";
 import { protoKeyErrors } from "../../lib/reserved-keys.ts";
+import { contentOf } from "./file-content.ts";
 import { settingsSchema } from "./schema.ts";
 
 /** Makes a type deeply read-only, and removes `Removed` from all its values. */
@@ -37,9 +38,22 @@ export type NodeFile = Entry<EffectiveSettings["files"]>;
 
 /** Validates settings from outside. Error paths are relative to the settings: `["bonds", "bond0", "mode"]`. */
 export function readSettings(value: unknown): { settings: Settings } | { faults: ValidationError[] } {
-  const result = settingsSchema.safeParse(value);
-  const faults = [...protoKeyErrors(value), ...(result.error?.issues.flatMap(issueErrors) ?? [])];
+  const given = withoutByteArrays(value);
+  const result = settingsSchema.safeParse(given);
+  const faults = [...protoKeyErrors(given), ...(result.error?.issues.flatMap(issueErrors) ?? [])];
   return result.success && faults.length === 0 ? { settings: result.data } : { faults };
+}
+
+/** Converts file content that YAML's `!!binary` tag has decoded. */
+function withoutByteArrays(settings: unknown): unknown {
+  const { files } = Object(settings) as { files?: unknown };
+  const entries = Object.entries(Object(files) as Record<string, { content?: unknown } | null>);
+  if (!entries.some(([, file]) => file?.content instanceof Uint8Array)) return settings;
+  const converted = entries.map(([path, file]) => [
+    path,
+    file?.content instanceof Uint8Array ? { ...file, content: contentOf(file.content) } : file,
+  ]);
+  return { ...(settings as object), files: Object.fromEntries(converted) as unknown };
 }
 
 function issueErrors(issue: z.core.$ZodIssue): ValidationError[] {

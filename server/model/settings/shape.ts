@@ -4,7 +4,7 @@ import { settingHints, settingsSchema } from "./schema.ts";
 /** The structure of a setting, derived from the schema, for code that works by path: inheritance, parsing, printing. */
 export type Shape =
   /** A value that is inherited whole. The kind selects its text notation (`text.ts`). */
-  | { kind: "text" | "number" | "flag" | "list" | "pairs" | "routes" | "carrier" | "bond-option" }
+  | { kind: "text" | "number" | "flag" | "list" | "pairs" | "routes" | "carrier" | "bond-option" | "content" }
   /** Things by name. */
   | { kind: "named"; of: Shape }
   /** `ways`: of these sets of fields, each a way of saying the same thing, only the nearest layer's is in force. */

@@ -1,3 +1,4 @@
+import { contentText, type FileContent } from "./file-content.ts";
 import type { Shape } from "./shape.ts";
 
 /**
@@ -11,7 +12,8 @@ import type { Shape } from "./shape.ts";
  */
 export function readSettingText(text: string, shape: Shape): unknown {
   switch (shape.kind) {
-    case "text": {
+    case "text":
+    case "content": {
       return text;
     }
     case "number": {
@@ -50,6 +52,9 @@ export function settingText(value: unknown, shape: Shape): string {
     case "number":
     case "flag": {
       return String(value);
+    }
+    case "content": {
+      return contentText(value as FileContent);
     }
     case "list": {
       return (value as readonly string[]).join(",");

@@ -1,6 +1,7 @@
-import { readFileSync } from "node:fs";
+import { closeSync, openSync, readSync } from "node:fs";
 import type { Command } from "commander";
 import { AppError, messageOf } from "../../../lib/errors.ts";
+import { maxContentLength } from "../../../model/settings/file-content.ts";
 import { collect } from "../../define.ts";
 
 /** What `--setting` and `--unset` were given. */
@@ -30,11 +31,34 @@ export function settingValues({ setting, unset }: SettingFlags): {
 }
 
 function withFile(setting: string): string {
-  const { place, file } = /^(?<place>files\.[^=]*\.content=)@(?<file>.+)$/s.exec(setting)?.groups ?? {};
-  if (place === undefined || file === undefined) return setting;
+  const { place, value = "" } =
+    /^(?<place>files\.(?:"(?:[^"\\]|\\.)*"|[^"]*?)\.content)=(?<value>.*)$/s.exec(setting)?.groups ?? {};
+  if (place === undefined) return setting;
+  if (/^@./s.test(value)) return `${place}.base64=${readContent(value.slice(1)).toString("base64")}`;
+  // Node has already replaced the bytes of an argument that are not UTF-8.
+  if (value.includes("\uFFFD")) {
+    throw new AppError("invalid", `--setting ${place}: the value is not valid UTF-8`, {
+      hint: `read binary content from a file: --setting ${place}=@FILE`,
+    });
+  }
+  return setting;
+}
+
+/** Reads a file or a pipe, but no more than the largest valid content: a character takes up to 3 bytes. */
+function readContent(file: string): Buffer {
+  const buffer = Buffer.alloc(3 * maxContentLength + 1);
+  let length = 0;
+  let descriptor: number | undefined;
   try {
-    return place + readFileSync(file, "utf8");
+    descriptor = openSync(file, "r");
+    for (let read = -1; read !== 0 && length < buffer.length; length += read)
+      read = readSync(descriptor, buffer, length, buffer.length - length, null);
   } catch (error) {
     throw new AppError("invalid", `cannot read ${file}: ${messageOf(error)}`, { cause: error });
+  } finally {
+    if (descriptor !== undefined) closeSync(descriptor);
   }
+  if (length === buffer.length)
+    throw new AppError("invalid", `${file} is too large: a file must be at most 1 MiB`);
+  return buffer.subarray(0, length);
 }
