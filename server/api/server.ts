@@ -5,7 +5,7 @@ import { AppError } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import { pacer } from "../lib/steps.ts";
 import type { Services } from "../services/services.ts";
-import type { Author } from "../store/history-store.ts";
+import { requestAuthor } from "./author.ts";
 import { streamEvents } from "./event-stream.ts";
 import { jsonBody } from "./json-body.ts";
 import { sendJson, streamList } from "./list-stream.ts";
@@ -37,7 +37,7 @@ function createRouter(services: Services): Router {
       if (fixedQuery.some(([name, value]) => request.query[name] !== value)) return next();
       const input =
         route.request === undefined ? undefined : checked(route.request, rawInput(method, request));
-      await respond(route, input, { ...services, author: requestAuthor(request) }, response);
+      await respond(route, input, { ...services, author: await requestAuthor(request) }, response);
     });
   }
   return router;
@@ -66,13 +66,4 @@ async function respond(
 function rawInput(method: Method, { query, body, params }: Request): unknown {
   const fields: unknown = method === "GET" ? query : body;
   return Object.keys(params).length === 0 ? fields : { ...(fields as object), ...params };
-}
-
-/** Returns the user and command that the client reports. Only root and one group can open the socket. */
-function requestAuthor(request: Request): Author {
-  const header = (name: string): string => {
-    const value = request.get(name) ?? "";
-    return /^[ -~]{1,100}$/.test(value) ? value : "unknown";
-  };
-  return { user: header("x-provision-user"), command: header("x-provision-command") };
 }
