@@ -11,12 +11,35 @@ const months = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "
 const days = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 const weekdays = ["Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
 
+const nicknames: ReadonlyMap<string, string> = new Map([
+  ["@yearly", "0 0 1 1 *"],
+  ["@annually", "0 0 1 1 *"],
+  ["@monthly", "0 0 1 * *"],
+  ["@weekly", "0 0 * * 0"],
+  ["@daily", "0 0 * * *"],
+  ["@midnight", "0 0 * * *"],
+  ["@hourly", "0 * * * *"],
+]);
+
+/** Splits a cron expression at spaces and tabs, after expanding a nickname such as `@daily`. */
+export function cronFields(cron: string): string[] {
+  return (nicknames.get(cron.trim().toLowerCase()) ?? cron).trim().split(/\s+/);
+}
+
+/**
+ * Returns true if a day need only match one of the day of the month and the weekday. In crontab(5) that is so when neither
+ * field starts with `*`; otherwise it must match both.
+ */
+export function matchesEitherDay(words: readonly string[]): boolean {
+  return [words.at(-3), words.at(-1)].every((word = "*") => !/^[*?]/.test(word));
+}
+
 /**
  * A cron expression of five fields, or of six with seconds first as node-cron has them, as systemd's calendar events: two where both
  * kinds of day are given, which cron takes as "or". Undefined when it is none.
  */
 export function calendarOf(cron: string): string[] | undefined {
-  const words = cron.trim().split(/\s+/);
+  const words = cronFields(cron);
   if (words.length < 5 || words.length > 6) return undefined;
   const [minute, hour, day, month, weekday] = words.slice(-5).map((word, index) => valuesOf(word, index));
   if (!minute || !hour || !day || !month || !weekday) return undefined;
@@ -29,9 +52,9 @@ export function calendarOf(cron: string): string[] | undefined {
   const everyDay = day.length === 31;
   const everyWeekday = new Set(weekday.map((value) => value % 7)).size === 7;
   const allDays = [...Array(31).keys()].map((index) => index + 1);
-  if (everyWeekday) return [`${date(day)} ${time}`];
-  const ofWeek = `${names} ${date(allDays)} ${time}`;
-  return everyDay ? [ofWeek] : [`${date(day)} ${time}`, ofWeek];
+  if (!matchesEitherDay(words)) return [`${everyWeekday ? "" : `${names} `}${date(day)} ${time}`];
+  if (everyDay || everyWeekday) return [`${date(allDays)} ${time}`];
+  return [`${date(day)} ${time}`, `${names} ${date(allDays)} ${time}`];
 }
 
 function valuesOf(word: string, index: number): number[] | undefined {
@@ -49,8 +72,10 @@ function valuesOf(word: string, index: number): number[] | undefined {
       ? Math.min(field.most, index === 4 ? 6 : field.most)
       : numberOf(found["to"] ?? found["from"] ?? "", index);
     if (from === undefined || to === undefined || step < 1) return undefined;
-    if (from < field.least || to > field.most || from > to) return undefined;
-    for (let value = from; value <= to; value += step) values.add(value);
+    // Sunday is 7 at the end of a range: `sat-sun`.
+    const last = index === 4 && to === 0 && from > 0 ? 7 : to;
+    if (from < field.least || last > field.most || from > last) return undefined;
+    for (let value = from; value <= last; value += step) values.add(value);
   }
   return [...values].sort((one, other) => one - other);
 }

@@ -1,9 +1,9 @@
 import { execa } from "execa";
-import { schedule, type ScheduledTask } from "node-cron";
 import type { Config } from "../config/config.ts";
 import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import { provisionCommand } from "../paths.ts";
+import { type CronSchedule, scheduleCron } from "./cron-schedule.ts";
 import type { ImageService } from "./images.ts";
 
 /** One build, to its end; rejects with what went wrong. Aborted: it is ended, and leaves nothing. */
@@ -14,8 +14,8 @@ export type ImageSchedulesDeps = {
   images: Pick<ImageService, "collect">;
   build: BuildImage;
   log: Log;
-  /** Of node-cron, but for tests. */
-  schedule?: (expression: string, task: () => Promise<void>) => Pick<ScheduledTask, "destroy">;
+  /** Replaced in tests. */
+  schedule?: typeof scheduleCron;
 };
 
 /**
@@ -27,9 +27,9 @@ export function createImageSchedules(deps: ImageSchedulesDeps): {
   stop: () => Promise<void>;
 } {
   const { config, log } = deps;
-  const begin = deps.schedule ?? schedule;
+  const begin = deps.schedule ?? scheduleCron;
   const end = new AbortController();
-  let tasks: Pick<ScheduledTask, "destroy">[] = [];
+  let tasks: CronSchedule[] = [];
   let last: Promise<void> = Promise.resolve();
   const rebuild = async (image: string, { tag, keep }: Config["images"][string]): Promise<void> => {
     if (end.signal.aborted) return;
@@ -53,7 +53,7 @@ export function createImageSchedules(deps: ImageSchedulesDeps): {
     },
     stop: async () => {
       end.abort();
-      for (const task of tasks) await task.destroy();
+      for (const task of tasks) task.destroy();
       await last;
     },
   };
