@@ -20,7 +20,6 @@ import {
 import { LiveDirectory } from "./live-directory.ts";
 import { addressError } from "./validate/change.ts";
 import { inventoryFaults } from "./validate/inventory.ts";
-import { ErrorList } from "./validate/report.ts";
 import { sizeErrors } from "./validate/size.ts";
 import { storedTextErrors } from "./validate/text.ts";
 
@@ -41,7 +40,6 @@ export type InventoryDeps = {
  */
 export class Inventory {
   readonly isUp: InventoryDeps["isUp"];
-  readonly renderFaults: InventoryDeps["renderFaults"];
   readonly #deps: InventoryDeps;
   readonly #listeners: (() => void)[] = [];
   #last: Promise<unknown> = Promise.resolve();
@@ -50,7 +48,6 @@ export class Inventory {
   constructor(deps: InventoryDeps) {
     this.#deps = deps;
     this.isUp = deps.isUp;
-    this.renderFaults = deps.renderFaults;
   }
 
   /** The number of the newest change in the history. */
@@ -58,19 +55,31 @@ export class Inventory {
     return this.#number;
   }
 
-  /** Loads the index from the database. @throws AppError("invalid") if a node's address conflicts with the configuration */
+  /** Loads the index from the database. Values that conflict with the configuration load too, so that they can be corrected. */
   async load(): Promise<void> {
     const { nodes, groups } = await this.#deps.store.load();
     this.#deps.directory.apply(nodes);
     this.#deps.directory.applyGroups(groups);
     this.#number = await this.#deps.history.newest();
-    const errors = new ErrorList();
-    const { site } = this.#deps.view();
-    for (const { name, ip } of nodes) {
-      const message = addressError(ip, site);
-      if (message !== undefined) errors.report([`pool, address or subnet: node ${name}`], message);
-    }
-    errors.throwIfAny("the configuration conflicts with the addresses of nodes in the inventory");
+  }
+
+  /** @throws AppError("invalid") if DHCP would give a node the address of the head or of a router */
+  checkServable(): void {
+    const { directory, view } = this.#deps;
+    const { site } = view();
+    const reserved = [site.address, ...site.networks.flatMap(({ router }) => router ?? [])];
+    const faults = reserved
+      .flatMap((ip) => directory.byIp(ip) ?? [])
+      .map(({ name, ip }) => ({ path: [`node ${name}`], message: addressError(ip, site) ?? ip }));
+    if (faults.length === 0) return;
+    throw new AppError(
+      "invalid",
+      "the configuration conflicts with the addresses of nodes in the inventory",
+      {
+        faults,
+        hint: "change the addresses of these nodes with provision set-node, or correct the configuration",
+      },
+    );
   }
 
   /** Returns the whole inventory, including secrets. */
@@ -87,11 +96,18 @@ export class Inventory {
     return { groups, nodes };
   }
 
-  /** Returns the errors in stored settings that a later change of the configuration or of a template has caused. */
+  /** Returns the errors in stored addresses and settings that a later change of the configuration or of a template has caused. */
   async faults(): Promise<readonly ValidationError[]> {
     const { directory, view } = this.#deps;
     const [groups, nodes, { lineage }] = [directory.groups(), directory.nodes(), directory];
-    const found = await inSlices(inventoryFaults({ groups, nodes, site: view().site, lineage }));
+    const { site } = view();
+    const addresses = await inSlices(
+      mapInSteps(nodes, ({ name, ip }) => {
+        const message = addressError(ip, site);
+        return message === undefined ? [] : [{ path: ["node", name, "ip"], message }];
+      }),
+    );
+    const found = await inSlices(inventoryFaults({ groups, nodes, site, lineage }));
     const refused = [
       ...(await inSlices(sizeErrors({ groups, nodes }))),
       ...(await inSlices(storedTextErrors(view()))),
@@ -99,8 +115,22 @@ export class Inventory {
     const rendered = await inSlices(
       filterInSteps(nodes, (node) => hasTemplates(effectiveSettings(node, directory))),
     );
-    return [...found, ...refused, ...(await this.renderFaults(rendered, directory))];
+    return [...addresses.flat(), ...found, ...refused, ...(await this.#deps.renderFaults(rendered, directory))];
   }
+
+  /** Returns the template errors that these nodes would have in a proposed inventory and do not have now. */
+  readonly newTemplateErrors = async (
+    nodes: readonly ClusterNode[],
+    proposed: Directory,
+  ): Promise<readonly ValidationError[]> => {
+    const { directory, renderFaults } = this.#deps;
+    const faults = await renderFaults(nodes, proposed);
+    if (faults.length === 0) return faults;
+    const stored = nodes.flatMap(({ id }) => directory.byId(id) ?? []);
+    const keyOf = ({ path, message }: ValidationError): string => JSON.stringify([path, message]);
+    const existing = new Set((await renderFaults(stored, directory)).map(keyOf));
+    return faults.filter((fault) => !existing.has(keyOf(fault)));
+  };
 
   /** Runs a task after all earlier ones have finished. */
   exclusive<T>(task: (view: InventoryView) => Promise<T>): Promise<T> {
@@ -127,7 +157,7 @@ export class Inventory {
       (ids.has(node.id) || proposed.lineage(node.groups).some(({ group }) => names.has(group.name))) &&
       hasTemplates(effectiveSettings(node, proposed));
     const affected = await inSlices(filterInSteps(proposed.nodes(), isAffected));
-    const faults = await this.renderFaults(affected, proposed);
+    const faults = await this.newTemplateErrors(affected, proposed);
     if (faults.length > 0) throw new AppError("invalid", rejection.templates, { faults });
   }
 

@@ -93,7 +93,7 @@ export class ClusterService {
   }
 
   async #plan({ text, read }: Described, view: InventoryView): Promise<Plan> {
-    const { changeNumber, isUp, renderFaults } = this.#inventory;
+    const { changeNumber, isUp, newTemplateErrors } = this.#inventory;
     const { description, check } = await read();
     const tooLarge = await inSlices(sizeErrors(description, view.directory));
     if (tooLarge.length > 0) await check(tooLarge);
@@ -102,7 +102,7 @@ export class ClusterService {
     const answer = await inSlices(
       planResponse(target, view.directory, { hash: planHash(changeNumber, text), isUp }),
     );
-    await check(await renderFaults(touchedNodes(target, answer), target.directory));
+    await check(await newTemplateErrors(touchedNodes(target, answer), target.directory));
     this.#cached = { target, answer };
     return this.#cached;
   }

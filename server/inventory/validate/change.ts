@@ -7,11 +7,13 @@ import { clientIdText, relayPortText } from "../../model/machine-identity.ts";
 import { namesText } from "../../model/names-text.ts";
 import { networkOf, poolOf, subnetsText } from "../../model/network.ts";
 import type { ClusterNode, Group } from "../../model/node.ts";
+import { effectiveSettings } from "../../model/settings/effective.ts";
 import type { NewNode } from "../../store/node-store.ts";
 import type { Change, InventoryView, NodeUpdate, Site } from "../change.ts";
 import { isSameSettings } from "../diff.ts";
 import { type CheckedNode, inventoryFaults } from "./inventory.ts";
 import { below, ErrorList, type Report } from "./report.ts";
+import { checkMachine, checkSettings } from "./settings.ts";
 import { sizeErrors } from "./size.ts";
 import { validateKernelArguments, validateText } from "./text.ts";
 
@@ -179,7 +181,31 @@ function* validateSettings(
   };
   const touched = (node: CheckedNode): boolean =>
     changed.has(node.name) || (groupsChanged && inheritsChange(node));
-  return yield* inventoryFaults({ groups, nodes, site, lineage, touched });
+  return yield* inventoryFaults({
+    groups,
+    nodes,
+    site,
+    lineage,
+    touched,
+    isExisting: existingErrors(change, directory, site),
+  });
+}
+
+/** Returns a test for errors in effective settings that a node had before the change. */
+function existingErrors(
+  { updated }: Change,
+  directory: Directory,
+  site: Site,
+): (node: CheckedNode, error: ValidationError) => boolean {
+  const renamed = new Map(updated.map(({ before, after }) => [after.name, before]));
+  return ({ name }, { path, message }) => {
+    const before = renamed.get(name) ?? directory.byName(name);
+    if (before === undefined) return false;
+    const settings = effectiveSettings(before, directory);
+    return [...checkSettings(settings, site), ...checkMachine(settings, before)].some(
+      (error) => error.message === message && error.path.join() === path.join(),
+    );
+  };
 }
 
 /** A new image, for example, is no reason to validate a node's network settings again. */

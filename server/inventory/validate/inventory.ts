@@ -18,6 +18,8 @@ export type Proposed = {
   site: CheckedSite;
   /** Selects the nodes to validate (default: all). The other nodes still count for conflicts, such as duplicate addresses. */
   touched?: (node: CheckedNode) => boolean;
+  /** Returns true for an error that the node has already. It is not reported, so that it does not block other changes. */
+  isExisting?: (node: CheckedNode, error: ValidationError) => boolean;
   /** The directory's, where the groups are as they are there; absent: made of `groups`. */
   lineage?: (groups: readonly string[]) => Lineage;
 };
@@ -37,6 +39,7 @@ export function* inventoryFaults(proposed: Proposed): Steps<ValidationError[]> {
     }
     const settings = effectiveSettings(node, directory);
     for (const finding of [...checkSettings(settings, proposed.site), ...checkMachine(settings, node)]) {
+      if (proposed.isExisting?.(node, finding) === true) continue;
       faults.add(shared(node, settings, finding), ["settings", ...finding.path], finding.message, node.name);
     }
     yield;

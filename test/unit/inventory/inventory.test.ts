@@ -456,20 +456,16 @@ for (const [what, identity] of [
   });
 }
 
-test("a site whose pool now overlaps a node's address is refused when the inventory is loaded", async (t) => {
+test("a site whose pool now overlaps a node's address loads, and the node is reported", async (t) => {
   const state = temporaryDirectory(t);
   const { inventory, database } = await openInventory(state);
   await inventory.addNodes({ range: "n[1-2]", ip: "10.0.1.11+" });
   await database.close();
   const pools = [{ from: "10.0.1.12" as never, to: "10.0.1.250" as never }];
   const site = { ...testSite, networks: testSite.networks.map((network) => ({ ...network, pools })) };
-  await assert.rejects(
-    openInventory(state, { site }),
-    (error) =>
-      error instanceof AppError &&
-      error.faults.length === 1 &&
-      /n2/.test(error.faults.map(errorLocation)[0] ?? ""),
-  );
+  const reopened = await openInventory(state, { site });
+  t.after(() => reopened.database.close());
+  assert.deepEqual((await reopened.inventory.faults()).map(errorLocation), ["n2: ip"]);
 });
 
 test("changes at the same time take turns: no address is given twice", async (t) => {
