@@ -26,11 +26,10 @@ import { bootsLocally } from "./model/settings/local-boot.ts";
 import type { DeviceAddress } from "./net/device-socket.ts";
 import { createNfsServer, type NfsServer } from "./nfs/server.ts";
 import { overlayArchive } from "./nodeconfig/overlay.ts";
-import { createBackupSchedule } from "./services/backup-schedule.ts";
 import { HeadAgent } from "./services/head-agent.ts";
 import { buildByCommand, createImageSchedules } from "./services/image-schedule.ts";
 import { headName } from "./services/node-files.ts";
-import { databaseFile } from "./store/database.ts";
+import { backupPart, databasePart } from "./services/storage-parts.ts";
 import { flatCounters, type Lifecycle, type Part, Components, sumCounters } from "./system/components.ts";
 import { InterfaceMonitor } from "./system/interface-monitor.ts";
 import {
@@ -63,22 +62,15 @@ export async function createHead(
 ): Promise<Lifecycle> {
   const link = new InterfaceMonitor(config, log);
   if (interfaceTimeoutMs === 0) checkMachine(config, link.network);
-  const core = await openCore(config, { log });
-  const nfs = createNfsServer({
-    config,
-    nodes: core.nfsNodes,
-    log,
-    clock,
-    reachable: () => link.usable(),
-    searchPath,
-  });
+  const core = await openCore(config, { log, purpose: "serve" });
+  const nfs = createNfsServer({ config, nodes: core.nfsNodes, log, clock, reachable: () => link.usable(), searchPath });
   const dhcp = config.dhcp.mode === "proxy" ? undefined : createAddressServer(core, log);
   // In start order. The API is first, so that `status` works during the start. The tracker starts with HTTP, which
   // receives the heartbeats. DHCP is the last server, so that a client with an address finds the others running.
   const parts = new Components(
     [
       { name: "api", ...createSocketHttpServer(config.socket, createApi(core.services, log)) },
-      databasePart(config),
+      databasePart(core, log),
       backupPart(core, log),
       imageBuildPart(core, log),
       {
@@ -119,24 +111,6 @@ export async function createHead(
       await parts.stop();
       await core.close();
     },
-  };
-}
-
-/** Exists only for `status`: the core opens the database before the parts start and closes it after they stop. */
-function databasePart({ stateDirectory }: Config): Part {
-  return {
-    name: "database",
-    start: async () => {},
-    stop: async () => {},
-    status: () => ({ detail: databaseFile(stateDirectory) }),
-  };
-}
-
-function backupPart({ database }: Core, log: Log): Part {
-  return {
-    name: "schedules",
-    ...createBackupSchedule(database, log),
-    status: () => ({ detail: "nightly backup of the database" }),
   };
 }
 

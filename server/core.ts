@@ -1,4 +1,5 @@
 import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
 import { BootAccess } from "./boot/access.ts";
 import { AddressBook } from "./boot/address-book.ts";
 import { Admission, defaultTurnLimits } from "./boot/admission.ts";
@@ -7,12 +8,13 @@ import { BootScriptService } from "./boot/script-service.ts";
 import { type BootUrls, bootUrls } from "./boot/boot-urls.ts";
 import { Credentials } from "./boot/credentials.ts";
 import type { Config } from "./config/config.ts";
+import { initializedMarker } from "./config/load.ts";
 import { createImageCatalog } from "./image/versions.ts";
 import { Inventory } from "./inventory/inventory.ts";
 import { LiveDirectory } from "./inventory/live-directory.ts";
 import { systemClock as clock } from "./lib/clock.ts";
-import { messageOf } from "./lib/errors.ts";
-import type { Log } from "./lib/log.ts";
+import { AppError, messageOf } from "./lib/errors.ts";
+import { type Log, withoutRepeatedErrors } from "./lib/log.ts";
 import type { ImageVersion } from "./model/image.ts";
 import { inherited } from "./model/inherited.ts";
 import type { NfsNodes } from "./nfs/clients.ts";
@@ -58,11 +60,22 @@ export type Core = ServiceDeps & {
   close: () => Promise<void>;
 };
 
-/** Opens and locks the store. @throws AppError if another process holds it or it is corrupt */
-export async function openCore(config: Config, { log }: { log: Log }): Promise<Core> {
-  const database = await openDatabase(config.stateDirectory);
+/**
+ * Opens and locks the store. With the `purpose` of `init` it may create a cluster where one was before.
+ * @throws AppError if another process holds it, or it is lost, damaged or from a newer version
+ */
+export async function openCore(
+  config: Config,
+  { log, purpose }: { log: Log; purpose?: "init" | "serve" },
+): Promise<Core> {
+  const isKnown = config.salvaged === true || existsSync(initializedMarker(config.file));
+  const creation = purpose === "init" ? "explicitly" : isKnown ? "never" : "if-unused";
+  const database = await openDatabase(config.stateDirectory, creation);
   try {
-    return await compose(config, database, log);
+    database.checkKeys();
+    const core = await compose(config, database, log);
+    if (purpose === "serve") core.inventory.checkServable();
+    return core;
   } catch (error) {
     await database.close();
     throw error;
@@ -74,17 +87,13 @@ async function compose(config: Config, database: Database, log: Log): Promise<Co
   const { directory, tracker, credentials, storage, wipeOrders, jobRules, leaseLog } = state;
   const inventory = createInventory(state);
   const registry = createRegistry(state);
-  for (const each of [
-    inventory,
-    credentials,
-    state.addresses,
-    tracker,
-    storage,
-    wipeOrders,
-    jobRules,
-    registry,
-  ])
-    await each.load();
+  for (const each of [inventory, credentials, state.addresses, tracker, storage, wipeOrders, jobRules, registry])
+    await each.load().catch((error: unknown) => {
+      if (error instanceof AppError) throw error;
+      // The message of a JSON error quotes the text, which may be a secret.
+      const reason = error instanceof SyntaxError ? "a stored value is not valid JSON" : messageOf(error);
+      throw database.health.damaged(reason, error);
+    });
 
   let running: RunningHead | undefined;
   const deps: ServiceDeps = {
@@ -129,12 +138,13 @@ type State = Omit<ServiceDeps, "inventory" | "desk" | "loaderFor" | "overlay" | 
 
 function createState(config: Config, database: Database, log: Log): State {
   const directory = new LiveDirectory();
+  const retryLog = withoutRepeatedErrors(log, clock);
   const bootStore = new BootStore(database, { bootsKept: () => bootsKept(directory.count()) });
   const tracker: Tracker = new Tracker({
     directory,
     store: bootStore,
     clock,
-    log,
+    log: retryLog,
     onOffered: (event, node) => accessControl.addresses.observe(event, node),
   });
   const accessControl = createAccessControl({ config, database, directory, tracker }, log);
@@ -155,7 +165,7 @@ function createState(config: Config, database: Database, log: Log): State {
     nodeFiles: new NodeFiles(config, urls.base),
     history: new HistoryStore(database),
     credentials: new Credentials(new SecretStore(database), (error) =>
-      log.error({ error: messageOf(error) }, "cannot save boot IDs; retrying"),
+      retryLog.error({ error: messageOf(error) }, "cannot save boot IDs; retrying"),
     ),
     wipeOrders: new WipeOrders(storageStore),
     storage: new StorageWatch({

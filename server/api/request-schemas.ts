@@ -143,3 +143,6 @@ export const rollbackSchema: z.ZodType<RollbackRequest> = z.strictObject({
   ...confirmed,
   dryRun,
 });
+
+/** A `temporary` backup is for the client to copy elsewhere and delete. */
+export const backupSchema = z.strictObject({ temporary: z.boolean().exactOptional() });

@@ -73,7 +73,7 @@ export const statusSchema = schemaFor<answers.StatusResponse>()(
           "schedules",
           "image-builds",
         ]),
-        state: z.enum(["running", "starting", "backing-off", "failed", "stopped"]),
+        state: z.enum(["running", "degraded", "starting", "backing-off", "failed", "stopped"]),
         detail: text,
         counters,
       }),
@@ -90,7 +90,12 @@ export const statusSchema = schemaFor<answers.StatusResponse>()(
 );
 
 export const checkSchema = schemaFor<answers.CheckResponse>()(
-  z.strictObject({ faults: z.array(z.strictObject({ place: text, message: text })) }),
+  z.strictObject({
+    faults: z.array(z.strictObject({ place: text, message: text })),
+    problems: z
+      .array(z.strictObject({ subject: z.enum(["database", "image store"]), message: text, hint: text }))
+      .exactOptional(),
+  }),
 );
 
 export const snapshotSchema = schemaFor<answers.SnapshotResponse>()(z.strictObject({ file: text }));
@@ -273,6 +278,9 @@ export const imagesSchema = schemaFor<answers.ImagesResponse>()(
         users: z.strictObject({ site: flag, groups: texts, nodes: texts, running: texts }),
       }),
     ),
+    unreadable: z
+      .array(z.strictObject({ name: text, version: text, tags: texts, message: text, hint: text }))
+      .exactOptional(),
   }),
 );
 

@@ -24,11 +24,19 @@ export const routes = {
   }),
   "GET /api/check": jsonRoute({
     response: responses.checkSchema,
-    handler: async (_, { cluster }) => ({ faults: storedErrors(await cluster.check()).map(toErrorDetail) }),
+    handler: async (_, { cluster, storedData }) => ({
+      faults: storedErrors(await cluster.check()).map(toErrorDetail),
+      problems: storedData.problems(),
+    }),
   }),
   "POST /api/snapshot": jsonRoute({
     response: responses.snapshotSchema,
     handler: (_, { snapshots }) => snapshots.create(),
+  }),
+  "POST /api/backups": jsonRoute({
+    request: requests.backupSchema,
+    response: responses.snapshotSchema,
+    handler: ({ temporary }, { backups }) => backups.create(temporary === true ? "temporary" : "manual"),
   }),
 
   // Nodes and groups
@@ -153,7 +161,7 @@ export const routes = {
   // Images
   "GET /api/images": jsonRoute({
     response: responses.imagesSchema,
-    handler: async (_, { images }) => ({ images: await images.list() }),
+    handler: async (_, { images }) => ({ images: await images.list(), unreadable: images.unreadable() }),
   }),
   "POST /api/images/promote": jsonRoute({
     request: requests.promoteImageSchema,

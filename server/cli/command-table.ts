@@ -46,6 +46,11 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
     rollback: async () => (await import("./commands/cluster/rollback.ts")).addRollback,
     import: async () => (await import("./commands/cluster/import.ts")).addImport,
   },
+  "Backups:": {
+    backup: async () => (await import("./commands/backups/backup.ts")).addBackup,
+    "list-backups": async () => (await import("./commands/backups/list-backups.ts")).addListBackups,
+    restore: async () => (await import("./commands/backups/restore.ts")).addRestore,
+  },
   "Images:": {
     "build-image": async () => (await import("./commands/images/build-image.ts")).addBuildImage,
     "import-image": async () => (await import("./commands/images/import-image.ts")).addImportImage,

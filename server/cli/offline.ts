@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { createApi } from "../api/server.ts";
 import { openCore } from "../core.ts";
 import type { Config } from "../config/config.ts";
-import { AppError, errnoOf } from "../lib/errors.ts";
+import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 
 /** The head's API, served by the CLI process while no head is running. */
@@ -20,7 +20,14 @@ export type Offline = { socket: string; close: () => Promise<void> };
 export async function openOffline(config: Config, log: Log): Promise<Offline> {
   checkMayWrite(config.stateDirectory);
   const core = await openCore(config, { log });
-  const directory = await mkdtemp(join(privatePlace(), "provision-")); // mode 0700: mkdtemp(3)
+  // Mode 0700: mkdtemp(3).
+  const directory = await mkdtemp(join(privatePlace(), "provision-")).catch(async (error: unknown) => {
+    await core.close();
+    throw new AppError("environment", `cannot create a directory in ${privatePlace()}: ${messageOf(error)}`, {
+      hint: "free up space there, or set TMPDIR",
+      cause: error,
+    });
+  });
   const server = http.createServer(createApi(core.services, log));
   const socket = join(directory, "api.sock");
   try {
@@ -46,11 +53,18 @@ function privatePlace(): string {
   return tmpdir().length > 70 ? "/tmp" : tmpdir();
 }
 
+/** @throws AppError if this user may not change the state directory, or its file system is read-only */
 function checkMayWrite(stateDirectory: string): void {
   try {
     accessSync(stateDirectory, constants.R_OK | constants.W_OK);
   } catch (error) {
     if (errnoOf(error) === "ENOENT") return; // made when the store is opened, by who may
+    if (errnoOf(error) === "EROFS") {
+      throw new AppError("environment", `${stateDirectory} is on a read-only file system`, {
+        hint: "check the disk and mount it read-write",
+        cause: error,
+      });
+    }
     throw new AppError(
       "forbidden",
       `no head is running, and you do not have permission to open its database in ${stateDirectory}`,

@@ -1,6 +1,7 @@
 import { userInfo } from "node:os";
 import type { Config } from "../config/config.ts";
-import { loadConfig } from "../config/load.ts";
+import { loadConfig, loadUsableConfig } from "../config/load.ts";
+import { formatError } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import { ignoredArgumentErrors } from "../model/kernel-arguments.ts";
 import type { HeadClient } from "./client.ts";
@@ -22,6 +23,19 @@ export type CliContext = {
 /** Options that commands share. `define.ts` decides which of them a command has. */
 export type SharedOptions = { config?: string; color?: ColorChoice; json?: boolean; dryRun?: boolean };
 
+/** Commands that save or repair the inventory. Errors in the configuration file must not lock them out. */
+const repairCommands: ReadonlySet<string> = new Set([
+  "export",
+  "plan",
+  "apply",
+  "set-node",
+  "set-group",
+  "remove-node",
+  "backup",
+  "list-backups",
+  "restore",
+]);
+
 /** One run of one command. */
 export class Run<Options = object> {
   readonly options: Options & SharedOptions;
@@ -29,7 +43,7 @@ export class Run<Options = object> {
   readonly context: CliContext;
   readonly #command: string;
   #configFile: string | undefined;
-  #warned = false;
+  #config: Config | undefined;
 
   constructor(context: CliContext, options: Options & SharedOptions, command: string) {
     const noColor = (context.env["NO_COLOR"] ?? "") !== "";
@@ -49,13 +63,21 @@ export class Run<Options = object> {
     return this.#configFile;
   }
 
-  /** Loads the configuration. The first call warns about values that are ignored. */
+  /** Loads the configuration once, and warns about values that are ignored. */
   config(): Config {
-    const config = loadConfig(this.configFile());
-    if (!this.#warned)
-      for (const error of ignoredArgumentErrors(config.kernelArguments))
-        this.log().warn({}, `${config.file}: kernelArguments: ${error}`);
-    this.#warned = true;
+    this.#config ??= this.#loadConfig();
+    return this.#config;
+  }
+
+  #loadConfig(): Config {
+    const file = this.configFile();
+    const { config, error } = repairCommands.has(this.#command) ? loadUsableConfig(file) : { config: loadConfig(file) };
+    if (error !== undefined) {
+      this.terminal.err(`provision: warning: ${error.message}; continuing without the invalid keys`);
+      for (const fault of error.faults) this.terminal.err(`  ${formatError(fault)}`);
+    }
+    for (const ignored of ignoredArgumentErrors(config.kernelArguments))
+      this.log().warn({}, `${config.file}: kernelArguments: ${ignored}`);
     return config;
   }
 

@@ -9,6 +9,8 @@ import type { DhcpOption } from "../model/node.ts";
 export type Config = {
   /** The file it came from. */
   file: string;
+  /** Set if the file has errors and this is only its valid part. No head runs with it. */
+  salvaged?: true;
   /** The one interface that is served. */
   interface: string;
   /** The head's own address on it. */

@@ -1,16 +1,48 @@
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { decodeText } from "../lib/decode-text.ts";
 import { AppError, errnoOf, messageOf, type ValidationError } from "../lib/errors.ts";
+import { newerFormatError } from "../lib/newer-format.ts";
 import { parsePlacedYaml } from "../lib/placed-yaml.ts";
 import type { Config } from "./config.ts";
-import { checkConfig } from "./schema.ts";
+import { salvageConfig } from "./salvage.ts";
+import { checkConfig, configVersion } from "./schema.ts";
 
 /** Default path of the configuration file. */
 export const defaultConfigFile = "/etc/provision/provision.yaml";
 
+/** Returns the file whose existence says that this configuration has had a database, even if the state directory is gone. */
+export function initializedMarker(configFile: string): string {
+  return `${configFile}.initialized`;
+}
+
+export function markInitialized(configFile: string): void {
+  const text =
+    "This head has a database. If it is missing, Provision reports that instead of creating an empty one.\n";
+  writeFileSync(initializedMarker(configFile), text, { mode: 0o644, flush: true });
+}
+
 /** Reads and validates the head's configuration. @throws AppError("invalid") with the line and key of every error */
 export function loadConfig(file: string): Config {
   return parseConfig(decodeText(readConfigFile(file), file, { exact: true }), file);
+}
+
+/**
+ * Reads the configuration for a command that must work even if the file has errors. It then ignores the invalid keys and
+ * returns the error too. @throws as `loadConfig` if the location of the database or the socket is in doubt
+ */
+export function loadUsableConfig(file: string): { config: Config; error?: AppError } {
+  const bytes = readConfigFile(file);
+  // Used as it is if the encoding is the error.
+  let text = bytes.toString();
+  try {
+    text = decodeText(bytes, file, { exact: true });
+    return { config: parseConfig(text, file) };
+  } catch (error) {
+    if (!(error instanceof AppError) || error.code !== "invalid") throw error;
+    const salvaged = salvageConfig(text);
+    if (salvaged === undefined) throw error;
+    return { config: Object.freeze({ ...salvaged, file, salvaged: true }), error };
+  }
 }
 
 function readConfigFile(file: string): Buffer {
@@ -36,6 +68,9 @@ export function parseConfig(text: string, file: string): Config {
       { source: `${file}:1`, path: [], message: "expected settings of the form `key: value`" },
     ]);
   }
+  const { version } = value as { version?: unknown };
+  if (typeof version === "number" && version > configVersion)
+    throw newerFormatError(file, `version ${version}`);
   const checked = checkConfig(value);
   if ("value" in checked) return Object.freeze({ ...checked.value, file });
   const placed = checked.issues.map((issue) => ({

@@ -1,4 +1,3 @@
-import { validate } from "node-cron";
 import { z } from "zod";
 import type { ValidationError } from "../lib/errors.ts";
 import { parseIpv4, parseIpv4Range, parseSubnet } from "../lib/ipv4.ts";
@@ -12,6 +11,7 @@ import { loaderKinds } from "../model/arch.ts";
 import { currentTag, isImageName, isTagName, parseReference } from "../model/image-reference.ts";
 import type { UserRule } from "../../common/membership.ts";
 import type { Config } from "./config.ts";
+import { cronPatterns } from "./cron.ts";
 import { networkClashes, type NetworkFields, networksOf } from "./networks.ts";
 
 /** A zod type that reads text by one of our parsers. */
@@ -126,8 +126,12 @@ const furtherNetwork = z.strictObject({
   options: dhcpOptions.exactOptional(),
 });
 
+/** The format of the configuration file. A file without `version` has version 1. */
+export const configVersion = 1;
+
 /** Validates each key on its own. `checkConfig` adds the checks between keys. */
 export const configSchema = z.strictObject({
+  version: z.literal(configVersion, `expected ${configVersion}`).default(configVersion),
   interface: z.string().regex(/^[^\s/:]{1,15}$/, "expected a network interface such as eth0"),
   address: ipv4,
   subnet,
@@ -166,7 +170,10 @@ export const configSchema = z.strictObject({
       z.strictObject({
         schedule: z
           .string()
-          .refine(validate, 'expected a cron expression such as "0 3 * * 0" (Sundays at 03:00)'),
+          .refine(
+            (text) => cronPatterns(text).length > 0,
+            'expected a cron expression such as "0 3 * * 0" (Sundays at 03:00)',
+          ),
         tag: z.string().refine(isTagName, "expected a tag such as canary").default(currentTag),
         keep: z.int("expected a number of versions").min(0, "must be at least 0").default(3),
       }),
@@ -253,14 +260,18 @@ function* clashes(config: Sound): Generator<ValidationError> {
 }
 
 /** Checks the keys that depend on `dhcp.mode`: a server needs a pool for unknown machines, and a proxy assigns no addresses. */
-function* modeClashes({ dhcp, ipv6 }: Sound, hasPool: boolean): Generator<ValidationError> {
+function* modeClashes(
+  { dhcp, ipv6 }: Sound,
+  hasPool: boolean,
+  needsPool: boolean,
+): Generator<ValidationError> {
   if (dhcp?.mode === "proxy" && ipv6 !== undefined) {
     yield {
       path: ["ipv6"],
       message: "cannot be used with dhcp.mode proxy, in which the head assigns no addresses; remove this key",
     };
   }
-  if (dhcp?.mode === "server" && !hasPool) yield { path: ["pool"], message: "is missing" };
+  if (dhcp?.mode === "server" && needsPool && !hasPool) yield { path: ["pool"], message: "is missing" };
   if (dhcp?.mode === "proxy" && hasPool) {
     yield {
       path: ["pool"],
@@ -273,14 +284,22 @@ function* modeClashes({ dhcp, ipv6 }: Sound, hasPool: boolean): Generator<Valida
 /** Validates a parsed configuration and returns all errors. An invalid value does not hide a conflict between two others. */
 export function checkConfig(
   input: unknown,
+  { needsPool = true }: { needsPool?: boolean } = {},
 ): { value: Omit<Config, "file"> } | { issues: readonly ValidationError[] } {
   const result = configSchema.safeParse(input);
   const issues = result.success ? [] : result.error.issues.flatMap((issue) => issuesOf(issue, input));
   issues.push(...protoKeyErrors(input).filter(({ path }) => path.length > 1));
   const sound = result.success ? result.data : soundFields(input);
-  issues.push(...clashes(sound), ...modeClashes(sound, Object.hasOwn(Object(input), "pool")));
+  issues.push(...clashes(sound), ...modeClashes(sound, Object.hasOwn(Object(input), "pool"), needsPool));
   if (issues.length > 0 || !result.success) return { issues };
-  const { pool: _pool, router: _router, dns: _dns, leaseSeconds: _seconds, ...rest } = result.data;
+  const {
+    version: _version,
+    pool: _pool,
+    router: _router,
+    dns: _dns,
+    leaseSeconds: _seconds,
+    ...rest
+  } = result.data;
   return { value: { ...rest, networks: networksOf(result.data) } };
 }
 

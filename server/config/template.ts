@@ -53,6 +53,7 @@ function renderEntry({ key, value, fallback, comment }: Entry): string {
 function entriesOf(values: ConfigValues): Entry[] {
   const ports = { dhcp: 67, bootServer: 4011, tftp: 69, http: 8080, nfs: 2049, ...values.ports };
   return [
+    { key: "version", value: 1, comment: "The version of this file's format." },
     {
       key: "interface",
       value: values.interface,

@@ -2,7 +2,7 @@ import type { Config } from "../config/config.ts";
 import { debianLoaderDirectories, grub, placesOfLoader, pxelinux, shim } from "../model/arch.ts";
 import { addressCommand, type MachineNetwork, machineFaults } from "../config/machine.ts";
 import { type AppError, type ErrorDetail, messageOf } from "../lib/errors.ts";
-import type { PartStatus, StatusResponse } from "../model/responses.ts";
+import type { PartStatus, StatusResponse, StoredProblem } from "../model/responses.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { rivalAmong } from "../net/port-rivals.ts";
 import type { UdpListener } from "../net/udp-listeners.ts";
@@ -29,7 +29,12 @@ export type HeadFacts = {
   otherServers?: DhcpSearch;
   /** What the head, or the store where no head runs, says of itself. */
   store:
-    | { status: StatusResponse; images: readonly ImageVersion[]; faults: readonly ErrorDetail[] }
+    | {
+        status: StatusResponse;
+        images: readonly ImageVersion[];
+        faults: readonly ErrorDetail[];
+        problems?: readonly StoredProblem[];
+      }
     | { problem: unknown };
 };
 
@@ -224,13 +229,18 @@ function storeChecks(config: Config, { store }: HeadFacts): readonly Check[] {
     const hint = (store.problem as Partial<AppError>).hint ?? "provision init";
     return [fail("database", messageOf(store.problem), hint)];
   }
-  const { status, images, faults } = store;
+  const { status, images, faults, problems = [] } = store;
   const database = hasProcess(status)
     ? ok("database", `in use by the head, process ${status.pid}`)
     : ok("database", `opened successfully in ${config.stateDirectory}`);
-  const idle = status.parts.filter(({ state }) => state !== "running");
+  const idle = status.parts.filter(
+    ({ name, state }) => state !== "running" && !problems.some(({ subject }) => subject === name),
+  );
   return [
-    database,
+    ...(problems.some(({ subject }) => subject === "database") ? [] : [database]),
+    ...problems.map(({ subject, message, hint }) =>
+      (subject === "database" ? fail : warn)(subject, message, hint),
+    ),
     hasProcess(status)
       ? ok("head", `${status.running ? "running" : "starting"}, process ${status.pid}`)
       : warn("head", "not running", "provision serve"),
@@ -255,11 +265,7 @@ function settingsCheck(config: Config, faults: readonly ErrorDetail[]): Check {
   const lines = faults.slice(0, mostFaults).map(({ place, message }) => `${place}: ${message}`);
   const more = faults.length > mostFaults ? [`and ${faults.length - mostFaults} more`] : [];
   const detail = ["node and group settings conflict with the configuration:", ...lines, ...more].join("\n");
-  return fail(
-    name,
-    detail,
-    `correct these settings with set-node or set-group --setting, or edit ${config.file}`,
-  );
+  return fail(name, detail, `correct these values with set-node or set-group, or edit ${config.file}`);
 }
 
 function imageCheck(wanted: string, images: readonly ImageVersion[]): Check {

@@ -14,7 +14,7 @@ import { execa } from "execa";
 import { AppError } from "../lib/errors.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { resolveInside } from "./foreign-tree.ts";
-import { type Manifest, versionFiles, versionName } from "./manifest.ts";
+import { imageFormatVersion, type Manifest, versionFiles, versionName } from "./manifest.ts";
 import { installedPackages } from "./packages.ts";
 import { type BuildProgress, packingFrom, sealingFrom } from "./progress.ts";
 import { packSquashfs } from "./squashfs.ts";
@@ -102,7 +102,7 @@ export function publishVersion(
 ): ImageVersion {
   const directory = path.join(store, built.name);
   const version = versionName(built.builtAtMs, built.inputsDigest, new Set(readdirSync(directory)));
-  const manifest: Manifest = { ...built, version };
+  const manifest: Manifest = { formatVersion: imageFormatVersion, ...built, version };
   const text = `${JSON.stringify(manifest, undefined, 2)}\n`;
   // The tag is on the disk at once: what it names has to be there before.
   writeFileSync(path.join(workspace, versionFiles.manifest), text, { flush: true });

@@ -9,7 +9,16 @@ import { currentTag, imageNameOf, isTagName, parseReference } from "../model/ima
 import { nearestName } from "../model/nearest-name.ts";
 import { removeVersions, sweepRemovals } from "./removal.ts";
 import { collectable } from "./retention.ts";
-import { earlierVersions, moveTag, readHistory, removeTag, taggedVersion, type TagMove } from "./tags.ts";
+import {
+  checkHistoryReaches,
+  earlierVersions,
+  moveTag,
+  readHistory,
+  removeTag,
+  taggedVersion,
+  type TagMove,
+} from "./tags.ts";
+import { findUnreadable } from "./versions.ts";
 
 export type LibraryDeps = {
   store: string;
@@ -55,6 +64,7 @@ export class ImageLibrary {
     // It may name what is no version any more: then, above all, it has to go back.
     const now = taggedVersion(store, name, tag);
     if (now === undefined) this.#find(`${name}:${tag}`);
+    checkHistoryReaches(store, name, tag);
     const earlier = earlierVersions(readHistory(store, name), tag, now);
     const image = earlier.flatMap((version) => catalog.find(`${name}@${version}`) ?? [])[0];
     if (image === undefined) {
@@ -189,9 +199,12 @@ export class ImageLibrary {
         hint: "NAME, NAME@VERSION or NAME:TAG, such as debian-13:canary",
       });
     }
-    this.#checkName(wanted.name);
     const image = this.#deps.catalog.find(reference);
     if (image !== undefined) return image;
+    const unreadable = findUnreadable(this.#deps.catalog, reference);
+    if (unreadable !== undefined)
+      throw new AppError("environment", unreadable.message, { hint: unreadable.hint });
+    this.#checkName(wanted.name);
     throw new AppError("not-found", `image ${reference} not found in the image store`, {
       hint: "provision list-images",
     });

@@ -1,7 +1,17 @@
 import { z } from "zod";
 
+/** The format of manifests and tag histories. Data without `formatVersion` has version 1. */
+export const imageFormatVersion = 1;
+
+/** Returns the `formatVersion` of parsed JSON if it is later than this release knows. */
+export function newerFormatOf(value: unknown): number | undefined {
+  const { formatVersion } = Object(value) as { formatVersion?: unknown };
+  return typeof formatVersion === "number" && formatVersion > imageFormatVersion ? formatVersion : undefined;
+}
+
 /** What is known of an image version: `manifest.json`, written last, so a directory without one is no version. */
 export const manifestSchema = z.object({
+  formatVersion: z.literal(imageFormatVersion).exactOptional(),
   name: z.string(),
   version: z.string(),
   architecture: z.enum(["amd64", "arm64"]),

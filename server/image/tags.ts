@@ -7,12 +7,14 @@ import {
   renameSync,
   rmSync,
   symlinkSync,
-  writeSync,
+  writeFileSync,
 } from "node:fs";
 import path from "node:path";
 import { z } from "zod";
 import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
+import { newerFormatError } from "../lib/newer-format.ts";
 import { isVersionName } from "../model/image-reference.ts";
+import { newerFormatOf } from "./manifest.ts";
 
 /** One move of a tag; `version` absent: taken away. `back`: to where it was before, so what it left is not come back to. */
 export type TagMove = { atMs: number; tag: string; version?: string | undefined; back?: boolean | undefined };
@@ -62,6 +64,7 @@ export function moveTag(store: string, name: string, move: TagMove & { version: 
 export function removeTag(store: string, name: string, tag: string, atMs: number): void {
   const directory = path.join(store, name);
   try {
+    readHistory(store, name); // refuses a history in a newer format
     remember(directory, { atMs, tag });
     rmSync(path.join(directory, tag), { force: true });
     flushDirectory(directory);
@@ -72,23 +75,51 @@ export function removeTag(store: string, name: string, tag: string, atMs: number
   }
 }
 
-/** Every move of this image's tags, oldest first. A line that was cut short by a full disk is passed over. */
+/** Returns every move of this image's tags, oldest first. Damaged lines, as a full disk leaves them, are skipped. */
 export function readHistory(store: string, name: string): TagMove[] {
+  return historyLines(store, name).filter((move) => move !== undefined);
+}
+
+/** @throws AppError if the history is damaged and has no intact record of an earlier version of the tag */
+export function checkHistoryReaches(store: string, name: string, tag: string): void {
+  const lines = historyLines(store, name);
+  const now = taggedVersion(store, name, tag);
+  const last = lines.findLastIndex((move) => move?.tag === tag && move.version === now);
+  const previous = lines.findLastIndex((move, index) => index < last && move?.tag === tag);
+  if (previous !== -1 || !lines.includes(undefined)) return;
+  const file = path.join(store, name, historyFile);
+  throw new AppError("environment", `cannot roll back ${name}:${tag}: its history ${file} is damaged`, {
+    hint: `provision promote-image ${name}@VERSION (provision list-images shows the versions)`,
+  });
+}
+
+/** Returns undefined for each damaged line. @throws AppError if the file is unreadable or from a newer version */
+function historyLines(store: string, name: string): (TagMove | undefined)[] {
+  const file = path.join(store, name, historyFile);
   let text: string;
   try {
-    text = readFileSync(path.join(store, name, historyFile), "utf8");
+    text = readFileSync(file, "utf8");
   } catch (error) {
     if (errnoOf(error) === "ENOENT") return []; // older than histories, or never moved
-    throw error;
+    throw new AppError("environment", `cannot read ${file}: ${messageOf(error)}`, { cause: error });
   }
-  return text.split("\n").flatMap((line) => {
-    try {
-      const result = moveSchema.safeParse(JSON.parse(line));
-      return result.success ? [result.data] : [];
-    } catch {
-      return [];
-    }
-  });
+  return text
+    .split("\n")
+    .filter((line) => line !== "")
+    .map((line) => {
+      const value = parseLine(line);
+      const newer = newerFormatOf(value);
+      if (newer !== undefined) throw newerFormatError(file, `format ${newer}`);
+      return moveSchema.safeParse(value).data;
+    });
+}
+
+function parseLine(line: string): unknown {
+  try {
+    return JSON.parse(line);
+  } catch {
+    return undefined;
+  }
 }
 
 /**
@@ -122,7 +153,7 @@ export function taggedVersion(store: string, name: string, tag: string): string 
 function remember(directory: string, move: TagMove): void {
   const file = openSync(path.join(directory, historyFile), "a", 0o644);
   try {
-    writeSync(file, `\n${JSON.stringify(move)}`);
+    writeFileSync(file, `\n${JSON.stringify(move)}`);
     fsyncSync(file);
   } finally {
     closeSync(file);

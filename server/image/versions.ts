@@ -1,6 +1,8 @@
 import { type Dirent, readFileSync, readdirSync, readlinkSync, statSync } from "node:fs";
 import path from "node:path";
-import type { ImageCatalog, ImageVersion } from "../model/image.ts";
+import { errnoOf, messageOf } from "../lib/errors.ts";
+import { newerFormatError } from "../lib/newer-format.ts";
+import type { ImageCatalog, ImageVersion, UnreadableImage } from "../model/image.ts";
 import {
   currentTag,
   isImageName,
@@ -9,7 +11,7 @@ import {
   parseReference,
 } from "../model/image-reference.ts";
 import { naturalOrder } from "../../common/natural-order.ts";
-import { type Manifest, manifestSchema, versionFiles } from "./manifest.ts";
+import { type Manifest, manifestSchema, newerFormatOf, versionFiles } from "./manifest.ts";
 
 /**
  * Reads the image store. Versions are
@@ -33,6 +35,22 @@ export function createImageCatalog(store: string): ImageCatalog {
       .sort((left, right) => naturalOrder(left.name, right.name) || right.builtAtMs - left.builtAtMs);
   return {
     list,
+    unreadable: () =>
+      directoriesOf(store)
+        .filter(isImageName)
+        .flatMap((name) => {
+          const listing = listings.read(path.join(store, name));
+          return [...listing.versions].flatMap((version) => {
+            const directory = path.join(store, name, version);
+            if (imageOf(directory, manifests, []) !== undefined) return [];
+            return {
+              name,
+              version,
+              tags: tagsOf(listing, version),
+              ...manifestProblem(directory, name, version),
+            };
+          });
+        }),
     find: (reference) => {
       const wanted = parseReference(reference);
       if (wanted === undefined) return undefined;
@@ -146,8 +164,49 @@ function parseManifest(file: string): Manifest | undefined {
   try {
     return manifestSchema.parse(JSON.parse(readFileSync(file, "utf8")));
   } catch {
-    return undefined; // another program's, or cut short by a full disk
+    return undefined; // `unreadable` reports why
   }
+}
+
+/** Explains why a version's manifest was not accepted. */
+function manifestProblem(
+  directory: string,
+  name: string,
+  version: string,
+): Pick<UnreadableImage, "message" | "hint"> {
+  const file = path.join(directory, versionFiles.manifest);
+  const unusable = (reason: string): Pick<UnreadableImage, "message" | "hint"> => ({
+    message: `image ${name}@${version} cannot be used: ${file} ${reason}`,
+    hint: `restore the file, or run provision build-image ${name} --force and delete ${directory} when no node runs it`,
+  });
+  try {
+    const value: unknown = JSON.parse(readFileSync(file, "utf8"));
+    const newer = newerFormatOf(value);
+    if (newer !== undefined) {
+      const { message, hint = "" } = newerFormatError(`image ${name}@${version}`, `manifest format ${newer}`);
+      return { message, hint };
+    }
+    const { data, error } = manifestSchema.safeParse(value);
+    if (data !== undefined) return unusable(`describes ${data.name}@${data.version}`);
+    return unusable(`is damaged: ${error.issues[0]?.path.join(".") || "its content"} is missing or invalid`);
+  } catch (error) {
+    if (error instanceof SyntaxError) return unusable("is damaged: it is empty or not valid JSON");
+    return unusable(errnoOf(error) === "ENOENT" ? "is missing" : `cannot be read: ${messageOf(error)}`);
+  }
+}
+
+/** Returns the unreadable version that a reference (`name`, `name:tag`, `name@version`) stands for. */
+export function findUnreadable(
+  catalog: Pick<ImageCatalog, "unreadable">,
+  reference: string,
+): UnreadableImage | undefined {
+  const wanted = parseReference(reference);
+  return catalog.unreadable().find(({ name, version, tags }) => {
+    if (name !== wanted?.name) return false;
+    return wanted.version === undefined
+      ? tags.includes(wanted.tag ?? currentTag)
+      : wanted.version === version;
+  });
 }
 
 function directoriesOf(directory: string): string[] {

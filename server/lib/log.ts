@@ -1,3 +1,5 @@
+import type { Clock } from "./clock.ts";
+
 /** The logger interface, a subset of pino's. Put variable data in `fields` and a fixed text in `message`. */
 export type Log = {
   debug: (fields: object, message: string) => void;
@@ -13,3 +15,18 @@ export const silentLog: Log = {
   warn: () => undefined,
   error: () => undefined,
 };
+
+/** Returns a log that writes each error message at most once a minute, for work that is retried many times a second. */
+export function withoutRepeatedErrors(log: Log, clock: Clock): Log {
+  const loggedAtMs = new Map<string, number>();
+  return {
+    debug: (fields, message) => log.debug(fields, message),
+    info: (fields, message) => log.info(fields, message),
+    warn: (fields, message) => log.warn(fields, message),
+    error: (fields, message) => {
+      if (Math.abs(clock.nowMs() - (loggedAtMs.get(message) ?? -Infinity)) < 60_000) return;
+      loggedAtMs.set(message, clock.nowMs());
+      log.error(fields, message);
+    },
+  };
+}

@@ -34,6 +34,17 @@ export type ImageCatalog = {
   /** `reference`: `name` (its current version), `name@version` or `name:tag`. */
   find: (reference: string) => ImageVersion | undefined;
   list: () => readonly ImageVersion[];
+  /** Returns the versions that `find` and `list` leave out because of their manifests. */
+  unreadable: () => readonly UnreadableImage[];
+};
+
+/** A version whose manifest is missing, damaged or from a newer Provision. */
+export type UnreadableImage = {
+  name: string;
+  version: string;
+  tags: readonly string[];
+  message: string;
+  hint: string;
 };
 
 /** Who boots an image, or part of it: by name, and as the node's record of its boot says. */

@@ -2,7 +2,7 @@ import type { BondReport, Hardware, Load, NodeProblem, StorageReport } from "../
 import type { ErrorDetail, ValidationError } from "../lib/errors.ts";
 import type { LoaderKind } from "./arch.ts";
 import type { BootEvent } from "./boot-event.ts";
-import type { ImageUsers, ImageVersion } from "./image.ts";
+import type { ImageUsers, ImageVersion, UnreadableImage } from "./image.ts";
 import type { NodeJobsResponse } from "./job-rules.ts";
 import type { DiscoveredMachine, Group, Lease } from "./node.ts";
 import type { Phase } from "./phase.ts";
@@ -29,10 +29,13 @@ export type OriginsResponse = { nodes: readonly NodeOriginsResponse[] };
 export type NodeOriginsResponse = { name: string; values: readonly OriginResponse[] };
 export type GroupsResponse = { groups: readonly GroupResponse[] };
 /** What is set and does not fit the configuration of today. */
-export type CheckResponse = { faults: readonly ErrorDetail[] };
+export type CheckResponse = { faults: readonly ErrorDetail[]; problems?: readonly StoredProblem[] };
+
+/** Stored data that is damaged, cannot be written, or is from a newer version. */
+export type StoredProblem = { subject: "database" | "image store"; message: string; hint: string };
 export type LeasesResponse = { leases: readonly LeaseResponse[] };
 export type DiscoveredResponse = { machines: readonly DiscoveredMachineResponse[] };
-export type ImagesResponse = { images: readonly ImageResponse[] };
+export type ImagesResponse = { images: readonly ImageResponse[]; unreadable?: readonly UnreadableImage[] };
 export type ImageResponse = ImageVersion & { users: ImageUsers };
 export type EventsResponse = { events: readonly EventResponse[] };
 
@@ -191,7 +194,7 @@ export type PartStatus = {
     | "database"
     | "schedules"
     | "image-builds";
-  state: "running" | "starting" | "backing-off" | "failed" | "stopped";
+  state: "running" | "degraded" | "starting" | "backing-off" | "failed" | "stopped";
   detail: string;
   counters: Readonly<Record<string, number>>;
 };

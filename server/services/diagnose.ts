@@ -1,5 +1,6 @@
 import { architectureFault } from "../boot/architecture-fault.ts";
 import { diskFaults } from "../boot/head-faults.ts";
+import { findUnreadable } from "../image/versions.ts";
 import { systemClock } from "../lib/clock.ts";
 import { AppError } from "../lib/errors.ts";
 import { type Mac, parseMac } from "../lib/mac.ts";
@@ -19,7 +20,7 @@ import type { ServiceDeps } from "./deps.ts";
 
 type Deps = Pick<
   ServiceDeps,
-  "config" | "directory" | "tracker" | "bootStore" | "desk" | "storage" | "loaderFor" | "running"
+  "config" | "catalog" | "directory" | "tracker" | "bootStore" | "desk" | "storage" | "loaderFor" | "running"
 >;
 
 /** Explains how far a boot got and why it stopped. */
@@ -100,6 +101,7 @@ export class DiagnoseService {
     return [
       ...(mismatch === undefined ? [] : [mismatch]),
       ...ofServers,
+      ...unreadableImageFaults(this.#deps, node),
       ...diskFaults(plan, [config.loaderDirectory, ...debianLoaderDirectories], loaderFor(node)),
     ];
   }
@@ -126,4 +128,9 @@ export class DiagnoseService {
     }));
     return [...proven.slice(-1), ...contacts];
   }
+}
+
+function unreadableImageFaults({ catalog, desk }: Deps, node: ClusterNode): HeadFault[] {
+  const found = findUnreadable(catalog, desk.planOf(node).reference);
+  return found === undefined ? [] : [{ stops: "script", message: found.message, fix: found.hint }];
 }

@@ -8,6 +8,7 @@ import type {
   RemoveImageRequest,
   RollbackImageRequest,
 } from "../model/responses.ts";
+import type { UnreadableImage } from "../model/image.ts";
 import { currentTag } from "../model/image-reference.ts";
 import { type ImageUseDeps, imageUses } from "./image-uses.ts";
 
@@ -33,6 +34,11 @@ export class ImageService {
   async list(): Promise<ImageResponse[]> {
     const uses = await imageUses(this.#deps);
     return this.#deps.catalog.list().map((image) => ({ ...image, users: uses.ofVersion(image) }));
+  }
+
+  /** Returns the versions that `list` leaves out, with the reason. */
+  unreadable(): readonly UnreadableImage[] {
+    return this.#deps.catalog.unreadable();
   }
 
   /** Moves a tag to a version. */

@@ -1,3 +1,4 @@
+import { BackupService } from "./backups.ts";
 import { ClusterService } from "./cluster.ts";
 import type { ServiceDeps } from "./deps.ts";
 import { DiagnoseService } from "./diagnose.ts";
@@ -13,6 +14,7 @@ import { NodeService } from "./nodes.ts";
 import { RenderService } from "./render.ts";
 import { SnapshotService } from "./snapshots.ts";
 import { StatusService } from "./status.ts";
+import { StoredDataService } from "./stored-data.ts";
 
 /** Every use case of the head. Services take and return typed values and know nothing of flags, HTTP or terminals. */
 export type Services = {
@@ -30,6 +32,8 @@ export type Services = {
   discovery: DiscoveryService;
   events: EventService;
   snapshots: SnapshotService;
+  backups: BackupService;
+  storedData: StoredDataService;
 };
 
 export function createServices(deps: ServiceDeps): Services {
@@ -49,5 +53,7 @@ export function createServices(deps: ServiceDeps): Services {
     discovery: new DiscoveryService(deps),
     events: new EventService(deps),
     snapshots: new SnapshotService(deps),
+    backups: new BackupService(deps),
+    storedData: new StoredDataService(deps),
   };
 }

@@ -103,7 +103,7 @@ export class BootStore {
         .selectAll()
         .where("node_id", "in", nodeIds.slice(at, at + rowsAtOnce))
         .execute();
-      for (const row of rows) found.set(row.node_id, JSON.parse(row.hardware) as Hardware);
+      for (const row of rows) found.set(row.node_id, this.#database.parse(row.hardware) as Hardware);
     }
     return found;
   }
@@ -135,7 +135,7 @@ export class BootStore {
         .limit(rowsAtOnce)
         .execute();
       for (const { node_id: nodeId, event } of rows) {
-        if (event !== null) found.set(nodeId, (JSON.parse(event) as { file: string }).file);
+        if (event !== null) found.set(nodeId, (this.#database.parse(event) as { file: string }).file);
       }
       if (rows.length < rowsAtOnce) return found;
       last = rows.at(-1)?.node_id ?? last;
@@ -186,7 +186,7 @@ export class BootStore {
       .where("boot_id", "=", bootId)
       .orderBy("sequence")
       .execute();
-    return rows.map(eventFromRow);
+    return rows.map((row) => eventFromRow(row, this.#database));
   }
 
   /** The newest `limit` events, oldest first; of these nodes only when `nodeIds` is given. */
@@ -201,7 +201,7 @@ export class BootStore {
     const pause = pacer();
     for (let before = Number.MAX_SAFE_INTEGER; events.length < limit; await pause()) {
       const rows = await query.where("sequence", "<", before).limit(pageSize).execute();
-      for (const row of rows) if (wanted?.has(row.node_id) ?? true) events.push(eventFromRow(row));
+      for (const row of rows) if (wanted?.has(row.node_id) ?? true) events.push(eventFromRow(row, this.#database));
       if (rows.length < pageSize) break;
       before = rows.at(-1)?.sequence ?? 0;
     }
@@ -272,7 +272,7 @@ function machineFromRow(row: Tables["discovered"]): DiscoveredMachine {
   };
 }
 
-function eventFromRow(row: Tables["boot_events"]): RecordedEvent {
+function eventFromRow(row: Tables["boot_events"], { parse }: Database): RecordedEvent {
   return {
     sequence: row.sequence,
     bootId: row.boot_id,
@@ -281,7 +281,7 @@ function eventFromRow(row: Tables["boot_events"]): RecordedEvent {
       kind: row.kind,
       mac: row.mac,
       atMs: row.at_ms,
-      ...(JSON.parse(row.event) as object),
+      ...(parse(row.event) as object),
     } as BootEvent,
   };
 }

@@ -59,6 +59,11 @@ export class DiskSync {
     if (this.#broken !== undefined) throw this.#broken;
   }
 
+  /** The error that `check` throws, if any. */
+  failure(): AppError | undefined {
+    return this.#broken;
+  }
+
   /** Resolves when all that has been written is on the disk. @throws AppError("unavailable") */
   async sync(): Promise<void> {
     if (this.#cores === 1 && this.#quick >= quickInRow) return this.#waitForDisk();

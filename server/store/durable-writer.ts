@@ -1,5 +1,6 @@
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { atOnce, inSlices, pollSockets, type Steps } from "../lib/steps.ts";
+import type { AppError } from "../lib/errors.ts";
 import { DiskSync } from "./disk-sync.ts";
 import type { Write } from "./statements.ts";
 
@@ -40,6 +41,11 @@ export class DurableWriter {
     const returned = isLong ? await this.#inSlices(writes) : atOnce(this.#transaction(writes));
     await this.#log.sync();
     return returned;
+  }
+
+  /** Returns the error of a failed sync, after which every write fails. */
+  failure(): AppError | undefined {
+    return this.#log.failure();
   }
 
   /** Resolves when nothing is on its way to the disk any more. Further writes are not allowed. */

@@ -110,7 +110,7 @@ export class HistoryStore {
     return rows.map(({ at_ms, lines, ...row }) => ({
       ...row,
       atMs: at_ms,
-      lines: JSON.parse(lines) as string[],
+      lines: this.#database.parse(lines) as string[],
     }));
   }
 
@@ -138,7 +138,9 @@ export class HistoryStore {
     const nodes = new Map<string, FormerNode | undefined>();
     const groups = new Map<string, Group | undefined>();
     for (const row of rows) {
-      const before = await inSlices(parseBefore(row.before));
+      const before = await inSlices(parseBefore(row.before)).catch((error: unknown) => {
+ throw this.#database.health.damaged("a change in the history is invalid", error);
+});
       // Of what was changed several times, the oldest of these is what it was.
       for (const [id, node] of before.nodes) nodes.set(id, node ?? undefined);
       for (const [name, group] of before.groups) groups.set(name, group ?? undefined);

@@ -41,7 +41,7 @@ export class NodeValuesStore<T> {
       .select("value")
       .where("node_id", "=", nodeId)
       .executeTakeFirst();
-    return row === undefined ? undefined : (JSON.parse(row.value) as T);
+    return row === undefined ? undefined : (this.#database.parse(row.value) as T);
   }
 
   async all(): Promise<Map<number, T>> {
@@ -54,7 +54,7 @@ export class NodeValuesStore<T> {
         .orderBy("node_id")
         .limit(rowsAtOnce)
         .execute();
-      for (const row of rows) found.set(row.node_id, JSON.parse(row.value) as T);
+      for (const row of rows) found.set(row.node_id, this.#database.parse(row.value) as T);
       if (rows.length < rowsAtOnce) return found;
       last = rows.at(-1)?.node_id ?? last;
     }

@@ -9,6 +9,9 @@ import {
   SqliteQueryCompiler,
 } from "kysely";
 
+/** Returns the error to throw in place of one that SQLite threw. */
+type Explain = (error: unknown) => unknown;
+
 /**
  * All migrations in one transaction: Kysely does so for PostgreSQL alone, though SQLite can. A head that is killed, or has no
  * room on its disk, as it is brought up to date has its former database then, not one between two versions.
@@ -22,8 +25,8 @@ class Adapter extends SqliteAdapter {
 class Driver extends SqliteDriver {
   readonly #database: DatabaseSync;
 
-  constructor(database: DatabaseSync) {
-    super({ database: asKyselyHasIt(database) });
+  constructor(database: DatabaseSync, explain: Explain) {
+    super({ database: asKyselyHasIt(database, explain) });
     this.#database = database;
   }
 
@@ -34,16 +37,23 @@ class Driver extends SqliteDriver {
 }
 
 /** Node's built-in driver lacks only the `reader` mark. */
-function asKyselyHasIt(database: DatabaseSync): SqliteDatabase {
+function asKyselyHasIt(database: DatabaseSync, explain: Explain): SqliteDatabase {
+  const explained = <T>(call: () => T): T => {
+    try {
+      return call();
+    } catch (error) {
+      throw explain(error);
+    }
+  };
   return {
     close: () => database.close(),
     prepare: (sql) => {
-      const statement = database.prepare(sql);
+      const statement = explained(() => database.prepare(sql));
       const values = (parameters: ReadonlyArray<unknown>) => parameters as SQLInputValue[];
       return {
         reader: statement.columns().length > 0,
-        all: (parameters) => statement.all(...values(parameters)),
-        run: (parameters) => statement.run(...values(parameters)),
+        all: (parameters) => explained(() => statement.all(...values(parameters))),
+        run: (parameters) => explained(() => statement.run(...values(parameters))),
         iterate: (parameters) => statement.iterate(...values(parameters)),
       };
     },
@@ -51,10 +61,10 @@ function asKyselyHasIt(database: DatabaseSync): SqliteDatabase {
 }
 
 /** Kysely's SQLite dialect on Node's built-in driver. */
-export function sqliteDialect(database: DatabaseSync): Dialect {
+export function sqliteDialect(database: DatabaseSync, explain: Explain = (error) => error): Dialect {
   return {
     createAdapter: () => new Adapter(),
-    createDriver: () => new Driver(database),
+    createDriver: () => new Driver(database, explain),
     createIntrospector: (db) => new SqliteIntrospector(db),
     createQueryCompiler: () => new SqliteQueryCompiler(),
   };

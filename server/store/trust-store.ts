@@ -57,6 +57,6 @@ export class TrustStore {
       .select("value")
       .where("key", "=", key)
       .executeTakeFirst();
-    return row === undefined ? undefined : (JSON.parse(row.value) as T);
+    return row === undefined ? undefined : (this.#database.parse(row.value) as T);
   }
 }

@@ -1,15 +1,20 @@
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
+import type { StatusResponse } from "../../server/model/responses.ts";
 import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
+import { readFromHead } from "../support/head-socket.ts";
 import { labBuild, writeProgram } from "../support/lab-build.ts";
 import { longTest } from "../support/long-test.ts";
 
 /** The image without systemd: n001 has its root by NFS, n002 in its memory. Booted once, side by side. */
 const cluster = bootLab(`busybox-${process.pid}`);
 const { lab, on, provision, nodeOf, waitForPhase } = cluster;
+
+/** A backup that knows nothing of the boot of n002. */
+const earlyBackup = join(cluster.paths.directory, "early.db");
 
 before(
   async () => {
@@ -33,6 +38,7 @@ before(
       await provision("set-node", "n002", "--setting", "root=ram", "--kernel-argument", 'note="two words"'),
       ["set-node"],
     );
+    expectSuccess(await provision("backup", earlyBackup), ["backup"]);
     expectSuccess(await lab("power", "n002", "on"), ["power on"]);
   },
   { timeout: 60_000 },
@@ -71,6 +77,49 @@ test(
     await on("n001", "echo of n001 >/shared/note");
     assert.equal(await on("n002", "cat /shared/note"), "of n001");
     t.diagnostic(await on("n002", "free -m | sed -n 2p; df -m /run/provision-image | tail -1"));
+  },
+);
+
+test(
+  "nodes report again without a reboot after the database is deleted and restored, also from a backup older than their boot",
+  { timeout: 600_000 },
+  async () => {
+    const nodes = ["n001", "n002"];
+    const bootIds = (): Promise<string[]> =>
+      Promise.all(nodes.map((node) => on(node, "cat /proc/sys/kernel/random/boot_id")));
+    const before = await bootIds();
+    const restore = async (...source: string[]): Promise<void> => {
+      expectSuccess(await provision("restore", ...source), ["restore"]);
+      const restoredAtMs = Date.now();
+      expectSuccess(await lab("head", "start"), ["head start"]);
+      for (const node of nodes) {
+        const reports = async (): Promise<true | undefined> => {
+          const { phase, lastHeartbeatMs = 0 } = await nodeOf(node);
+          return (phase === "up" && lastHeartbeatMs > restoredAtMs) || undefined;
+        };
+        await eventually(
+          `${node} reports again`,
+          180,
+          reports,
+          async () => (await provision("why", node)).stdout,
+        );
+      }
+    };
+
+    rmSync(join(cluster.paths.headState, "provision.db"));
+    await eventually("the head has saved the deleted database", 60, async () => {
+      const { parts } = await readFromHead<StatusResponse>(cluster.paths.socket, "/api/status");
+      return parts.find(
+        ({ state, detail }) => state === "degraded" && /was deleted.*was saved to/.test(detail),
+      );
+    });
+    expectSuccess(await lab("head", "kill"), ["head kill"]);
+    assert.match((await provision("list-nodes")).stderr, /is missing\ntry: .*provision restore/);
+    await restore();
+
+    expectSuccess(await lab("head", "kill"), ["head kill"]);
+    await restore(earlyBackup);
+    assert.deepEqual(await bootIds(), before);
   },
 );
 

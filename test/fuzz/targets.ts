@@ -4,6 +4,7 @@ import { dhcp6Decisions, routerSolicitation } from "./targets/dhcp6.ts";
 import { gossipMessage } from "./targets/gossip.ts";
 import { httpRequest, simulatedNode } from "./targets/http.ts";
 import { importerTargets } from "./targets/importers.ts";
+import { leaseLog } from "./targets/leases.ts";
 import { nodeReport } from "./targets/node-report.ts";
 import { probeAnswer } from "./targets/probe.ts";
 import { bootPath, configuration, nodeRange, nodeSettings, rpcReply } from "./targets/text.ts";
@@ -30,4 +31,5 @@ export const fuzzTargets: readonly FuzzTarget[] = [
   nodeReport,
   gossipMessage,
   ...importerTargets,
+  leaseLog,
 ];

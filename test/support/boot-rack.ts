@@ -94,6 +94,7 @@ export async function openBootRack(
       images.get(reference) ??
       [...images.values()].find(({ name, version }) => reference === `${name}@${version}`),
     list: () => [...images.values()],
+    unreadable: () => [],
   };
   const { aheadMs = 0 } = options;
   const clock = { nowMs: () => Date.now() + aheadMs };

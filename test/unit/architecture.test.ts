@@ -86,7 +86,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
 
   "server/services": [...server(...belowServices), "agent/membership/head-role.ts"],
   "server/http": server("model", "net", "store", "boot", "tracker", "trust", "services"),
-  "server/api": server("model", "store", "inventory", "services", "http", dhcpOptionText),
+  "server/api": server("model", "net", "store", "inventory", "services", "http", dhcpOptionText),
 
   "server/doctor": server("model", "config", "net", "system"),
   "server/install": server("model", "system", "image/workspace.ts", "nfs/kernel.ts"),
@@ -126,8 +126,13 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
   "server/model": [],
   "server/config": ["load.ts", "machine.ts"],
   "server/store": [
-    "backups.ts",
+    "backups",
     "database.ts",
+    "database-file.ts",
+    "database-health.ts",
+    "key-check.ts",
+    "migrations/migrate.ts",
+    "state-files.ts",
     "disk-sync.ts",
     "durable-writer.ts",
     "sqlite-dialect.ts",

@@ -1,78 +1,112 @@
-import { open } from "node:fs/promises";
+import { createReadStream } from "node:fs";
 import { crc32 } from "node:zlib";
+import { AppError, errnoOf } from "../../lib/errors.ts";
+import { parseIpv4 } from "../../lib/ipv4.ts";
+import { newerFormatError } from "../../lib/newer-format.ts";
 import type { Lease } from "../../model/node.ts";
 
 /** The first line of the file. */
 export const leaseFileHeader = "provision leases 1\n";
 
-const bytesAtOnce = 1 << 20;
+/** A lease takes about 200 bytes. A longer line than this is damage. */
+const maxLineBytes = 65_536;
 const newline = 0x0a;
 
-/** A lease's line: the CRC-32 of its JSON in eight hexadecimal digits, and the JSON. */
+/** The last lease of each address. `damaged` counts unreadable lines that others follow: a crash may cut the last one short. */
+export type LeaseFile = { leases: Lease[]; damaged: number };
+
+/** Returns a lease's line: the CRC-32 of its JSON in eight hexadecimal digits, and the JSON. */
 export function lineOf(lease: Lease): string {
   const text = JSON.stringify(lease);
   return `${sumOf(text)} ${text}\n`;
-}
-
-/** Undefined for a line that was not written whole, or has changed since. */
-function leaseOf(line: string): Lease | undefined {
-  const text = line.slice(9);
-  return line.startsWith(`${sumOf(text)} `) ? (JSON.parse(text) as Lease) : undefined;
 }
 
 function sumOf(text: string): string {
   return crc32(text).toString(16).padStart(8, "0");
 }
 
-/**
- * The last lease of each address in the file, none where there is no file. `damaged`: lines that cannot be read although
- * others follow; the last one may lack its end, when the head was killed while it wrote it.
- * @throws Error for a file of another kind, or what the disk says
- */
-export async function readLeases(file: string): Promise<{ leases: Lease[]; damaged: number }> {
-  const leases = new Map<string, Lease>();
-  let [damaged, unread] = [0, 0];
-  for await (const lines of linesOf(file)) {
-    for (const line of lines) {
-      const lease = leaseOf(line);
-      if (lease === undefined) {
-        unread += 1;
-        continue;
-      }
-      damaged += unread;
-      unread = 0;
-      leases.set(lease.ip, lease);
-    }
+/** Returns undefined for a line that is incomplete, has changed since it was written, or holds no lease. */
+function leaseOf(line: string): Lease | undefined {
+  const text = line.slice(9);
+  if (!line.startsWith(`${sumOf(text)} `)) return undefined;
+  try {
+    const parsed: unknown = JSON.parse(text);
+    const { ip, client, mac, state, startedAtMs, expiresAtMs } = parsed as Record<keyof Lease, unknown>;
+    const isLease =
+      typeof ip === "string" &&
+      parseIpv4(ip) === ip &&
+      [client, mac, state].every((value) => typeof value === "string") &&
+      [startedAtMs, expiresAtMs].every((value) => Number.isFinite(value));
+    return isLease ? (parsed as Lease) : undefined;
+  } catch {
+    return undefined;
   }
-  return { leases: [...leases.values()], damaged };
 }
 
-/**
- * The lines behind the header, many at a time. Behind the last is room, zeros; a disk that lost a block may have some before
- * it, and they are part of a damaged line then.
- */
-async function* linesOf(file: string): AsyncGenerator<string[]> {
-  const handle = await open(file).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === "ENOENT") return undefined;
-    throw error;
-  });
-  if (handle === undefined) return;
-  try {
-    const bytes = Buffer.alloc(bytesAtOnce);
-    const header = await handle.read(bytes, 0, leaseFileHeader.length, 0);
-    if (bytes.toString("latin1", 0, header.bytesRead) !== leaseFileHeader) {
-      throw new Error("not a lease file in a format that this version supports");
-    }
-    for (let [position, kept] = [header.bytesRead, 0]; ;) {
-      const { bytesRead } = await handle.read(bytes, kept, bytes.length - kept, position);
-      position += bytesRead;
-      const filled = bytes.subarray(0, kept + bytesRead);
-      const end = filled.lastIndexOf(newline);
-      if (end > 0) yield filled.toString("utf8", 0, end).split("\n");
-      if (bytesRead === 0) return;
-      kept = filled.copy(bytes, 0, Math.max(end + 1, filled.lastIndexOf(0)));
-    }
-  } finally {
-    await handle.close();
+/** Parses a lease file from chunks of any size. Its methods throw only AppError, and only for the header. */
+export class LeaseParser {
+  readonly #file: string;
+  readonly #leases = new Map<string, Lease>();
+  #hasHeader = false;
+  /** The start of a line whose end has not arrived. */
+  #partial: Buffer = Buffer.alloc(0);
+  #damaged = 0;
+  /** Unreadable lines since the last readable one. */
+  #unread = 0;
+
+  /** `file` is the name used in errors. */
+  constructor(file: string) {
+    this.#file = file;
   }
+
+  push(chunk: Uint8Array): void {
+    const bytes = Buffer.concat([this.#partial, chunk]);
+    const end = bytes.lastIndexOf(newline);
+    if (end !== -1) for (const line of bytes.toString("utf8", 0, end).split("\n")) this.#line(line);
+    // A prefix of an overlong line is enough to find it invalid. The preallocated zeros at the end are such a line.
+    this.#partial = bytes.subarray(end + 1, end + 2 + maxLineBytes);
+  }
+
+  end(): LeaseFile {
+    if (!this.#hasHeader) throw this.#unreadable(this.#partial.length === 0 ? "is empty" : "is damaged");
+    return { leases: [...this.#leases.values()], damaged: this.#damaged };
+  }
+
+  #line(line: string): void {
+    if (!this.#hasHeader) return this.#header(line);
+    const lease = line.length > maxLineBytes / 3 ? undefined : leaseOf(line);
+    if (lease === undefined) {
+      this.#unread += 1;
+      return;
+    }
+    this.#damaged += this.#unread;
+    this.#unread = 0;
+    this.#leases.set(lease.ip, lease);
+  }
+
+  #header(line: string): void {
+    this.#hasHeader = `${line}\n` === leaseFileHeader;
+    if (this.#hasHeader) return;
+    const version = Number(/^provision leases (\d{1,9})(?: |$)/.exec(line)?.[1]);
+    throw version > 1 ? newerFormatError(this.#file, `format ${version}`) : this.#unreadable("is damaged");
+  }
+
+  #unreadable(state: string): AppError {
+    return new AppError("environment", `cannot read ${this.#file}: it ${state}, or is not a lease file`, {
+      hint: "move the file elsewhere; running machines keep their addresses and get the same ones when they renew",
+    });
+  }
+}
+
+/** Reads a lease file. A missing file has no leases. @throws AppError for an unknown format, or the disk's error */
+export async function readLeases(file: string): Promise<LeaseFile> {
+  const parser = new LeaseParser(file);
+  try {
+    for await (const chunk of createReadStream(file, { highWaterMark: 1 << 20 }))
+      parser.push(chunk as Buffer);
+  } catch (error) {
+    if (errnoOf(error) === "ENOENT") return { leases: [], damaged: 0 };
+    throw error;
+  }
+  return parser.end();
 }

@@ -1,11 +1,13 @@
 import { rmSync } from "node:fs";
-import { open, rename, statfs } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { rename, statfs } from "node:fs/promises";
+import { dirname } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { AppError, messageOf } from "../../lib/errors.ts";
 import { type Log, silentLog } from "../../lib/log.ts";
 import type { Lease } from "../../model/node.ts";
 import { AppendFile } from "./append-file.ts";
+import { writeFailure } from "../database-errors.ts";
+import { leaseFile, probeFile, syncPath } from "../state-files.ts";
 import type { DiskSyncOptions } from "../disk-sync.ts";
 import { leaseFileHeader, lineOf, readLeases } from "./lease-lines.ts";
 
@@ -38,9 +40,12 @@ export class LeaseLog {
   #next: Rewriting | undefined;
   /** The file size at which a compaction starts. */
   #mostBytes = 0;
+  /** Set if the file was deleted or truncated by another program. */
+  #isLost = false;
+  #problem: AppError | undefined;
 
   constructor(stateDirectory: string, log: Log, { roomBytes = 8 << 20, disk }: LeaseLogOptions = {}) {
-    this.#file = join(stateDirectory, "leases.log");
+    this.#file = leaseFile(stateDirectory);
     this.#log = log;
     this.#roomBytes = roomBytes;
     this.#disk = disk;
@@ -49,8 +54,9 @@ export class LeaseLog {
   /** @throws AppError("environment") for a file of another kind, or one that the disk does not give */
   async loadLeases(): Promise<Lease[]> {
     const { leases, damaged } = await readLeases(this.#file).catch((error: unknown) => {
+      if (error instanceof AppError) throw error;
       throw new AppError("environment", `cannot read ${this.#file}: ${messageOf(error)}`, {
-        hint: "move the file elsewhere; running machines keep their addresses and get the same ones when they renew",
+        hint: "check the disk and the permissions of the file",
         cause: error,
       });
     });
@@ -67,6 +73,32 @@ export class LeaseLog {
    * @throws what the disk says, and none of them counts
    */
   async saveLeases(leases: readonly Lease[], all: Iterable<Lease>): Promise<void> {
+    try {
+      if (this.#isLost) await this.close();
+      this.#isLost = false;
+      await this.#save(leases, all);
+      this.#problem = undefined;
+    } catch (error) {
+      this.#problem = writeFailure(`the DHCP leases to ${this.#file}`, dirname(this.#file), error);
+      throw error;
+    }
+  }
+
+  /** Returns why the latest leases could not be saved. */
+  problem(): AppError | undefined {
+    return this.#problem;
+  }
+
+  /** Checks that the file is still there. If not, the next save writes a new one with all leases. */
+  checkFile(): void {
+    if (this.#current === undefined || this.#isLost) return;
+    const stat = probeFile(this.#file);
+    this.#isLost = stat === "missing" || (stat !== undefined && stat.size < leaseFileHeader.length);
+    if (this.#isLost)
+      this.#log.warn({ file: this.#file }, "the lease file was deleted or emptied; it will be written again");
+  }
+
+  async #save(leases: readonly Lease[], all: Iterable<Lease>): Promise<void> {
     const lines = Buffer.from(leases.map(lineOf).join(""));
     if (this.#current === undefined || this.#current.length >= this.#mostBytes) {
       this.#next ??= this.#startCompaction(all);
@@ -138,7 +170,7 @@ export class LeaseLog {
     this.#mostBytes = next.file.length + 0.75 * this.#roomFor(next.file.length);
     await former?.close();
     // Before, a power cut may bring the former file back.
-    await this.#closeOnFailure(syncDirectory(dirname(this.#file)));
+    await this.#closeOnFailure(syncPath(dirname(this.#file)));
   }
 
   /** The old file serves on for a while. */
@@ -234,15 +266,5 @@ class Rewriting {
     if (this.state === "failed") return;
     this.state = "failed";
     this.fault = error;
-  }
-}
-
-/** So that a new name in it outlives a power cut. */
-async function syncDirectory(directory: string): Promise<void> {
-  const handle = await open(directory);
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
   }
 }

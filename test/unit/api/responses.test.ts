@@ -154,6 +154,7 @@ test("the real response of every route matches its schema", async (t) => {
   await call("GET /api/render/:name", { name: "n1" });
   await call("GET /api/check");
   await call("POST /api/snapshot");
+  await call("POST /api/backups", {});
 
   const { text } = await call("GET /api/cluster", { secrets: true });
   const edited = { text: text.replace("grub", "shim"), file: "cluster.yaml" };

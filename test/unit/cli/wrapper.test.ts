@@ -34,6 +34,21 @@ test("V8 flags are passed for serve and for no other command", async (t) => {
   }
 });
 
+test("commands work when the first Node in PATH cannot run them", async (t) => {
+  const directory = temporaryDirectory(t);
+  writeFileSync(
+    join(directory, "node"),
+    "#!/bin/sh\necho 'No such built-in module: node:ffi' >&2; exit 1\n",
+    {
+      mode: 0o755,
+    },
+  );
+  const { stdout } = await execa(join(import.meta.dirname, "../../../scripts/provision"), ["--help"], {
+    env: { PATH: `${directory}:/usr/bin:/bin` },
+  });
+  assert.match(stdout, /^Usage: provision/);
+});
+
 test("a Node 26 in PATH is not used in place of the pinned one", async (t) => {
   const checkout = checkoutWithNodeIn(t, "system");
   const { exitCode, stderr } = await execa(join(checkout, "scripts/provision"), ["status"], {

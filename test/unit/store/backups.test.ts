@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { copyTo } from "../../../server/store/backups.ts";
+import { copyTo } from "../../../server/store/backups/copy.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
 test("a copy that begins in the middle of a write waits for it, and has it", async (t) => {

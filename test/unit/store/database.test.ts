@@ -3,7 +3,8 @@ import { execFileSync } from "node:child_process";
 import { copyFileSync, readdirSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { databaseFile, openDatabase } from "../../../server/store/database.ts";
+import { openDatabase } from "../../../server/store/database.ts";
+import { databaseFile } from "../../../server/store/state-files.ts";
 import { AppError } from "../../../server/lib/errors.ts";
 import { openInventory } from "../../support/inventory.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
@@ -65,19 +66,18 @@ test("one process at a time: the second is told who has it", async (t) => {
   assert.match(said, new RegExp(`^unavailable .*in use by process ${process.pid}`));
 });
 
-test("a damaged database is refused, with the way to restore the newest backup, which works", async (t) => {
+test("a damaged database is refused, and a backup that is copied into its place opens", async (t) => {
   const state = temporaryDirectory(t);
   const { inventory, database } = await openInventory(state);
   await inventory.addNodes({ range: "n1" });
-  await database.backup(Date.now());
+  const backup = await database.backup(Date.now());
   await database.close();
   writeFileSync(databaseFile(state), "this is no database, and long enough to be taken for one".repeat(100));
   await assert.rejects(openDatabase(state), (error) => {
     assert.ok(error instanceof AppError);
     assert.equal(error.code, "environment");
     assert.match(error.message, /damaged/);
-    const backup = /cp (\S+) \S+$/.exec(error.hint ?? "")?.[1] ?? "";
-    assert.notEqual(backup, "");
+    assert.match(error.hint ?? "", /provision restore/);
     copyFileSync(backup, databaseFile(state));
     return true;
   });

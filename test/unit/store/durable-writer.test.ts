@@ -5,7 +5,8 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
-import { databaseFile, openDatabase } from "../../../server/store/database.ts";
+import { openDatabase } from "../../../server/store/database.ts";
+import { databaseFile } from "../../../server/store/state-files.ts";
 import { insertInto, upsertInto } from "../../../server/store/statements.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 

@@ -5,7 +5,7 @@ import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 import { Kysely, sql } from "kysely";
 import { Migrator } from "kysely/migration";
-import { databaseFile } from "../../../server/store/database.ts";
+import { databaseFile } from "../../../server/store/state-files.ts";
 import { LeaseLog } from "../../../server/store/leases/lease-log.ts";
 import * as init from "../../../server/store/migrations/0001-init.ts";
 import * as largeClusters from "../../../server/store/migrations/0002-large-clusters.ts";

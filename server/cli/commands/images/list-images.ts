@@ -28,6 +28,10 @@ export function addListImages(program: Command, context: CliContext): void {
     else if (answer.images.length === 0) {
       run.terminal.err("no images found; try: sudo provision build-image debian-13");
     } else run.terminal.out(renderTable(imageColumns(Date.now()), answer.images, run.terminal));
+    for (const { message, hint } of answer.unreadable ?? []) {
+      run.terminal.err(`provision: warning: ${message}`);
+      run.terminal.err(`try: ${hint}`);
+    }
   });
 }
 

@@ -87,12 +87,12 @@ async function runProgram({ file, args }: { file: string; args: readonly string[
 async function storeOf(run: Run): Promise<HeadFacts["store"]> {
   try {
     return await run.head(async (head) => {
-      const [status, { images }, { faults }] = await Promise.all([
+      const [status, { images }, { faults, problems = [] }] = await Promise.all([
         head.call("GET /api/status"),
         head.call("GET /api/images"),
         head.call("GET /api/check"),
       ]);
-      return { status, images, faults };
+      return { status, images, faults, problems };
     });
   } catch (problem) {
     return { problem };

@@ -1,7 +1,7 @@
 import { chmodSync, existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
-import { parseConfig } from "../../../config/load.ts";
+import { markInitialized, parseConfig } from "../../../config/load.ts";
 import { checkMachine, readMachineNetwork } from "../../../config/machine.ts";
 import { type ConfigValues, renderConfigFile } from "../../../config/template.ts";
 import type { Config } from "../../../config/config.ts";
@@ -225,11 +225,12 @@ async function write(run: Run<Options>, config: Config, content: string): Promis
   if (mkdirSync(config.sharedDirectory, { recursive: true }) !== undefined)
     chmodSync(config.sharedDirectory, 0o1777);
   mkdirSync(config.stateDirectory, { recursive: true, mode: 0o755 });
-  // Where a head runs, or the inventory does not fit, the former configuration stays.
+  // If a head is running or the database is lost, the previous configuration stays.
   const { openCore } = await import("../../../core.ts");
-  const core = await openCore(config, { log: run.log() });
+  const core = await openCore(config, { log: run.log(), purpose: "init" });
   await core.close();
   writeAtomically(config.file, content);
+  markInitialized(config.file);
   if (run.options.json === true) run.json({ config: config.file, stateDirectory: config.stateDirectory });
   else {
     const file = run.options.config;

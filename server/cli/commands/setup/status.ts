@@ -19,7 +19,7 @@ const text: CommandText = {
   ],
   exitStatus: [
     "0  the head and all its services are running",
-    "1  no head is running, or a service is stopped, failed or still starting",
+    "1  no head is running, or a service is degraded, stopped, failed or still starting",
     "2  usage error or invalid configuration",
   ],
 };
@@ -38,9 +38,11 @@ export function addStatus(program: Command, context: CliContext): void {
 function describe(answer: StatusResponse, terminal: Terminal): string {
   const { paint } = terminal;
   const since = `${formatAge(answer.startedAtMs, Date.now())}, ${formatTime(answer.startedAtMs)}`;
+  const isDegraded = answer.parts.some(({ state }) => state === "degraded");
+  const running = isDegraded ? paint("yellow", "degraded") : paint("green", "running");
   const hasProcess = answer.running || answer.starting === true;
   const head = hasProcess
-    ? `${answer.running ? paint("green", "running") : paint("yellow", "starting")}, process ${answer.pid}, started ${since}`
+    ? `${answer.running ? running : paint("yellow", "starting")}, process ${answer.pid}, started ${since}`
     : `${paint("red", "no head is running")} (try: provision serve)`;
   const nodes = Object.entries(answer.nodes).map(([phase, count]) => `${count} ${phase}`);
   const fields: (readonly [string, string])[] = [
@@ -86,6 +88,7 @@ function addressesOf({ pool }: StatusResponse): string {
 
 const stateStyles: Readonly<Record<PartStatus["state"], Style>> = {
   running: "green",
+  degraded: "yellow",
   starting: "yellow",
   "backing-off": "red",
   failed: "red",

@@ -6,6 +6,7 @@ import {
   fdatasyncSync,
   mkdirSync,
   readFileSync,
+  rmSync,
   readdirSync,
   statSync,
   writeFileSync,
@@ -21,6 +22,7 @@ import type { Mac } from "../../../../server/lib/mac.ts";
 import { AppError } from "../../../../server/lib/errors.ts";
 import type { Lease } from "../../../../server/model/node.ts";
 import { temporaryDirectory } from "../../../support/temporary.ts";
+import { leaseFileHeader, lineOf } from "../../../../server/store/leases/lease-lines.ts";
 
 function leaseOf(number: number, more: Partial<Lease> = {}): Lease {
   return {
@@ -223,4 +225,22 @@ test("kill -9 loses no lease that was acknowledged", async (t) => {
     assert.ok(acknowledged >= 40);
     for (let n = 1; n <= acknowledged; n += 1) assert.ok(leases.has(`10.0.${n >> 8}.${n & 255}`), `${n}`);
   }
+});
+
+test("a megabyte of garbage costs the leases in it, not those behind it", async (t) => {
+  const state = temporaryDirectory(t);
+  const text = `${leaseFileHeader}${lineOf(leaseOf(1))}${"x".repeat(3 << 20)}\n${lineOf(leaseOf(2))}`;
+  writeFileSync(join(state, "leases.log"), text);
+  assert.deepEqual(await new LeaseLog(state, silentLog).loadLeases(), [leaseOf(1), leaseOf(2)]);
+});
+
+test("a lease file that is deleted while it is in use is written again with all leases", async (t) => {
+  const state = temporaryDirectory(t);
+  const head = headOn(state, { roomBytes: 4096 });
+  await head.save([leaseOf(1)]);
+  rmSync(join(state, "leases.log"));
+  head.log.checkFile();
+  await head.save([leaseOf(2)]);
+  await head.log.close();
+  assert.deepEqual(await new LeaseLog(state, silentLog).loadLeases(), [leaseOf(1), leaseOf(2)]);
 });

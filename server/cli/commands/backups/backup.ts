@@ -1,0 +1,100 @@
+import {
+  createReadStream,
+  createWriteStream,
+  existsSync,
+  mkdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { pipeline } from "node:stream/promises";
+import type { Command } from "commander";
+import { formatBytes } from "../../../../common/sizes.ts";
+import { AppError, messageOf } from "../../../lib/errors.ts";
+import { nextBackupName } from "../../../store/backups/directory.ts";
+import { backupDirectory, databaseFile, leaseFile, syncPath } from "../../../store/state-files.ts";
+import { act, type CommandText, define } from "../../define.ts";
+import { usageError } from "../../output/problem.ts";
+import type { CliContext, Run } from "../../run.ts";
+import { checkAccess } from "./backup-access.ts";
+
+const text: CommandText = {
+  summary: "back up the database and the configuration",
+  description: `Writes one verified file with the database (inventory, history, boot events and private keys), the configuration file and your templates. It works whether or not the head is running. Images, DHCP leases and the shared directory are not included.
+
+Without a destination, the backup goes to the directory "backups" in the state directory, which retains the newest 14 manual and 14 automatic backups. The destination can be a file or a directory; nothing is ever deleted there. Only the owner can read the backup. Keep a copy on another machine.`,
+  examples: [
+    ["sudo provision backup", "back up to the state directory"],
+    ["sudo provision backup /mnt/backups/", "write a file that is named after the time into this directory"],
+    ["sudo provision backup head.db --force", "write this file, even if it exists"],
+  ],
+};
+
+type Options = { force?: boolean };
+
+/** `provision backup` */
+export function addBackup(program: Command, context: CliContext): void {
+  const command = define(program, "backup", text)
+    .argument("[destination]", "file or directory (default: the backup directory of the head)")
+    .option("--force", "overwrite the destination file if it exists");
+  act<Options>(command, text, "changes", context, async (run, destination?: string) => {
+    const { dryRun = false, json = false } = run.options;
+    const { stateDirectory } = run.config();
+    const target = destination === undefined ? undefined : targetFile(run, destination);
+    let file = target ?? backupDirectory(stateDirectory);
+    if (dryRun) await run.head((head) => head.call("GET /api/status"));
+    else if (target === undefined) ({ file } = await run.head((head) => head.call("POST /api/backups", {})));
+    else await backUpTo(run, target);
+    if (json) run.json({ file, dryRun });
+    else if (dryRun) run.terminal.out(`would back up to ${file}`);
+    else
+      run.terminal.out(
+        `backed up to ${file}${target === undefined ? "" : ` (${formatBytes(statSync(file).size)})`}`,
+      );
+  });
+}
+
+function targetFile(run: Run<Options>, destination: string): string {
+  if (destination === "" || destination === "-")
+    throw usageError("destination", "expected a file or a directory");
+  const { stateDirectory, file: configFile } = run.config();
+  const path = resolve(destination);
+  checkAccess(backupDirectory(stateDirectory), true);
+  checkAccess(path, true);
+  const stat = statSync(path, { throwIfNoEntry: false });
+  if (stat?.isDirectory() === true || (stat === undefined && destination.endsWith("/")))
+    return join(path, nextBackupName(path, Date.now(), true));
+  if (!existsSync(dirname(path)))
+    throw new AppError("not-found", `the directory ${dirname(path)} does not exist`);
+  if (stat === undefined) return path;
+  const database = databaseFile(stateDirectory);
+  const isInUse = [database, `${database}-wal`, leaseFile(stateDirectory), configFile]
+    .map((own) => statSync(own, { throwIfNoEntry: false }))
+    .some((own) => own?.dev === stat.dev && own.ino === stat.ino);
+  if (isInUse) throw usageError("destination", `${path} is one of the head's working files`);
+  if (!stat.isFile()) throw usageError("destination", `${path} is not a regular file`);
+  if (run.options.force === true) return path;
+  throw new AppError("conflict", `${path} already exists`, { hint: "--force to overwrite it" });
+}
+
+/** The head writes only to its own directory, and this process copies the file with its user's permissions. */
+async function backUpTo(run: Run<Options>, target: string): Promise<void> {
+  const { file } = await run.head((head) => head.call("POST /api/backups", { temporary: true }));
+  const draft = `${target}.${process.pid}.unfinished`;
+  const signal = run.context.interrupt();
+  try {
+    mkdirSync(dirname(target), { recursive: true, mode: 0o700 });
+    await pipeline(createReadStream(file), createWriteStream(draft, { flags: "wx", mode: 0o600 }), {
+      signal,
+    });
+    await syncPath(draft);
+    renameSync(draft, target);
+    await syncPath(dirname(target));
+  } catch (error) {
+    if (existsSync(draft)) rmSync(draft);
+    throw new AppError("environment", `cannot write ${target}: ${messageOf(error)}`, { cause: error });
+  } finally {
+    rmSync(file, { force: true });
+  }
+}

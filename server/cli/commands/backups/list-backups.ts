@@ -1,0 +1,62 @@
+import { statSync } from "node:fs";
+import { resolve } from "node:path";
+import type { Command } from "commander";
+import { formatBytes } from "../../../../common/sizes.ts";
+import { formatAge, formatTime } from "../../../../common/time.ts";
+import { AppError } from "../../../lib/errors.ts";
+import type { Backup } from "../../../store/backups/inspect.ts";
+import { backupDirectory } from "../../../store/state-files.ts";
+import { act, type CommandText, define } from "../../define.ts";
+import { type Column, renderTable } from "../../output/table.ts";
+import type { CliContext } from "../../run.ts";
+import { checkAccess } from "./backup-access.ts";
+
+const text: CommandText = {
+  summary: "list and verify backups",
+  description: `Lists backups, newest first, and verifies each one. CHANGE is the number of the last inventory change in the backup (see provision history). STATE is ok, damaged, or newer if a newer Provision wrote the backup. The command needs neither a running head nor an intact database.`,
+  examples: [
+    ["sudo provision list-backups", "list the backups in the state directory"],
+    ["sudo provision list-backups /mnt/backups", "list the *.db files in another directory"],
+    ["sudo provision list-backups head.db --json", "verify one file"],
+  ],
+};
+
+/** `provision list-backups` */
+export function addListBackups(program: Command, context: CliContext): void {
+  const command = define(program, "list-backups", text).argument(
+    "[source]",
+    "directory or file (default: the backup directory of the head)",
+  );
+  act(command, text, "reads", context, async (run, source?: string) => {
+    const { backupFiles, inspectBackup } = await import("../../../store/backups/inspect.ts");
+    const path = resolve(source ?? backupDirectory(run.config().stateDirectory));
+    checkAccess(path);
+    const stat = statSync(path, { throwIfNoEntry: false });
+    if (stat === undefined && source !== undefined) throw new AppError("not-found", `${path} does not exist`);
+    const backups: Backup[] = [];
+    for (const file of stat === undefined || stat.isDirectory() ? backupFiles(path) : [path]) {
+      checkAccess(file);
+      backups.push(await inspectBackup(file));
+    }
+    if (run.options.json === true) run.json({ backups });
+    else if (backups.length === 0) run.terminal.err(`no backups in ${path}; try: sudo provision backup`);
+    else run.terminal.out(renderTable(columns(Date.now()), backups, run.terminal));
+  });
+}
+
+function columns(nowMs: number): readonly Column<Backup>[] {
+  return [
+    { title: "FILE", value: ({ file }) => file },
+    { title: "CREATED", value: ({ createdAtMs }) => formatTime(createdAtMs) },
+    { title: "AGE", value: ({ createdAtMs }) => formatAge(createdAtMs, nowMs), align: "right" },
+    { title: "SIZE", value: ({ bytes }) => formatBytes(bytes), align: "right" },
+    { title: "NODES", value: ({ nodes }) => String(nodes ?? "-"), align: "right" },
+    { title: "CHANGE", value: ({ change }) => String(change ?? "-"), align: "right" },
+    {
+      title: "STATE",
+      value: ({ state, problem }) => (problem === undefined ? state : `${state}: ${problem}`),
+      style: ({ state }) => (state === "ok" ? "green" : "red"),
+      least: 7,
+    },
+  ];
+}

@@ -1,0 +1,144 @@
+import { chmodSync, existsSync, mkdirSync, statSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join, resolve } from "node:path";
+import type { Config } from "../../../config/config.ts";
+import { markInitialized, parseConfig } from "../../../config/load.ts";
+import { openCore } from "../../../core.ts";
+import { AppError, messageOf } from "../../../lib/errors.ts";
+import { silentLog } from "../../../lib/log.ts";
+import { type HeadFiles, readHeadFiles } from "../../../store/backups/contents.ts";
+import { type Backup, backupFiles, inspectBackup } from "../../../store/backups/inspect.ts";
+import { restoreBackup, type Restored, unusableBackup } from "../../../store/backups/restore.ts";
+import { backupDirectory } from "../../../store/state-files.ts";
+import { headListens } from "../../client.ts";
+import type { Run } from "../../run.ts";
+import { checkAccess } from "./backup-access.ts";
+
+export type RestoreResult = Omit<Restored, "files"> & {
+  dryRun: boolean;
+  /** The configuration file and the templates that were missing. */
+  createdFiles: readonly string[];
+};
+
+/** The state directory of a head whose configuration is lost, unless the administrator names a backup. */
+const defaultStateDirectory = "/var/lib/provision";
+
+/** Restores the database, and the files of the backup that this head lacks. @throws AppError */
+export async function restoreHead(run: Run, source: string | undefined): Promise<RestoreResult> {
+  const { dryRun = false } = run.options;
+  const signal = run.context.interrupt();
+  const existing = existsSync(run.configFile()) ? run.config() : undefined;
+  const file = await chooseBackup(
+    run,
+    source,
+    backupDirectory(existing?.stateDirectory ?? defaultStateDirectory),
+  );
+  const config = existing ?? (await configOfBackup(file, run.configFile()));
+  checkAccess(config.stateDirectory, !dryRun);
+  if (!dryRun && (await headListens(config.socket))) {
+    throw new AppError("conflict", "cannot restore the database while the head is running", {
+      hint: "systemctl stop provision, restore, then systemctl start provision; nodes keep running",
+    });
+  }
+  const { files, ...restored } = await restoreBackup(file, config.stateDirectory, {
+    load: async (stateDirectory) => {
+      const core = await openCore({ ...config, stateDirectory }, { log: silentLog });
+      await core.close();
+    },
+    ...(dryRun ? { dryRunIn: tmpdir() } : {}),
+    nowMs: Date.now(),
+    signal,
+  });
+  const missing = missingFiles(config, files);
+  if (!dryRun) createFiles(config, missing);
+  return { dryRun, ...restored, createdFiles: [...missing.keys()] };
+}
+
+async function chooseBackup(run: Run, source: string | undefined, ownDirectory: string): Promise<string> {
+  const isOwnName = source !== undefined && /^[^/]+\.db$/.test(source) && !existsSync(source);
+  const path =
+    isOwnName && existsSync(join(ownDirectory, source))
+      ? join(ownDirectory, source)
+      : resolve(source ?? ownDirectory);
+  checkAccess(path);
+  const stat = statSync(path, { throwIfNoEntry: false });
+  if (stat?.isFile() === true) return path;
+  if (source !== undefined && stat?.isDirectory() !== true) {
+    const state = stat === undefined ? "does not exist" : "is neither a file nor a directory";
+    throw new AppError("not-found", `${path} ${state}`, { hint: "provision list-backups" });
+  }
+  const skipped: Backup[] = [];
+  let chosen: Backup | undefined;
+  for (const file of backupFiles(path)) {
+    run.context.interrupt().throwIfAborted();
+    checkAccess(file);
+    const backup = await inspectBackup(file);
+    if (backup.state === "ok" && backup.nodes !== 0) {
+      chosen = backup;
+      break;
+    }
+    skipped.push(backup);
+  }
+  chosen ??= skipped.find(({ state }) => state === "ok");
+  for (const backup of skipped) {
+    if (backup === chosen) break;
+    const reason =
+      backup.state === "newer"
+        ? "it was written by a newer Provision"
+        : (backup.problem ?? "it has no nodes");
+    run.terminal.err(`provision: warning: skipping ${backup.file}: ${reason}`);
+  }
+  if (chosen !== undefined) return chosen.file;
+  throw new AppError("not-found", `there is no usable backup in ${path}`, {
+    hint: "provision restore FILE, with a backup from elsewhere",
+  });
+}
+
+async function configOfBackup(file: string, configFile: string): Promise<Config> {
+  const backup = await inspectBackup(file);
+  if (backup.state !== "ok") throw unusableBackup(backup);
+  const { configuration } = readHeadFiles(file);
+  if (configuration !== undefined) return parseConfig(Buffer.from(configuration).toString(), configFile);
+  throw new AppError(
+    "not-found",
+    `${configFile} does not exist, and the backup ${file} contains no configuration`,
+    {
+      hint: "copy the configuration of the old head there, or run provision init with the old head's network values; then restore again",
+    },
+  );
+}
+
+function missingFiles(config: Config, { configuration, templates }: HeadFiles): Map<string, Uint8Array> {
+  const files = new Map<string, Uint8Array>(
+    configuration === undefined ? [] : [[config.file, configuration]],
+  );
+  for (const [name, content] of templates) {
+    if (config.templates !== undefined && !name.split("/").includes(".."))
+      files.set(join(config.templates, name), content);
+  }
+  return new Map([...files].filter(([path]) => !existsSync(path)));
+}
+
+function createFiles(config: Config, files: ReadonlyMap<string, Uint8Array>): void {
+  try {
+    for (const [path, content] of files) {
+      mkdirSync(dirname(path), { recursive: true });
+      // All users of the command read the configuration. Only the head reads templates, which may hold secrets.
+      writeFileSync(path, content, { flag: "wx", mode: path === config.file ? 0o644 : 0o600, flush: true });
+    }
+    if (!files.has(config.file)) return;
+    markInitialized(config.file);
+    mkdirSync(config.imageStore, { recursive: true });
+    if (mkdirSync(config.sharedDirectory, { recursive: true }) !== undefined)
+      chmodSync(config.sharedDirectory, 0o1777);
+  } catch (error) {
+    throw new AppError(
+      "environment",
+      `the database was restored, but not all other files: ${messageOf(error)}`,
+      {
+        hint: "fix the cause and restore again",
+        cause: error,
+      },
+    );
+  }
+}

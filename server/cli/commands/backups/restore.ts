@@ -1,0 +1,56 @@
+import type { Command } from "commander";
+import { foldNames } from "../../../../common/fold-names.ts";
+import { formatAge, formatTime } from "../../../../common/time.ts";
+import { act, type CommandText, define } from "../../define.ts";
+import type { CliContext } from "../../run.ts";
+import type { RestoreResult } from "./restore-head.ts";
+
+const text: CommandText = {
+  summary: "replace the database with a backup",
+  description: `Verifies a backup, then makes it the head's database. Stop the head first; --dry-run also works while it is running. The database that is replaced is moved to a new directory in the state directory, and you can restore it in turn.
+
+Given a directory, or nothing, the command takes the newest backup that is intact and has nodes. Disk wipes and reboots that were pending in the backup are cancelled. DHCP leases are left as they are. Running nodes report again when the head starts, even if they booted after the backup was made. Inventory changes made after the backup are lost.
+
+On a new head, do not run provision init. The configuration file and the templates are restored too where they do not exist; existing files are never overwritten.`,
+  examples: [
+    ["sudo provision restore --dry-run", "verify the newest backup and show what would happen"],
+    ["sudo provision restore", "restore the newest backup"],
+    ["sudo provision restore /mnt/backups/head.db", "restore this file, also on a new head"],
+  ],
+  exitStatus: [
+    "0  success",
+    "1  the backup is missing, damaged or too new, or the head is running; the database was not changed",
+    "2  usage error or invalid configuration",
+  ],
+};
+
+/** `provision restore` */
+export function addRestore(program: Command, context: CliContext): void {
+  const command = define(program, "restore", text).argument(
+    "[source]",
+    "backup file, a name from the backup directory, or a directory (default: the backup directory of the head)",
+  );
+  act(command, text, "changes", context, async (run, source?: string) => {
+    // Loaded only here, because it imports the whole head.
+    const { restoreHead } = await import("./restore-head.ts");
+    const result = await restoreHead(run, source);
+    if (run.options.json === true) run.json(result);
+    else for (const line of describe(result)) run.terminal.out(line);
+  });
+}
+
+function describe({ dryRun, backup, cancelled, replaced, createdFiles }: RestoreResult): string[] {
+  const verb = (done: string, planned: string): string => (dryRun ? `would ${planned}` : done);
+  const { file, createdAtMs, nodes, change } = backup;
+  const cancel = (what: string, names: readonly string[]): string[] =>
+    names.length === 0 ? [] : [`${verb("cancelled", "cancel")} the pending ${what} of ${foldNames(names)}`];
+  return [
+    `${verb("restored", "restore")} ${file}`,
+    `  created ${formatTime(createdAtMs)} (${formatAge(createdAtMs, Date.now())}), ${nodes} ${nodes === 1 ? "node" : "nodes"}, last change ${change}`,
+    ...cancel("disk wipe", cancelled.wipes),
+    ...cancel("reboot", cancelled.reboots),
+    ...createdFiles.map((created) => `${verb("created", "create")} ${created}`),
+    ...(replaced === undefined ? [] : [`kept the previous database; to undo: provision restore ${replaced}`]),
+    dryRun ? "the backup is intact; nothing was changed" : "next: run provision doctor and start the head",
+  ];
+}

@@ -1,0 +1,143 @@
+import { chmodSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { copyFile } from "node:fs/promises";
+import { basename, join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { AppError, messageOf } from "../../lib/errors.ts";
+import { newerFormatError } from "../../lib/newer-format.ts";
+import { failureOf, writeFailure } from "../database-errors.ts";
+import { checkNotInUse } from "../database-file.ts";
+import { backupDirectory, databaseFile, syncPath } from "../state-files.ts";
+import { type CancelledRequests, cancelRequests, type HeadFiles, readHeadFiles } from "./contents.ts";
+import { namesIn } from "./directory.ts";
+import { type Backup, inspectBackup } from "./inspect.ts";
+
+/** The prefix of the directory in which a restore prepares the new database. */
+const stagingPrefix = ".restore-";
+
+export type RestoreOptions = {
+  /** Loads the database of a state directory as the head would, and closes it. */
+  load: (stateDirectory: string) => Promise<void>;
+  /** If set, the backup is only verified, in this directory. */
+  dryRunIn?: string;
+  nowMs: number;
+  signal: AbortSignal;
+};
+
+export type Restored = {
+  backup: Backup;
+  cancelled: CancelledRequests;
+  files: HeadFiles;
+  /** The new path of the database that was replaced. */
+  replaced?: string;
+};
+
+/**
+ * Replaces the database with a backup. A copy of the backup is verified, migrated and loaded first. The previous database
+ * is moved to a new directory, whatever its state. Leases are not touched.
+ * @throws AppError, and the database is unchanged
+ */
+export async function restoreBackup(
+  file: string,
+  stateDirectory: string,
+  options: RestoreOptions,
+): Promise<Restored> {
+  const { dryRunIn } = options;
+  let staging: string | undefined;
+  try {
+    if (dryRunIn === undefined) {
+      checkNotInUse(stateDirectory);
+      mkdirSync(stateDirectory, { recursive: true, mode: 0o711 });
+      removeAbandoned(stateDirectory);
+    }
+    staging = mkdtempSync(join(dryRunIn ?? stateDirectory, `${stagingPrefix}${process.pid}-`));
+    const staged = await stage(file, staging, options);
+    options.signal.throwIfAborted();
+    if (dryRunIn !== undefined) return staged;
+    const replaced = await install(databaseFile(staging), stateDirectory, options.nowMs);
+    return replaced === undefined ? staged : { ...staged, replaced };
+  } catch (error) {
+    if (failureOf(error) === undefined) throw error;
+    const directory = dryRunIn ?? stateDirectory;
+    throw writeFailure(`the restored database to ${directory}`, directory, error);
+  } finally {
+    if (staging !== undefined) rmSync(staging, { recursive: true, force: true });
+  }
+}
+
+/** Returns the error for a backup that cannot be restored. */
+export function unusableBackup({ file, state, problem = "" }: Backup): AppError {
+  if (state === "newer") return newerFormatError(`the backup ${file}`, problem);
+  return new AppError("environment", `the backup ${file} is damaged: ${problem}; nothing was changed`, {
+    hint: "choose another backup: provision list-backups",
+  });
+}
+
+async function stage(file: string, staging: string, { load, signal }: RestoreOptions): Promise<Restored> {
+  const copy = databaseFile(staging);
+  await copyFile(file, copy);
+  chmodSync(copy, 0o600);
+  const original = await inspectBackup(file);
+  let backup = original;
+  try {
+    // A database that was in use, such as one that an earlier restore replaced, has its last changes in this log.
+    if (existsSync(`${file}-wal`)) {
+      await copyFile(`${file}-wal`, `${copy}-wal`);
+      edit(copy, (raw) => raw.exec("PRAGMA wal_checkpoint(TRUNCATE)"));
+      backup = { ...(await inspectBackup(copy)), file, createdAtMs: original.createdAtMs };
+    }
+    if (backup.state !== "ok") throw unusableBackup(backup);
+    signal.throwIfAborted();
+    const files = readHeadFiles(copy);
+    const cancelled = edit(copy, (raw) => {
+      raw.exec("DROP TABLE IF EXISTS backup; PRAGMA application_id=0; PRAGMA user_version=0");
+      return cancelRequests(raw);
+    });
+    await load(staging);
+    // SQLite leaves the log behind only if it could not copy it into the database.
+    if (existsSync(`${copy}-wal`)) throw Object.assign(new Error("no space left"), { code: "ENOSPC" });
+    return { backup, cancelled, files };
+  } catch (error) {
+    const cause = error instanceof AppError ? (error.cause ?? error) : error;
+    const failure = failureOf(cause);
+    if (failure === "full" || failure === "unwritable") throw cause;
+    if (backup.state !== "ok") throw unusableBackup(backup);
+    signal.throwIfAborted();
+    const problem = messageOf(error).replace(`the database ${copy} is damaged: `, "");
+    throw unusableBackup({ ...backup, state: "damaged", problem });
+  }
+}
+
+function edit<T>(file: string, change: (raw: DatabaseSync) => T): T {
+  using raw = new DatabaseSync(file);
+  return change(raw);
+}
+
+/** Moves the database aside and the staged one into its place. If this is interrupted, the database is missing, not mixed. */
+async function install(staged: string, stateDirectory: string, nowMs: number): Promise<string | undefined> {
+  const file = databaseFile(stateDirectory);
+  await syncPath(staged);
+  mkdirSync(backupDirectory(stateDirectory), { recursive: true, mode: 0o700 });
+  checkNotInUse(stateDirectory);
+  const present = ["", "-wal", "-shm", "-journal"]
+    .map((suffix) => file + suffix)
+    .filter((path) => existsSync(path));
+  let replaced: string | undefined;
+  if (present.length > 0) {
+    const time = new Date(nowMs).toISOString().replaceAll(/[:.]/g, "-");
+    const directory = mkdtempSync(join(stateDirectory, `replaced-${time}-`));
+    for (const path of present) renameSync(path, join(directory, basename(path)));
+    await syncPath(directory);
+    if (present[0] === file) replaced = databaseFile(directory);
+  }
+  renameSync(staged, file);
+  await syncPath(stateDirectory);
+  return replaced;
+}
+
+/** Removes the staging directories of restores that were killed. */
+function removeAbandoned(stateDirectory: string): void {
+  for (const name of namesIn(stateDirectory).filter((each) => each.startsWith(stagingPrefix))) {
+    const pid = Number.parseInt(name.slice(stagingPrefix.length), 10);
+    if (!existsSync(`/proc/${pid}`)) rmSync(join(stateDirectory, name), { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,120 @@
+import { randomBytes } from "node:crypto";
+import { mkdirSync, renameSync, statSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { AppError, messageOf } from "../../lib/errors.ts";
+import { failureOf, writeFailure } from "../database-errors.ts";
+import type { DatabaseHealth } from "../database-health.ts";
+import { keyDamage } from "../key-check.ts";
+import { backupDirectory, syncPath } from "../state-files.ts";
+import { addChecksum } from "./checksum.ts";
+import { addHeadFiles, type HeadFiles } from "./contents.ts";
+import { copyTo } from "./copy.ts";
+import { backupNames, namesIn, nextBackupName } from "./directory.ts";
+import { immutableUri, integrityError } from "./integrity.ts";
+
+/** Number of automatic backups that are retained, and of manual ones. */
+const backupsKept = 14;
+
+const unfinished = ".unfinished";
+const dayMs = 86_400_000;
+
+export type BackupOptions = {
+  /**
+   * Default: `automatic`. A `temporary` backup is for the caller to copy and delete. A `migration` backup is not verified
+   * and deletes no other, so that damage in a table that is only displayed does not prevent an upgrade.
+   */
+  kind?: "automatic" | "manual" | "temporary" | "migration";
+  files?: HeadFiles;
+};
+
+type Source = { raw: DatabaseSync; stateDirectory: string; health: Pick<DatabaseHealth, "damaged"> };
+
+/** Writes a backup of an open database and returns its path. A copy that fails verification is discarded. @throws AppError */
+export async function writeBackup(
+  { raw, stateDirectory, health }: Source,
+  nowMs: number,
+  { kind = "automatic", files = { templates: new Map() } }: BackupOptions = {},
+): Promise<string> {
+  const directory = backupDirectory(stateDirectory);
+  const draft = join(directory, `${randomBytes(8).toString("hex")}${unfinished}`);
+  try {
+    mkdirSync(stateDirectory, { recursive: true, mode: 0o711 });
+    mkdirSync(directory, { recursive: true, mode: 0o700 });
+    await removeLeftovers(directory);
+    await copyTo(raw, draft);
+    const damage = kind === "migration" ? undefined : await damageOf(draft);
+    if (damage !== undefined) throw health.damaged(damage);
+    await finish(draft, files, nowMs);
+    const name =
+      kind === "temporary"
+        ? `${randomBytes(8).toString("hex")}.tmp`
+        : nextBackupName(directory, nowMs, kind === "manual");
+    renameSync(draft, join(directory, name));
+    await syncPath(directory);
+    if (kind === "automatic" || kind === "manual") await rotate(directory, name, kind === "manual");
+    return join(directory, name);
+  } catch (error) {
+    await rm(draft, { force: true }).catch(() => undefined);
+    if (error instanceof AppError) throw error;
+    if (failureOf(error) === "damaged") throw health.damaged(messageOf(error), error);
+    throw writeFailure(`a backup to ${directory}`, stateDirectory, error);
+  }
+}
+
+/** Removes what a killed head or command has left. */
+async function removeLeftovers(directory: string): Promise<void> {
+  for (const name of namesIn(directory)) {
+    const file = join(directory, name);
+    const modifiedMs = statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0;
+    const isStale = name.endsWith(".tmp") && Math.abs(Date.now() - modifiedMs) > dayMs;
+    if (isStale || name.includes(unfinished)) await rm(file, { force: true });
+  }
+}
+
+async function damageOf(file: string): Promise<string | undefined> {
+  const damage = await integrityError(file);
+  if (damage !== undefined) return damage;
+  using copy = new DatabaseSync(immutableUri(file), { readOnly: true });
+  return keyDamage(copy);
+}
+
+async function finish(draft: string, files: HeadFiles, nowMs: number): Promise<void> {
+  {
+    using copy = new DatabaseSync(draft);
+    // `addChecksum` flushes the file, outside the event loop.
+    copy.exec("PRAGMA synchronous=OFF; PRAGMA journal_mode=MEMORY; BEGIN");
+    addHeadFiles(copy, files, nowMs);
+    copy.exec("COMMIT");
+  }
+  await addChecksum(draft);
+}
+
+/**
+ * Deletes the oldest backups of the kind of the `latest` one. It replaces only backups of the same cluster, and if it has
+ * no nodes, only those without nodes. Files that cannot be read are left for the administrator.
+ */
+async function rotate(directory: string, latest: string, manual: boolean): Promise<void> {
+  const candidates = backupNames(directory).filter((backup) => backup.manual === manual);
+  if (candidates.length <= backupsKept) return;
+  const own = identityOf(join(directory, latest));
+  const replaceable = candidates.filter(({ name }) => {
+    const other = identityOf(join(directory, name));
+    if (own === undefined || other === undefined) return false;
+    return !other.hasNodes || (own.hasNodes && own.headKey === other.headKey);
+  });
+  for (const { name } of replaceable.slice(0, -backupsKept)) await rm(join(directory, name));
+}
+
+function identityOf(file: string): { headKey: unknown; hasNodes: boolean } | undefined {
+  try {
+    using backup = new DatabaseSync(immutableUri(file), { readOnly: true });
+    return {
+      headKey: backup.prepare("SELECT value FROM settings WHERE key = 'head-key'").get()?.["value"],
+      hasNodes: backup.prepare("SELECT 1 FROM nodes").get() !== undefined,
+    };
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,73 @@
+import assert from "node:assert/strict";
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { execa } from "execa";
+import type { HistoryEntryResponse } from "../../server/model/plan-responses.ts";
+import type { StatusResponse } from "../../server/model/responses.ts";
+import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
+import { readFromHead } from "../support/head-socket.ts";
+import { createRack } from "../support/netns.ts";
+
+/** Starts a head whose state directory is a file system of 16 MiB. */
+async function startHead(t: TestContext): Promise<{ head: HeadProcess; socket: string; state: string }> {
+  const directory = mkdtempSync(join(tmpdir(), "provision-test-"));
+  const state = join(directory, "state");
+  mkdirSync(state);
+  await execa("mount", ["-t", "tmpfs", "-o", "size=16m", "tmpfs", state]);
+  const rack = await createRack({ clients: [] });
+  const head = createHeadProcess(rack, directory, { nfsBackend: "none" });
+  t.after(async () => {
+    await head.stop("SIGKILL");
+    await rack.dispose();
+    await execa("umount", ["--lazy", state]);
+    rmSync(directory, { recursive: true });
+  });
+  await head.start();
+  return { head, socket: join(directory, "api.sock"), state };
+}
+
+test("a full disk is named in errors and in status, and the head recovers when space is freed", async (t) => {
+  const { head, socket, state } = await startHead(t);
+  const degraded = async (): Promise<string[]> => {
+    const { parts } = await readFromHead<StatusResponse>(socket, "/api/status");
+    return parts.filter((part) => part.state === "degraded").map(({ name }) => name);
+  };
+  assert.throws(() => writeFileSync(join(state, "filler"), Buffer.alloc(17 << 20)), { code: "ENOSPC" });
+  for (const words of [["add-node", "n[1-50]"], ["backup"]]) {
+    const { exitCode, stderr } = await head.provision(...words);
+    assert.equal(exitCode, 1);
+    assert.match(stderr, /^provision: cannot write .*: the disk is full\ntry: free up space/);
+  }
+  const status = await head.provision("status");
+  assert.equal(status.exitCode, 1);
+  assert.match(status.stdout, /^database +degraded +.*the disk is full/m);
+  assert.deepEqual(await degraded(), ["schedules", "database"]);
+
+  rmSync(join(state, "filler"));
+  assert.equal((await head.provision("add-node", "n[1-50]")).exitCode, 0);
+  assert.equal((await head.provision("backup")).exitCode, 0);
+  assert.deepEqual(await degraded(), []);
+});
+
+test("the history records the user that the kernel reports, whatever name the client sends", async (t) => {
+  const { head, socket } = await startHead(t);
+  // In place of a membership in the group "provision".
+  chmodSync(head.directory, 0o711);
+  chmodSync(socket, 0o666);
+  for (const [uid, claimed] of [
+    [65_534, "root"],
+    [54_321, "root"],
+    [0, "alice (as root)"],
+  ] as const) {
+    const headers = ["-H", `x-provision-user: ${claimed}`, "-H", "content-type: application/json"];
+    const request = [...headers, "-d", `{"name":"g${uid}"}`, "http://localhost/api/groups"];
+    await execa("curl", ["-sSf", "--unix-socket", socket, ...request], { uid, gid: uid, cwd: "/" });
+  }
+  const { changes } = await readFromHead<{ changes: HistoryEntryResponse[] }>(socket, "/api/history");
+  assert.deepEqual(
+    changes.map(({ user }) => user),
+    ["alice (as root)", "uid 54321", "nobody"],
+  );
+});
