@@ -9,9 +9,9 @@ export function cronPatterns(expression: string): string[] {
   const fields = cronFields(expression);
   if (fields.length < 5) return [];
   if (!matchesEitherDay(fields)) return [fields.join(" ")].filter((pattern) => validate(pattern));
+  const [day, month, weekday] = [fields.length - 3, fields.length - 2, fields.length - 1];
+  const withAny = (index: number): string => fields.with(index, "*").join(" ");
   // A date that never occurs, such as February 31, leaves the weekdays.
-  if (!validate(fields.with(-2, "*").join(" "))) return [];
-  return [fields.with(-1, "*").join(" "), fields.with(-3, "*").join(" ")].filter((pattern) =>
-    validate(pattern),
-  );
+  if (!validate(withAny(month))) return [];
+  return [withAny(weekday), withAny(day)].filter((pattern) => validate(pattern));
 }

@@ -157,7 +157,7 @@ test("groups that inherit from themselves, from nobody, or are still inherited f
   assert.equal(directory.group("a"), undefined);
 });
 
-test("a node whose settings are at fault can be given another image all the same", async (t) => {
+test("a node whose settings have an error can be changed, and the error is still reported", async (t) => {
   const state = temporaryDirectory(t);
   const { inventory, directory, database } = await openInventory(state);
   t.after(() => database.close());
@@ -172,7 +172,8 @@ test("a node whose settings are at fault can be given another image all the same
   t.after(() => later.database.close());
   await later.inventory.setNodes({ range: "n1", image: "debian-13" });
   assert.equal(later.directory.byName("n1")?.image, "debian-13");
-  assert.deepEqual(await faultsOf(later.inventory.setNodes({ range: "n1", settings: ["root=ram"] })), [
+  await later.inventory.setNodes({ range: "n1", settings: ["root=ram"] });
+  assert.deepEqual((await later.inventory.faults()).map(formatError), [
     "n1: interfaces.eth1.addresses: 10.2.0.1/24 is in the network 10.0.0.0/8 but has a different prefix length; use 10.2.0.1/8",
   ]);
   assert.equal(directory.byName("n1")?.image, undefined);
