@@ -71,7 +71,9 @@ export class Run<Options = object> {
 
   #loadConfig(): Config {
     const file = this.configFile();
-    const { config, error } = repairCommands.has(this.#command) ? loadUsableConfig(file) : { config: loadConfig(file) };
+    const { config, error } = repairCommands.has(this.#command)
+      ? loadUsableConfig(file)
+      : { config: loadConfig(file) };
     if (error !== undefined) {
       this.terminal.err(`provision: warning: ${error.message}; continuing without the invalid keys`);
       for (const fault of error.faults) this.terminal.err(`  ${formatError(fault)}`);

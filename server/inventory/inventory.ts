@@ -115,7 +115,12 @@ export class Inventory {
     const rendered = await inSlices(
       filterInSteps(nodes, (node) => hasTemplates(effectiveSettings(node, directory))),
     );
-    return [...addresses.flat(), ...found, ...refused, ...(await this.#deps.renderFaults(rendered, directory))];
+    return [
+      ...addresses.flat(),
+      ...found,
+      ...refused,
+      ...(await this.#deps.renderFaults(rendered, directory)),
+    ];
   }
 
   /** Returns the template errors that these nodes would have in a proposed inventory and do not have now. */

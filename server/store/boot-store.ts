@@ -201,7 +201,8 @@ export class BootStore {
     const pause = pacer();
     for (let before = Number.MAX_SAFE_INTEGER; events.length < limit; await pause()) {
       const rows = await query.where("sequence", "<", before).limit(pageSize).execute();
-      for (const row of rows) if (wanted?.has(row.node_id) ?? true) events.push(eventFromRow(row, this.#database));
+      for (const row of rows)
+        if (wanted?.has(row.node_id) ?? true) events.push(eventFromRow(row, this.#database));
       if (rows.length < pageSize) break;
       before = rows.at(-1)?.sequence ?? 0;
     }

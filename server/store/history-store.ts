@@ -139,8 +139,8 @@ export class HistoryStore {
     const groups = new Map<string, Group | undefined>();
     for (const row of rows) {
       const before = await inSlices(parseBefore(row.before)).catch((error: unknown) => {
- throw this.#database.health.damaged("a change in the history is invalid", error);
-});
+        throw this.#database.health.damaged("a change in the history is invalid", error);
+      });
       // Of what was changed several times, the oldest of these is what it was.
       for (const [id, node] of before.nodes) nodes.set(id, node ?? undefined);
       for (const [name, group] of before.groups) groups.set(name, group ?? undefined);

@@ -1,3 +1,4 @@
+import { isUtf8 } from "node:buffer";
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
@@ -43,7 +44,7 @@ export function createTemplates(directory: string, shownAs = directory): Templat
     const version = versionOf(file, place);
     let known = cache.get(name);
     if (known?.version !== version) {
-      known = { version, ...compile(readFileSync(file, "utf8"), place) };
+      known = { version, ...compile(readSource(file, place), place) };
       cache.set(name, known);
     }
     return known;
@@ -72,6 +73,14 @@ export function createTemplates(directory: string, shownAs = directory): Templat
     }
   };
   return templates;
+}
+
+/** Refuses other encodings, whose bytes would reach the node as replacement characters. */
+function readSource(file: string, place: string): string {
+  const bytes = readFileSync(file);
+  if (!isUtf8(bytes))
+    throw templateFault("the template is not UTF-8; set a binary file as content instead", place);
+  return bytes.toString();
 }
 
 /** Changes whenever the file does; an editor that writes a new file and renames it gives a new inode. */

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { appendFileSync } from "node:fs";
 import { test } from "node:test";
 import { readCluster } from "../../../server/inventory/file/read-cluster.ts";
 import { writeCluster } from "../../../server/inventory/file/write-cluster.ts";
@@ -90,7 +91,10 @@ test("a cluster file can use the !!binary tag and wrapped Base64", () => {
 
 test("content that cannot arrive unchanged is refused", async (t) => {
   const head = offlineHead(t);
+  appendFileSync(head.config, `templates: ${head.directory}\n`);
+  head.write("key.hbs", allBytes);
   for (const [setting, message] of [
+    ["files./etc/k.template=key", /not UTF-8/],
     ["files./etc/k.content=a\uFFFDb", /not valid UTF-8/],
     ['files./etc/k={"content":"\\ud800"}', /not valid Unicode/],
     ['files./etc/k={"content":{"base64":"A!AA"}}', /not valid Base64/],
