@@ -4,6 +4,7 @@ import { dirname, join, resolve } from "node:path";
 import type { Config } from "../../../config/config.ts";
 import { markInitialized, parseConfig } from "../../../config/load.ts";
 import { openCore } from "../../../core.ts";
+import { decodeText } from "../../../lib/decode-text.ts";
 import { AppError, messageOf } from "../../../lib/errors.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { type HeadFiles, readHeadFiles } from "../../../store/backups/contents.ts";
@@ -98,7 +99,8 @@ async function configOfBackup(file: string, configFile: string): Promise<Config>
   const backup = await inspectBackup(file);
   if (backup.state !== "ok") throw unusableBackup(backup);
   const { configuration } = readHeadFiles(file);
-  if (configuration !== undefined) return parseConfig(Buffer.from(configuration).toString(), configFile);
+  if (configuration !== undefined)
+    return parseConfig(decodeText(Buffer.from(configuration), configFile, { exact: true }), configFile);
   throw new AppError(
     "not-found",
     `${configFile} does not exist, and the backup ${file} contains no configuration`,
