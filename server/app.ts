@@ -63,7 +63,14 @@ export async function createHead(
   const link = new InterfaceMonitor(config, log);
   if (interfaceTimeoutMs === 0) checkMachine(config, link.network);
   const core = await openCore(config, { log, purpose: "serve" });
-  const nfs = createNfsServer({ config, nodes: core.nfsNodes, log, clock, reachable: () => link.usable(), searchPath });
+  const nfs = createNfsServer({
+    config,
+    nodes: core.nfsNodes,
+    log,
+    clock,
+    reachable: () => link.usable(),
+    searchPath,
+  });
   const dhcp = config.dhcp.mode === "proxy" ? undefined : createAddressServer(core, log);
   // In start order. The API is first, so that `status` works during the start. The tracker starts with HTTP, which
   // receives the heartbeats. DHCP is the last server, so that a client with an address finds the others running.

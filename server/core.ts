@@ -87,7 +87,16 @@ async function compose(config: Config, database: Database, log: Log): Promise<Co
   const { directory, tracker, credentials, storage, wipeOrders, jobRules, leaseLog } = state;
   const inventory = createInventory(state);
   const registry = createRegistry(state);
-  for (const each of [inventory, credentials, state.addresses, tracker, storage, wipeOrders, jobRules, registry])
+  for (const each of [
+    inventory,
+    credentials,
+    state.addresses,
+    tracker,
+    storage,
+    wipeOrders,
+    jobRules,
+    registry,
+  ])
     await each.load().catch((error: unknown) => {
       if (error instanceof AppError) throw error;
       // The message of a JSON error quotes the text, which may be a secret.

@@ -93,8 +93,10 @@ describe("the Debian package", () => {
 
   it("needs no compiler according to doctor", async () => {
     const { stdout } = await execa(join(installed.bin, "provision"), ["doctor", "--json"], { reject: false });
-    const names = (JSON.parse(stdout) as { checks: { name: string }[] }).checks.map(({ name }) => name);
-    assert.deepEqual([names.includes("mmdebstrap"), names.includes("cc")], [true, false]);
+    const names = new Set(
+      (JSON.parse(stdout) as { checks: { name: string }[] }).checks.map(({ name }) => name),
+    );
+    assert.deepEqual([names.has("mmdebstrap"), names.has("cc")], [true, false]);
   });
 
   it("has manual pages that man shows", async () => {

@@ -17,6 +17,7 @@ import * as history from "./0008-history.ts";
 import * as trust from "./0009-trust.ts";
 import * as jobRules from "./0010-job-rules.ts";
 import { leasesApart } from "./0011-leases-apart.ts";
+import * as nodeAddresses from "./0012-node-addresses.ts";
 
 function migrationsOf(stateDirectory: string): Record<string, Migration> {
   return {
@@ -31,6 +32,7 @@ function migrationsOf(stateDirectory: string): Record<string, Migration> {
     "0009-trust": trust,
     "0010-job-rules": jobRules,
     "0011-leases-apart": leasesApart((leases) => keepFormerLeases(stateDirectory, leases as Lease[])),
+    "0012-node-addresses": nodeAddresses,
   };
 }
 
