@@ -77,7 +77,7 @@ module ProvisionCluster
       copy = backing_files(machine)[machine.provider.driver.get_domain.volumes.first&.path] if own_box
       yield
       if copy && !backing_files(machine).value?(copy)
-        machine.provider.driver.connection.client.lookup_volume_by_path(copy).delete
+        machine.provider.driver.connection.volumes.all(path: copy).first.destroy
       end
       @project.remove_unused_state
     end

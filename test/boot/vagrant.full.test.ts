@@ -1,0 +1,114 @@
+/** A head VM and two nodes under real Vagrant and libvirt, from building the box to `vagrant destroy`. */
+import assert from "node:assert/strict";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, describe, it, type TestContext } from "node:test";
+import { execa } from "execa";
+import { renderConfigFile } from "../../server/config/template.ts";
+import { provisionCommand } from "../../server/paths.ts";
+import { createLibvirtHost, type HostCommand, type LibvirtHost } from "../support/libvirt-host.ts";
+import { until } from "../support/until.ts";
+
+describe("a Vagrant cluster", { timeout: 3_600_000 }, () => {
+  let host: LibvirtHost;
+  let project: string;
+
+  async function run(argv: readonly string[], options: HostCommand = {}): Promise<string> {
+    const result = await host.run(argv, options);
+    assert.equal(result.exitCode, 0, `${argv.join(" ")}:\n${result.all.slice(-6000)}`);
+    return result.stdout;
+  }
+
+  async function vagrant(t: TestContext, words: string, env: Record<string, string> = {}): Promise<string> {
+    const startedAtMs = performance.now();
+    const output = await run(["vagrant", ...words.split(" ")], { cwd: project, env });
+    t.diagnostic(`vagrant ${words}: ${Math.round((performance.now() - startedAtMs) / 1000)} s`);
+    return output;
+  }
+
+  const ssh = (machine: string, command: string): Promise<string> =>
+    run(["vagrant", "ssh", machine, "--no-tty", "-c", command], { cwd: project });
+
+  async function states(t: TestContext): Promise<string[]> {
+    const rows = (await vagrant(t, "status")).matchAll(/^(\S+) +(.+) \(libvirt\)$/gm);
+    return [...rows].map(([, name, state]) => `${name} ${state}`);
+  }
+
+  /** Starts a head on the host itself, in the subnet that the cluster also uses. */
+  async function startHostHead(): Promise<void> {
+    await run(["sh", "-c", "ip link add lan type veth; ip link set veth0 up; ip link set lan up"]);
+    await run("ip address add 10.77.0.1/24 dev lan".split(" "));
+    const config = join(host.directory, "provision.yaml");
+    const values = {
+      interface: "lan",
+      address: "10.77.0.1",
+      subnet: "10.77.0.0/24",
+      pool: "10.77.0.200-10.77.0.249",
+      stateDirectory: join(host.directory, "state"),
+      sharedDirectory: host.directory,
+      socket: join(host.directory, "api.sock"),
+      nfsBackend: "none",
+      headAgent: false,
+    };
+    writeFileSync(config, renderConfigFile(values));
+    void host.run([provisionCommand, "serve", "--config", config]);
+    await until("the host's head to serve DHCP", async () => /%lan:67 /.test(await run(["ss", "-lun"])));
+  }
+
+  before(async () => {
+    host = await createLibvirtHost({ daemon: true });
+    project = join(host.directory, "my project");
+    // The namespaces cannot reach Debian's archive, so a first build outside them fills the cache.
+    const file = join(host.directory, "head.box");
+    await execa(provisionCommand, ["vagrant", "box", "--output", file]);
+    rmSync(file);
+    await run([provisionCommand, "vagrant", "box"]);
+    await run([provisionCommand, "vagrant", "init", "--directory", project]);
+    await run("virsh pool-define-as default dir --target /var/lib/libvirt/images".split(" "));
+    await run("virsh pool-start default --build".split(" "));
+    await startHostHead();
+  });
+  after(() => host?.dispose());
+
+  it("boots a BIOS and a UEFI node, while another head runs on the host", async (t) => {
+    const output = await vagrant(t, "up", { PROVISION_FIRMWARE: "bios,uefi", PROVISION_TIMEOUT: "1200" });
+    assert.match(output, /n001: +\d+ s +offered .*\(bios\)[^]*n001: The node is up/);
+    assert.match(output, /n002: +\d+ s +offered .*\(uefi-x64\)[^]*n002: The node is up/);
+    assert.deepEqual(await states(t), ["pc1 running", "n001 running", "n002 running"]);
+    assert.match(await ssh("pc1", "hostname; dpkg --search /usr/bin/provision"), /^pc1\nprovision: /);
+  });
+
+  it("runs a job from one node on the other", async () => {
+    // A node joins the cluster shortly after it is up.
+    const command = "for i in $(seq 60); do mexec -n n002 hostname && exit; sleep 2; done; exit 1";
+    assert.equal(await ssh("n001", command), "n002");
+  });
+
+  it("halts and starts again with the same firmware", async (t) => {
+    await vagrant(t, "halt");
+    assert.deepEqual(await states(t), ["pc1 shutoff", "n001 shutoff", "n002 shutoff"]);
+    const output = await vagrant(t, "up");
+    assert.match(output, /n001: The node is up/);
+    assert.match(output, /n002: +\d+ s +offered .*\(uefi-x64\)[^]*n002: The node is up/);
+    assert.doesNotMatch(output, /Applying the cluster file/);
+  });
+
+  it("explains a time-out, and keeps the node", async (t) => {
+    const env = { PROVISION_TIMEOUT: "5" };
+    const result = await host.run(["vagrant", "reload", "--force", "n001"], { cwd: project, env });
+    assert.equal(result.exitCode, 1, result.all);
+    assert.match(result.all, /n001 did not come up within 5 s\.\n\n.*n001[^]*The machine was not removed/);
+    assert.ok((await states(t)).includes("n001 running"));
+  });
+
+  it("leaves nothing behind after destroy", async (t) => {
+    await vagrant(t, "destroy --force");
+    assert.equal(
+      (await run(["virsh", "--quiet", "list --all; net-list --all; vol-list default"])).trim(),
+      "",
+    );
+    assert.doesNotMatch(await run(["ip", "link"]), /virbr|vnet/);
+    assert.doesNotMatch(await run(["ps", "-eo", "comm"]), /qemu|dnsmasq|ssh/);
+    assert.ok(!existsSync(join(project, ".vagrant/provision")));
+  });
+});
