@@ -10,7 +10,9 @@ export function observeOutput(
   { exit, stdout, stderr }: Output,
   argv: readonly string[],
 ): Record<string, Json> {
-  const json = argv.includes("--json") || /^version: \d+$/m.test(stdout) ? parseOutput(stdout) : undefined;
+  // The configuration that `init --dry-run` prints has a version too.
+  const isClusterFile = /^version: \d+$/m.test(stdout) && !/^interface:/m.test(stdout);
+  const json = argv.includes("--json") || isClusterFile ? parseOutput(stdout) : undefined;
   return {
     exit,
     ...(json === undefined ? {} : { json }),

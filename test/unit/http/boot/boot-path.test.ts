@@ -357,10 +357,12 @@ test("a node that is renamed while it runs, or boots, is heard as before", async
   assert.equal(rack.tracker.stateOf(rack.directory.byName("login1") ?? assert.fail()).phase, "up");
 });
 
-test("a node that says its name is heard, though that is another's number", async (t) => {
+test("a node with a stored numeric name reports under it, although that is another node's ID", async (t) => {
   const rack = await rackFor(t);
   const range = String(rack.node.id);
-  await rack.inventory.addNodes({ range, macs: ["52:54:00:00:00:02"], ip: "10.0.1.12" });
+  await rack.inventory.addNodes({ range: "n2", macs: ["52:54:00:00:00:02"], ip: "10.0.1.12" });
+  // Only an earlier release can have stored such a name.
+  rack.directory.apply([{ ...(rack.directory.byName("n2") ?? assert.fail()), name: range }]);
   const token = await bootToken(rack, "52-54-00-00-00-02");
   const asked = { credentialDigest: digest("mine") };
   assert.equal((await post(rack, `${range}/credential`, token, asked)).status, 204);
