@@ -48,10 +48,11 @@ export function findData(root: SystemRoot, configFile: string): Data {
     ...images.flatMap((directory) => imageFiles(root, directory)),
     ...matching(root, imageStore, /^\.building-\d+(?:-\d+)?$/),
     ...matching(root, cacheDirectory, /^disks$/),
-    ...matching(root, backups, /^provision-\d{4}-.*\.db(?:[.-].*)?$/),
+    ...matching(root, backups, /^(?:provision-\d{4}-.*\.db(?:[.-].*)?|[0-9a-f]{16}\.unfinished.*)$/),
     ...Object.entries(generatedDirectories)
       .filter(([name, contents]) => matching(root, join(stateDirectory, name), contents).length > 0)
       .map(([name]) => join(stateDirectory, name)),
+    ...matching(root, stateDirectory, /^(?:replaced-\d{4}-\d\d-\d\dT.*|\.restore-\d+)-\w{6}$/),
     ...matching(root, stateDirectory, stateFiles),
     ...[socket, join(dirname(socket), "agent.sock")].filter((path) => root.lstat(path)?.isSocket()),
     ...[join(dirname(socket), "native")].filter((path) => root.lstat(path)?.isSymbolicLink()),

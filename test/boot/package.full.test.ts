@@ -57,14 +57,14 @@ async function waitForHead(formerPid = "0"): Promise<void> {
 /** Reads from the NFS root past the node's cache. */
 function readRoot(): Promise<string> {
   return node(
-    "echo 3 >/proc/sys/vm/drop_caches; cat /proc/sys/kernel/random/boot_id; cksum /bin/busybox /etc/os-release",
+    "echo 3 >/proc/sys/vm/drop_caches; cat /proc/sys/kernel/random/boot_id; sha256sum /bin/busybox /etc/os-release",
   );
 }
 
 async function bootNode(): Promise<void> {
   await vm.bootNode();
   await vm.waitFor(nodeAddress, "test -S /run/provision/agent.sock");
-  await vm.waitFor(headAddress, "provision list-nodes | grep -w up");
+  await vm.waitFor(headAddress, "provision list-nodes | grep -E '^n001 .* up( |$)'");
 }
 
 /** Kills the head and the named processes of its unit, and checks that systemd restarts it beside the same NFS server. */
@@ -72,6 +72,11 @@ async function crash(nfsServer: string, alsoKill: readonly string[] = []): Promi
   const find = (name: string): string =>
     `pgrep --cgroup /system.slice/provision.service/agent --full '${name}'`;
   const [root, server, pid] = [await readRoot(), await head(find(nfsServer)), await mainPid()];
+  // These controllers are what keeps systemd from starting the next head, unless they are disabled in time.
+  await vm.waitFor(
+    headAddress,
+    "grep memory /sys/fs/cgroup/system.slice/provision.service/cgroup.subtree_control",
+  );
   await head(`kill -9 ${alsoKill.map((name) => `$(${find(name)})`).join(" ")} ${pid}`);
   assert.equal(await readRoot(), root);
   const outcome = await vm.waitFor(
@@ -98,11 +103,9 @@ test("the package installs, and the service boots a node", limit, async () => {
   assert.equal(await head("cat /proc/sys/net/ipv4/neigh/default/gc_thresh3"), "262144");
 });
 
-test("a job on the head runs in its own cgroup, with the service's restrictions", limit, async () => {
-  const job =
-    "cat /proc/self/cgroup /sys/fs/cgroup$(cut -d: -f3 /proc/self/cgroup)/cgroup.controllers /proc/self/status";
-  const output = await vm.waitFor(nodeAddress, `cd /; mexec -n debian sh -c '${job}'`);
-  assert.match(output, /provision\.service\/mexec\.\d+\/\d+\ncpu memory pids\n[^]*^NoNewPrivs:\t1$/m);
+test("the head runs with the unit's restrictions, and can send a job to the node", limit, async () => {
+  assert.match(await head(`cat /proc/${await mainPid()}/status`), /^NoNewPrivs:\t1\nSeccomp:\t2$/m);
+  assert.equal(await vm.waitFor(headAddress, "cd /; mexec -n n001 hostname"), "n001");
 });
 
 test("the node keeps its root during an upgrade", limit, async () => {
@@ -111,7 +114,7 @@ test("the node keeps its root during an upgrade", limit, async () => {
   await waitForHead(pid);
   assert.equal(await head("provision --version; systemctl is-enabled provision"), "1.1\nenabled");
   assert.equal(await readRoot(), root);
-  await vm.waitFor(headAddress, "provision list-nodes | grep -w up");
+  await vm.waitFor(headAddress, "provision list-nodes | grep -E '^n001 .* up( |$)'");
 });
 
 test("systemd restarts a killed head while the kernel's NFS server keeps serving", limit, async () => {
@@ -134,7 +137,7 @@ test("systemd restarts a head that is killed with its agent while Ganesha keeps 
 
 test("removing the package stops the head and keeps the data", limit, async () => {
   await head("apt-get remove -y provision");
-  assert.equal(await head("pgrep --list-full 'ganesha|node|mexec' || true"), "");
+  assert.equal(await head("pgrep --list-full --full '[g]anesha.nfsd|[l]ib.provision|[m]execd' || true"), "");
   await head("test -s /var/lib/provision/provision.db; test -s /etc/provision/provision.yaml");
 });
 
