@@ -81,9 +81,9 @@ async function crash(nfsServer: string, alsoKill: readonly string[] = []): Promi
   assert.equal(await readRoot(), root);
   const outcome = await vm.waitFor(
     headAddress,
-    `journalctl --unit provision | grep -e 219/CGROUP -e '"pid":${server},.*adopted the NFS server'`,
+    `journalctl --unit provision | grep -e 219/CGROUP -e 'Failed to spawn' -e '"pid":${server},.*adopted the NFS server'`,
   );
-  assert.doesNotMatch(outcome, /219\/CGROUP/);
+  assert.doesNotMatch(outcome, /219\/CGROUP|Failed to spawn/);
   await waitForHead(pid);
   assert.equal(await head(find(nfsServer)), server);
   assert.equal(await readRoot(), root);
