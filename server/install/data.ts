@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
+import { initializedMarker } from "../config/load.ts";
 import { mountsBelow } from "../image/workspace.ts";
 import { AppError } from "../lib/errors.ts";
 import { parsePlacedYaml } from "../lib/placed-yaml.ts";
@@ -56,7 +57,7 @@ export function findData(root: SystemRoot, configFile: string): Data {
     ...matching(root, stateDirectory, stateFiles),
     ...[socket, join(dirname(socket), "agent.sock")].filter((path) => root.lstat(path)?.isSocket()),
     ...[join(dirname(socket), "native")].filter((path) => root.lstat(path)?.isSymbolicLink()),
-    ...[configFile].filter((path) => root.exists(path)),
+    ...[initializedMarker(configFile), configFile].filter((path) => root.exists(path)),
   ];
   const named = [
     backups,

@@ -125,7 +125,9 @@ test("systemd restarts a killed head while the kernel's NFS server keeps serving
 });
 
 test("systemd restarts a head that is killed with its agent while Ganesha keeps serving", limit, async () => {
-  await head("echo 'nfs: { backend: ganesha }' >>/etc/provision/provision.yaml; systemctl restart provision");
+  await head(
+    "sed -i 's/^nfs:$/&\\n  backend: ganesha/' /etc/provision/provision.yaml; systemctl restart provision",
+  );
   await waitForHead();
   await bootNode();
   await crash("ganesha.nfsd", ["mexecd", "head.mjs"]);

@@ -37,6 +37,7 @@ function defaultSystem(t: TestContext): { system: System; before: Record<string,
   const system = new System(t, { "/etc/hosts": "", "/var/lib/other": "", "/srv/other": "" });
   const before = system.tree();
   system.write(config, "interface: eth1\nmisspelt: true\n");
+  system.write(`${config}.initialized`, "");
   addData(system, "/var/lib/provision", "/var/lib/provision/images");
   mkdirSync(system.file("/srv/provision/shared"), { recursive: true });
   return { system, before };

@@ -126,8 +126,8 @@ const wrong: readonly (readonly [string, string, RegExp])[] = [
   ["no script at all", "<html>", /not an iPXE script/],
   [
     "a command that is not simulated",
-    "#!ipxe\necho hello\nsanboot x\n",
-    /line 3 .* not simulated: sanboot x/,
+    "#!ipxe\necho hello\nnslookup x\n",
+    /line 3 .* not simulated: nslookup x/,
   ],
   ["a setting", "#!ipxe\nkernel ${base}/kernel\n", /line 2 .* uses an iPXE variable/],
   ["a label that is not there", "#!ipxe\ngoto away\n", /line 2 .* label :away not found/],
