@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { decodeText } from "../lib/decode-text.ts";
 import { AppError, errnoOf, messageOf, type ValidationError } from "../lib/errors.ts";
 import { newerFormatError } from "../lib/newer-format.ts";
-import { parsePlacedYaml } from "../lib/placed-yaml.ts";
+import { parseConfigYaml } from "./syntax.ts";
 import type { Config } from "./config.ts";
 import { salvageConfig } from "./salvage.ts";
 import { checkConfig, configVersion } from "./schema.ts";
@@ -61,7 +61,7 @@ function readConfigFile(file: string): Buffer {
 
 /** Parses and validates a configuration. `file` is the name used in error locations. */
 export function parseConfig(text: string, file: string): Config {
-  const { value, faults, positionOf } = parsePlacedYaml(text, file);
+  const { value, faults, positionOf } = parseConfigYaml(text, file);
   if (faults.length > 0) throw invalid(file, faults);
   if (typeof value !== "object" || value === null || Array.isArray(value)) {
     throw invalid(file, [
@@ -71,7 +71,8 @@ export function parseConfig(text: string, file: string): Config {
   const { version } = value as { version?: unknown };
   if (typeof version === "number" && version > configVersion)
     throw newerFormatError(file, `version ${version}`);
-  const checked = checkConfig(value);
+  // Removing the only key that `init` writes under `nfs` leaves an empty section.
+  const checked = checkConfig("nfs" in value && value.nfs === null ? { ...value, nfs: {} } : value);
   if ("value" in checked) return Object.freeze({ ...checked.value, file });
   const placed = checked.issues.map((issue) => ({
     ...positionOf(issue.path),

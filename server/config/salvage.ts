@@ -1,5 +1,5 @@
 import { ipv4FromNumber, ipv4ToNumber, parseSubnet } from "../lib/ipv4.ts";
-import { parsePlacedYaml } from "../lib/placed-yaml.ts";
+import { parseConfigYaml } from "./syntax.ts";
 import { nearestName } from "../model/nearest-name.ts";
 import type { Config } from "./config.ts";
 import { checkConfig } from "./schema.ts";
@@ -35,11 +35,11 @@ export function salvageConfig(text: string): Omit<Config, "file"> | undefined {
 
 /** Returns the top-level keys. After a syntax error, each key is parsed on its own and the unreadable ones are left out. */
 function readableKeys(text: string): Map<string, unknown> | undefined {
-  const whole = parsePlacedYaml(text, "");
+  const whole = parseConfigYaml(text, "");
   const blocks = whole.faults.length === 0 ? [text] : text.split(/^(?=[A-Za-z])/m);
   const given = new Map<string, unknown>();
   for (const block of blocks) {
-    const { value } = parsePlacedYaml(block, "");
+    const { value } = parseConfigYaml(block, "");
     const entries = typeof value === "object" && value !== null ? Object.entries(value) : [];
     const keys = new Set(entries.map(([key]) => key));
     const uncommented = block.replaceAll(/#.*/g, "");

@@ -260,9 +260,9 @@ function entriesOf(values: ConfigValues): Entry[] {
     },
     {
       key: "nfs",
-      value: { backend: values.nfsBackend ?? "auto", clients: "nodes" },
+      value: { backend: values.nfsBackend, clients: "nodes" },
       comment:
-        "backend: the NFS server to run: `kernel`, `ganesha`, `auto` (the kernel server if available, otherwise Ganesha),\n" +
+        "backend: the NFS server to run: `kernel`, `ganesha`, `auto` (the default: the kernel server if available, otherwise Ganesha),\n" +
         "  or `none` (you export the directories yourself).\n" +
         "clients: who can mount the exports: `nodes` (only the nodes in the inventory) or `subnet` (every host in the\n" +
         "  configured subnets). `provision init` writes `nodes`.",

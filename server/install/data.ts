@@ -3,7 +3,7 @@ import { dirname, join, normalize } from "node:path";
 import { initializedMarker } from "../config/load.ts";
 import { mountsBelow } from "../image/workspace.ts";
 import { AppError } from "../lib/errors.ts";
-import { parsePlacedYaml } from "../lib/placed-yaml.ts";
+import { parseConfigYaml } from "../config/syntax.ts";
 import { isImageName, isVersionName } from "../model/image-reference.ts";
 import { isBelow, type SystemRoot } from "./system-root.ts";
 
@@ -78,7 +78,7 @@ export function findData(root: SystemRoot, configFile: string): Data {
 /** Reads only the paths, so that a configuration with other errors can be purged. */
 function configuredPaths(root: SystemRoot, configFile: string): typeof defaults {
   if (!root.exists(root.canonical(configFile))) return defaults;
-  const { value, faults } = parsePlacedYaml(readFileSync(root.follow(configFile), "utf8"), configFile);
+  const { value, faults } = parseConfigYaml(readFileSync(root.follow(configFile), "utf8"), configFile);
   const settings = new Map<string, unknown>(Object.entries(value ?? {}));
   const pathOf = (key: keyof typeof defaults): string => {
     const path = settings.get(key) ?? defaults[key];

@@ -4,6 +4,7 @@ import {
   type Document,
   isAlias,
   isCollection,
+  isMap,
   isNode,
   isPair,
   isScalar,
@@ -11,11 +12,17 @@ import {
   type LineCounter,
   type Node,
   Parser,
+  type YAMLMap,
 } from "yaml";
 import { exceedsLimit, limits } from "./limits.ts";
 
 /** An error of a YAML text, at an offset in it. */
 export type YamlError = { offset: number; message: string };
+
+export type YamlOptions = {
+  /** Accepts a top-level key several times if each value is a map, and joins the maps. A key within them must still be unique. */
+  joinSections?: boolean;
+};
 
 class LimitError extends Error {
   readonly offset: number;
@@ -33,6 +40,7 @@ class LimitError extends Error {
 export function parseBoundedYaml(
   text: string,
   lines: LineCounter,
+  options: YamlOptions,
 ): { document?: Document; errors: YamlError[] } {
   try {
     if (Buffer.byteLength(text) > limits.inputFileBytes)
@@ -44,6 +52,7 @@ export function parseBoundedYaml(
     const errors = document.errors.map(({ pos, message }) => ({ offset: pos[0], message }));
     if (second !== undefined)
       errors.push({ offset: second.range[0], message: "expected one YAML document, found several" });
+    if (options.joinSections === true && isMap(document.contents)) joinSections(document.contents);
     if (errors.length === 0)
       document.contents = new Expansion(errors).of(document.contents, 0) as typeof document.contents;
     return { document, errors };
@@ -51,6 +60,17 @@ export function parseBoundedYaml(
     if (!(error instanceof LimitError)) throw error;
     return { errors: [error] };
   }
+}
+
+function joinSections(top: YAMLMap): void {
+  const sections = new Map<unknown, YAMLMap>();
+  top.items = top.items.filter(({ key, value }) => {
+    if (!isScalar(key) || !isMap(value) || value.anchor !== undefined) return true;
+    const first = sections.get(key.value);
+    if (first === undefined) sections.set(key.value, value);
+    else for (const item of value.items) first.items.push(item);
+    return first === undefined;
+  });
 }
 
 const tooManyValues = `the file ${exceedsLimit(limits.yamlValues, "YAML keys and values")}`;

@@ -1,5 +1,5 @@
 import { isMap, isNode, isSeq, LineCounter, type Node, type Pair } from "yaml";
-import { parseBoundedYaml } from "./bounded-yaml.ts";
+import { parseBoundedYaml, type YamlOptions } from "./bounded-yaml.ts";
 import { messageOf, type ValidationError } from "./errors.ts";
 
 /** A position in a text. `line` and `column` count from 1. */
@@ -16,9 +16,9 @@ export type PlacedYaml = {
 };
 
 /** Parses one YAML document within the limits on size and nesting. `file` is the name used in error locations. */
-export function parsePlacedYaml(text: string, file: string): PlacedYaml {
+export function parsePlacedYaml(text: string, file: string, options: YamlOptions = {}): PlacedYaml {
   const lines = new LineCounter();
-  const { document, errors } = parseBoundedYaml(text, lines);
+  const { document, errors } = parseBoundedYaml(text, lines, options);
   const position = (offset: number): TextPosition => {
     const { line, col } = lines.linePos(offset);
     return { offset, line: Math.max(1, line), column: Math.max(1, col) };

@@ -125,9 +125,7 @@ test("systemd restarts a killed head while the kernel's NFS server keeps serving
 });
 
 test("systemd restarts a head that is killed with its agent while Ganesha keeps serving", limit, async () => {
-  await head(
-    "sed -i 's/^  backend: auto/  backend: ganesha/' /etc/provision/provision.yaml; systemctl restart provision",
-  );
+  await head("echo 'nfs: { backend: ganesha }' >>/etc/provision/provision.yaml; systemctl restart provision");
   await waitForHead();
   await bootNode();
   await crash("ganesha.nfsd", ["mexecd", "head.mjs"]);

@@ -89,7 +89,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "server/api": server("model", "net", "store", "inventory", "services", "http", dhcpOptionText),
 
   "server/doctor": server("model", "config", "net", "system"),
-  "server/install": server("model", "system", "config/load.ts", "image/workspace.ts", "nfs/kernel.ts"),
+  "server/install": server("model", "system", "config", "image/workspace.ts", "nfs/kernel.ts"),
   "server/lab": server("model", "config", "net", "system"),
   "server/vagrant": server("model", "config", "system", "image", "lab"),
   "server/simulate": server("model", "config", "net", "system", "dhcp", "tftp"),

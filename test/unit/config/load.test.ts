@@ -369,3 +369,15 @@ for (const [what, change, message] of [
 test("a configuration that fits the machine has no faults", () => {
   assert.deepEqual(machineFaults(parseConfig(JSON.stringify(sound), "head.yaml"), machine), []);
 });
+
+test("a section that a script appends to the file of init is joined with the first", () => {
+  const appended = (text: string): string => `${renderConfigFile(sound)}${text}\n`;
+  assert.deepEqual(parseConfig(appended("nfs: { backend: none }"), "head.yaml").nfs, {
+    backend: "none",
+    clients: "nodes",
+  });
+  const lastLine = `head.yaml:${renderConfigFile(sound).split("\n").length}`;
+  for (const conflict of ["nfs: { clients: subnet }", "nfs: none", "interface: eth2"])
+    assert.deepEqual(faultsOf(appended(conflict)), [{ place: lastLine, message: "Map keys must be unique" }]);
+  assert.equal(faultsOf(appended("nfs: { backend: other }"))[0]?.place, `${lastLine}: nfs.backend`);
+});
