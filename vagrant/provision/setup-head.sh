@@ -98,10 +98,11 @@ wait_for_head() {
   local invocation
   invocation=$(systemctl show --value --property InvocationID provision.service)
   is_applied ready "$invocation" && return
-  local deadline=$((SECONDS + 300))
+  echo "Waiting for Provision to start..."
+  local deadline=$((SECONDS + 600))
   until [ -S /run/provision/api.sock ] && provision status >/dev/null 2>&1; do
     if [ $SECONDS -ge $deadline ] || systemctl --quiet is-failed provision.service; then
-      fail "Provision did not start:" "$(journalctl --unit provision.service --lines 20 --no-pager --output cat)"
+      fail "Provision did not start:" "$(provision status 2>&1)" "$(journalctl --unit provision.service --lines 20 --no-pager --output cat)"
     fi
     sleep 2
   done
