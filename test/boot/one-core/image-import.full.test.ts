@@ -6,6 +6,7 @@ import { execa } from "execa";
 import type { ImageVersion } from "../../../server/model/image.ts";
 import { command, expectSuccess, imageStore, type CommandResult } from "../../support/boot-lab.ts";
 import { removeOldStores } from "../../support/broken-images.ts";
+import { splitInitrd } from "../../support/initrd.ts";
 
 /** The image that was built here, as somebody else's: by way of an OCI layout that umoci has made. */
 const place = join(dirname(imageStore), `images-of-test-${process.pid}`);
@@ -31,11 +32,17 @@ async function provision(words: readonly string[], input?: string): Promise<Comm
 const versionOf = ({ stdout }: CommandResult): ImageVersion =>
   (JSON.parse(stdout) as { version: ImageVersion }).version;
 
+async function readInitrd(file: string): Promise<{ microcode: Buffer; files: Set<string> }> {
+  const { early, main } = splitInitrd(readFileSync(file));
+  const { stdout } = await execa("sh", ["-c", "zstd -dcq | cpio --list --quiet"], { input: main });
+  return { microcode: early, files: new Set(stdout.split("\n")) };
+}
+
 /** Everything that is in the store, half-made versions included. */
 const inStore = (): string[] => readdirSync(store, { recursive: false }).map(String).sort();
 
 test(
-  "an OCI image of a node's root becomes the image that it was made of, to the byte of its initrd",
+  "an OCI image of a node's root becomes the image that it was made of, with all NIC drivers in its initrd",
   { timeout: 300_000 },
   async () => {
     for (const words of [
@@ -47,11 +54,26 @@ test(
     const imported = await provision(["import-image", "theirs", `oci:${layout}:v1`, "--json"]);
     const version = versionOf(expectSuccess(imported, ["import-image"]));
     assert.deepEqual([version.current, version.source], [true, `oci:${layout}:v1`]);
-    assert.ok(readFileSync(version.initrd).equals(readFileSync(join(built, "initrd.img"))));
+    const [ours, theirs] = [await readInitrd(join(built, "initrd.img")), await readInitrd(version.initrd)];
+    assert.ok(theirs.microcode.equals(ours.microcode));
+    assert.deepEqual([...ours.files.difference(theirs.files)], []);
+    // A build leaves out drivers that lack firmware, and an import keeps them.
+    const added = [...theirs.files.difference(ours.files)];
+    assert.deepEqual(
+      added.filter((file) => !/\/drivers\/net\/.*\.ko/.test(file)),
+      [],
+    );
     assert.ok(readFileSync(version.kernel).equals(readFileSync(join(built, "vmlinuz"))));
     const difference = await execa(
       "diff",
-      ["-rq", "--no-dereference", "--exclude=dev", version.root, join(built, "rootfs")],
+      [
+        "-rq",
+        "--no-dereference",
+        "--exclude=dev",
+        "--exclude=initrd.img",
+        version.root,
+        join(built, "rootfs"),
+      ],
       {
         reject: false,
       },

@@ -6,11 +6,10 @@ import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { checkout, eventually, imageStore } from "../../support/boot-lab.ts";
 import { debianImage, imageProgram } from "../../support/image-programs.ts";
+import { splitInitrd } from "../../support/initrd.ts";
 import { longTest } from "../../support/long-test.ts";
 
-const initrd = readFileSync(join(debianImage, "initrd.img"));
-/** The microcode is an uncompressed archive before the compressed one. */
-const early = initrd.subarray(0, initrd.indexOf("28b52ffd", initrd.indexOf("TRAILER!!!"), "hex"));
+const { early, main } = splitInitrd(readFileSync(join(debianImage, "initrd.img")));
 const directory = mkdtempSync(join(tmpdir(), "provision-initrd-"));
 const tree = join(directory, "tree");
 
@@ -18,7 +17,7 @@ before(async () => {
   mkdirSync(tree);
   await execa("sh", ["-c", "zstd -dcq | cpio -id --quiet"], {
     cwd: tree,
-    input: initrd.subarray(early.length),
+    input: main,
   });
   // kmod takes its command from the name that it is called by.
   const [loader, ...args] = imageProgram("kmod");
