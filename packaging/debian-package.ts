@@ -1,7 +1,6 @@
 import {
   chmodSync,
   copyFileSync,
-  existsSync,
   lstatSync,
   mkdirSync,
   mkdtempSync,
@@ -66,9 +65,7 @@ async function writeControlFiles(tree: string, { version, maintainer }: Release)
     control.replaceAll(/\$\{([\w-]+)\}/g, (all, name: string) => fields[name] ?? all),
   );
   writeFileSync(join(tree, "DEBIAN/md5sums"), `${sums}\n`);
-  for (const name of ["preinst", "postinst", "prerm", "postrm"].filter((each) =>
-    existsSync(join(controlDirectory, each)),
-  )) {
+  for (const name of ["postinst", "prerm", "postrm"]) {
     copyFileSync(join(controlDirectory, name), join(tree, "DEBIAN", name));
     chmodSync(join(tree, "DEBIAN", name), 0o755);
   }

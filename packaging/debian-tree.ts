@@ -1,13 +1,4 @@
-import {
-  chmodSync,
-  cpSync,
-  existsSync,
-  globSync,
-  mkdirSync,
-  readFileSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { chmodSync, cpSync, globSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { completionScript as monCompletion } from "../agent/mon/options.ts";
@@ -58,8 +49,7 @@ export async function writeDebianTree(tree: string, release: Release): Promise<v
   chmodSync(handleSigner, 0o644);
   cpSync(pinnedNode, join(home, ".node/bin/node"), { dereference: true });
   chmodSync(join(home, ".node/bin/node"), 0o755);
-  for (const file of runtimeFiles.filter((each) => existsSync(join(installationRoot, each))))
-    copy(file, `usr/lib/provision/${file}`);
+  for (const file of runtimeFiles) copy(file, `usr/lib/provision/${file}`);
   write(
     "usr/lib/provision/package.json",
     `${JSON.stringify({ name: "provision", version: release.version, type: "module" })}\n`,
@@ -67,8 +57,7 @@ export async function writeDebianTree(tree: string, release: Release): Promise<v
   mkdirSync(join(tree, "usr/bin"));
   for (const name of commands) symlinkSync(`../lib/provision/scripts/${name}`, join(tree, "usr/bin", name));
 
-  if (existsSync(join(installationRoot, "packaging/provision.service")))
-    copy("packaging/provision.service", "usr/lib/systemd/system/provision.service");
+  copy("packaging/provision.service", "usr/lib/systemd/system/provision.service");
   copy("packaging/debian/lintian-overrides", "usr/share/lintian/overrides/provision");
   write("usr/share/bash-completion/completions/provision", `${bashCompletion(commandTree())}\n`);
   write("usr/share/bash-completion/completions/mon", monCompletion());
