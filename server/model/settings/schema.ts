@@ -11,6 +11,17 @@ import {
   parseGateway,
 } from "./words.ts";
 
+/** The bonding modes, in the order of the driver's numbers for them. */
+export const bondModes = [
+  "balance-rr",
+  "active-backup",
+  "balance-xor",
+  "broadcast",
+  "802.3ad",
+  "balance-tlb",
+  "balance-alb",
+] as const;
+
 /** Properties of a setting that its type does not imply. `shape.ts` reads them. */
 export const settingHints = z.registry<{
   /** The text notation of a value that is not a string, a number, a boolean or a list of strings (`text.ts`). */
@@ -131,15 +142,7 @@ const bond = thing({
     .register(settingHints, { notation: "pairs" })
     .exactOptional(),
   /** The bonding mode. Default: `active-backup`. */
-  mode: choice([
-    "balance-rr",
-    "active-backup",
-    "balance-xor",
-    "broadcast",
-    "802.3ad",
-    "balance-tlb",
-    "balance-alb",
-  ]).exactOptional(),
+  mode: choice(bondModes).exactOptional(),
   /**
    * Other options of the bonding driver, with the driver's names and values (Documentation/networking/bonding.rst).
    * `miimon` defaults to 100 unless `arp_interval` is set.

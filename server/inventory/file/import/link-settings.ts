@@ -1,3 +1,4 @@
+import { bondModes } from "../../../model/settings/schema.ts";
 import type { Mac } from "../../../lib/mac.ts";
 import { readIpv4, readPrefixLength } from "../../../lib/read-address.ts";
 import { type EffectiveSettings, readSettings, type Settings } from "../../../model/settings/settings.ts";
@@ -157,17 +158,6 @@ function addressing(link: Link, isBoot: boolean, dropped: Described["dropped"]):
     ...(routes.length === 0 ? {} : { routes }),
   };
 }
-
-/** By the driver's number for each. */
-const bondModes = [
-  "balance-rr",
-  "active-backup",
-  "balance-xor",
-  "broadcast",
-  "802.3ad",
-  "balance-tlb",
-  "balance-alb",
-];
 
 function bondFields({ name, bondOptions }: Link, notes: Described["notes"]): object {
   const { mode: given, ...options } = Object.fromEntries(bondOptions);
