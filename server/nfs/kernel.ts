@@ -27,6 +27,12 @@ export const exportsFile = "/etc/exports.d/provision.exports";
 const minConnections = 4096;
 
 /**
+ * When to flush the kernel's export caches again after a change. If mountd answers from the old export table just after
+ * exportfs has flushed them, the kernel keeps that answer for 30 minutes, and refuses a new node or serves a removed one.
+ */
+const flushDelaysMs = [1000, 10_000];
+
+/**
  * The kernel's NFS server. There is one in a machine, and somebody else may use it too: when its threads run already
  * and not because of us, our exports are added to it and its connection limit is raised; nothing else is touched.
  */
@@ -38,8 +44,10 @@ export function kernelBackend(options: {
   /** nfsd's control files; elsewhere in tests. */
   control?: string;
   exportsFile: string;
+  elapsedMs?: () => number;
 }): NfsBackend {
   const { exports, clients, directory, run, exportsFile: listed } = options;
+  const { elapsedMs = () => performance.now() } = options;
   const plan = kernelPlan(exports);
   const control = options.control ?? controlDirectory;
   const marker = path.join(directory, "kernel-threads-are-ours");
@@ -69,12 +77,19 @@ export function kernelBackend(options: {
   };
   let applied: NfsClients | undefined;
   let applying: Promise<void> = Promise.resolve();
+  let flushesAtMs: number[] = [];
+  const flushIfDue = async (): Promise<void> => {
+    if (elapsedMs() < (flushesAtMs[0] ?? Infinity)) return;
+    flushesAtMs.shift();
+    await run({ file: "exportfs", args: ["-f"] });
+  };
   const applyNow = async (): Promise<void> => {
     const current = clients();
     await publish(exportEntries(exports, current.subnets, isOwnFileSystem), listed, run);
     await startThreads();
     await raiseLimits(current);
     applied = current;
+    flushesAtMs = flushDelaysMs.map((delayMs) => elapsedMs() + delayMs);
   };
   // One at a time: the supervisor's repair can coincide with an update.
   const apply = (): Promise<void> => (applying = applying.then(applyNow, applyNow));
@@ -93,9 +108,9 @@ export function kernelBackend(options: {
     },
     repair: apply,
     update: async () => {
-      if (clients() === applied) return false;
-      await apply();
-      return true;
+      const hasChanged = clients() !== applied;
+      await (hasChanged ? apply() : flushIfDue());
+      return hasChanged;
     },
     release: async () => {
       await publish([], listed, run);

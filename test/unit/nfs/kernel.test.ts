@@ -33,7 +33,7 @@ function machine(options: { loaded?: boolean; threads?: number; portlist?: strin
   const state = path.join(directory, `state-${machines}`);
   const exportsFile = path.join(directory, `exports.d-${machines}`, "provision.exports");
   const commands: string[] = [];
-  const current = { clients: clientsOf(100, "10.0.1.0", "10.0.2.0") };
+  const current = { clients: clientsOf(100, "10.0.1.0", "10.0.2.0"), elapsedMs: 0 };
   const setThreads = (count: number): void => writeFileSync(path.join(control, "threads"), `${count}\n`);
   const load = (): void => {
     mkdirSync(control);
@@ -49,6 +49,7 @@ function machine(options: { loaded?: boolean; threads?: number; portlist?: strin
       directory: state,
       control,
       exportsFile,
+      elapsedMs: () => current.elapsedMs,
       run: async ({ file, args }) => {
         const line = [file, ...args].join(" ");
         commands.push(line);
@@ -188,6 +189,17 @@ describe("the kernel's NFS server", () => {
     commands.length = 0;
     await backend.repair();
     assertCommands(commands, [...publish, startThreads]);
+  });
+
+  it("flushes the kernel's caches again after a change, in case mountd answered from the old table", async () => {
+    const { backend, commands, current } = machine();
+    await backend.prepare();
+    const flushedAtMs = [];
+    for (; current.elapsedMs < 30_000; current.elapsedMs += 100) {
+      await backend.update(1);
+      if (commands.splice(0).includes("exportfs -f")) flushedAtMs.push(current.elapsedMs);
+    }
+    assert.deepEqual(flushedAtMs, [1000, 10_000]);
   });
 
   it("adds new clients before it removes old ones, including those of a previous head", async () => {
