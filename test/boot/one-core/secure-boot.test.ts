@@ -36,10 +36,12 @@ test(
     await startFirmwareMachine(rack, { ...machine, boots: "secure" });
     const print = (event: EventResponse): string =>
       event.kind === "loader" ? `loader ${event.file} ${event.via}` : event.kind;
-    const seen = await eventsUntil(head, "overlay", print, 150, "n001");
+    // GRUB opens the initrd and the overlay together, so either may finish first.
+    await eventsUntil(head, "overlay", print, 150, "n001");
+    const seen = await eventsUntil(head, "initrd", print, 60, "n001");
     assert.deepEqual(
-      [...new Set(seen)].filter((kind) => kind !== "offered"),
-      ["loader shimx64.efi tftp", "loader grubx64.efi tftp", "script", "kernel", "initrd", "overlay"],
+      [...new Set(seen)].filter((kind) => kind !== "offered" && kind !== "overlay"),
+      ["loader shimx64.efi tftp", "loader grubx64.efi tftp", "script", "kernel", "initrd"],
     );
     const console = join(directory, mac, "console.log");
     const deadline = Date.now() + 60_000;
