@@ -45,14 +45,15 @@ describe("a Vagrant cluster", { timeout: 3_600_000 }, () => {
       subnet: "10.77.0.0/24",
       pool: "10.77.0.200-10.77.0.249",
       stateDirectory: join(host.directory, "state"),
-      sharedDirectory: host.directory,
+      sharedDirectory: join(host.directory, "shared"),
       socket: join(host.directory, "api.sock"),
       nfsBackend: "none",
       headAgent: false,
     };
     writeFileSync(config, renderConfigFile(values));
-    void host.run([provisionCommand, "serve", "--config", config]);
-    await until("the host's head to serve DHCP", async () => /%lan:67 /.test(await run(["ss", "-lun"])));
+    const ended = host.run([provisionCommand, "serve", "--config", config]).then(({ all }) => all);
+    const serves = until("the host's head", async () => /%lan:67 /.test(await run(["ss", "-lun"])));
+    assert.equal(await Promise.race([serves.then(() => "serves"), ended]), "serves");
   }
 
   before(async () => {
