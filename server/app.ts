@@ -1,5 +1,7 @@
 import { basename, dirname, join } from "node:path";
 import { storedErrors } from "./api/flag-adapter.ts";
+import { createApiListener } from "./api/listener.ts";
+import { createNetworkApp } from "./api/network-app.ts";
 import { createApi } from "./api/server.ts";
 import { openConfined, openLoader } from "./boot/confined-file.ts";
 import { makeGrubImages } from "./boot/grub-image.ts";
@@ -53,12 +55,14 @@ export type HeadOptions = {
   interfaceTimeoutMs: number;
   /** Ends that wait. */
   signal: AbortSignal;
+  /** An inherited listening socket for the REST API and the dashboard. */
+  apiDescriptor?: number | undefined;
 };
 
 /** Builds the head: the core and its network servers. */
 export async function createHead(
   config: Config,
-  { log, searchPath, interfaceTimeoutMs, signal }: HeadOptions,
+  { log, searchPath, interfaceTimeoutMs, signal, apiDescriptor }: HeadOptions,
 ): Promise<Lifecycle> {
   const link = new InterfaceMonitor(config, log);
   if (interfaceTimeoutMs === 0) checkMachine(config, link.network);
@@ -72,6 +76,7 @@ export async function createHead(
     searchPath,
   });
   const dhcp = config.dhcp.mode === "proxy" ? undefined : createAddressServer(core, log);
+  const listener = createApiListener(config.api, createNetworkApp(core.services, log), log, apiDescriptor);
   // In start order. The API is first, so that `status` works during the start. The tracker starts with HTTP, which
   // receives the heartbeats. DHCP is the last server, so that a client with an address finds the others running.
   const parts = new Components(
@@ -88,6 +93,7 @@ export async function createHead(
         },
         stop: async () => link.stop(),
       },
+      { name: "listener", start: listener.start, stop: listener.stop },
       reachedByInterface(nfsPart(config, nfs), link),
       { name: "loaders", start: () => makeGrubImages(builtLoaders(config), log), stop: async () => {} },
       { name: "tracker", start: async () => core.tracker.start(), stop: () => core.tracker.stop() },
@@ -105,6 +111,7 @@ export async function createHead(
   core.setRunning({
     startedAtMs: clock.nowMs(),
     leases: () => dhcp?.leases() ?? [],
+    listener: listener.status,
     hasStarted: () => parts.hasStarted,
     faults: () => [...interfaceFaults(link), ...nfsFaults(nfs), ...socketFaults(parts, link)],
     parts: () => parts.statuses(),

@@ -33,6 +33,7 @@ import { NodeStore } from "./store/node-store.ts";
 import { NodeValuesStore } from "./store/node-values-store.ts";
 import { SecretStore } from "./store/secret-store.ts";
 import { StorageStore } from "./store/storage-store.ts";
+import { TokenStore } from "./store/token-store.ts";
 import { TrustStore } from "./store/trust-store.ts";
 import { WipeOrders } from "./store/wipe-orders.ts";
 import { ownAddressCheck } from "./system/own-addresses.ts";
@@ -91,6 +92,7 @@ async function compose(config: Config, database: Database, log: Log): Promise<Co
     inventory,
     credentials,
     state.addresses,
+    state.tokenStore,
     tracker,
     storage,
     wipeOrders,
@@ -173,6 +175,7 @@ function createState(config: Config, database: Database, log: Log): State {
     nodeStore: new NodeStore(database),
     nodeFiles: new NodeFiles(config, urls.base),
     history: new HistoryStore(database),
+    tokenStore: new TokenStore(database),
     credentials: new Credentials(new SecretStore(database), (error) =>
       retryLog.error({ error: messageOf(error) }, "cannot save boot IDs; retrying"),
     ),

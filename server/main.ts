@@ -28,7 +28,13 @@ export async function serve(
   const stopping = new AbortController();
   void stopped.promise.then(() => stopping.abort());
   const searchPath = process.env["PATH"] ?? "";
-  const head = await createHead(config, { log, searchPath, interfaceTimeoutMs, signal: stopping.signal });
+  const head = await createHead(config, {
+    log,
+    searchPath,
+    interfaceTimeoutMs,
+    signal: stopping.signal,
+    apiDescriptor: inheritedApiSocket(),
+  });
   try {
     await head.start();
   } catch (error) {
@@ -49,4 +55,10 @@ export async function serve(
   log.info({ signal }, "the head is shutting down");
   await head.stop();
   return 0;
+}
+
+/** Returns the listening socket that a lab passes to its head, whose own loopback interface is out of a browser's reach. */
+function inheritedApiSocket(): number | undefined {
+  const descriptor = process.env["PROVISION_API_FD"] ?? "";
+  return /^\d+$/.test(descriptor) ? Number(descriptor) : undefined;
 }

@@ -11,6 +11,8 @@ const additions: Readonly<Record<string, string>> = {
   "networks[].domain": "Overrides `domain` in this subnet.",
   "networks[].leaseSeconds": "Overrides `leaseSeconds` in this subnet.",
   "networks[].options": "DHCP options for this subnet. Each overrides the same option in `options`.",
+  "api.tls.certificate": "The PEM file with the certificate, followed by any intermediate certificates.",
+  "api.tls.key": "The PEM file with the unencrypted private key.",
   "ports.dhcp": "The UDP port of the DHCP server.",
   "ports.bootServer": "The UDP port of the PXE boot server.",
   "ports.tftp": "The UDP port for TFTP requests.",

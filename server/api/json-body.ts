@@ -1,18 +1,18 @@
-import { json, type RequestHandler } from "express";
+import { json, type Request, type Response } from "express";
 import { AppError, limitErrors } from "../lib/errors.ts";
 import { exceedsLimit, limits } from "../lib/limits.ts";
 import { protoKeyErrors } from "../lib/reserved-keys.ts";
 
-/** Returns a middleware that parses a JSON body within the limits on size and nesting. */
-export function jsonBody(): RequestHandler {
-  const parse = json({
-    limit: limits.requestBytes,
-    verify: (_request, _response, bytes) => checkStructure(bytes),
-  });
-  return (request, response, next) =>
-    parse(request, response, (error: unknown) =>
-      next(error === undefined ? keyError(request.body) : named(error)),
-    );
+const parse = json({
+  limit: limits.requestBytes,
+  verify: (_request, _response, bytes) => checkStructure(bytes),
+});
+
+/** Parses a JSON body into `request.body`, within the limits on size and nesting. */
+export async function readJsonBody(request: Request, response: Response): Promise<void> {
+  const failure = await new Promise<unknown>((resolve) => parse(request, response, resolve));
+  const error = failure === undefined ? keyError(request.body) : named(failure);
+  if (error !== undefined) throw error;
 }
 
 function keyError(body: unknown): AppError | undefined {

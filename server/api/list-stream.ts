@@ -58,7 +58,8 @@ async function writeItems(response: Response, answers: readonly unknown[], befor
   if (!response.write(before + text)) await drained(response);
 }
 
-function drained(response: Response): Promise<void> {
+/** Resolves when the client has read what was written, or has disconnected. */
+export function drained(response: Response): Promise<void> {
   return new Promise((resolve) => {
     const done = (): void => {
       response.off("drain", done).off("close", done);

@@ -11,7 +11,21 @@ import type { JobRulesRequest } from "../model/job-rules.ts";
 import type { WipeDisksRequest } from "../model/wipe-orders.ts";
 import type { AddNodesFlags, GroupFlags, UpdateNodesFlags } from "./flag-requests.ts";
 
-// Query parameters. An empty or repeated one counts as absent, and unknown ones are ignored.
+// Parameters of the versioned routes.
+
+export const nameSchema = z.strictObject({ name: z.string() });
+
+export const rangeFilterSchema = z.strictObject({
+  range: z
+    .string()
+    .min(1)
+    .exactOptional()
+    .describe("A node range, such as `n[01-16]` or `@compute`. Default: all."),
+});
+
+export const beforeFilter = z.int().min(1).exactOptional().describe("Return only items with a lower number.");
+
+// Query parameters of the unversioned routes. An empty or repeated one counts as absent, and unknown ones are ignored.
 
 const queryText = z.string().min(1).optional().catch(undefined);
 const queryFlag = z
@@ -46,7 +60,7 @@ export const namePathSchema = z.object({ name: z.string() });
 
 const text = z.string().max(100_000);
 const texts = z.array(text).max(10_000);
-const dryRun = z.boolean().exactOptional();
+export const dryRun = z.boolean().exactOptional().describe("Validate and report, but change nothing.");
 const settings = {
   image: text.exactOptional(),
   loader: text.exactOptional(),
@@ -62,14 +76,11 @@ const identifiers = {
   relayPort: text.exactOptional(),
 };
 
-export const wipeDisksSchema: z.ZodType<WipeDisksRequest> = z.strictObject({
-  node: text,
-  disks: texts.exactOptional(),
-  cancel: z.boolean().exactOptional(),
-  dryRun,
-});
+export const wipeFields = { disks: texts.exactOptional(), cancel: z.boolean().exactOptional(), dryRun };
 
-export const jobRulesSchema: z.ZodType<JobRulesRequest> = z.strictObject({
+export const wipeRequestSchema: z.ZodType<WipeDisksRequest> = z.strictObject({ node: text, ...wipeFields });
+
+export const jobRulesRequestSchema: z.ZodType<JobRulesRequest> = z.strictObject({
   range: text,
   change: z.discriminatedUnion("kind", [
     z.strictObject({ kind: z.literal(["drain", "reboot"]), now: z.boolean() }),
@@ -134,7 +145,7 @@ const confirmed = { plan: text.exactOptional(), force: z.boolean().exactOptional
 
 const clusterFile = { text: wholeText, file: text, merge: z.boolean().exactOptional() };
 
-export const planSchema: z.ZodType<PlanRequest> = z.strictObject(clusterFile);
+export const planRequestSchema: z.ZodType<PlanRequest> = z.strictObject(clusterFile);
 
 export const applySchema: z.ZodType<ApplyRequest> = z.strictObject({ ...clusterFile, ...confirmed });
 

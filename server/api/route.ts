@@ -1,37 +1,139 @@
 import { z } from "zod";
-import type { LazyList } from "../lib/lazy-list.ts";
-import type { EventResponse } from "../model/responses.ts";
-import type { EventFeed } from "../services/events.ts";
+import { type LazyList, lazyList } from "../lib/lazy-list.ts";
+import { limits } from "../lib/limits.ts";
+import { pacer } from "../lib/steps.ts";
+import type { Caller, Role } from "../model/access.ts";
 import type { Services } from "../services/services.ts";
 import type { Author } from "../store/history-store.ts";
+import type { RouteKey } from "./route-key.ts";
 
-/** The services, and the author that the history records for this request. */
-export type RouteContext = Services & { author: Author };
+/** The services, and what is known about the request besides its fields. */
+export type RouteContext = Services & {
+  caller: Caller;
+  /** What the history records for this request. */
+  author: Author;
+  /** Aborted when the client disconnects or the response is complete. */
+  signal: AbortSignal;
+  /** Returns the OpenAPI document. */
+  openApi: () => Record<string, unknown>;
+};
 
-type Definition<Request, Response, Result> = {
-  /** Parses the path parameters together with the query (GET) or the body (other methods). Absent: input is ignored. */
+type Access = {
+  /** One line for the OpenAPI document. */
+  summary: string;
+  /** The least role that may call the route. Anything that reveals a secret or changes what nodes run needs `admin`. */
+  role: Role;
+  /** Refuses the route over TCP. For routes that are useful only with access to the head's files. */
+  localOnly?: true;
+};
+
+type Definition<Request, Response, Result> = Access & {
+  /**
+   * Parses the path parameters together with the query (GET, DELETE) or the body (POST, PATCH). It must be an object
+   * schema. Query parameters are converted to the booleans, numbers and lists that it expects.
+   */
   request?: z.ZodType<Request>;
   /** Describes the JSON that is sent. It types the client and is checked by tests, not on each request. */
   response: z.ZodType<Response>;
   handler(request: Request, context: RouteContext): Result | Promise<Result>;
 };
 
+/** Calls `listener` for each new item. Returns a function that unsubscribes. */
+export type Feed<Item> = (listener: (item: Item) => void) => () => void;
+
+export type Page<Item> = { items: readonly Item[]; total: number; nextOffset?: number };
+
+type Items<Item> = LazyList<Item> | readonly Item[];
+
+type PageRequest = { limit?: number; offset?: number };
+
 type JsonRoute<Request, Response> = Definition<Request, Response, Response> & { kind: "json" };
+
+type TextRoute<Request> = Definition<Request, string, string> & { kind: "text"; contentType: string };
 
 type ListRoute<Request, Response, Item> = Definition<Request, Response, LazyList<Item>> & {
   kind: "list";
   field: string;
 };
 
-type EventRoute<Request> = Definition<Request, EventResponse, EventFeed> & { kind: "events" };
+type EventDefinition<Request, Item> = Definition<Request, Item, Feed<NoInfer<Item>>> & {
+  /** Makes the stream resumable: yields the stored items after `Last-Event-ID`. The ID of an item is its `sequence`. */
+  replay?(request: Request, context: RouteContext, afterSequence: number): AsyncIterable<NoInfer<Item>>;
+};
 
-export type Route = JsonRoute<unknown, unknown> | ListRoute<unknown, unknown, unknown> | EventRoute<unknown>;
+type EventRoute<Request, Item> = EventDefinition<Request, Item> & { kind: "events" };
+
+export type Route =
+  | JsonRoute<unknown, unknown>
+  | TextRoute<unknown>
+  | ListRoute<unknown, unknown, unknown>
+  | EventRoute<unknown, unknown>;
+
+export type RouteTable = { [Key in RouteKey]?: Route };
 
 /** Defines a route that responds with one JSON value. */
 export function jsonRoute<Response, Request = undefined>(
   definition: Definition<Request, Response, NoInfer<Response>>,
 ): JsonRoute<Request, Response> {
   return { kind: "json", ...definition };
+}
+
+export const defaultPageItems = 100;
+
+/** The query parameter `limit` of every route that returns pages. */
+export const pageLimit = z
+  .int()
+  .min(1)
+  .max(limits.pageItems)
+  .exactOptional()
+  .describe(`The maximum number of items to return. Default: ${defaultPageItems}.`);
+
+/** Items computed between two pauses for the event loop. */
+const itemsAtOnce = 50;
+
+/** Defines a route that responds with one page of a list. It adds the parameters `limit` and `offset` to `filter`. */
+export function pageRoute<Item, Filter extends object = object>({
+  item,
+  filter,
+  items,
+  ...access
+}: Access & {
+  filter?: z.ZodType<Filter> & Pick<z.ZodObject, "shape">;
+  item: z.ZodType<Item>;
+  items: (filter: Filter, context: RouteContext) => Items<NoInfer<Item>> | Promise<Items<NoInfer<Item>>>;
+}): JsonRoute<Filter & PageRequest, Page<Item>> {
+  const request: z.ZodType = z.strictObject({
+    ...filter?.shape,
+    limit: pageLimit,
+    offset: z.int().min(0).exactOptional().describe("The number of items to skip."),
+  });
+  return jsonRoute({
+    ...access,
+    request: request as z.ZodType<Filter & PageRequest>,
+    response: z.strictObject({
+      items: z.array(item).readonly(),
+      total: z.int(),
+      nextOffset: z.int().exactOptional().describe("The offset of the next page. Absent on the last page."),
+    }),
+    handler: async (fields, context) => {
+      const found = await items(fields, context);
+      return pageOf("map" in found ? lazyList(found, (some) => some) : found, fields);
+    },
+  });
+}
+
+async function pageOf<Item>(
+  list: LazyList<Item>,
+  { limit = defaultPageItems, offset = 0 }: PageRequest,
+): Promise<Page<Item>> {
+  const end = Math.min(offset + limit, list.length);
+  const items: Item[] = [];
+  const pause = pacer();
+  for (let at = offset; at < end; at += itemsAtOnce) {
+    items.push(...(await list.slice(at, Math.min(at + itemsAtOnce, end))));
+    await pause();
+  }
+  return { items, total: list.length, ...(end < list.length ? { nextOffset: end } : {}) };
 }
 
 /** Defines a route that streams `{ [field]: [item, ...] }`, for lists too long to build in memory. */
@@ -47,8 +149,8 @@ export function listRoute<Field extends string, Item, Request = undefined>({
 }
 
 /** Defines a route that sends server-sent events. `response` describes the data of one event. */
-export function eventRoute<Request>(
-  definition: Definition<Request, EventResponse, EventFeed>,
-): EventRoute<Request> {
+export function eventRoute<Item, Request = undefined>(
+  definition: EventDefinition<Request, Item>,
+): EventRoute<Request, Item> {
   return { kind: "events", ...definition };
 }

@@ -14,11 +14,14 @@ type OptionalKeys<T> = { [Key in keyof T]-?: object extends Pick<T, Key> ? Key :
 type Same<A, B> = [Structure<A>, Structure<B>] extends [Structure<B>, Structure<A>] ? true : false;
 
 /**
- * Ties a schema to a type: `schemaFor<Lease>()(z.strictObject({ ... }))`. It fails to compile if either has a field or a
+ * Ties a schema to a type: `schemaFor<Lease>("Lease")(z.strictObject({ ... }))`. It fails to compile if either has a field or a
  * variant that the other lacks. A `z.ZodType<T>` annotation alone would miss optional fields and extra ones.
+ * With a `name`, the schema is a named component of the OpenAPI document, and a named type in generated clients.
  */
-export function schemaFor<T>(): <Schema extends z.ZodType<T>>(
+export function schemaFor<T>(
+  name?: string,
+): <Schema extends z.ZodType<T>>(
   schema: Schema & (Same<z.output<Schema>, T> extends true ? unknown : "the schema differs from the type"),
 ) => z.ZodType<T> {
-  return (schema) => schema;
+  return (schema) => (name === undefined ? schema : schema.meta({ id: name }));
 }

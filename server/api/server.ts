@@ -1,69 +1,138 @@
-import express, { type Express, type Request, type Response, Router } from "express";
-import { checked } from "../http/checked.ts";
-import { problemHandler } from "../http/problem.ts";
+import express, { type Express, type Request, type RequestHandler, type Response, Router } from "express";
+import { errorHandler, problemHandler } from "../http/problem.ts";
 import { AppError } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import { pacer } from "../lib/steps.ts";
+import { type Caller, requireRole } from "../model/access.ts";
 import type { Services } from "../services/services.ts";
-import { requestAuthor } from "./author.ts";
-import { streamEvents } from "./event-stream.ts";
-import { jsonBody } from "./json-body.ts";
+import { localCaller, printableHeader } from "./authentication.ts";
+import { lastEventId, streamEvents } from "./event-stream.ts";
+import { readJsonBody } from "./json-body.ts";
 import { sendJson, streamList } from "./list-stream.ts";
-import { type Method, parseRouteKey } from "./route-key.ts";
+import { openApiDocument } from "./openapi.ts";
+import { sendProblemDetails } from "./problem-details.ts";
+import { requestFields } from "./request-fields.ts";
+import { apiPrefix, type Method, type ParsedRouteKey, parseRouteKey } from "./route-key.ts";
 import type { Route, RouteContext } from "./route.ts";
 import { routes } from "./routes.ts";
 
-/** Creates the express application for the route table. It has no authentication: serve it on a local socket only. */
-export function createApi(services: Services, log: Log): Express {
+/** How requests reach the API, and how their callers are identified. */
+export type Transport =
+  | { kind: "socket" }
+  | {
+      kind: "tcp";
+      /** Runs first for every request, also for unknown paths. */
+      guards: readonly RequestHandler[];
+      /** @throws AppError("unauthenticated") */
+      identify: (request: Request) => Caller;
+    };
+
+type ApiDeps = { services: Services; log: Log; transport: Transport; openApi: RouteContext["openApi"] };
+
+/** Creates the express application for the route table. Without a transport it trusts every caller, as suits the local socket. */
+export function createApi(services: Services, log: Log, transport: Transport = { kind: "socket" }): Express {
+  let document: Record<string, unknown> | undefined;
   const app = express();
   app.disable("x-powered-by");
-  app.use(jsonBody());
-  app.use(createRouter(services));
+  if (transport.kind === "tcp") app.use(...transport.guards);
+  app.use(createRouter({ services, log, transport, openApi: () => (document ??= openApiDocument(routes)) }));
   app.use((request) => {
     throw new AppError("not-found", `there is no ${request.method} ${request.path}`);
   });
+  app.use([apiPrefix, "/metrics"], errorHandler(log, sendProblemDetails));
   app.use("/api/inventory", problemHandler(log, { fieldPaths: true }));
   app.use(problemHandler(log));
   return app;
 }
 
-function createRouter(services: Services): Router {
-  const router = Router();
+function createRouter(deps: ApiDeps): Router {
+  // Strict, so that an empty name in `/nodes/NAME` cannot address the whole collection.
+  const [router, versioned] = [Router(), Router({ strict: true })];
   const entries = Object.entries<Route>(routes)
-    .map(([key, route]) => ({ ...parseRouteKey(key), route }))
-    .toSorted((left, right) => right.fixedQuery.length - left.fixedQuery.length);
-  for (const { method, path, fixedQuery, route } of entries) {
-    router[method.toLowerCase() as Lowercase<Method>](path, async (request, response, next) => {
-      if (fixedQuery.some(([name, value]) => request.query[name] !== value)) return next();
-      const input =
-        route.request === undefined ? undefined : checked(route.request, rawInput(method, request));
-      await respond(route, input, { ...services, author: await requestAuthor(request) }, response);
+    .map(([text, route]) => ({ key: parseRouteKey(text), route }))
+    .toSorted((left, right) => right.key.fixedQuery.length - left.key.fixedQuery.length);
+  for (const { key, route } of entries) {
+    const method = key.method.toLowerCase() as Lowercase<Method>;
+    (key.isVersioned ? versioned : router)[method](key.path, async (request, response, next) => {
+      if (key.fixedQuery.some(([name, value]) => request.query[name] !== value)) return next();
+      await handle(deps, key, route, request, response);
     });
   }
-  return router;
+  return router.use(versioned);
 }
 
-async function respond(
+async function handle(
+  { services, log, transport, openApi }: ApiDeps,
+  key: ParsedRouteKey,
   route: Route,
-  input: unknown,
-  context: RouteContext,
+  request: Request,
   response: Response,
 ): Promise<void> {
+  const closed = new AbortController();
+  response.once("close", () => closed.abort());
+  const caller = transport.kind === "socket" ? await localCaller(request) : transport.identify(request);
+  if (transport.kind === "tcp" && key.method !== "GET") logWhenDone(log, caller, request, response);
+  requireRole(caller, route.role, `${key.method} ${key.path}`);
+  if (route.localOnly === true && transport.kind !== "socket")
+    throw new AppError("forbidden", `${key.method} ${key.path} is available only on the head's local socket`);
+  await readJsonBody(request, response);
+  // The body can arrive long after the headers.
+  if (transport.kind === "tcp") transport.identify(request);
+  const fields = requestFields(key, route.request, request);
+  const command = printableHeader(request, "x-provision-command") ?? (key.isVersioned ? "api" : "unknown");
+  const context = {
+    ...services,
+    caller,
+    author: { user: caller.name, command },
+    signal: closed.signal,
+    openApi,
+  };
+
   switch (route.kind) {
     case "json": {
       const pause = pacer();
-      const value = await route.handler(input, context);
+      const value = await route.handler(fields, context);
       await pause();
       return sendJson(response, value);
     }
+    case "text": {
+      const text = await route.handler(fields, context);
+      return void response.setHeader("content-type", route.contentType).end(text);
+    }
     case "list":
-      return streamList(response, route.field, await route.handler(input, context));
-    case "events":
-      return streamEvents(response, await route.handler(input, context));
+      return streamList(response, route.field, await route.handler(fields, context));
+    case "events": {
+      const after = route.replay === undefined ? undefined : lastEventId(request);
+      return streamEvents(response, {
+        feed: await route.handler(fields, context),
+        missed: after === undefined ? undefined : route.replay?.(fields, context, after),
+        isAllowed: () => isStillAuthenticated(transport, request),
+      });
+    }
   }
 }
 
-function rawInput(method: Method, { query, body, params }: Request): unknown {
-  const fields: unknown = method === "GET" ? query : body;
-  return Object.keys(params).length === 0 ? fields : { ...(fields as object), ...params };
+/** Logs a remote request that can change something, whether or not it succeeds. */
+function logWhenDone(log: Log, caller: Caller, request: Request, response: Response): void {
+  const facts = {
+    caller: caller.name,
+    address: request.ip,
+    method: request.method,
+    url: request.originalUrl,
+  };
+  response.once("close", () =>
+    log.info(
+      { ...facts, status: response.headersSent ? response.statusCode : "disconnected" },
+      "API request",
+    ),
+  );
+}
+
+function isStillAuthenticated(transport: Transport, request: Request): boolean {
+  try {
+    if (transport.kind === "tcp") transport.identify(request);
+    return true;
+  } catch {
+    return false;
+  }
 }

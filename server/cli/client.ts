@@ -5,7 +5,7 @@ import { text } from "node:stream/consumers";
 import { type Method, parseRouteKey } from "../api/route-key.ts";
 import type { EventRouteKey, JsonRouteKey, RequestArguments, RouteResponse } from "../api/routes.ts";
 import { AppError, errnoOf, type ErrorCode, exitStatusOf } from "../lib/errors.ts";
-import type { EventResponse, ProblemResponse } from "../model/responses.ts";
+import type { ProblemDetails, ProblemResponse } from "../model/responses.ts";
 import { socketProblem } from "./output/problem.ts";
 
 type HttpRequest = { method: Method; path: string; body?: object };
@@ -35,10 +35,10 @@ export class HeadClient {
   async follow<Key extends EventRouteKey>(
     key: Key,
     ...[request]: RequestArguments<Key>
-  ): Promise<AsyncIterable<EventResponse>> {
+  ): Promise<AsyncIterable<RouteResponse<Key>>> {
     const response = await this.#send(encodeRequest(key, request), this.#signal);
     if (!isSuccess(response)) throw problemOf(response, await textOf(response));
-    return eventsOf(response);
+    return eventsOf<RouteResponse<Key>>(response);
   }
 
   /** Calls a route: `head.call("GET /api/why/:subject", { subject })`. @throws AppError as sent by the head */
@@ -110,16 +110,16 @@ function headGone(cause: unknown): AppError {
   });
 }
 
-/** Fills the path parameters from the request. The other fields become the query of a GET, or else the body. */
+/** Fills the path parameters from the request. The other fields become the query or the body. */
 function encodeRequest(key: string, request: unknown): HttpRequest {
-  const { method, path: pattern, fixedQuery } = parseRouteKey(key);
+  const { method, path: pattern, fixedQuery, fieldsIn } = parseRouteKey(key);
   const fields = new Map<string, unknown>(Object.entries(request ?? {}));
   const path = pattern.replaceAll(/:(\w+)/g, (_, name: string) => {
     const value = String(fields.get(name));
     fields.delete(name);
     return encodeURIComponent(value);
   });
-  if (method === "GET") return { method, path: path + queryString([...fields, ...fixedQuery]) };
+  if (fieldsIn === "query") return { method, path: path + queryString([...fields, ...fixedQuery]) };
   const body = request === undefined ? {} : { body: Object.fromEntries(fields) };
   return { method, path: path + queryString(fixedQuery), ...body };
 }
@@ -129,7 +129,8 @@ function queryString(fields: readonly (readonly [string, unknown])[]): string {
   const query = new URLSearchParams();
   for (const [name, value] of fields) {
     if (value === true) query.set(name, "1");
-    else if (typeof value === "string" || typeof value === "number") query.set(name, String(value));
+    for (const item of [value].flat())
+      if (typeof item === "string" || typeof item === "number") query.append(name, String(item));
   }
   return query.size === 0 ? "" : `?${query.toString()}`;
 }
@@ -154,7 +155,13 @@ function wasCut(error: unknown): boolean {
 function problemOf(response: http.IncomingMessage, body: string): AppError {
   const answer = parseProblem(body);
   const code = answer?.code;
-  if (answer?.message === undefined || code === undefined || !Object.hasOwn(exitStatusOf, code)) {
+  const message = answer?.detail ?? answer?.message;
+  if (
+    answer === undefined ||
+    message === undefined ||
+    code === undefined ||
+    !Object.hasOwn(exitStatusOf, code)
+  ) {
     return new AppError(
       "internal",
       `unexpected response from the head (HTTP ${response.statusCode}): ${body.slice(0, 200)}`,
@@ -162,13 +169,13 @@ function problemOf(response: http.IncomingMessage, body: string): AppError {
   }
   const faults =
     answer.errors ?? (answer.faults ?? []).map(({ place, message }) => ({ path: [place], message }));
-  return new AppError(code as ErrorCode, answer.message, {
+  return new AppError(code as ErrorCode, message, {
     faults,
     ...(answer.hint === undefined ? {} : { hint: answer.hint }),
   });
 }
 
-function parseProblem(body: string): Partial<ProblemResponse> | undefined {
+function parseProblem(body: string): Partial<ProblemResponse & ProblemDetails> | undefined {
   try {
     const value: unknown = JSON.parse(body);
     return typeof value === "object" && value !== null ? value : undefined;
@@ -178,10 +185,10 @@ function parseProblem(body: string): Partial<ProblemResponse> | undefined {
 }
 
 /** The `data:` lines of server-sent events (WHATWG HTML, section 9.2); ours carry one line each. */
-async function* eventsOf(response: http.IncomingMessage): AsyncGenerator<EventResponse> {
+async function* eventsOf<Item>(response: http.IncomingMessage): AsyncGenerator<Item> {
   try {
     for await (const line of createInterface({ input: response })) {
-      if (line.startsWith("data:")) yield JSON.parse(line.slice("data:".length)) as EventResponse;
+      if (line.startsWith("data:")) yield JSON.parse(line.slice("data:".length)) as Item;
     }
   } catch (error) {
     if (!wasCut(error)) throw error; // being killed is one way for a head to stop

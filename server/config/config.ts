@@ -5,6 +5,18 @@ import type { LoaderKind } from "../model/arch.ts";
 import type { Network } from "../model/network.ts";
 import type { DhcpOption } from "../model/node.ts";
 
+/** The TCP listener of the REST API and the dashboard. */
+export type ApiConfig = {
+  enabled: boolean;
+  address: string;
+  /** Absent: the default port, or a free one if that is in use. */
+  port?: number;
+  /** Paths of PEM files. */
+  tls?: { certificate: string; key: string };
+  /** The base URL that clients use, if it differs from the listener's own. */
+  url?: string;
+};
+
 /** The head's validated, immutable configuration, as returned by `loadConfig`. */
 export type Config = {
   /** The file it came from. */
@@ -49,6 +61,7 @@ export type Config = {
   stateDirectory: string;
   /** The API's socket. */
   socket: string;
+  api: ApiConfig;
   /** Directory that nodes mount read-write as /shared. */
   sharedDirectory: string;
   /** The loader that machines are given. */

@@ -10,6 +10,7 @@ import type { DhcpOption } from "../model/node.ts";
 import { loaderKinds } from "../model/arch.ts";
 import { currentTag, isImageName, isTagName, parseReference } from "../model/image-reference.ts";
 import type { UserRule } from "../../common/membership.ts";
+import { apiSchema } from "./api-schema.ts";
 import type { Config } from "./config.ts";
 import { cronPatterns } from "./cron.ts";
 import { networkClashes, type NetworkFields, networksOf } from "./networks.ts";
@@ -182,6 +183,7 @@ export const configSchema = z.strictObject({
   imageStore: absolutePath.default("/var/lib/provision/images"),
   stateDirectory: absolutePath.default("/var/lib/provision"),
   socket: absolutePath.default("/run/provision/api.sock"),
+  api: apiSchema(port, absolutePath),
   sharedDirectory: absolutePath.default("/srv/provision/shared"),
   loader: z.enum(loaderKinds).default("ipxe"),
   loaderDirectory: absolutePath.default("/usr/lib/ipxe"),
@@ -253,6 +255,8 @@ function* clashes(config: Sound): Generator<ValidationError> {
   const ports = config.ports;
   if (ports !== undefined && ports.http === ports.nfs)
     yield { path: ["ports", "http"], message: "must differ from ports.nfs" };
+  if (ports !== undefined && [ports.http, ports.nfs].includes(config.api?.port ?? 0))
+    yield { path: ["api", "port"], message: "must differ from ports.http and ports.nfs" };
   if (ports !== undefined && ports.dhcp === ports.tftp)
     yield { path: ["ports", "tftp"], message: "must differ from ports.dhcp" };
   if (ports !== undefined && (ports.bootServer === ports.tftp || ports.bootServer === ports.dhcp))

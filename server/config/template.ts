@@ -186,6 +186,24 @@ function entriesOf(values: ConfigValues): Entry[] {
         "Only root and members of the group `provision` can use it.",
     },
     {
+      key: "api",
+      value: undefined,
+      fallback: {
+        enabled: true,
+        address: "127.0.0.1",
+        port: 8470,
+        tls: { certificate: "/etc/provision/api.crt", key: "/etc/provision/api.key" },
+        url: "https://head.example.org:8470",
+      },
+      comment:
+        "The TCP listener for the REST API, the metrics and the dashboard.\n" +
+        "enabled: whether to listen. The Unix socket works regardless.\n" +
+        "address: the IP address to listen on. Any other than a loopback address requires `tls`.\n" +
+        "port: the TCP port. If unset, the head uses 8470, or a free port if that one is in use.\n" +
+        "tls: the certificate and key for HTTPS. If unset, the listener uses plain HTTP.\n" +
+        "url: the base URL for links, if clients reach the head under another name or through a reverse proxy.",
+    },
+    {
       key: "sharedDirectory",
       value: values.sharedDirectory,
       fallback: "/srv/provision/shared",

@@ -8,7 +8,7 @@ export function problemHandler(
   log: Log,
   { fieldPaths = false }: { fieldPaths?: boolean } = {},
 ): ErrorRequestHandler {
-  return handler(log, (response, error) => {
+  return errorHandler(log, (response, error) => {
     const { code, message, hint } = error;
     const faults = error.faults.map(toErrorDetail);
     const problem: ProblemResponse = { code, message, faults, ...(hint === undefined ? {} : { hint }) };
@@ -16,7 +16,11 @@ export function problemHandler(
   });
 }
 
-function handler(log: Log, send: (response: Response, error: AppError) => void): ErrorRequestHandler {
+/** Sets the status for an error and passes it to `send`. Logs an unexpected error, and reports it as `internal`. */
+export function errorHandler(
+  log: Log,
+  send: (response: Response, error: AppError) => void,
+): ErrorRequestHandler {
   return (error: unknown, request, response, next) => {
     if (response.headersSent) {
       next(error);

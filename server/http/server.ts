@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { chmodSync, chownSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { createServer, type RequestListener, type Server } from "node:http";
+import { createServer as createTlsServer } from "node:https";
 import { connect } from "node:net";
 import { dirname } from "node:path";
 import type { Duplex } from "node:stream";
@@ -53,18 +54,23 @@ export function createDeviceHttpServer(
 }
 
 /** Creates an HTTP server that enforces the timeouts in `limits` and answers malformed requests with a text error. */
-export function createBoundedServer(app: RequestListener, limits = defaultConnectionLimits): Server {
-  const server = createServer(
-    {
-      headersTimeout: limits.headersMs,
-      requestTimeout: limits.requestMs,
-      keepAliveTimeout: limits.keepAliveMs,
-      connectionsCheckingInterval: limits.lookMs,
-      maxHeaderSize,
-      noDelay: true,
-    },
-    app,
-  );
+export function createBoundedServer(
+  app: RequestListener,
+  limits = defaultConnectionLimits,
+  tls?: { cert: Buffer; key: Buffer },
+): Server {
+  const options = {
+    headersTimeout: limits.headersMs,
+    requestTimeout: limits.requestMs,
+    keepAliveTimeout: limits.keepAliveMs,
+    connectionsCheckingInterval: limits.lookMs,
+    maxHeaderSize,
+    noDelay: true,
+  };
+  const server: Server =
+    tls === undefined
+      ? createServer(options, app)
+      : createTlsServer({ ...options, ...tls, handshakeTimeout: limits.headersMs }, app);
   server.on("clientError", (error: NodeJS.ErrnoException, socket: Duplex) => {
     const [status, text] = clientFaults[error.code ?? ""] ?? ["400 Bad Request", "malformed HTTP request"];
     if (error.code === "ECONNRESET" || !socket.writable) {

@@ -66,7 +66,7 @@ export async function bringUpHead(
     config: paths.config,
     log: paths.headLog,
   };
-  const head = await startHead(place);
+  const head = await startHead(place, { apiOnHost: true });
   changeState(paths.state, (state) => ({ ...state, head }));
   const client = context.connectHead(paths.socket);
   await waitForHead(place, head, () => client.status(), context.signal);

@@ -5,7 +5,9 @@ export type ErrorCode =
   | "invalid" // a value from outside is wrong; `faults` lists each
   | "not-found"
   | "conflict" // the request is well formed but clashes with what is there
+  | "unauthenticated"
   | "forbidden"
+  | "rate-limited"
   | "unavailable" // not now: busy, locked, still starting
   | "environment" // the machine lacks something: a capability, a program, a free port
   | "internal";
@@ -90,7 +92,9 @@ export const httpStatusOf: Readonly<Record<ErrorCode, number>> = {
   invalid: 400,
   "not-found": 404,
   conflict: 409,
+  unauthenticated: 401,
   forbidden: 403,
+  "rate-limited": 429,
   unavailable: 503,
   environment: 500,
   internal: 500,
@@ -101,7 +105,9 @@ export const exitStatusOf: Readonly<Record<ErrorCode, number>> = {
   invalid: 2,
   "not-found": 1,
   conflict: 1,
+  unauthenticated: 1,
   forbidden: 1,
+  "rate-limited": 1,
   unavailable: 1,
   environment: 1,
   internal: 1,

@@ -31,6 +31,17 @@ export const limits = {
   requestBytes: 32 * mebibyte,
   /** Keys and values of the JSON body of one admin request. */
   requestValues: 250_000,
+  /** Items on one page of a list of the REST API. */
+  pageItems: 1000,
+  /** Open connections to the TCP listener of the REST API and the dashboard. */
+  apiConnections: 512,
+  /** Requests with one API token. */
+  requestsPerMinute: 1200,
+  /** Requests without a valid token from one address. */
+  failedAuthenticationsPerMinute: 30,
+  tokens: 1000,
+  /** Lifetime of an API token. */
+  tokenDays: 3650,
   templateBytes: mebibyte,
   /** Braces, names, arguments and runs of text in one template. Compile time depends on their number. */
   templateTokens: 5000,

@@ -11,7 +11,7 @@ import type { Settings } from "./settings/settings.ts";
 // Values that the services return and the API sends as JSON (see api/routes.ts). Fields ending in `Ms` are milliseconds;
 // timestamps count from 1970.
 
-/** The body of every error response. Its HTTP status follows from `code` (lib/errors.ts). */
+/** The body of an error response outside `/api/v1`. Its HTTP status follows from `code` (lib/errors.ts). */
 export type ProblemResponse = {
   code: string;
   message: string;
@@ -20,6 +20,20 @@ export type ProblemResponse = {
   errors?: readonly ValidationError[];
   hint?: string;
 };
+
+/** The body of an error response below `/api/v1` (RFC 9457). */
+export type ProblemDetails = {
+  type: string;
+  title: string;
+  status: number;
+  detail: string;
+  code: string;
+  hint?: string;
+  errors: readonly ValidationError[];
+};
+
+/** The base URL of the REST API and the dashboard, or the reason why their TCP port could not be opened. */
+export type ListenerStatus = { url: string } | { problem: string };
 
 /** A copy of the database, secrets included, in the state directory. The caller deletes it. */
 export type SnapshotResponse = { file: string };
@@ -180,6 +194,8 @@ export type StatusResponse = {
   unknownMachines: number;
   leases: number;
   images: number;
+  /** Absent if no head is running or the TCP listener is disabled. */
+  api?: ListenerStatus;
 };
 
 export type PartStatus = {

@@ -14,7 +14,8 @@ import {
 import { planTarget, type Target } from "../inventory/target.ts";
 import { sizeErrors } from "../inventory/validate/size.ts";
 import type { ValidationError } from "../lib/errors.ts";
-import { inSlices } from "../lib/steps.ts";
+import { inSlices, mapInSlices } from "../lib/steps.ts";
+import { type Caller, hasRole } from "../model/access.ts";
 import type {
   HistoryEntryResponse,
   PlanResponse,
@@ -22,6 +23,7 @@ import type {
   RollbackRequest,
 } from "../model/plan-responses.ts";
 import type { Author, HistoryStore } from "../store/history-store.ts";
+import { historyWithoutFileContents } from "./redaction.ts";
 
 /** `plan` is the hash of the plan to apply. Without it, the current plan is applied. */
 type ApplyOptions = Omit<RollbackRequest, "to">;
@@ -78,9 +80,15 @@ export class ClusterService {
     return this.#inventory.exclusive((view) => this.#apply(desired, options, view, author));
   }
 
-  /** Returns the latest changes, newest first. */
-  history(limit: number): Promise<HistoryEntryResponse[]> {
-    return this.#history.list(limit);
+  /** Returns the latest changes with a number below `before`, newest first. Hides what `caller` may not see. */
+  async history(
+    limit: number,
+    { before, caller }: { before?: number | undefined; caller?: Caller } = {},
+  ): Promise<HistoryEntryResponse[]> {
+    const entries = await this.#history.list(limit, before);
+    return caller === undefined || hasRole(caller, "admin")
+      ? entries
+      : mapInSlices(entries, historyWithoutFileContents);
   }
 
   /** Restores the state after change `to`. @throws AppError */

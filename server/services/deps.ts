@@ -2,7 +2,7 @@ import type { BootScriptService } from "../boot/script-service.ts";
 import type { BootUrls } from "../boot/boot-urls.ts";
 import type { Config } from "../config/config.ts";
 import type { Inventory } from "../inventory/inventory.ts";
-import type { PartStatus } from "../model/responses.ts";
+import type { ListenerStatus, PartStatus } from "../model/responses.ts";
 import type { LoaderKind } from "../model/arch.ts";
 import type { Directory } from "../model/directory.ts";
 import type { HeadFault } from "../model/head-fault.ts";
@@ -14,6 +14,7 @@ import type { Database } from "../store/database.ts";
 import type { HistoryStore } from "../store/history-store.ts";
 import type { JobRulesTable } from "../store/job-rules-table.ts";
 import type { LeaseLog } from "../store/leases/lease-log.ts";
+import type { TokenStore } from "../store/token-store.ts";
 import type { WipeOrders } from "../store/wipe-orders.ts";
 import type { StorageWatch } from "../tracker/storage-watch.ts";
 import type { Tracker } from "../tracker/tracker.ts";
@@ -23,6 +24,8 @@ export type RunningHead = {
   startedAtMs: number;
   /** False until every component has started. */
   hasStarted: () => boolean;
+  /** Returns the state of the TCP listener of the REST API and the dashboard, if it is enabled. */
+  listener?: () => ListenerStatus | undefined;
   parts: () => readonly PartStatus[];
   leases: () => readonly Lease[];
   /** Returns the problems of the head's servers that would stop a boot. */
@@ -36,6 +39,7 @@ export type ServiceDeps = {
   directory: Directory;
   inventory: Inventory;
   history: HistoryStore;
+  tokenStore: TokenStore;
   tracker: Tracker;
   catalog: ImageCatalog;
   desk: BootScriptService;

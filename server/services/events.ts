@@ -1,4 +1,4 @@
-import { mapInSlices } from "../lib/steps.ts";
+import { mapInSlices, pacer } from "../lib/steps.ts";
 import type { EventResponse } from "../model/responses.ts";
 import type { RecordedEvent } from "../model/boot-record.ts";
 import type { Directory } from "../model/directory.ts";
@@ -19,13 +19,27 @@ export class EventService {
     this.#deps = deps;
   }
 
-  /** Returns the last `limit` events, oldest first. @throws AppError if the range is invalid */
-  async recent(limit: number, range?: string): Promise<EventResponse[]> {
+  /** Returns the last `limit` events with a sequence number below `before`, oldest first. @throws AppError if the range is invalid */
+  async recent(limit: number, range?: string, before?: number): Promise<EventResponse[]> {
     const { directory, tracker, bootStore } = this.#deps;
     const nodeIds = this.#nodeIds(range);
     await tracker.flush();
-    const events = await bootStore.newestEvents(limit, nodeIds);
+    const events = await bootStore.newestEvents(limit, nodeIds, before);
     return mapInSlices(events, (recorded) => eventResponse(recorded, directory));
+  }
+
+  /** Yields the stored events after a sequence number, oldest first. @throws AppError if the range is invalid */
+  async *after(sequence: number, range?: string): AsyncGenerator<EventResponse> {
+    const { directory, tracker, bootStore } = this.#deps;
+    const wanted = range === undefined ? undefined : new Set<number | undefined>(this.#nodeIds(range));
+    await tracker.flush();
+    const pause = pacer();
+    for (let last: number | undefined = sequence; last !== undefined; await pause()) {
+      const events: RecordedEvent[] = await bootStore.eventsAfter(last);
+      for (const recorded of events)
+        if (wanted?.has(recorded.nodeId) ?? true) yield eventResponse(recorded, directory);
+      last = events.at(-1)?.sequence;
+    }
   }
 
   /** Returns a feed of future events. The range is resolved once, now. @throws AppError if it is invalid */

@@ -74,7 +74,8 @@ function groupResult(diff: PlannedChange, lines: readonly string[], dryRun: bool
   return { dryRun, changed: [diff.name], unchanged: [], failed: [], lines, changes: [diff] };
 }
 
-function existingGroup(name: string, directory: Directory, hint: string): Group {
+/** @throws AppError("not-found") with the hint */
+export function existingGroup(name: string, directory: Directory, hint: string): Group {
   const group = directory.group(name);
   if (group !== undefined) return group;
   throw new AppError("not-found", `there is no group ${name}`, { hint });

@@ -1,6 +1,7 @@
 import type { StorageReport } from "../../common/contract.ts";
 import { planBoot } from "../boot/boot-plan.ts";
 import { type LazyList, lazyList } from "../lib/lazy-list.ts";
+import { type Caller, hasRole } from "../model/access.ts";
 import type {
   BriefNodeResponse,
   GroupResponse,
@@ -9,12 +10,14 @@ import type {
 } from "../model/responses.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { inherited } from "../model/inherited.ts";
-import { nodesOfRange } from "../model/node-lookup.ts";
+import { nodeNamed, nodesOfRange } from "../model/node-lookup.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { ServiceDeps } from "./deps.ts";
+import { existingGroup } from "./groups.ts";
 import { jobsOfNode } from "./job-rules.ts";
 import { briefNodeResponse, groupResponse, nodeResponse } from "./node-responses.ts";
 import { nodeOrigins } from "./origins.ts";
+import { originsWithoutFileContents, withoutFileContents } from "./redaction.ts";
 
 type Deps = Pick<
   ServiceDeps,
@@ -24,14 +27,34 @@ type Deps = Pick<
 /** Lists nodes and groups, without their secrets. A method that takes a range throws AppError if it is invalid. */
 export class InventoryQueryService {
   readonly #deps: Deps;
+  readonly #hidesFiles: boolean;
 
-  constructor(deps: Deps) {
+  constructor(deps: Deps, hidesFiles = false) {
     this.#deps = deps;
+    this.#hidesFiles = hidesFiles;
+  }
+
+  /** Returns the same queries, limited to what the caller's role may see. */
+  for(caller: Pick<Caller, "role">): InventoryQueryService {
+    return new InventoryQueryService(this.#deps, !hasRole(caller, "admin"));
+  }
+
+  /** Returns the range of exactly one node, so that text such as `all` cannot select others. @throws AppError("not-found") */
+  rangeOf(name: string): string {
+    return nodeNamed(name, this.#deps.directory).name;
+  }
+
+  /** @throws AppError("not-found") */
+  async node(name: string): Promise<NodeResponse> {
+    const [node] = await nodeResponses(this.#deps, [nodeNamed(name, this.#deps.directory)]);
+    return this.#visible(node as NodeResponse);
   }
 
   /** Returns the nodes in the range (default: all) with their settings, state and hardware. */
   nodes(range?: string): LazyList<NodeResponse> {
-    return lazyList(this.#select(range), (nodes) => nodeResponses(this.#deps, nodes));
+    return lazyList(this.#select(range), async (nodes) =>
+      (await nodeResponses(this.#deps, nodes)).map((node) => this.#visible(node)),
+    );
   }
 
   /** Like `nodes`, with only the fields that a table shows. */
@@ -43,12 +66,34 @@ export class InventoryQueryService {
 
   /** Returns each node's effective values and the level that sets each one. */
   origins(range = "all"): LazyList<NodeOriginsResponse> {
-    return lazyList(this.#select(range), (nodes) => nodes.map((node) => nodeOrigins(this.#deps, node)));
+    return lazyList(this.#select(range), (nodes) => nodes.map((node) => this.#origins(node)));
+  }
+
+  /** @throws AppError("not-found") */
+  originsOf(name: string): NodeOriginsResponse {
+    return this.#origins(nodeNamed(name, this.#deps.directory));
   }
 
   groups(): GroupResponse[] {
     const { directory } = this.#deps;
-    return directory.groups().map((group) => groupResponse(group, directory.lineage));
+    return directory.groups().map((group) => this.#visible(groupResponse(group, directory.lineage)));
+  }
+
+  /** @throws AppError("not-found") */
+  group(name: string): GroupResponse {
+    const { directory } = this.#deps;
+    return this.#visible(
+      groupResponse(existingGroup(name, directory, "provision list-groups"), directory.lineage),
+    );
+  }
+
+  #visible<Owner extends NodeResponse | GroupResponse>(owner: Owner): Owner {
+    return this.#hidesFiles ? withoutFileContents(owner) : owner;
+  }
+
+  #origins(node: ClusterNode): NodeOriginsResponse {
+    const origins = nodeOrigins(this.#deps, node);
+    return this.#hidesFiles ? originsWithoutFileContents(origins) : origins;
   }
 
   #select(range: string | undefined): readonly ClusterNode[] {

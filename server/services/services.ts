@@ -15,6 +15,7 @@ import { RenderService } from "./render.ts";
 import { SnapshotService } from "./snapshots.ts";
 import { StatusService } from "./status.ts";
 import { StoredDataService } from "./stored-data.ts";
+import { TokenService } from "./tokens.ts";
 
 /** Every use case of the head. Services take and return typed values and know nothing of flags, HTTP or terminals. */
 export type Services = {
@@ -34,6 +35,7 @@ export type Services = {
   snapshots: SnapshotService;
   backups: BackupService;
   storedData: StoredDataService;
+  tokens: TokenService;
 };
 
 export function createServices(deps: ServiceDeps): Services {
@@ -55,5 +57,6 @@ export function createServices(deps: ServiceDeps): Services {
     snapshots: new SnapshotService(deps),
     backups: new BackupService(deps),
     storedData: new StoredDataService(deps),
+    tokens: new TokenService(deps),
   };
 }

@@ -1,5 +1,5 @@
 import { formatIpv4Range, formatSubnet } from "../lib/ipv4.ts";
-import type { StatusResponse } from "../model/responses.ts";
+import type { ListenerStatus, StatusResponse } from "../model/responses.ts";
 import { type LoaderKind, loaderKinds } from "../model/arch.ts";
 import { storageWord } from "../model/storage-word.ts";
 import { provisionVersion } from "../paths.ts";
@@ -22,6 +22,11 @@ export class StatusService {
     this.#leases = leases;
   }
 
+  /** Returns the state of the TCP listener, or undefined if it is disabled or no head is running. */
+  listener(): ListenerStatus | undefined {
+    return this.#deps.running()?.listener?.();
+  }
+
   async get(): Promise<StatusResponse> {
     const { length: leases } = await this.#leases.list();
     const deps = this.#deps;
@@ -35,6 +40,7 @@ export class StatusService {
       if (linkTroubles(tracker.bondsOf(node), tracker.missingPortsOf(node)).length > 0)
         degraded.push(node.name);
     }
+    const api = this.listener();
     return {
       version: provisionVersion,
       running: running?.hasStarted() === true,
@@ -65,6 +71,7 @@ export class StatusService {
       unknownMachines: tracker.discovered().length,
       leases,
       images: deps.catalog.list().length,
+      ...(api === undefined ? {} : { api }),
     };
   }
 }

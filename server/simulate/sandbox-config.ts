@@ -16,12 +16,13 @@ export const inventedNetwork = {
 export const inventedFirst = { ip: "10.77.1.1+", mac: "52:54:00:77:00:00+" } as const;
 export const inventedLimit = 60_000;
 
-/** Returns the head's configuration adapted for the sandbox: separate paths, and no IPv6, NFS server or agent. */
+/** Returns the head's configuration adapted for the sandbox: separate paths, and no IPv6, NFS server, agent or API port. */
 export function sandboxConfig(text: string, places: SandboxPaths): string {
   const document = parseDocument(text);
   for (const [key, value] of Object.entries(places)) document.set(key, value);
   // The simulated machines boot over IPv4, and the sandbox interface has no IPv6 address.
   document.delete("ipv6");
+  document.set("api", { enabled: false });
   document.set("nfs", { backend: "none" });
   document.setIn(["cluster", "agent"], false);
   return document.toString();
@@ -45,6 +46,7 @@ export function inventedConfig(
   const document = parseDocument(text);
   for (const key of networkSettings) document.delete(key);
   for (const [key, value] of Object.entries(values)) document.set(key, value);
+  document.set("api", { enabled: false });
   document.set("nfs", { backend: "none" });
   document.setIn(["cluster", "agent"], false);
   return document.toString();

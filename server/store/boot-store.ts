@@ -189,8 +189,24 @@ export class BootStore {
     return rows.map((row) => eventFromRow(row, this.#database));
   }
 
-  /** The newest `limit` events, oldest first; of these nodes only when `nodeIds` is given. */
-  async newestEvents(limit: number, nodeIds?: readonly number[]): Promise<RecordedEvent[]> {
+  /** Returns the next stored events after a sequence number, oldest first. The result is empty at the end. */
+  async eventsAfter(sequence: number): Promise<RecordedEvent[]> {
+    const rows = await this.#database.db
+      .selectFrom("boot_events")
+      .selectAll()
+      .where("sequence", ">", sequence)
+      .orderBy("sequence")
+      .limit(200)
+      .execute();
+    return rows.map((row) => eventFromRow(row, this.#database));
+  }
+
+  /** Returns the newest `limit` events with a sequence number below `end`, oldest first. `nodeIds` selects nodes. */
+  async newestEvents(
+    limit: number,
+    nodeIds?: readonly number[],
+    end = Number.MAX_SAFE_INTEGER,
+  ): Promise<RecordedEvent[]> {
     const wanted = nodeIds === undefined ? undefined : new Set<number | null>(nodeIds);
     let query = this.#database.db.selectFrom("boot_events").selectAll().orderBy("sequence", "desc");
     // SQLite limits the number of parameters, so a long list of nodes is applied to the rows instead.
@@ -199,7 +215,7 @@ export class BootStore {
     const pageSize = scans ? eventsAtOnce : Math.min(limit, eventsAtOnce);
     const events: RecordedEvent[] = [];
     const pause = pacer();
-    for (let before = Number.MAX_SAFE_INTEGER; events.length < limit; await pause()) {
+    for (let before = end; events.length < limit; await pause()) {
       const rows = await query.where("sequence", "<", before).limit(pageSize).execute();
       for (const row of rows)
         if (wanted?.has(row.node_id) ?? true) events.push(eventFromRow(row, this.#database));

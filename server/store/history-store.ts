@@ -99,11 +99,12 @@ export class HistoryStore {
     ];
   }
 
-  /** The newest first. */
-  async list(limit: number): Promise<HistoryEntryResponse[]> {
+  /** Returns the newest changes with a number below `before`, newest first. */
+  async list(limit: number, before = Number.MAX_SAFE_INTEGER): Promise<HistoryEntryResponse[]> {
     const rows = await this.#database.db
       .selectFrom("history")
       .select(["number", "at_ms", "user", "command", "summary", "lines"])
+      .where("number", "<", before)
       .orderBy("number", "desc")
       .limit(limit)
       .execute();

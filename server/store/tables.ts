@@ -97,5 +97,15 @@ export type Tables = {
   };
   /** `change`: that removed it. */
   removed_nodes: { machine_id: string; ssh_private_key: string; ssh_public_key: string; change: number };
+  api_tokens: {
+    name: string;
+    /** SHA-256 of the secret. */
+    digest: string;
+    role: string;
+    created_at_ms: number;
+    created_by: string;
+    expires_at_ms: number;
+    last_used_at_ms: number | null;
+  };
   settings: { key: string; value: string };
 };

@@ -1,6 +1,9 @@
+import { closeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AppError } from "../lib/errors.ts";
+import type { Ipv4 } from "../lib/ipv4.ts";
 import type { StatusResponse } from "../model/responses.ts";
+import { deviceTcpListener } from "../net/device-socket.ts";
 import { provisionCommand } from "../paths.ts";
 import { inNamespace } from "./namespace.ts";
 import { isRunning, lastLines, type ProcessIdentity, startDetached } from "./processes.ts";
@@ -19,10 +22,31 @@ export type HeadPlace = {
 /** A head takes some seconds on a slow machine; its NFS server a few more. */
 const startTimeoutMs = 60_000;
 
-/** Starts `provision serve` as a detached process. */
-export function startHead({ namespace, config, log }: HeadPlace): Promise<ProcessIdentity> {
+/**
+ * Starts `provision serve` as a detached process. With `apiOnHost`, its REST API and dashboard listen on a free port of this
+ * process's loopback interface, instead of the one in the namespace.
+ */
+export async function startHead(
+  { namespace, config, log }: HeadPlace,
+  { apiOnHost = false } = {},
+): Promise<ProcessIdentity> {
   const argv = [provisionCommand, "serve", "--config", config];
-  return startDetached(inNamespace(namespace, argv), log);
+  const fd = apiOnHost ? loopbackListener() : undefined;
+  if (fd === undefined) return startDetached(inNamespace(namespace, argv), log);
+  try {
+    return await startDetached(inNamespace(namespace, ["env", "PROVISION_API_FD=3", ...argv]), log, [fd]);
+  } finally {
+    closeSync(fd);
+  }
+}
+
+/** Returns a listening socket on a free port, or undefined if the loopback interface is down. */
+function loopbackListener(): number | undefined {
+  try {
+    return deviceTcpListener({ device: "lo", address: "127.0.0.1" as Ipv4, port: 0 }).fd;
+  } catch {
+    return undefined;
+  }
 }
 
 /**

@@ -72,7 +72,11 @@ export async function endProcesses(processes: readonly ProcessIdentity[], patien
  * Starts a program in a new session, without standard input, and appends its output to `logFile`.
  * @throws AppError("environment") if it cannot be started
  */
-export async function startDetached(argv: readonly string[], logFile: string): Promise<ProcessIdentity> {
+export async function startDetached(
+  argv: readonly string[],
+  logFile: string,
+  inherited: readonly number[] = [],
+): Promise<ProcessIdentity> {
   const [file = "", ...args] = argv;
   // A file stream is handed over as its descriptor: what the child writes does not pass through us.
   const log = createWriteStream(logFile, { flags: "a" });
@@ -80,9 +84,8 @@ export async function startDetached(argv: readonly string[], logFile: string): P
   const child = execa(file, args, {
     detached: true,
     cleanup: false,
-    stdin: "ignore",
-    stdout: log,
-    stderr: log,
+    // The inherited descriptors become 3, 4 and so on. Execa's types know only the numbers up to 9.
+    stdio: ["ignore", log, log, ...(inherited as 3[])],
     buffer: false,
     reject: false,
   });

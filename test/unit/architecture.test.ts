@@ -86,7 +86,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
 
   "server/services": [...server(...belowServices), "agent/membership/head-role.ts"],
   "server/http": server("model", "net", "store", "boot", "tracker", "trust", "services"),
-  "server/api": server("model", "net", "store", "inventory", "services", "http", dhcpOptionText),
+  "server/api": server("model", "config", "net", "store", "inventory", "services", "http", dhcpOptionText),
 
   "server/doctor": server("model", "config", "net", "system"),
   "server/install": server("model", "system", "config", "image/workspace.ts", "nfs/kernel.ts"),

@@ -18,6 +18,7 @@ import * as trust from "./0009-trust.ts";
 import * as jobRules from "./0010-job-rules.ts";
 import { leasesApart } from "./0011-leases-apart.ts";
 import * as nodeAddresses from "./0012-node-addresses.ts";
+import * as apiTokens from "./0013-api-tokens.ts";
 
 function migrationsOf(stateDirectory: string): Record<string, Migration> {
   return {
@@ -33,6 +34,7 @@ function migrationsOf(stateDirectory: string): Record<string, Migration> {
     "0010-job-rules": jobRules,
     "0011-leases-apart": leasesApart((leases) => keepFormerLeases(stateDirectory, leases as Lease[])),
     "0012-node-addresses": nodeAddresses,
+    "0013-api-tokens": apiTokens,
   };
 }
 

@@ -26,7 +26,7 @@ const ours = renderConfigFile({
   ports: { http: 8081 },
 });
 
-test("a twin's configuration is the head's but for its places, the NFS server and the agent", () => {
+test("the sandbox's configuration differs only in its paths, the NFS server, the agent and the API port", () => {
   const head = parseConfig(ours, "head.yaml");
   const sandbox = parseConfig(sandboxConfig(ours, places), "sandbox.yaml");
   const cluster = { ...head.cluster, agent: false };
@@ -35,6 +35,7 @@ test("a twin's configuration is the head's but for its places, the NFS server an
     ...places,
     nfs: { backend: "none", clients: "subnet" },
     cluster,
+    api: { ...head.api, enabled: false },
     file: "sandbox.yaml",
   });
 });

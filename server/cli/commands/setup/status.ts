@@ -49,6 +49,9 @@ function describe(answer: StatusResponse, terminal: Terminal): string {
     ["head", head],
     ["version", answer.version],
     ["configuration", answer.config],
+    ...(answer.api === undefined
+      ? []
+      : [["REST API", "url" in answer.api ? answer.api.url : paint("yellow", answer.api.problem)] as const]),
     ["network", `${answer.interface}, ${answer.address} in ${answer.subnet}, ${addressesOf(answer)}`],
     ...answer.networks.map(
       ({ subnet, wire, pool }) =>

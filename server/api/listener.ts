@@ -1,0 +1,125 @@
+import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import type { RequestListener, Server } from "node:http";
+import { type AddressInfo, isIPv6, type ListenOptions, type Socket } from "node:net";
+import { createSecureContext } from "node:tls";
+import type { ApiConfig } from "../config/config.ts";
+import { createBoundedServer, defaultConnectionLimits } from "../http/server.ts";
+import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
+import { limits } from "../lib/limits.ts";
+import type { Log } from "../lib/log.ts";
+import type { ListenerStatus } from "../model/responses.ts";
+
+const defaultPort = 8470;
+
+type KeyPair = { cert: Buffer; key: Buffer };
+
+export type ApiListener = {
+  start: () => Promise<void>;
+  stop: () => Promise<void>;
+  /** Returns undefined if the listener is disabled or has not started. */
+  status: () => ListenerStatus | undefined;
+};
+
+/**
+ * Creates the TCP listener of the REST API and the dashboard. Without a configured port it takes the default port, or
+ * a free one if that is in use. `descriptor` is a listening socket to use instead of the configured address.
+ */
+export function createApiListener(
+  config: ApiConfig,
+  app: RequestListener,
+  log: Log,
+  descriptor?: number,
+): ApiListener {
+  const sockets = new Set<Socket>();
+  let server: Server | undefined;
+  let status: ListenerStatus | undefined;
+
+  async function open(): Promise<string> {
+    const keyPair = config.tls === undefined ? undefined : readKeyPair(config.tls);
+    const created = createBoundedServer(app, defaultConnectionLimits, keyPair);
+    created.maxConnections = limits.apiConnections;
+    // closeAllConnections() misses connections that have not finished their TLS handshake.
+    created.on("connection", (socket: Socket) => {
+      sockets.add(socket);
+      socket.once("close", () => sockets.delete(socket));
+    });
+    await (descriptor === undefined ? bind(created, config, log) : listen(created, { fd: descriptor }));
+    server = created.on("error", (error) =>
+      log.error({ error: messageOf(error) }, "cannot accept an API connection"),
+    );
+    return config.url ?? urlOf(created.address() as AddressInfo, keyPair);
+  }
+
+  return {
+    start: async () => {
+      if (!config.enabled) return;
+      try {
+        status = { url: await open() };
+        log.info(status, "the REST API and the dashboard are available");
+      } catch (error) {
+        // A listener that the administrator did not configure must not keep nodes from booting.
+        if (config.port !== undefined || config.tls !== undefined) throw error;
+        status = { problem: messageOf(error) };
+        log.warn(status, "the REST API and the dashboard are not available over TCP");
+      }
+    },
+    stop: async () => {
+      const closed = server?.listening === true ? once(server.close(), "close") : undefined;
+      for (const socket of sockets) socket.destroy();
+      status = undefined;
+      await closed;
+    },
+    status: () => status,
+  };
+}
+
+async function bind(server: Server, { address: host, port }: ApiConfig, log: Log): Promise<void> {
+  try {
+    await listen(server, { host, port: port ?? defaultPort });
+  } catch (error) {
+    if (port !== undefined || errnoOf(error) !== "EADDRINUSE")
+      throw new AppError("environment", `cannot open the API's TCP port: ${messageOf(error)}`, {
+        hint: "change api.address or api.port in the configuration",
+        cause: error,
+      });
+    log.warn(
+      { port: defaultPort },
+      "the API's default port is in use; using a free one (set api.port to choose)",
+    );
+    await listen(server, { host, port: 0 });
+  }
+}
+
+async function listen(server: Server, place: ListenOptions | { fd: number }): Promise<void> {
+  await once(server.listen(place), "listening");
+}
+
+function readKeyPair({ certificate, key }: NonNullable<ApiConfig["tls"]>): KeyPair {
+  try {
+    const keyPair = { cert: readFileSync(certificate), key: readFileSync(key) };
+    createSecureContext(keyPair);
+    return keyPair;
+  } catch (error) {
+    throw new AppError(
+      "environment",
+      `cannot use the certificate ${certificate} with the key ${key}: ${messageOf(error)}`,
+      {
+        hint: "set api.tls to a PEM certificate and its unencrypted private key",
+        cause: error,
+      },
+    );
+  }
+}
+
+/** With TLS, the host is a name that the certificate is valid for, if it has one. */
+function urlOf({ address, port }: AddressInfo, keyPair: KeyPair | undefined): string {
+  const numeric = isIPv6(address) ? `[${address}]` : address;
+  if (keyPair === undefined) return `http://${numeric}:${port}`;
+  const certificate = new X509Certificate(keyPair.cert);
+  if (certificate.checkIP(address) !== undefined) return `https://${numeric}:${port}`;
+  const names = certificate.subjectAltName ?? "";
+  const name = /(?:^|, )DNS:([\w.-]+)(?:,|$)/.exec(names) ?? /(?:^|, )IP Address:([\d.]+)(?:,|$)/.exec(names);
+  return `https://${name?.[1] ?? numeric}:${port}`;
+}

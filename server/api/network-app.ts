@@ -1,0 +1,73 @@
+import type { RequestListener } from "node:http";
+import type { Request, RequestHandler } from "express";
+import { ipKeyGenerator, rateLimit } from "express-rate-limit";
+import { AppError } from "../lib/errors.ts";
+import { limits } from "../lib/limits.ts";
+import type { Log } from "../lib/log.ts";
+import type { Caller } from "../model/access.ts";
+import type { Services } from "../services/services.ts";
+import { tokenCaller } from "./authentication.ts";
+import { createApi } from "./server.ts";
+
+/** Requests per minute. */
+export type RequestRates = { perToken: number; unauthenticated: number };
+
+export type NetworkAppOptions = {
+  /** Serves every path outside `/api` and `/metrics`, and does its own authentication. */
+  pages?: RequestListener;
+  rates?: RequestRates;
+};
+
+const defaultRates: RequestRates = {
+  perToken: limits.requestsPerMinute,
+  unauthenticated: limits.failedAuthenticationsPerMinute,
+};
+
+/** Creates the application of the TCP listener: the API behind tokens and rate limits, and the dashboard's pages. */
+export function createNetworkApp(
+  services: Services,
+  log: Log,
+  { pages, rates = defaultRates }: NetworkAppOptions = {},
+): RequestListener {
+  const identify = (request: Request): Caller => tokenCaller(request, services.tokens);
+  const api = createApi(services, log, { kind: "tcp", identify, guards: [guard(identify, rates)] });
+  return (request, response) => {
+    const isApi = /^\/(?:api|metrics)(?:[/?]|$)/i.test(request.url ?? "");
+    (isApi || pages === undefined ? api : pages)(request, response);
+  };
+}
+
+/** Rejects requests without a valid token. Failures have their own limit, so that they cannot lock out a valid caller at the same address. */
+function guard(identify: (request: Request) => Caller, rates: RequestRates): RequestHandler {
+  const perToken = limiter(rates.perToken, "requests", (request) => identify(request).name);
+  const perAddress = limiter(rates.unauthenticated, "requests without a valid token", (request) =>
+    ipKeyGenerator(request.ip ?? ""),
+  );
+  return (request, response, next) => {
+    response.set({ "cache-control": "no-store", "x-content-type-options": "nosniff" });
+    try {
+      identify(request);
+    } catch (error) {
+      response.set("www-authenticate", 'Bearer realm="provision"');
+      return perAddress(request, response, (limited?: unknown) => next(limited ?? error));
+    }
+    return perToken(request, response, next);
+  };
+}
+
+function limiter(limit: number, what: string, keyGenerator: (request: Request) => string): RequestHandler {
+  return rateLimit({
+    windowMs: 60_000,
+    limit,
+    keyGenerator,
+    standardHeaders: "draft-7",
+    legacyHeaders: false,
+    validate: false,
+    handler: (_request, _response, next) =>
+      next(
+        new AppError("rate-limited", `more than ${limit} ${what} in one minute`, {
+          hint: "retry in a minute",
+        }),
+      ),
+  });
+}

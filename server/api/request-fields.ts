@@ -1,0 +1,92 @@
+import type { Request } from "express";
+import { z } from "zod";
+import { checked } from "../http/checked.ts";
+import { AppError, limitErrors, type ValidationError } from "../lib/errors.ts";
+import type { ParsedRouteKey } from "./route-key.ts";
+
+const noFields = z.strictObject({});
+
+/** Returns the validated fields of a request, from its path, query and body. @throws AppError("invalid") */
+export function requestFields(key: ParsedRouteKey, schema: z.ZodType | undefined, request: Request): unknown {
+  if (key.isVersioned) return versionedFields(key, schema ?? noFields, request);
+  if (schema === undefined) return undefined;
+  const { query, params } = request;
+  const fields: unknown = key.fieldsIn === "query" ? query : request.body;
+  return checked(schema, Object.keys(params).length === 0 ? fields : { ...(fields as object), ...params });
+}
+
+/** Nothing is ignored: a `dryRun` in the wrong place must not lead to a real change. */
+function versionedFields({ method, fieldsIn }: ParsedRouteKey, schema: z.ZodType, request: Request): unknown {
+  const { query, params } = request;
+  const body = bodyOf(request);
+  const [given, misplaced] = fieldsIn === "query" ? [query, body] : [body, query];
+  const faults: ValidationError[] = [
+    ...Object.keys(misplaced).map((name) => ({
+      path: [name],
+      message: `${method} requests take their fields in the ${fieldsIn}`,
+    })),
+    ...Object.keys(params)
+      .filter((name) => Object.hasOwn(given, name))
+      .map((name) => ({ path: [name], message: "is already in the path" })),
+  ];
+  const fields =
+    fieldsIn === "query"
+      ? converted({ ...given, ...params }, schema)
+      : { ...given, ...converted(params, schema) };
+  const result = schema.safeParse(fields);
+  if (result.success && faults.length === 0) return result.data;
+  const all = [...faults, ...(result.error?.issues ?? []).flatMap((issue) => issueErrors(issue, fields))];
+  throw new AppError("invalid", "the request is malformed", { faults: limitErrors(all) });
+}
+
+function bodyOf(request: Request): object {
+  const body: unknown = request.body;
+  if (body === undefined) {
+    const length = request.get("content-length") ?? request.get("transfer-encoding") ?? "0";
+    if (length === "0") return {};
+    throw new AppError("invalid", "the request body must have the content type application/json");
+  }
+  if (typeof body === "object" && body !== null && !Array.isArray(body)) return body;
+  throw new AppError("invalid", "the request body must be a JSON object");
+}
+
+function issueErrors(issue: z.core.$ZodIssue, fields: object): ValidationError[] {
+  const path = issue.path.map(String);
+  if (issue.code === "unrecognized_keys")
+    return issue.keys.map((key) => ({ path: [...path, key], message: "is not a known field" }));
+  const value = path.reduce<unknown>(
+    (parent, key) => (Object(parent) as Record<string, unknown>)[key],
+    fields,
+  );
+  return [{ path, message: value === undefined && issue.code !== "custom" ? "is required" : issue.message }];
+}
+
+/** Converts the text of parameters to the types that the schema expects. Other text is left for the schema to reject. */
+function converted(parameters: object, schema: z.ZodType): Record<string, unknown> {
+  const shape = new Map<string, z.core.$ZodType>(
+    Object.entries(schema instanceof z.ZodObject ? schema.shape : {}),
+  );
+  return Object.fromEntries(
+    Object.entries(parameters).map(([name, value]) => [name, convert(value, shape.get(name))]),
+  );
+}
+
+const booleans = new Map([
+  ["true", true],
+  ["1", true],
+  ["false", false],
+  ["0", false],
+]);
+
+function convert(value: unknown, type: z.core.$ZodType | undefined): unknown {
+  const isWrapper =
+    type instanceof z.ZodExactOptional ||
+    type instanceof z.ZodOptional ||
+    type instanceof z.ZodDefault ||
+    type instanceof z.ZodReadonly;
+  if (isWrapper) return convert(value, type.unwrap());
+  if (type instanceof z.ZodArray) return [value].flat().map((item) => convert(item, type.element));
+  if (typeof value !== "string") return value;
+  if (type instanceof z.ZodBoolean) return booleans.get(value) ?? value;
+  return type instanceof z.ZodNumber && /^-?\d+(?:\.\d+)?$/.test(value) ? Number(value) : value;
+}

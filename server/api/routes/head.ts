@@ -1,0 +1,36 @@
+import { z } from "zod";
+import { toErrorDetail } from "../../lib/errors.ts";
+import { storedErrors } from "../flag-adapter.ts";
+import { jsonRoute, type RouteTable } from "../route.ts";
+import { checkSchema, snapshotSchema, statusSchema } from "../schemas/head.ts";
+
+export const headRoutes = {
+  "GET /api/v1/openapi.json": jsonRoute({
+    summary: "Get this OpenAPI document",
+    role: "viewer",
+    response: z.record(z.string(), z.unknown()),
+    handler: (_, { openApi }) => openApi(),
+  }),
+  "GET /api/v1/status": jsonRoute({
+    summary: "Get the state of the head and its services",
+    role: "viewer",
+    response: statusSchema,
+    handler: (_, { status }) => status.get(),
+  }),
+  "GET /api/v1/check": jsonRoute({
+    summary: "Validate the stored inventory against the current configuration",
+    // Errors can quote templates and the content of files.
+    role: "admin",
+    response: checkSchema,
+    handler: async (_, { cluster, storedData }) => ({
+      faults: storedErrors(await cluster.check()).map(toErrorDetail),
+      problems: storedData.problems(),
+    }),
+  }),
+  "POST /api/v1/backups": jsonRoute({
+    summary: "Write a backup to the head's backup directory",
+    role: "admin",
+    response: snapshotSchema,
+    handler: (_, { backups }) => backups.create("manual"),
+  }),
+} satisfies RouteTable;

@@ -1,0 +1,40 @@
+import * as requests from "../request-schemas.ts";
+import { jsonRoute, pageRoute, type RouteTable } from "../route.ts";
+import { imageChangeSchema, imageSchema } from "../schemas/images.ts";
+
+export const imageRoutes = {
+  "GET /api/v1/images": pageRoute({
+    summary: "List image versions with their tags and users",
+    role: "viewer",
+    item: imageSchema,
+    items: (_, { images }) => images.list(),
+  }),
+  "POST /api/v1/images/promote": jsonRoute({
+    summary: "Move a tag to an image version",
+    role: "admin",
+    request: requests.promoteImageSchema,
+    response: imageChangeSchema,
+    handler: (request, { images }) => images.promote(request),
+  }),
+  "POST /api/v1/images/rollback": jsonRoute({
+    summary: "Move a tag back to its previous version",
+    role: "admin",
+    request: requests.rollbackImageSchema,
+    response: imageChangeSchema,
+    handler: (request, { images }) => images.rollback(request),
+  }),
+  "POST /api/v1/images/collect": jsonRoute({
+    summary: "Delete unused image versions",
+    role: "admin",
+    request: requests.collectImagesSchema,
+    response: imageChangeSchema,
+    handler: (request, { images }) => images.collect(request),
+  }),
+  "DELETE /api/v1/images/:reference": jsonRoute({
+    summary: "Delete a version (NAME@VERSION) or a tag (NAME:TAG)",
+    role: "admin",
+    request: requests.removeImageSchema,
+    response: imageChangeSchema,
+    handler: (request, { images }) => images.remove(request),
+  }),
+} satisfies RouteTable;

@@ -1,0 +1,28 @@
+import { jobRulesRequestSchema, nameSchema, rangeFilterSchema, wipeFields } from "../request-schemas.ts";
+import { jsonRoute, pageRoute, type RouteTable } from "../route.ts";
+import { changeSchema } from "../schemas/changes.ts";
+import { nodeJobRulesSchema, wipeDisksSchema } from "../schemas/jobs.ts";
+
+export const jobRoutes = {
+  "GET /api/v1/job-rules": pageRoute({
+    summary: "List the job rules and job counts of nodes",
+    role: "viewer",
+    filter: rangeFilterSchema,
+    item: nodeJobRulesSchema,
+    items: ({ range }, { jobRules }) => jobRules.list(range).nodes,
+  }),
+  "POST /api/v1/job-rules": jsonRoute({
+    summary: "Drain, block, limit or reboot a range of nodes, or undo that",
+    role: "operator",
+    request: jobRulesRequestSchema,
+    response: changeSchema,
+    handler: (request, { jobRules, author }) => jobRules.change(request, author.user),
+  }),
+  "POST /api/v1/nodes/:name/wipe-disks": jsonRoute({
+    summary: "Request or cancel wiping a node's disks at its next boot",
+    role: "admin",
+    request: nameSchema.extend(wipeFields),
+    response: wipeDisksSchema,
+    handler: ({ name, ...fields }, { diskWipes }) => diskWipes.request({ node: name, ...fields }),
+  }),
+} satisfies RouteTable;

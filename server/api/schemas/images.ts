@@ -1,0 +1,39 @@
+import { z } from "zod";
+import type * as answers from "../../model/responses.ts";
+import { schemaFor } from "../schema-for.ts";
+import { flag, number, optionalNumber, optionalText, text, texts } from "./fields.ts";
+
+export const imageSchema = schemaFor<answers.ImageResponse>("Image")(
+  z.strictObject({
+    name: text,
+    version: text,
+    architecture: z.enum(["amd64", "arm64"]),
+    root: text,
+    kernel: text,
+    initrd: text,
+    kernelVersion: text,
+    kernelArguments: texts,
+    builtAtMs: number,
+    inputsDigest: text,
+    current: flag,
+    tags: texts,
+    squashfs: optionalText,
+    squashfsBytes: optionalNumber,
+    source: optionalText,
+    bytes: number,
+    users: z.strictObject({ site: flag, groups: texts, nodes: texts, running: texts }),
+  }),
+);
+
+export const imagesSchema = schemaFor<answers.ImagesResponse>()(
+  z.strictObject({
+    images: z.array(imageSchema),
+    unreadable: z
+      .array(z.strictObject({ name: text, version: text, tags: texts, message: text, hint: text }))
+      .exactOptional(),
+  }),
+);
+
+export const imageChangeSchema = schemaFor<answers.ImageChangeResponse>()(
+  z.strictObject({ dryRun: flag, lines: texts, changed: texts, freedBytes: number }),
+);

@@ -1,0 +1,45 @@
+import { AppError } from "../lib/errors.ts";
+
+/**
+ * The roles, from least to most privileged. Each includes the ones before it.
+ *
+ * - `viewer` reads state and never sees a secret or the content of a file.
+ * - `operator` also drains, reboots and powers nodes, but cannot change what they run.
+ * - `admin` can do everything, and is therefore root on every node.
+ */
+export const roles = ["viewer", "operator", "admin"] as const;
+
+export type Role = (typeof roles)[number];
+
+/** The authenticated sender of a request. The history records `name`. */
+export type Caller = { name: string; role: Role };
+
+/** An API token without its secret. */
+export type ApiToken = {
+  name: string;
+  role: Role;
+  createdAtMs: number;
+  createdBy: string;
+  expiresAtMs: number;
+  /** Accurate to ten minutes. Absent if the token was never used. */
+  lastUsedAtMs?: number;
+};
+
+export type TokenResponse = ApiToken & { expired: boolean };
+
+/** `secret` is returned only once, and not in a dry run. */
+export type NewTokenResponse = TokenResponse & { dryRun: boolean; secret?: string };
+
+/** Returns true if the caller's role includes `needed`. An unknown role on either side gives false. */
+export function hasRole(caller: Pick<Caller, "role">, needed: Role): boolean {
+  return roles.includes(needed) && roles.indexOf(caller.role) >= roles.indexOf(needed);
+}
+
+/** `action` is the subject of the error message. @throws AppError("forbidden") unless the caller's role includes `needed` */
+export function requireRole(caller: Caller, needed: Role, action: string): void {
+  if (hasRole(caller, needed)) return;
+  throw new AppError(
+    "forbidden",
+    `${action} requires the role ${needed}, but ${caller.name} has the role ${caller.role}`,
+  );
+}
