@@ -16,6 +16,9 @@ for directory in proc sys dev run tmp; do
     fi
 done
 mount -t proc -o nosuid,nodev,noexec proc proc
+# Root needs no capability to write here, and some packages run sysctl when they are installed.
+mount --bind proc/sys proc/sys
+mount -o remount,bind,ro proc/sys
 mount -t tmpfs -o mode=0755,nosuid dev dev
 for device in null zero full random urandom tty; do
     : >"dev/$device"
@@ -35,6 +38,7 @@ mount --bind "$shared" run/provision-shared
 mount -o remount,bind,ro run/provision-shared
 if [ -n "${RESOLV_CONF:-}" ]; then
     cat /etc/resolv.conf >run/resolv.conf
+    [ ! -e /etc/hosts ] || cat /etc/hosts >run/hosts
 fi
 PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 export PATH

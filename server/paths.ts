@@ -47,6 +47,9 @@ export const imageDefinitions: string = join(root, "images");
 /** Script that runs a command inside an image's root file system. */
 export const insideImageScript: string = join(imageDefinitions, "inside.sh");
 
+/** Script that installs packages, files and kernel modules inside a copy of an image. */
+export const editImageScript: string = join(imageDefinitions, "edit.sh");
+
 /** C sources of mexec, mps, mkill, mpmake and mexecd. */
 export const nativeSources: string = join(root, "agent/native");
 

@@ -55,7 +55,8 @@ units() {
 units --quiet enable provision-agent.service provision-progress.service provision-restore-libbpf.service provision-storage.service \
     systemd-networkd.service systemd-networkd-wait-online.service ssh.service
 units --quiet disable nfs-server.service rpcbind.service rpcbind.socket e2scrub_reap.service \
-    dpkg-db-backup.timer e2scrub_all.timer fstrim.timer nfs-blkmap.service systemd-pstore.service nfs-client.target
+    dpkg-db-backup.timer e2scrub_all.timer fstrim.timer nfs-blkmap.service systemd-pstore.service nfs-client.target \
+    apt-daily.timer apt-daily-upgrade.timer
 units --quiet mask sshd-keygen.service rpcbind.service rpcbind.socket \
     nfs-blkmap.service systemd-firstboot.service ldconfig.service systemd-hwdb-update.service \
     systemd-journal-catalog-update.service systemd-update-done.service systemd-machine-id-commit.service \
@@ -74,55 +75,20 @@ for generator in cryptsetup gpt-auto hibernate-resume integritysetup ssh tpm2 ve
 done
 ln -sfn /dev/null "$root/etc/systemd/system-generators/nfs-server-generator"
 
-# One kernel, under names that do not carry its version.
-kernel=$(basename "$(echo "$root"/usr/lib/modules/*)")
-chroot "${root:-/}" depmod "$kernel"
-
-# Intel's microcode files overlap, and dracut would concatenate them. Merging them saves several megabytes at every boot.
-microcode=/usr/lib/firmware/intel-ucode
-if [[ -d $root$microcode && -x $root/usr/sbin/iucode_tool ]]; then
-    mv "$root$microcode" "$root$microcode.original"
-    mkdir "$root$microcode"
-    chroot "${root:-/}" /usr/sbin/iucode_tool --quiet --write-to="$microcode/merged" "$microcode.original"
-fi
-compression=--gzip
-[[ ! -x $root/usr/bin/zstd ]] || compression=--zstd
+# The image keeps the script that builds its initrd, and the script's settings, for the images that are derived from it.
+printf 'DRACUT_MODULES="%s"\nDRACUT_DRIVERS="%s"\n' "$DRACUT_MODULES" "$DRACUT_DRIVERS" >"$root/usr/lib/provision/initrd.conf"
 # An imported tree has the firmware that its author chose, and many NICs work without their optional files.
 missing_firmware=fail
 [[ ${IMPORTED-} != 1 ]] || missing_firmware=warn
-
-dracut_log=$(mktemp)
-if ! chroot "${root:-/}" env SOURCE_DATE_EPOCH="$SOURCE_DATE_EPOCH" TMPDIR=/tmp \
-    MISSING_FIRMWARE="$missing_firmware" DRACUT_DRIVERS="$DRACUT_DRIVERS" \
-    dracut --force --no-hostonly --reproducible --early-microcode --no-hostonly-cmdline \
-    --no-hostonly-default-device --nofscks --nolvmconf --nomdadmconf --no-uefi \
-    "$compression" --modules "$DRACUT_MODULES" --drivers "$DRACUT_DRIVERS" \
-    /boot/initrd.img "$kernel" >"$dracut_log" 2>&1; then
-    cat "$dracut_log" >&2
-    exit 1
-fi
-grep -v "Module '\|installkernel\|\*\*\*" "$dracut_log" >&2 || true
-rm -f "$dracut_log"
-if [[ -d $root$microcode.original ]]; then
-    rm -r "${root}${microcode:?}"
-    mv "$root$microcode.original" "$root$microcode"
-fi
-# Debian's place, Fedora's, and that of an image that was made here before.
-for vmlinuz in "$root/boot/vmlinuz-$kernel" "$root/usr/lib/modules/$kernel/vmlinuz" "$root/boot/vmlinuz"; do
-    [[ -f $vmlinuz ]] && break
-done
-[[ $vmlinuz -ef $root/boot/vmlinuz ]] || mv "$vmlinuz" "$root/boot/vmlinuz"
-rm -f "$root"/boot/System.map-* "$root"/boot/config-* "$root"/boot/initrd.img-* "$root"/{vmlinuz,initrd.img}{,.old}
-chmod 0644 "$root/boot/vmlinuz" "$root/boot/initrd.img"
-# The overlay follows the initrd in memory and EFI loaders do not pad: an uncompressed cpio is only recognised at a multiple of 4.
-truncate --size=%4 "$root/boot/initrd.img"
+chroot "${root:-/}" env TMPDIR=/tmp bash /usr/lib/provision/build-initrd "$missing_firmware"
 
 # Nothing secret, nothing of the build host, nothing that differs from one build to the next. Identity comes with the overlay.
 rm -f "$root"/etc/ssh/ssh_host_* "$root"/etc/resolv.conf "$root"/etc/hostname "$root"/etc/*- "$root"/etc/.pwd.lock \
     "$root"/var/lib/dbus/machine-id "$root"/var/lib/systemd/random-seed "$root"/var/lib/systemd/catalog/database \
     "$root"/var/cache/ldconfig/aux-cache "$root"/var/lib/dpkg/*-old "$root"/etc/udev/hwdb.bin
-rm -rf "$root"/var/cache/apt "$root"/var/cache/debconf/*-old "$root"/var/lib/apt/lists "$root"/var/log/* "$root"/var/tmp/* \
+rm -rf "$root"/var/cache/apt "$root"/var/cache/debconf/*-old "$root"/var/lib/apt/lists "$root"/var/log/journal "$root"/var/tmp/* \
     "$root"/tmp/*
+[[ ! -d $root/var/log ]] || find "$root/var/log/" ! -type d -delete # many services fail to start without their log directory
 [[ ${IMPORTED-} = 1 ]] || rm -rf "$root"/run/* # there it is memory, with this script in it
 : >"$root/etc/machine-id" # empty: the boot is not a "first boot", which would enable every service by preset
 usermod --root "${root:-/}" --lock --password '*' root 2>/dev/null || sed -i 's/^root:[^:]*:/root:*:/' "$root/etc/shadow"

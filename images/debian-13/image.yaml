@@ -33,6 +33,8 @@ packages:
   - fdisk # sfdisk
   - e2fsprogs # for XFS, add xfsprogs; it is omitted because it pulls in Python and ICU (40 MB)
   - zstd # compresses the initrd
+  - make # mpmake
+  - apt # installs the packages of derived images, and in shell-image
   # NIC firmware. The build fails if a driver in dracut.drivers lacks a file that it can request.
   - firmware-bnx2
   - firmware-bnx2x

@@ -22,8 +22,8 @@ export type BuildOptions = {
   architecture: ImageArchitecture;
   /** Build even when nothing has changed, to take what Debian's archive offers today. */
   force: boolean;
-  /** What the version is tagged with; nodes boot `current`. */
-  tag: string;
+  /** Tag for the version; nodes boot `current`. Undefined for a version that is only the base of another. */
+  tag: string | undefined;
   onProgress: (progress: BuildProgress) => void;
   /** Aborted: whatever was begun is ended and removed, and the build rejects. */
   signal: AbortSignal;
@@ -46,15 +46,26 @@ export type BuildResult = {
  */
 export async function buildImage(options: BuildOptions): Promise<BuildResult> {
   const wanted = await wantedBuild(options);
-  const known = options.force ? undefined : versionFrom(options.store, wanted);
+  const { name } = wanted.definition;
+  return await buildVersion(name, wanted.digest, options, (workspace) => buildIn(workspace, wanted, options));
+}
+
+/** Tags the version with the inputs digest `digest`. If there is none, `fill` builds it in a new workspace. */
+export async function buildVersion(
+  name: string,
+  digest: string,
+  options: Pick<BuildOptions, "store" | "force" | "tag" | "signal" | "log">,
+  fill: (workspace: string) => Promise<Omit<Manifest, "version">>,
+): Promise<BuildResult> {
+  const { store, tag } = options;
+  const known = options.force ? undefined : versionWithDigest(store, name, digest);
   if (known !== undefined) {
-    moveTag(options.store, known.name, { atMs: Date.now(), tag: options.tag, version: known.version });
-    return { version: storedVersion(options.store, known), cached: true };
+    if (tag !== undefined) moveTag(store, name, { atMs: Date.now(), tag, version: known.version });
+    return { version: storedVersion(store, known), cached: true };
   }
-  const workspace = await openWorkspace(options.store, wanted.definition.name);
+  const workspace = await openWorkspace(store, name);
   try {
-    const built = await buildIn(workspace, wanted, options);
-    const version = publishVersion(workspace, built, options);
+    const version = publishVersion(workspace, await fill(workspace), options);
     options.log.info({ image: version.name, version: version.version }, "image version built");
     return { version, cached: false };
   } catch (error) {
@@ -70,7 +81,8 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
 
 /** Returns the existing version with identical inputs, or undefined if a build is needed. */
 export async function builtVersion(settings: BuildSettings): Promise<ImageVersion | undefined> {
-  return versionFrom(settings.store, await wantedBuild(settings));
+  const { definition, digest } = await wantedBuild(settings);
+  return versionWithDigest(settings.store, definition.name, digest);
 }
 
 type BuildSettings = Pick<BuildOptions, "definitionDirectory" | "architecture" | "nodeBinary" | "store">;
@@ -160,7 +172,7 @@ export function kernelVersionOf(
   );
 }
 
-function versionFrom(store: string, { definition: { name }, digest }: Wanted): ImageVersion | undefined {
+export function versionWithDigest(store: string, name: string, digest: string): ImageVersion | undefined {
   return createImageCatalog(store)
     .list()
     .find((image) => image.name === name && image.inputsDigest === digest);

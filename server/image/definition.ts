@@ -39,17 +39,20 @@ export const customizeScript = "customize.sh";
 
 /** All of these end up as arguments of programs, most of them in lists separated by commas or spaces. */
 const word = (pattern: RegExp, what: string) => z.string().regex(pattern, `expected ${what}`);
-const kernelArgument = z.string().superRefine((text, context) => {
+export const kernelArgument = z.string().superRefine((text, context) => {
   const message = kernelArgumentError(text);
   if (message !== undefined) context.addIssue({ code: "custom", message });
 });
 const debianPackage = word(/^[a-z0-9][a-z0-9+.-]+(?::[a-z0-9]+)?$/, "a Debian package name");
 const pathPattern = word(/^\/[^\s,'"\\]*$/, "an absolute path pattern");
-const initrdName = word(/^[A-Za-z0-9][A-Za-z0-9_.+-]*$/, "the name of a dracut module or kernel driver");
-const suiteName = word(/^[a-z][a-z0-9-]*$/, "the name of a Debian suite or component");
+export const initrdName = word(
+  /^[A-Za-z0-9][A-Za-z0-9_.+-]*$/,
+  "the name of a dracut module or kernel driver",
+);
+export const suiteName = word(/^[a-z][a-z0-9-]*$/, "the name of a Debian suite or component");
 const architecture = z.enum(["amd64", "arm64"]);
 
-const imageName = word(
+export const imageName = word(
   /^[a-z0-9](?:[a-z0-9.-]{0,61}[a-z0-9])?$/,
   "an image name of lower-case letters, digits, dots and hyphens",
 );
@@ -98,12 +101,11 @@ const schema = fields.superRefine(({ name, dracut, kernelOf }, context) => {
   }
 });
 
-/** Reads an image definition directory. Throws one error that lists every validation error. */
-export function readDefinition(directory: string): ImageDefinition {
+/** Returns the text of `image.yaml` in a definition directory. */
+export function readDefinitionText(directory: string): string {
   const file = path.join(directory, definitionFile);
-  let text: string;
   try {
-    text = readFileSync(file, "utf8");
+    return readFileSync(file, "utf8");
   } catch (error) {
     const missing = errnoOf(error) === "ENOENT" || errnoOf(error) === "ENOTDIR";
     throw new AppError(missing ? "not-found" : "environment", `cannot read ${file}: ${messageOf(error)}`, {
@@ -111,6 +113,12 @@ export function readDefinition(directory: string): ImageDefinition {
       cause: error,
     });
   }
+}
+
+/** Reads an image definition directory. Throws one error that lists every validation error. */
+export function readDefinition(directory: string): ImageDefinition {
+  const file = path.join(directory, definitionFile);
+  const text = readDefinitionText(directory);
   const definition = parseDefinition(text, file);
   const script = path.join(directory, customizeScript);
   try {
@@ -123,6 +131,11 @@ export function readDefinition(directory: string): ImageDefinition {
 
 /** Parses the text of `image.yaml`. `file` is used in error messages. */
 export function parseDefinition(text: string, file: string): ImageDefinition {
+  return parseDefinitionWith(schema, text, file);
+}
+
+/** Parses `image.yaml` with a schema. Throws one error that lists every validation error with its line. */
+export function parseDefinitionWith<Value>(shape: z.ZodType<Value>, text: string, file: string): Value {
   const lines = new LineCounter();
   const document = parseDocument(text, { lineCounter: lines });
   const at = (offset: number | undefined): string => {
@@ -138,7 +151,14 @@ export function parseDefinition(text: string, file: string): ImageDefinition {
       })),
     );
   }
-  const result = schema.safeParse(document.toJS() ?? {});
+  let value: unknown;
+  try {
+    value = document.toJS();
+  } catch (error) {
+    // An alias without an anchor, or too many aliases.
+    throw invalid(file, [{ source: file, path: [], message: messageOf(error) }]);
+  }
+  const result = shape.safeParse(value ?? {});
   if (result.success) return result.data;
   const offsetOf = (keys: readonly PropertyKey[]): number | undefined => {
     // What is missing has no line of its own: take that of what should hold it.

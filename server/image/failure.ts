@@ -4,6 +4,36 @@ export function failureHint(lines: readonly string[]): string | undefined {
   return causes.find(([pattern]) => pattern.test(text))?.[1];
 }
 
+/** Returns advice for a failed build on top of the image `base`, given the last lines of its output. */
+export function derivedFailureHint(lines: readonly string[], base: string): string | undefined {
+  const specific: readonly (readonly [RegExp, string | undefined])[] = [
+    [/no space left on device/i, failureHint(lines)],
+    [/^E: (?:the script|DKMS failed)/m, undefined],
+    [
+      /^E: (?:cannot install the headers|the base image was built by an earlier)/m,
+      `provision build-image ${base} --force, then repeat this build`,
+    ],
+    [/^E: the kernel \S+ has no driver/m, "check dracut.drivers in image.yaml"],
+    [
+      /no_pubkey|not signed|missing key|signature verification failed/i,
+      "check the repository's key in image.yaml: the repository is not signed with it",
+    ],
+    [/does not have a Release file/, "check the repository's url and suite in image.yaml"],
+    [
+      /unable to locate package|has no installation candidate|was not found/i,
+      "check the package's name and version; if it is not in Debian's main component, add its component or repository to an image definition",
+    ],
+    [
+      /unmet dependencies|unable to correct problems/i,
+      "check the packages: they cannot be installed together",
+    ],
+    [/failed to fetch/i, "check the repository's address and this machine's network, DNS and http_proxy"],
+  ];
+  const text = lines.join("\n");
+  const found = specific.find(([pattern]) => pattern.test(text));
+  return found === undefined ? failureHint(lines) : found[1];
+}
+
 /** The lines that say why, without the noise of progress. */
 export function lastWords(lines: readonly string[]): string[] {
   return lines.filter((line) => line.trim() !== "").slice(-lastLines);

@@ -25,7 +25,7 @@ import { createImageCatalog } from "./versions.ts";
 /** What is known of a version before its tree is looked at. */
 export type VersionFacts = Pick<
   Manifest,
-  "name" | "architecture" | "suite" | "source" | "kernelArguments" | "inputsDigest" | "node"
+  "name" | "architecture" | "suite" | "source" | "additions" | "kernelArguments" | "inputsDigest" | "node"
 >;
 
 export type Finishing = {
@@ -98,7 +98,7 @@ export function changesOnly(
 export function publishVersion(
   workspace: string,
   built: Omit<Manifest, "version">,
-  { store, tag }: { store: string; tag: string },
+  { store, tag }: { store: string; tag: string | undefined },
 ): ImageVersion {
   const directory = path.join(store, built.name);
   const version = versionName(built.builtAtMs, built.inputsDigest, new Set(readdirSync(directory)));
@@ -107,7 +107,7 @@ export function publishVersion(
   // The tag is on the disk at once: what it names has to be there before.
   writeFileSync(path.join(workspace, versionFiles.manifest), text, { flush: true });
   renameSync(workspace, path.join(directory, version));
-  moveTag(store, built.name, { atMs: built.builtAtMs, tag, version });
+  if (tag !== undefined) moveTag(store, built.name, { atMs: built.builtAtMs, tag, version });
   return storedVersion(store, { name: built.name, version });
 }
 

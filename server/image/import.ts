@@ -15,7 +15,7 @@ import { lastWords } from "./failure.ts";
 import { changesOnly, finishVersion, publishVersion } from "./finish.ts";
 import { inspectTree } from "./foreign-tree.ts";
 import { runInside, shareDefinition, sharedFiles, sharedPlace } from "./inside.ts";
-import { versionFiles } from "./manifest.ts";
+import { type Manifest, versionFiles } from "./manifest.ts";
 import { customizeEnvironment } from "./mmdebstrap.ts";
 import { inspectNodeBinary } from "./node-binary.ts";
 import type { BuildProgress } from "./progress.ts";
@@ -43,6 +43,8 @@ export type ImportOptions = {
 export type TreeSource = {
   /** For the manifest. */
   description: string;
+  /** What the new version keeps from the version that it is a copy of. */
+  inherited?: Partial<Pick<Manifest, "additions" | "kernelArguments">>;
   /** Makes `root`, in a workspace that only its owner may enter. */
   bring: (workspace: string, root: string) => Promise<void>;
 };
@@ -85,6 +87,7 @@ export async function adoptTree(
         suite: system,
         source: source.description,
         kernelArguments: [...definition.kernelArguments],
+        ...source.inherited,
         inputsDigest: "",
         node,
       },

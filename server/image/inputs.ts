@@ -1,7 +1,8 @@
 import { createHash } from "node:crypto";
-import { createReadStream, lstatSync, readFileSync, readlinkSync } from "node:fs";
+import { closeSync, createReadStream, lstatSync, openSync, readlinkSync, readSync } from "node:fs";
 import path from "node:path";
 import { pipeline } from "node:stream/promises";
+import { AppError } from "../lib/errors.ts";
 import type { ImageArchitecture } from "./definition.ts";
 import { entriesBelow } from "./walk.ts";
 
@@ -25,11 +26,15 @@ export function inputsDigest(inputs: Inputs): string {
   const hash = createHash("sha256");
   hash.update(`builder ${builderVersion}\narchitecture ${inputs.architecture}\nnode ${inputs.nodeDigest}\n`);
   if (inputs.kernelOf !== undefined) hash.update(`kernel of ${inputs.kernelOf}\n`);
-  for (const { name, directory } of entriesBelow(inputs.definitionDirectory)) {
-    if (directory) continue;
-    hash.update(`${describe(path.join(inputs.definitionDirectory, name))} ${JSON.stringify(name)}\n`);
-  }
-  return hash.digest("hex");
+  return hash.update(describeFiles(inputs.definitionDirectory)).digest("hex");
+}
+
+/** Returns one line with the kind, checksum and name of each file below a directory. */
+export function describeFiles(root: string): string {
+  return entriesBelow(root)
+    .filter(({ directory }) => !directory)
+    .map(({ name }) => `${describe(path.join(root, name))} ${JSON.stringify(name)}\n`)
+    .join("");
 }
 
 export async function fileDigest(file: string): Promise<string> {
@@ -42,6 +47,23 @@ export async function fileDigest(file: string): Promise<string> {
 function describe(file: string): string {
   const stat = lstatSync(file);
   if (stat.isSymbolicLink()) return `link ${JSON.stringify(readlinkSync(file))}`;
+  if (!stat.isFile())
+    throw new AppError("invalid", `${file} is not a regular file, directory or symbolic link`);
   const kind = (stat.mode & 0o100) === 0 ? "file" : "program";
-  return `${kind} ${createHash("sha256").update(readFileSync(file)).digest("hex")}`;
+  return `${kind} ${contentDigest(file)}`;
+}
+
+/** Reads in pieces, because a vendor's installer can be larger than the largest buffer. */
+function contentDigest(file: string): string {
+  const hash = createHash("sha256");
+  const piece = Buffer.allocUnsafe(256 * 1024);
+  const descriptor = openSync(file, "r");
+  try {
+    for (let bytes = readSync(descriptor, piece); bytes > 0; bytes = readSync(descriptor, piece)) {
+      hash.update(piece.subarray(0, bytes));
+    }
+  } finally {
+    closeSync(descriptor);
+  }
+  return hash.digest("hex");
 }

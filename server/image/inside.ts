@@ -29,6 +29,18 @@ export function shareDefinition(
   }
 }
 
+/** Returns the proxy settings among the variables of an environment. */
+export function proxyVariables(
+  environment: Readonly<Record<string, string | undefined>>,
+): Record<string, string> {
+  return Object.fromEntries(
+    ["http_proxy", "https_proxy", "no_proxy"].flatMap((name) => {
+      const value = environment[name];
+      return value === undefined ? [] : [[name, value]];
+    }),
+  );
+}
+
 export type InsideRun = {
   /** Its whole world. */
   root: string;

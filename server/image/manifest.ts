@@ -18,6 +18,8 @@ export const manifestSchema = z.object({
   suite: z.string(),
   /** Where an image came from that no definition made, or what a shell was started in: `tar /srv/node.tar.zst`. */
   source: z.string().exactOptional(),
+  /** The values of build-image's --from and --package, which later builds of the image keep. */
+  additions: z.object({ from: z.string().exactOptional(), packages: z.array(z.string()) }).exactOptional(),
   /** Of the squashfs. */
   squashfsBytes: z.int().exactOptional(),
   kernelVersion: z.string(),

@@ -4,6 +4,7 @@ import { execa } from "execa";
 import { AppError, errnoOf } from "../lib/errors.ts";
 import { type ImageArchitecture, type ImageDefinition, customizeScript } from "./definition.ts";
 import { failureHint, lastWords } from "./failure.ts";
+import { proxyVariables } from "./inside.ts";
 
 export type MmdebstrapRun = {
   definition: ImageDefinition;
@@ -129,13 +130,10 @@ export function customizeEnvironment({
 
 /** Nothing of the builder's own environment may change the image. */
 function childEnvironment(run: MmdebstrapRun): Record<string, string> {
-  const { environment } = run;
-  const passed = ["PATH", "http_proxy", "https_proxy", "no_proxy"].flatMap((name) => {
-    const value = environment[name];
-    return value === undefined ? [] : [[name, value] as const];
-  });
+  const { PATH } = run.environment;
   return {
-    ...Object.fromEntries(passed),
+    ...(PATH === undefined ? {} : { PATH }),
+    ...proxyVariables(run.environment),
     ...customizeEnvironment(run),
     LC_ALL: "C.UTF-8",
     // Debian's hooks are not to make a second initrd.

@@ -77,3 +77,36 @@ export function createProgressReader(): (line: string) => BuildProgress | undefi
     return { phase: phase.phase, percent };
   };
 }
+
+/** Percent at which each step of images/edit.sh begins. */
+const editSteps: Readonly<Record<string, number>> = {
+  "reading package lists": 10,
+  "installing packages": 20,
+  "removing the kernel of the base image": 60,
+  "building kernel modules": 62,
+  "running the script": 70,
+  "building the initrd": 75,
+};
+
+/** Reads the output of images/edit.sh line by line, and returns the progress if a line reports any. The percentage never decreases. */
+export function createEditProgressReader(): (line: string) => BuildProgress | undefined {
+  let phase = "";
+  let percent = 0;
+  let packages = 0;
+  let ticks = 0;
+  return (line) => {
+    const step = line.slice("==> ".length);
+    if (line.startsWith("==> ") && Object.hasOwn(editSteps, step)) {
+      phase = step;
+      percent = Math.max(percent, editSteps[step] ?? 0);
+      return { phase, percent };
+    }
+    if (phase !== "installing packages") return undefined;
+    const counted = /^(\d+) upgraded, (\d+) newly installed/.exec(line);
+    if (counted !== null) packages = Number(counted[1]) + Number(counted[2]);
+    if (packages === 0 || !/^(?:Get:\d+|Unpacking|Setting up) /.test(line)) return undefined;
+    ticks += 1;
+    percent = Math.max(percent, Math.floor(20 + 40 * Math.min(1, ticks / (packages * 3))));
+    return { phase, percent };
+  };
+}

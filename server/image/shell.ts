@@ -1,16 +1,20 @@
-import { cpSync } from "node:fs";
+import { copyFileSync, cpSync, rmSync } from "node:fs";
 import path from "node:path";
-import { execa } from "execa";
 import { AppError } from "../lib/errors.ts";
 import type { ImageVersion } from "../model/image.ts";
+import { editImageScript } from "../paths.ts";
 import { resolveInside } from "./foreign-tree.ts";
 import { adoptTree, type ImportOptions } from "./import.ts";
-import { runInside, sharedPlace } from "./inside.ts";
+import { proxyVariables, runInside, sharedPlace } from "./inside.ts";
+import { manifestOf } from "./versions.ts";
+import { copyRoot } from "./workspace.ts";
 
 export type ShellOptions = Omit<ImportOptions, "source" | "name"> & {
   image: ImageVersion;
   /** False: the shell reads its commands from standard input. */
   terminal: boolean;
+  /** Where the shell's standard output goes. */
+  output: "stdout" | "stderr";
   /** Asked when the shell has ended well; false: nothing becomes of it. */
   confirm: () => Promise<boolean>;
 };
@@ -24,40 +28,55 @@ const shellOf = (root: string): string =>
  */
 export async function shellImage(options: ShellOptions): Promise<ImageVersion | undefined> {
   const { image, signal, terminal } = options;
+  const additions = manifestOf(image)?.additions;
   const declined = new AppError("conflict", "changes discarded");
   try {
     return await adoptTree(
       { ...options, name: image.name },
       {
         description: `shell in ${image.name}@${image.version}`,
+        inherited: {
+          kernelArguments: [...image.kernelArguments],
+          ...(additions === undefined ? {} : { additions }),
+        },
         bring: async (workspace, root) => {
           options.onProgress({ phase: "copying the image", percent: 1 });
-          const copied = await execa("cp", ["-a", "--reflink=auto", image.root, root], {
-            reject: false,
-            stdin: "ignore",
-            cancelSignal: signal,
-          });
-          if (copied.failed) throw new AppError("environment", `cannot copy the image: ${copied.stderr}`);
-          const shared = path.join(workspace, ".nothing");
+          await copyRoot(image, root, signal);
+          const shared = path.join(workspace, ".shell");
           cpSync(options.definitionDirectory, shared, { recursive: true });
+          copyFileSync(editImageScript, path.join(shared, "edit.sh"));
           const ended = await runInside(
             {
               root,
               shared,
-              command: [shellOf(root), ...(terminal ? ["-i"] : [])],
+              command: [
+                "/bin/sh",
+                `${sharedPlace}/edit.sh`,
+                "shell",
+                shellOf(root),
+                ...(terminal ? ["-i"] : []),
+              ],
               network: true,
               terminal,
               path: options.environment["PATH"],
               environment: {
                 HOME: "/root",
                 TERM: options.environment["TERM"] ?? "dumb",
+                ...proxyVariables(options.environment),
+                ...(terminal ? {} : { DEBIAN_FRONTEND: "noninteractive" }),
                 PS1: `${image.name} \\w # `,
                 PROVISION_DEFINITION: sharedPlace,
               },
             },
-            { stdin: "inherit", stdout: "inherit", stderr: "inherit", cancelSignal: signal },
+            {
+              stdin: "inherit",
+              stdout: options.output === "stdout" ? 1 : 2,
+              stderr: "inherit",
+              cancelSignal: signal,
+            },
           );
           signal.throwIfAborted();
+          rmSync(shared, { recursive: true });
           if (ended.exitCode !== 0) {
             throw new AppError(
               "conflict",

@@ -160,6 +160,11 @@ class ManifestCache {
   }
 }
 
+/** Returns the manifest of a version, or undefined if the version has just been removed. */
+export function manifestOf({ root }: Pick<ImageVersion, "root">): Manifest | undefined {
+  return parseManifest(path.join(path.dirname(root), versionFiles.manifest));
+}
+
 function parseManifest(file: string): Manifest | undefined {
   try {
     return manifestSchema.parse(JSON.parse(readFileSync(file, "utf8")));

@@ -2,6 +2,7 @@ import { mkdirSync, readFileSync, readdirSync, rmSync, statfsSync } from "node:f
 import path from "node:path";
 import { execa } from "execa";
 import { AppError, messageOf } from "../lib/errors.ts";
+import type { ImageVersion } from "../model/image.ts";
 
 /**
  * Where a version is built: `<store>/.building-<process>-<its start time>`, on the store's own file system, so that a
@@ -31,6 +32,17 @@ export async function openWorkspace(store: string, name: string): Promise<string
   const directory = path.join(store, `${prefix}${process.pid}-${startTicksOf(process.pid) ?? 0}`);
   mkdirSync(directory, { mode: 0o755 });
   return directory;
+}
+
+/** Copies the root file system of a version to `root`, which must not exist. */
+export async function copyRoot(image: ImageVersion, root: string, signal: AbortSignal): Promise<void> {
+  const copied = await execa("cp", ["-a", "--reflink=auto", image.root, root], {
+    reject: false,
+    stdin: "ignore",
+    cancelSignal: signal,
+  });
+  signal.throwIfAborted();
+  if (copied.failed) throw new AppError("environment", `cannot copy the image: ${copied.stderr}`);
 }
 
 /** Removes it with everything in it. Never reaches into what is mounted below: that may be this machine's own /dev. */

@@ -1,25 +1,37 @@
+import { basename, dirname, resolve } from "node:path";
 import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
 import type { BuildResult } from "../../../image/build.ts";
+import type { BuildRequest } from "../../../image/recipe.ts";
 import { systemClock } from "../../../lib/clock.ts";
-import { act, type CommandText, define } from "../../define.ts";
+import { AppError } from "../../../lib/errors.ts";
+import { parseReference } from "../../../model/image-reference.ts";
+import { act, collectList, type CommandText, define } from "../../define.ts";
 import { formatDuration } from "../../../../common/time.ts";
+import { siteDefinitionsOf } from "./image-store.ts";
 import {
   addNodeImageFlags,
   type NodeImageFlags,
-  nodeImageSettings,
+  flagSettings,
   type NodeImageSettings,
 } from "./node-image-flags.ts";
 import { createProgressReport } from "../../output/progress.ts";
 import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
-  summary: "build a node image from its definition",
-  description: `Builds a node image from the definition in images/NAME of the checkout, stores it as a new immutable version and tags it. The default tag is "current": nodes whose image is given without a tag or version boot it. If the store already has a version built from an identical definition, that version is tagged and nothing is built.
+  summary: "build a node image, or add packages to one",
+  description: `Builds a node image, stores it as a new immutable version and tags it. The default tag is "current": nodes whose image is given without a tag or version boot it. If the store already has a version built from identical inputs, that version is tagged and nothing is built.
+
+Provision defines the images debian-13 and busybox. To add software, use --package, with a new name or with debian-13. Later builds of that image keep the packages. For repositories, files and a script, create /etc/provision/images.d/NAME/image.yaml with the line "from: debian-13"; see docs/images.md. Such an image is built on top of the current version of its base, which is built first if it has none.
 
 A build takes a few minutes and needs root, a Debian mirror and about 1.8 GB of free space in the image store. Ctrl-C cancels it and removes the partial build. Running nodes keep the version they booted. No configuration file is required; without one, the image store is /var/lib/provision/images.`,
   examples: [
     ["sudo provision build-image debian-13", "build the image unless it is up to date"],
+    [
+      "sudo provision build-image work --package gcc,libc6-dev",
+      "build the image work: debian-13 with a C compiler",
+    ],
+    ["sudo provision build-image gpu --definition ./gpu", "build the image that ./gpu/image.yaml defines"],
     [
       "sudo provision build-image debian-13 --force",
       "rebuild with the latest packages from the Debian archive",
@@ -37,31 +49,81 @@ A build takes a few minutes and needs root, a Debian mirror and about 1.8 GB of 
   ],
 };
 
-type Options = NodeImageFlags & { force?: boolean };
+type Options = NodeImageFlags & {
+  force?: boolean;
+  package?: readonly string[];
+  removePackage?: readonly string[];
+  from?: string;
+  definition?: string;
+};
 
 /** `provision build-image` */
 export function addBuildImage(program: Command, context: CliContext): void {
   const command = define(program, "build-image", text)
-    .argument("<image>", "image name: a directory under images/")
+    .argument("<image>", "name of a new or existing image")
+    .option("--package <names>", "install Debian packages; comma-separated, repeatable", collectList)
+    .option(
+      "--remove-package <names>",
+      "leave out packages that --package added to an earlier build",
+      collectList,
+    )
+    .option("--from <image>", "base of an image that has no definition (default: debian-13)")
+    .option(
+      "--definition <directory>",
+      "directory that contains image.yaml (default: images.d/NAME beside the configuration file)",
+    )
     .option("--force", "build even if the definition has not changed");
   addNodeImageFlags(command);
   act<Options>(command, text, "changes", context, async (run, name = "") => {
-    const settings = { ...nodeImageSettings(run, name), force: run.options.force === true };
-    const result = run.options.dryRun === true ? await plan(settings) : await build(run, settings);
+    const request = await requestOf(run, name);
+    const settings = {
+      ...flagSettings(run),
+      siteDirectory: siteDefinitionsOf(run),
+      force: run.options.force === true,
+    };
+    const result =
+      run.options.dryRun === true ? await plan(request, settings) : await build(run, request, settings);
     if (run.options.json === true) run.json(result);
     else run.terminal.out(describe(name, settings.tag, result, run.options.dryRun === true));
   });
 }
 
-type Settings = NodeImageSettings & { force: boolean };
+async function requestOf({ options }: Run<Options>, name: string): Promise<BuildRequest> {
+  const { from, definition } = options;
+  const { isPackageName } = await import("../../../image/derived-definition.ts");
+  const faults = [
+    ...(options.package ?? [])
+      .filter((entry) => !isPackageName(entry) || entry.endsWith(".deb"))
+      .map((entry) => ({
+        path: ["--package"],
+        message: `${JSON.stringify(entry)} is not a Debian package name${entry.endsWith(".deb") ? "; list package files in an image definition" : ""}`,
+      })),
+    ...(from === undefined || parseReference(from) !== undefined
+      ? []
+      : [{ path: ["--from"], message: "expected NAME, NAME:TAG or NAME@VERSION, such as debian-13" }]),
+  ];
+  if (faults.length > 0) throw new AppError("invalid", `cannot build ${name}`, { faults });
+  return {
+    name,
+    from,
+    packages: options.package,
+    removedPackages: options.removePackage,
+    definition:
+      definition === undefined
+        ? undefined
+        : resolve(basename(definition) === "image.yaml" ? dirname(definition) : definition),
+  };
+}
 
-async function build(run: Run<Options>, settings: Settings): Promise<Outcome> {
-  const { buildImage } = await import("../../../image/build.ts");
+type Settings = NodeImageSettings & { siteDirectory: string; force: boolean };
+
+async function build(run: Run<Options>, request: BuildRequest, settings: Settings): Promise<Outcome> {
+  const { buildRequested } = await import("../../../image/build-recipe.ts");
   const report = createProgressReport(run.terminal, systemClock);
   const timer = setInterval(report.tick, 1000);
   const startedAtMs = Date.now();
   try {
-    const result = await buildImage({
+    const result = await buildRequested(request, {
       ...settings,
       onProgress: report.update,
       signal: run.context.interrupt(),
@@ -77,10 +139,10 @@ async function build(run: Run<Options>, settings: Settings): Promise<Outcome> {
 /** `version` is absent where one would have to be built. */
 type Outcome = Partial<BuildResult> & { durationMs?: number };
 
-async function plan({ force, ...settings }: Settings): Promise<Outcome> {
-  const { builtVersion } = await import("../../../image/build.ts");
-  const version = force ? undefined : await builtVersion(settings);
-  return version === undefined ? { cached: false } : { version, cached: true };
+async function plan(request: BuildRequest, settings: Settings): Promise<Outcome> {
+  const { findRequested } = await import("../../../image/build-recipe.ts");
+  const version = await findRequested(request, settings);
+  return version === undefined || settings.force ? { cached: false } : { version, cached: true };
 }
 
 function describe(

@@ -1,4 +1,8 @@
 import { existsSync } from "node:fs";
+import { resolve } from "node:path";
+import { defaultConfigFile } from "../../../config/load.ts";
+import { siteDefinitions } from "../../../image/find-definition.ts";
+import { chooseConfigFile } from "../../config-file.ts";
 import type { Run } from "../../run.ts";
 
 const defaultStore = "/var/lib/provision/images";
@@ -7,4 +11,10 @@ const defaultStore = "/var/lib/provision/images";
 export function imageStoreOf(run: Run): string {
   const explicit = run.options.config !== undefined;
   return explicit || existsSync(run.configFile()) ? run.config().imageStore : defaultStore;
+}
+
+/** Returns the directory of the site's image definitions. A running lab does not change it. */
+export function siteDefinitionsOf({ options, context }: Run): string {
+  const { file, lab } = chooseConfigFile(options.config, context.env["PROVISION_CONFIG"]);
+  return siteDefinitions(lab ? defaultConfigFile : resolve(file));
 }

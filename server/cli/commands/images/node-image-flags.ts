@@ -1,10 +1,7 @@
-import { existsSync, globSync } from "node:fs";
-import { dirname, join } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
 import type { ImageArchitecture } from "../../../image/definition.ts";
-import { AppError } from "../../../lib/errors.ts";
+import { findDefinition, noSuchDefinition } from "../../../image/find-definition.ts";
 import { currentTag, isTagName } from "../../../model/image-reference.ts";
-import { nearestName } from "../../../model/nearest-name.ts";
 import { imageDefinitions, pinnedNode } from "../../../paths.ts";
 import { imageStoreOf } from "./image-store.ts";
 import type { Run } from "../../run.ts";
@@ -45,7 +42,6 @@ function architectureOf(value: string): ImageArchitecture {
 }
 
 export type NodeImageSettings = {
-  definitionDirectory: string;
   store: string;
   nodeBinary: string;
   architecture: ImageArchitecture;
@@ -53,18 +49,10 @@ export type NodeImageSettings = {
   environment: Readonly<Record<string, string | undefined>>;
 };
 
-/**
- * Resolves the flags and `definition`, a directory under images/.
- * @throws AppError "not-found" if there is no such definition
- */
-export function nodeImageSettings(run: Run<NodeImageFlags>, definition: string): NodeImageSettings {
+/** Resolves the flags. */
+export function flagSettings(run: Run<NodeImageFlags>): NodeImageSettings {
   const { options, context } = run;
-  const definitionDirectory = join(imageDefinitions, definition);
-  if (!/^[a-z0-9][a-z0-9._-]*$/.test(definition) || !existsSync(join(definitionDirectory, "image.yaml"))) {
-    throw noSuchImage(definition);
-  }
   return {
-    definitionDirectory,
     store: options.imageStore ?? imageStoreOf(run),
     nodeBinary: options.nodeBinary ?? pinnedNode,
     architecture: options.architecture ?? (process.arch === "arm64" ? "arm64" : "amd64"),
@@ -73,12 +61,15 @@ export function nodeImageSettings(run: Run<NodeImageFlags>, definition: string):
   };
 }
 
-function noSuchImage(name: string): AppError {
-  const names = globSync("*/image.yaml", { cwd: imageDefinitions }).map((file) => dirname(file));
-  const near = nearestName(name, names);
-  return new AppError(
-    "not-found",
-    `image definition ${name} not found in ${imageDefinitions}; available: ${names.sort().join(", ")}`,
-    near === undefined ? {} : { hint: `provision build-image ${near}` },
-  );
+/**
+ * Resolves the flags and `definition`, a directory under images/.
+ * @throws AppError "not-found" if there is no such definition
+ */
+export function nodeImageSettings(
+  run: Run<NodeImageFlags>,
+  definition: string,
+): NodeImageSettings & { definitionDirectory: string } {
+  const definitionDirectory = findDefinition(imageDefinitions, definition);
+  if (definitionDirectory === undefined) throw noSuchDefinition(definition, [imageDefinitions]);
+  return { definitionDirectory, ...flagSettings(run) };
 }

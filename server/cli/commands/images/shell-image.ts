@@ -11,15 +11,17 @@ const text: CommandText = {
   summary: "modify a copy of an image in a shell and save it as a new version",
   description: `Starts a shell in a copy of an image version. The shell shares this machine's network but is otherwise isolated from it. If the shell exits with status 0 and you confirm, the copy is saved as a new version and tagged. Otherwise, or if you press Ctrl-C at the prompt, the copy is discarded. If standard input is not a terminal, the shell reads its commands from it and --yes is required.
 
-The next build-image does not include changes made here. Put permanent changes in the image definition under images/.`,
+apt-get install works in the shell: the package lists are up to date, and packages do not start their services. DKMS modules are built for the image's kernel when the shell exits.
+
+The next build-image does not include changes made here. Make permanent changes with build-image --package or an image definition.`,
   examples: [
     [
       "sudo provision shell-image debian-13 --tag canary",
       "try out a change; exit offers to save it, exit 1 discards it",
     ],
     [
-      "echo 'echo Lab rack >/etc/motd' | sudo provision shell-image debian-13 --yes",
-      "change a file from a script",
+      "echo 'apt-get install -y strace' | sudo provision shell-image debian-13 --yes",
+      "install a package from a script",
     ],
   ],
   exitStatus: [
@@ -67,6 +69,7 @@ export function addShellImage(program: Command, context: CliContext): void {
       ...settings,
       image,
       terminal: terminal.interactive,
+      output: json && !terminal.interactive ? "stderr" : "stdout",
       onProgress: ({ phase }) => terminal.err(`provision: ${phase}`),
       signal: run.context.interrupt(),
       log: run.log(),

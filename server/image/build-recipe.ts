@@ -1,0 +1,122 @@
+import { AppError } from "../lib/errors.ts";
+import type { ImageVersion } from "../model/image.ts";
+import { currentTag, isImageName } from "../model/image-reference.ts";
+import { imageDefinitions } from "../paths.ts";
+import { buildImage, type BuildOptions, type BuildResult, builtVersion, versionWithDigest } from "./build.ts";
+import { checkBase, derivationDigest, deriveImage } from "./derive.ts";
+import { findDefinition } from "./find-definition.ts";
+import { type BuildRequest, type Recipe, resolveRecipe } from "./recipe.ts";
+import { createImageCatalog, findUnreadable } from "./versions.ts";
+
+export type RequestOptions = Omit<BuildOptions, "definitionDirectory"> & {
+  /** Directory of the site's own definitions. */
+  siteDirectory: string;
+};
+
+type PlanOptions = Pick<RequestOptions, "store" | "siteDirectory" | "tag" | "architecture" | "nodeBinary">;
+
+/** Builds and tags an image. A base image that is defined but has never been built is built first. */
+export async function buildRequested(request: BuildRequest, options: RequestOptions): Promise<BuildResult> {
+  return await buildRecipe(resolveRecipe(request, options), options, []);
+}
+
+/** Validates a request. Returns the existing version with identical inputs, or undefined if a build is needed. */
+export async function findRequested(
+  request: BuildRequest,
+  options: PlanOptions,
+): Promise<ImageVersion | undefined> {
+  return await findBuilt(resolveRecipe(request, options), options, []);
+}
+
+/** `dependents` are the images that wait for this one. */
+async function buildRecipe(
+  recipe: Recipe,
+  options: RequestOptions,
+  dependents: readonly string[],
+): Promise<BuildResult> {
+  const { name, bootstrap = "", derived, additions } = recipe;
+  if (derived === undefined) return await buildImage({ ...options, definitionDirectory: bootstrap });
+  let base: ImageVersion;
+  let from = 0;
+  const baseOptions: RequestOptions = {
+    ...options,
+    onProgress: ({ phase, percent }) => {
+      from = 60;
+      options.onProgress({ phase: `base image: ${phase}`, percent: Math.floor((percent * from) / 100) });
+    },
+  };
+  if (recipe.bootstrap === undefined) {
+    const found = findBase(name, derived.from, options, dependents);
+    const first = { ...baseOptions, force: false, tag: currentTag };
+    base = "root" in found ? found : (await buildRecipe(found, first, [...dependents, name])).version;
+  } else {
+    base = (await buildImage({ ...baseOptions, definitionDirectory: bootstrap, tag: undefined })).version;
+  }
+  return await deriveImage(
+    { name, base, definition: derived, additions },
+    {
+      ...options,
+      onProgress: ({ phase, percent }) =>
+        options.onProgress({ phase, percent: Math.floor(from + (percent * (100 - from)) / 100) }),
+    },
+  );
+}
+
+async function findBuilt(
+  recipe: Recipe,
+  options: PlanOptions,
+  dependents: readonly string[],
+): Promise<ImageVersion | undefined> {
+  const { name, bootstrap, derived, additions } = recipe;
+  let base =
+    bootstrap === undefined ? undefined : await builtVersion({ ...options, definitionDirectory: bootstrap });
+  if (derived === undefined) return base;
+  if (bootstrap === undefined) {
+    const found = findBase(name, derived.from, options, dependents);
+    base = "root" in found ? found : await findBuilt(found, options, [...dependents, name]);
+  }
+  if (base === undefined) return undefined;
+  const derivation = { name, base, definition: derived, additions };
+  checkBase(derivation);
+  return versionWithDigest(options.store, name, derivationDigest(derivation));
+}
+
+/** Returns the version that `from` selects or, if that image has no current version yet, the recipe for one. */
+function findBase(
+  name: string,
+  from: string,
+  options: PlanOptions,
+  dependents: readonly string[],
+): ImageVersion | Recipe {
+  const { store, siteDirectory, architecture } = options;
+  const catalog = createImageCatalog(store);
+  const base = catalog.find(from);
+  if (base?.architecture === architecture) return base;
+  if (base !== undefined) {
+    throw new AppError(
+      "invalid",
+      `the base image ${from} is built for ${base.architecture}, not ${architecture}`,
+      {
+        hint: `--architecture ${base.architecture}`,
+      },
+    );
+  }
+  const unreadable = findUnreadable(catalog, from);
+  if (unreadable !== undefined)
+    throw new AppError("environment", unreadable.message, { hint: unreadable.hint });
+  if (dependents.includes(from)) {
+    throw new AppError(
+      "invalid",
+      `images are built from each other: ${[...dependents, name, from].join(" from ")}`,
+    );
+  }
+  if (
+    isImageName(from) &&
+    [siteDirectory, imageDefinitions].some((each) => findDefinition(each, from) !== undefined)
+  ) {
+    return resolveRecipe({ name: from }, { ...options, tag: currentTag });
+  }
+  throw new AppError("not-found", `the base image ${from} of ${name} was not found in ${store}`, {
+    hint: "provision list-images",
+  });
+}
