@@ -20,10 +20,12 @@ import { Session } from "./session/session.ts";
 import { machineStops, reboot, startStorage } from "./session/systemd.ts";
 import { currentReport, diskOutline, readStatus } from "./storage/status.ts";
 import { runWanted, storageConfigFile, unfinishedReport } from "./storage/watch.ts";
+import { Updater } from "./updates/updater.ts";
 import { readText, System } from "./probes/system.ts";
 
-// agent.mjs [CONFIG [STATE-DIRECTORY]]: the defaults are a node's.
-const [configFile = "/etc/provision/agent.json", stateDirectory = "/run/provision"] = process.argv.slice(2);
+// agent.mjs [CONFIG [STATE-DIRECTORY [ROOT]]]: the defaults are a node's.
+const [configFile = "/etc/provision/agent.json", stateDirectory = "/run/provision", root = "/"] =
+  process.argv.slice(2);
 
 /** Longer than a healthy head ever takes, shorter than anybody waits for a machine to go down. */
 const farewellLimitMs = 1000;
@@ -32,6 +34,8 @@ const farewellLimitMs = 1000;
 const mountWaitMs = 60_000;
 
 const diskCheckMs = 2000;
+
+const runBriefly: Run = (argv) => runProgram(argv, { limitMs: 60_000 });
 
 /** One plain line per event; the journal adds the time. */
 function say(line: string): void {
@@ -58,7 +62,16 @@ async function run(): Promise<void> {
     say,
   });
   const order = new RebootOrder({ members, jobs: cluster.jobs, ownJobs: cluster.ownJobs, reboot });
-  const problems = problemMonitor();
+  const updater = new Updater({
+    url: config.url,
+    root,
+    initrdProblems: join(stateDirectory, "problems/initrd"),
+    identity: () => members.own,
+    run: runBriefly,
+    nowMs: () => performance.now(),
+    say,
+  });
+  const problems = problemMonitor(updater);
   const session = new Session(
     {
       config,
@@ -72,8 +85,9 @@ async function run(): Promise<void> {
         sleep: (ms, signal) => sleep(ms, undefined, { signal }),
         chance: Math.random,
       },
+      updates: () => updater.report(),
       reported: (secret, answer) => {
-        void joining.reported(secret, answer.members);
+        void joining.reported(secret, answer.members).then(() => updater.announced(secret, answer.updates));
         void order.heard(answer.reboot);
       },
       say,
@@ -166,14 +180,14 @@ function waitingFor(): string | undefined {
   return missing.length === 0 ? undefined : `the NFS mount of ${missing.join(", ")}`;
 }
 
-function problemMonitor(): ProblemMonitor {
-  const runBriefly: Run = (argv) => runProgram(argv, { limitMs: 60_000 });
+function problemMonitor(updater: Updater): ProblemMonitor {
   const missing = (): string[] => [...missingNetworkMounts(), ...missingLocalMounts()];
   const sources = [
     mountsAndUnits({ missing, failed: new FailedUnits(runBriefly), run: runBriefly }),
     pendingOwners(join(stateDirectory, "pending-owners"), runBriefly),
     () => recordedProblems(join(stateDirectory, "problems")),
     missingUnits(),
+    () => updater.problems(),
   ];
   return new ProblemMonitor(sources, say);
 }

@@ -8,7 +8,9 @@
  *     POST /credential   boot token                 CredentialRequest    204; 403 when the token is spent
  *     POST /report       credential                 NodeReport           204; 403 when the credential is not this boot's
  *     POST /wipe         boot token, spent or not   WipeRequest          204: spent, wipe now; 403: never
+ *     GET  /updates      credential, then TLS       see updates.ts
  */
+import type { UpdatesReport } from "./updates.ts";
 
 /** The interval at which an agent reports, and so the heartbeat. */
 export const reportIntervalMs = 2000;
@@ -54,6 +56,8 @@ export type NodeReport = {
   jobs?: JobsReport;
   /** Everything that is wrong on the node now, in every report. Absent: nothing is. */
   problems?: readonly NodeProblem[];
+  /** Absent if the agent is from a release without live updates. */
+  updates?: UpdatesReport;
 };
 
 /** A failure on a running node. `kind` is `mount`, `unit` or `file`; the head accepts and shows other kinds too. */

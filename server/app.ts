@@ -13,6 +13,7 @@ import { type Core, openCore } from "./core.ts";
 import { createProxyServer } from "./dhcp/proxy-server.ts";
 import { createDhcpServer, type DhcpServer } from "./dhcp/server.ts";
 import { createDhcp6Server, type Dhcp6ServerOptions } from "./dhcp6/server.ts";
+import { UpdateChannel } from "./http/agent/update-channel.ts";
 import { noteHttpContacts } from "./http/contacts.ts";
 import { defaultNodeFacingLimits, nodeFacing } from "./http/node-app.ts";
 import { createDeviceHttpServer, createSocketHttpServer } from "./http/server.ts";
@@ -85,6 +86,7 @@ export async function createHead(
       databasePart(core, log),
       backupPart(core, log),
       imageBuildPart(core, log),
+      ...accountParts(core),
       {
         name: "interface",
         start: async () => {
@@ -135,6 +137,18 @@ function imageBuildPart({ config, services }: Core, log: Log): Part {
     ...createImageSchedules({ config, log, images: services.images, build: buildByCommand(config) }),
     status: () => ({ detail: builds.length === 0 ? "none scheduled" : builds.join(", ") }),
   };
+}
+
+function accountParts({ accounts }: Core): Part[] {
+  if (accounts === undefined) return [];
+  return [
+    {
+      name: "accounts",
+      start: () => accounts.start(),
+      stop: () => accounts.stop(),
+      status: () => accounts.status(),
+    },
+  ];
 }
 
 function nfsPart(config: Config, nfs: NfsServer): Part {
@@ -197,13 +211,23 @@ function httpPart(core: Core, log: Log): Part {
   );
   const listeners: DeviceAddress[] = ["lo", device].map((each) => ({ device: each, address, port }));
   if (ipv6 !== undefined) listeners.push({ device, address: ipv6.address, port });
+  const updates = new UpdateChannel(core);
+  const http = createDeviceHttpServer(listeners, app.listener, (server) => {
+    app.watch(server);
+    updates.watch(server);
+    noteHttpContacts(server, tracker.contacts.note, clock);
+  });
   return {
     name: "http",
-    ...createDeviceHttpServer(listeners, app.listener, (server) => {
-      app.watch(server);
-      noteHttpContacts(server, tracker.contacts.note, clock);
+    start: http.start,
+    stop: () => {
+      updates.close();
+      return http.stop();
+    },
+    status: () => ({
+      detail: endpoint(config, port),
+      counters: { ...app.counters(), ...updates.counters() },
     }),
-    status: () => ({ detail: endpoint(config, port), counters: app.counters() }),
   };
 }
 

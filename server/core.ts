@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
+import { HeadAccounts } from "./accounts/head-accounts.ts";
 import { BootAccess } from "./boot/access.ts";
 import { AddressBook } from "./boot/address-book.ts";
 import { Admission, defaultTurnLimits } from "./boot/admission.ts";
@@ -21,7 +22,9 @@ import type { NfsNodes } from "./nfs/clients.ts";
 import { exportsOf, rootMount } from "./nfs/exports.ts";
 import { generateSshHostKey } from "./nodeconfig/ssh-host-key.ts";
 import { templateDirectory } from "./paths.ts";
+import { accountSource } from "./services/account-source.ts";
 import type { RunningHead, ServiceDeps } from "./services/deps.ts";
+import { LiveUpdates } from "./services/live-updates.ts";
 import { headName, NodeFiles, type Programs } from "./services/node-files.ts";
 import { createServices, type Services } from "./services/services.ts";
 import { BootStore } from "./store/boot-store.ts";
@@ -54,6 +57,10 @@ export type Core = ServiceDeps & {
   /** The boot URLs for IPv6, if the site has it. */
   urls6: BootUrls | undefined;
   registry: Registry;
+  /** Undefined unless nodes get the head's accounts. */
+  accounts: HeadAccounts | undefined;
+  /** Features of the head contribute files to nodes with its `addSource`. */
+  nodeFiles: NodeFiles;
   /** Returns the agent's programs, for nodes and for the head itself. */
   programs: () => Promise<Programs>;
   /** Makes the state of the network servers available to the services. */
@@ -106,13 +113,23 @@ async function compose(config: Config, database: Database, log: Log): Promise<Co
       throw database.health.damaged(reason, error);
     });
 
+  const accounts = config.accounts.enabled ? new HeadAccounts(config, log) : undefined;
+  if (accounts !== undefined) state.nodeFiles.addSource(accountSource(accounts));
+  const liveUpdates = new LiveUpdates({
+    ...state,
+    phaseOf: (node) => tracker.stateOf(node).phase,
+    authority: () => registry.authorityCertificate(),
+  });
+  const overlay = createOverlayRenderer(state);
+
   let running: RunningHead | undefined;
   const deps: ServiceDeps = {
     ...state,
     inventory,
     desk: createBootScriptService(state),
     loaderFor: (node) => inherited("loader", node, directory, config).value,
-    overlay: createOverlayRenderer(state),
+    liveUpdates,
+    overlay: async (node, token) => liveUpdates.forBoot(node, await overlay(node, token)),
     running: () => running,
   };
   return {
@@ -125,6 +142,8 @@ async function compose(config: Config, database: Database, log: Log): Promise<Co
     nfsNodes: nfsNodesOf(state),
     urls6: state.urls6,
     registry,
+    accounts,
+    nodeFiles: state.nodeFiles,
     programs: state.nodeFiles.programs,
     setRunning: (value) => {
       running = value;
@@ -140,7 +159,7 @@ async function compose(config: Config, database: Database, log: Log): Promise<Co
 }
 
 /** The stores and their in-memory views, not yet loaded. */
-type State = Omit<ServiceDeps, "inventory" | "desk" | "loaderFor" | "overlay" | "running"> &
+type State = Omit<ServiceDeps, "inventory" | "desk" | "loaderFor" | "overlay" | "running" | "liveUpdates"> &
   Pick<Core, "credentials" | "access" | "addresses" | "refusals" | "urls6"> & {
     directory: LiveDirectory;
     nodeStore: NodeStore;

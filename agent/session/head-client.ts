@@ -1,6 +1,7 @@
 import type { Agent as HttpAgent, ClientRequest, IncomingMessage } from "node:http";
 import { rebootHeader, type RebootWhen } from "../../common/contract.ts";
 import { membersHeader } from "../../common/membership.ts";
+import { updatesHeader } from "../../common/updates.ts";
 
 // Not by `import`, which reads every export of node:http and with WebSocket loads all of undici: 57 ms in place of 5 on a
 // desktop processor, and ten times that on an emulated one. For the same reason this is no fetch.
@@ -28,6 +29,8 @@ export type HeadResponse = {
   newConnection: boolean;
   body: string;
   members?: string;
+  /** The version of the files that the node should have. */
+  updates?: string;
   reboot?: RebootWhen;
 };
 
@@ -107,12 +110,14 @@ function askOnce(
     });
     answer.on("end", () => {
       const members = answer.headers[membersHeader.toLowerCase()];
+      const updates = answer.headers[updatesHeader.toLowerCase()];
       const reboot = answer.headers[rebootHeader.toLowerCase()];
       resolve({
         status: answer.statusCode ?? 0,
         newConnection: !outgoing.reusedSocket,
         body: Buffer.concat(chunks).toString(),
         ...(typeof members === "string" ? { members } : {}),
+        ...(typeof updates === "string" ? { updates } : {}),
         ...(reboot === "drained" || reboot === "now" ? { reboot } : {}),
       });
     });

@@ -1,4 +1,5 @@
 import { type AgentConfig, bondCheckMs, type PhaseReport, reportIntervalMs } from "../../common/contract.ts";
+import type { UpdatesReport } from "../../common/updates.ts";
 import { type Credential, credentialRequest, openCredential, saveCredential } from "./credential.ts";
 import type { HeadResponse, HeadClient } from "./head-client.ts";
 import { type Backoff, refusedBackoff, retryDelayMs, unansweredBackoff } from "./retry.ts";
@@ -14,6 +15,8 @@ export type SessionDeps = {
   reported?: (secret: string, answer: HeadResponse) => void;
   /** Returns what the node is waiting for before it reports that it is up, or undefined if it is ready. */
   waitingFor?: () => string | undefined;
+  /** Returns the state of the node's files, for each report. */
+  updates?: () => UpdatesReport | undefined;
   /** One plain line per event, for the journal. */
   say: (line: string) => void;
 };
@@ -129,9 +132,10 @@ export class Session {
   async #report(): Promise<boolean> {
     const { clock } = this.#deps;
     const startedMs = clock.nowMs();
-    const accepted = await this.#insist("/report", () =>
-      this.#sampler.next(clock.nowMs(), clock.uptimeSeconds()),
-    );
+    const accepted = await this.#insist("/report", () => ({
+      ...this.#sampler.next(clock.nowMs(), clock.uptimeSeconds()),
+      updates: this.#deps.updates?.(),
+    }));
     if (accepted) {
       this.#refusals = 0;
       this.#sampler.accepted({ byNewConnection: this.#newConnection });

@@ -80,6 +80,8 @@ export const settingDescriptions: Readonly<Record<string, string>> = {
     "The content of the file, at most 1 MiB. The node receives it byte for byte. On the command line, `@FILE` reads it from a local text or binary file.",
   "files.NAME.mode": "The permissions in octal. Default: `0644`, or `0600` for a secret file.",
   "files.NAME.owner": "`USER` or `USER:GROUP`. Default: root.",
+  "files.NAME.reload":
+    "A systemd unit, such as `chrony.service`. After a [live update](updates.md) has changed or removed the file, the node reloads the unit, or restarts it if it cannot be reloaded. A unit that is not running is left alone.",
   "files.NAME.secret":
     "Hides the content in command output. See [Security](security.md) for who can still obtain it. Default: `false`.",
 

@@ -98,6 +98,15 @@ export type Config = {
     /** Whether the head is a member itself: mexec, mpmake and mon work on it. */
     agent: boolean;
   };
+  /** Whether nodes get the head's accounts: those in `cluster.users`, and the named ones. */
+  accounts: {
+    enabled: boolean;
+    extraUsers: readonly string[];
+    extraGroups: readonly string[];
+    pollSeconds: number;
+  };
+  /** Whether running nodes receive changes to their files and accounts. */
+  liveUpdates: boolean;
   /** `bootServer`: PXE's own port for boot servers and proxyDHCP, 4011. */
   ports: { dhcp: number; bootServer: number; tftp: number; http: number; nfs: number };
 };

@@ -127,6 +127,13 @@ const furtherNetwork = z.strictObject({
   options: dhcpOptions.exactOptional(),
 });
 
+const accountNames = z
+  .array(
+    z.string().regex(/^(?!\d+$)[\w.][\w.@$ \\-]{0,255}$/, "expected the name of a user or group"),
+    "expected a list of names",
+  )
+  .default([]);
+
 /** The format of the configuration file. A file without `version` has version 1. */
 export const configVersion = 1;
 
@@ -225,6 +232,19 @@ export const configSchema = z.strictObject({
       agent: z.boolean({ error: "expected true or false" }).default(true),
     })
     .prefault({}),
+  accounts: z
+    .strictObject({
+      enabled: z.boolean({ error: "expected true or false" }).default(false),
+      extraUsers: accountNames,
+      extraGroups: accountNames,
+      pollSeconds: z
+        .int("expected a number of seconds")
+        .min(1, "must be at least 1")
+        .max(86_400, "must be at most 86400 (one day)")
+        .default(2),
+    })
+    .prefault({}),
+  liveUpdates: z.boolean({ error: "expected true or false" }).exactOptional(),
   ports: z
     .strictObject({
       dhcp: port.default(67),
@@ -304,7 +324,8 @@ export function checkConfig(
     leaseSeconds: _seconds,
     ...rest
   } = result.data;
-  return { value: { ...rest, networks: networksOf(result.data) } };
+  const { liveUpdates = rest.accounts.enabled } = rest;
+  return { value: { ...rest, liveUpdates, networks: networksOf(result.data) } };
 }
 
 function issuesOf(issue: z.core.$ZodIssue, input: unknown): ValidationError[] {

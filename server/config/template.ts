@@ -27,6 +27,8 @@ export type ConfigValues = {
   rootJobs?: boolean;
   headAgent?: boolean;
   nfsBackend?: string;
+  accounts?: boolean;
+  liveUpdates?: boolean;
   ports?: { dhcp?: number; bootServer?: number; tftp?: number; http?: number; nfs?: number };
 };
 
@@ -240,7 +242,8 @@ function entriesOf(values: ConfigValues): Entry[] {
       key: "authorizedKeys",
       value: values.authorizedKeys,
       fallback: [],
-      comment: "The OpenSSH public keys that can log in as root on every node.",
+      comment:
+        "The OpenSSH public keys that can log in as root on every node. With liveUpdates, a change needs no restart.",
     },
     {
       key: "kernelArguments",
@@ -296,6 +299,25 @@ function entriesOf(values: ConfigValues): Entry[] {
         "users: the range of UIDs that can run jobs on other nodes with mexec and mpmake.\n" +
         "rootJobs: whether root can also run jobs on other nodes.\n" +
         "agent: whether the head runs an agent. If false, mexec, mpmake and mon do not work on the head.",
+    },
+    {
+      key: "accounts",
+      value: values.accounts === undefined ? undefined : { enabled: values.accounts },
+      fallback: { enabled: false, extraUsers: [], extraGroups: [], pollSeconds: 2 },
+      comment:
+        "enabled: whether every node gets the head's users and groups in the range cluster.users, without passwords.\n" +
+        "  `provision init` writes `true`.\n" +
+        "extraUsers: more users to copy, by name: those outside the range, or in a directory that does not list its users.\n" +
+        "extraGroups: more groups to copy, by name, such as `render`. Their members are also looked up by name.\n" +
+        "pollSeconds: how often to query account sources such as LDAP. Changes to /etc/passwd are noticed immediately.",
+    },
+    {
+      key: "liveUpdates",
+      value: values.liveUpdates,
+      fallback: true,
+      comment:
+        "Whether running nodes receive changes to accounts, host names, SSH keys and the `files` setting within seconds.\n" +
+        "If false, these changes wait for a reboot. If unset, it has the value of accounts.enabled.",
     },
     {
       key: "ports",

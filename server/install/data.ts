@@ -28,7 +28,7 @@ const defaults = {
 /** Caches of commands that run without a configuration. */
 const cacheDirectory = "/var/cache/provision";
 
-const stateFiles = /^(?:provision\.db|leases\.log|snapshot-[0-9a-f]{16}\.db)(?:[.-].*)?$/;
+const stateFiles = /^(?:provision\.db|leases\.log|accounts\.json|snapshot-[0-9a-f]{16}\.db)(?:[.-].*)?$/;
 
 /** Subdirectories of the state directory that hold only generated files, each with names that identify it. */
 const generatedDirectories: Readonly<Record<string, RegExp>> = {

@@ -105,6 +105,15 @@ export function touchedNodes(
   return directory.nodes().filter((node) => names.has(node.name));
 }
 
+/** Removes the changes that live updates apply from the reasons to reboot. */
+export function withLiveUpdates(answer: PlanResponse): PlanResponse {
+  const reboots = answer.reboots.flatMap((reboot) => {
+    const because = reboot.because.filter((path) => !reboot.up || !path.startsWith("settings.files."));
+    return because.length === 0 ? [] : [{ ...reboot, because }];
+  });
+  return { ...answer, reboots };
+}
+
 /** True where carrying it out would change nothing. */
 export function isEmptyPlan({ groups, nodes }: PlanResponse): boolean {
   return groups.length === 0 && nodes.length === 0;

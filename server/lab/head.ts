@@ -1,8 +1,9 @@
-import { chmodSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { renderConfigFile } from "../config/template.ts";
 import { AppError } from "../lib/errors.ts";
 import type { EventResponse, NodeResponse, StatusResponse } from "../model/responses.ts";
 import type { ChangeResponse } from "../model/change-requests.ts";
+import { prepareAccounts, withMount } from "./accounts.ts";
 import { labNetwork } from "./addresses.ts";
 import type { LabAddresses } from "./lab-subnet.ts";
 import { labKernelArguments } from "./kernel-arguments.ts";
@@ -34,6 +35,7 @@ export async function prepareHead(
   mkdirSync(paths.shared, { recursive: true });
   chmodSync(paths.shared, 0o1777); // nodes' root is nobody there, and mkdir's mode is masked
   await run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", paths.namespace, "-f", paths.key]);
+  prepareAccounts(paths);
   writeFileSync(
     paths.config,
     renderConfigFile({
@@ -50,6 +52,8 @@ export async function prepareHead(
       authorizedKeys: [readFileSync(`${paths.key}.pub`, "utf8").trim()],
       kernelArguments: labKernelArguments(options.accelerator),
       nfsBackend: "ganesha",
+      accounts: true,
+      liveUpdates: true,
     }),
   );
 }
@@ -62,6 +66,8 @@ export async function bringUpHead(
   if (isRunning(openState(paths).head)) throw new AppError("conflict", "the lab's head is already running");
   const place = {
     name: "the lab's head",
+    // A lab of an earlier release has no /etc of its own.
+    prefix: existsSync(paths.etc) ? withMount(paths.etc, "/etc") : [],
     namespace: paths.namespace,
     config: paths.config,
     log: paths.headLog,

@@ -18,11 +18,15 @@ export type LabPaths = {
   exported: string;
   /** The nodes' /shared. */
   shared: string;
+  /** The nodes' /home. */
+  home: string;
   /** The machines' disks. */
   disks: string;
   /** Private key that every node lets in; `<key>.pub` beside it. */
   key: string;
   knownHosts: string;
+  /** The /etc of the lab's head, with its accounts. */
+  etc: string;
 };
 
 const base = "provision-lab";
@@ -52,9 +56,11 @@ export function labPaths(name: string): LabPaths {
     headState: `${directory}/state`,
     exported: `/var/lib/provision/${full}`,
     shared: `/var/lib/provision/${full}/shared`,
+    home: `/var/lib/provision/${full}/home`,
     disks: `/var/lib/provision/${full}/disks`,
     key: `${directory}/key`,
     knownHosts: `${directory}/known_hosts`,
+    etc: `${directory}/etc`,
   };
 }
 

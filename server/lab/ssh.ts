@@ -8,7 +8,7 @@ import { type LabPaths, labPaths } from "./paths.ts";
 import { openState } from "./state.ts";
 
 /** ssh's command line: with the lab's key, to a host that must have the key the inventory made for it. */
-export function sshArguments(paths: LabPaths, ip: string, words: readonly string[]): string[] {
+export function sshArguments(paths: LabPaths, ip: string, words: readonly string[], user = "root"): string[] {
   const options = {
     IdentitiesOnly: "yes",
     UserKnownHostsFile: paths.knownHosts,
@@ -25,7 +25,7 @@ export function sshArguments(paths: LabPaths, ip: string, words: readonly string
     "-i",
     paths.key,
     ...Object.entries(options).flatMap(([name, value]) => ["-o", `${name}=${value}`]),
-    `root@${ip}`,
+    ...(user === "root" ? [`root@${ip}`] : ["-l", user, ip]),
     ...(words.length === 0 ? [] : ["--", ...words]),
   ];
 }
@@ -41,6 +41,7 @@ export async function labSsh(
   node: string,
   words: readonly string[],
   connect: ConnectHead,
+  user = "root",
 ): Promise<number> {
   const paths = labPaths(name);
   const { machines } = openState(paths);
@@ -54,7 +55,7 @@ export async function labSsh(
     });
   }
   if (known !== undefined) writeFileSync(paths.knownHosts, knownHosts(known));
-  const [file = "", ...args] = inNamespace(paths.namespace, sshArguments(paths, target.ip, words));
+  const [file = "", ...args] = inNamespace(paths.namespace, sshArguments(paths, target.ip, words, user));
   const result = await execa(file, args, { stdio: "inherit", reject: false });
   return result.exitCode ?? 255;
 }

@@ -4,6 +4,7 @@ import type { LoaderKind } from "./arch.ts";
 import type { BootEvent } from "./boot-event.ts";
 import type { ImageUsers, ImageVersion, UnreadableImage } from "./image.ts";
 import type { NodeJobsResponse } from "./job-rules.ts";
+import type { NodeUpdates } from "./node-updates.ts";
 import type { DiscoveredMachine, Group, Lease } from "./node.ts";
 import type { Phase } from "./phase.ts";
 import type { Settings } from "./settings/settings.ts";
@@ -102,6 +103,8 @@ export type NodeResponse = {
   missingPorts?: readonly string[];
   /** Failures that a node that is up reports, such as a missing mount or a failed unit. Absent if there are none. */
   problems?: readonly NodeProblem[];
+  /** Of a node that is up or lost: whether it has the current files, and whether it needs a reboot. */
+  updates?: NodeUpdates;
   /** Where disks are described, as last heard. */
   storage?: StorageReport;
   /** What its next boot wipes: serial numbers or paths. */
@@ -119,7 +122,7 @@ export type BondResponse = BondReport & { trouble?: string };
 /** What lists show: of 100,000 nodes all there is to know is 200 MB. */
 export type BriefNodeResponse = Pick<
   NodeResponse,
-  "name" | "macs" | "ip" | "groups" | "effectiveImage" | "phase" | "lastHeartbeatMs"
+  "name" | "macs" | "ip" | "groups" | "effectiveImage" | "phase" | "lastHeartbeatMs" | "updates"
 > & {
   /** What is wrong with its disks, or `ok`; absent where none are described. */
   storage?: string;
@@ -208,6 +211,7 @@ export type PartStatus = {
     | "nfs"
     | "agent"
     | "database"
+    | "accounts"
     | "schedules"
     | "image-builds";
   state: "running" | "degraded" | "starting" | "backing-off" | "failed" | "stopped";

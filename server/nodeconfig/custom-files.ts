@@ -1,5 +1,5 @@
 import { AppError, type ValidationError } from "../lib/errors.ts";
-import { contentBytes } from "../model/settings/file-content.ts";
+import { contentBytes, type FileContent } from "../model/settings/file-content.ts";
 import type { EffectiveSettings, NodeFile } from "../model/settings/settings.ts";
 import type { Templates } from "../template/engine.ts";
 import type { OverlayFile } from "./overlay-file.ts";
@@ -20,18 +20,17 @@ export function ownFiles(
   const files = Object.entries(settings.files ?? {});
   if (files.length === 0) return [];
   const own = ownView(settings, view);
-  const made = files.map(([path, file]): OverlayFile => {
-    const { secret = false, mode = secret ? "0600" : "0644" } = file;
+  return files.map(([path, file]): OverlayFile => {
+    const {
+      secret = false,
+      mode = secret ? "0600" : "0644",
+      template: _template,
+      content: _content,
+      ...rest
+    } = file;
     const content = bytesOf(file, own, templates);
-    return { place: "root", path, mode: Number.parseInt(mode, 8), content, secret };
+    return { place: "root", path, mode: Number.parseInt(mode, 8), content, secret, ...rest };
   });
-  const owners = ownersText(files);
-  return owners === ""
-    ? made
-    : [
-        ...made,
-        { place: "initrd", path: ownersFile, mode: 0o644, content: Buffer.from(owners), secret: false },
-      ];
 }
 
 /** Returns the rendering errors of a node's custom files, by path. */
@@ -70,16 +69,37 @@ export function ownView({ files: _files, ...settings }: EffectiveSettings, view:
 }
 
 function bytesOf({ template, content }: NodeFile, view: OwnView, templates: Templates | undefined): Buffer {
-  if (template === undefined) return contentBytes(content ?? "");
+  if (template === undefined) return sharedBytes(content ?? "");
   if (templates !== undefined) return Buffer.from(templates.render(template, view));
-  throw new AppError("invalid", `cannot render template ${template}: no template directory is configured`, {
+  throw noTemplateDirectory(template);
+}
+
+export function noTemplateDirectory(template: string): AppError {
+  return new AppError("invalid", `cannot render template ${template}: no template directory is configured`, {
     hint: `add "templates: /etc/provision/templates" to the head's configuration`,
   });
 }
 
-/** `USER:GROUP PATH` for each: the initrd has the node's own system find out who that is, as nobody else knows its users. */
-const ownersFile = "/provision/owners";
+/** Large contents that were used recently. All nodes with the same content share one buffer, which is then hashed once. */
+const buffers = { text: new Map<string, Buffer>(), base64: new Map<string, Buffer>() };
+const sharedFromLength = 4096;
+const maxBuffers = 64;
 
-function ownersText(files: readonly (readonly [string, NodeFile])[]): string {
-  return files.flatMap(([path, { owner }]) => (owner === undefined ? [] : `${owner} ${path}\n`)).join("");
+function sharedBytes(content: FileContent): Buffer {
+  const key = typeof content === "string" ? content : content.base64;
+  if (key.length < sharedFromLength) return contentBytes(content);
+  const cache = typeof content === "string" ? buffers.text : buffers.base64;
+  const bytes = cache.get(key) ?? contentBytes(content);
+  if (cache.size >= maxBuffers) cache.clear();
+  cache.set(key, bytes);
+  return bytes;
+}
+
+/** Returns the list of `USER:GROUP PATH` from which the initrd sets owners, if any file has one. Only the node can resolve the names. */
+export function ownersList(files: readonly OverlayFile[]): OverlayFile[] {
+  const text = files.flatMap(({ path, owner }) => (owner === undefined ? [] : `${owner} ${path}\n`)).join("");
+  if (text === "") return [];
+  return [
+    { place: "initrd", path: "/provision/owners", mode: 0o644, content: Buffer.from(text), secret: false },
+  ];
 }

@@ -1,3 +1,5 @@
+import type { LiveFile } from "../../common/updates.ts";
+
 /** One file that a node gets of its own. */
 export type OverlayFile = {
   /** `root`: laid onto the node's root by the initrd. `initrd`: for the initrd itself, gone when the root takes over. */
@@ -10,4 +12,22 @@ export type OverlayFile = {
   link?: string;
   /** Never shown by a command, never logged. */
   secret: boolean;
-};
+  /** Running nodes receive its changes. Other files wait for a reboot. */
+  live?: true;
+} & Pick<LiveFile, "owner" | "reload" | "starts" | "source">;
+
+export function publicFile(path: string, content: Uint8Array): OverlayFile {
+  return { place: "root", path, mode: 0o644, content, secret: false };
+}
+
+export function symbolicLink(path: string, link: string): OverlayFile {
+  return { ...publicFile(path, new Uint8Array()), link };
+}
+
+/** Returns the link that starts a systemd unit at boot. */
+export function enablingLink(unit: string): OverlayFile {
+  return symbolicLink(
+    `/etc/systemd/system/multi-user.target.wants/${unit}`,
+    `/usr/lib/systemd/system/${unit}`,
+  );
+}

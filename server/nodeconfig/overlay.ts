@@ -3,8 +3,8 @@ import type { Templates } from "../template/engine.ts";
 import { ClusterFiles } from "./cluster-files.ts";
 import { type CpioEntry, newcArchive } from "./cpio.ts";
 import { networkFiles } from "./network/files.ts";
-import type { OverlayFile } from "./overlay-file.ts";
-import { ownFiles } from "./custom-files.ts";
+import { enablingLink, type OverlayFile, publicFile, symbolicLink } from "./overlay-file.ts";
+import { ownersList, ownFiles } from "./custom-files.ts";
 import { type NodeView, nodeView, type OverlayInput } from "./view.ts";
 
 type Row = {
@@ -18,26 +18,48 @@ type Row = {
   /** The same for every node (ClusterFiles): its template sees `head`, `domain` and `nodes` alone. */
   common?: true;
   /** Absent: every node has it. */
-  when?: (view: NodeView) => boolean;
-};
+  when?: (view: NodeView, input: OverlayInput) => boolean;
+} & Pick<OverlayFile, "live" | "reload">;
+
+const forUsers = {
+  live: true,
+  when: (_view: NodeView, input: OverlayInput) => input.accounts === true,
+} as const;
 
 /** The rendered files. The keys and the agent are not rendered: they are what they are. */
 const rows: readonly Row[] = [
   { path: "/provision/boot.env", template: "boot.env", place: "initrd", secret: true },
   { path: "/etc/hostname", template: "hostname" },
-  { path: "/etc/hosts", template: "hosts", common: true },
+  { path: "/etc/hosts", template: "hosts", common: true, live: true },
   { path: "/etc/machine-id", template: "machine-id", mode: 0o444 },
   { path: "/etc/fstab", template: "fstab" },
-  { path: "/etc/resolv.conf", template: "resolv.conf", when: ({ dns }) => dns.length > 0 },
-  { path: "/etc/ssh/ssh_known_hosts", template: "ssh_known_hosts", common: true },
+  { path: "/etc/resolv.conf", template: "resolv.conf", live: true, when: ({ dns }) => dns.length > 0 },
+  { path: "/etc/ssh/ssh_known_hosts", template: "ssh_known_hosts", common: true, live: true },
   // The image has a file of this name too, which this one replaces.
-  { path: "/etc/ssh/sshd_config.d/provision.conf", template: "sshd.conf" },
-  { path: "/root/.ssh/authorized_keys", template: "authorized_keys", mode: 0o600 },
+  {
+    path: "/etc/ssh/sshd_config.d/provision.conf",
+    template: "sshd.conf",
+    live: true,
+    reload: "sshd.service",
+  },
+  {
+    path: "/etc/ssh/sshd_config.d/provision-users.conf",
+    template: "sshd-users.conf",
+    reload: "sshd.service",
+    ...forUsers,
+  },
+  { path: "/etc/ssh/ssh_config.d/provision-users.conf", template: "ssh-users.conf", ...forUsers },
+  { path: "/etc/ssh/shosts.equiv", template: "shosts.equiv", common: true, ...forUsers },
+  { path: "/root/.ssh/authorized_keys", template: "authorized_keys", mode: 0o600, live: true },
   { path: "/etc/provision/agent.json", template: "agent.json", secret: true },
 ];
 
-/** The templates of the files that list all nodes. */
-export const commonTemplates = rows.filter(({ common }) => common).map(({ template }) => template);
+/** Returns the templates of a node's files that list all nodes. */
+export function commonTemplates(view: NodeView, input: OverlayInput): string[] {
+  return rows
+    .filter(({ common, when }) => common && (when?.(view, input) ?? true))
+    .map(({ template }) => template);
+}
 
 /** Where the archive has what goes onto the root; the image's dracut module copies it from there. */
 const rootInArchive = "/provision/root";
@@ -57,14 +79,23 @@ export function overlayFiles(
 ): readonly OverlayFile[] {
   const view = nodeView(input, cluster.faults(input.nodes));
   const rendered = rows
-    .filter(({ when }) => when?.(view) ?? true)
+    .filter(({ when }) => when?.(view, input) ?? true)
     .map((row): OverlayFile => {
       const { path, template, place = "root", secret = false, mode = secret ? 0o600 : 0o644 } = row;
       const content =
         row.common === true
           ? cluster.content(templates, template, view, input.nodes)
           : Buffer.from(templates.render(template, view));
-      return { place, path, mode, content, secret };
+      const { live, reload } = row;
+      return {
+        place,
+        path,
+        mode,
+        content,
+        secret,
+        ...(live && { live }),
+        ...(reload === undefined ? {} : { reload }),
+      };
     });
   const { privateKey, publicKey } = input.sshHostKey;
   const network = networkFiles(templates, input.settings, {
@@ -105,10 +136,17 @@ export function overlayFiles(
           publicFile("/usr/lib/provision/storage.mjs", input.programs.storage),
         ]),
   ];
-  const own = ownFiles(input.settings, view, input.ownTemplates);
+  const { services = {} } = input.settings;
+  const contributed = (input.contributed ?? []).filter(({ starts = "" }) => !Object.hasOwn(services, starts));
+  // A running node could not go back to a generated file that only a boot installs, so a file that replaces one waits for a boot too.
+  const bootOnly = new Set(made.filter(({ live }) => live !== true).map(({ path }) => path));
+  const own = [...contributed, ...ownFiles(input.settings, view, input.ownTemplates)].map(
+    ({ live: _live, ...file }): OverlayFile => (bootOnly.has(file.path) ? file : { ...file, live: true }),
+  );
   // Later entries win: custom files override generated ones, and a masked service overrides both.
-  const all = [...made, ...own, ...serviceLinks(input.settings.services ?? {})];
-  return [...new Map(all.map((file) => [`${file.place} ${file.path}`, file])).values()];
+  const all = [...made, ...own, ...serviceLinks(services)];
+  const files = [...new Map(all.map((file) => [`${file.place} ${file.path}`, file])).values()];
+  return [...files, ...ownersList(files)];
 }
 
 /**
@@ -116,11 +154,8 @@ export function overlayFiles(
  * initrd takes that away.
  */
 function serviceLinks(services: Readonly<Record<string, "on" | "off">>): OverlayFile[] {
-  const directory = "/etc/systemd/system";
   return Object.entries(services).map(([unit, state]) =>
-    state === "off"
-      ? symbolicLink(`${directory}/${unit}`, "/dev/null")
-      : symbolicLink(`${directory}/multi-user.target.wants/${unit}`, `/usr/lib/systemd/system/${unit}`),
+    state === "off" ? symbolicLink(`/etc/systemd/system/${unit}`, "/dev/null") : enablingLink(unit),
   );
 }
 
@@ -135,14 +170,6 @@ function nativeFiles(program: Uint8Array): OverlayFile[] {
     // The shell of mpmake's recipes, which make has to know by the name `sh`.
     symbolicLink("/usr/lib/provision/mpmake/sh", nativeFile),
   ];
-}
-
-function publicFile(path: string, content: Uint8Array): OverlayFile {
-  return { place: "root", path, mode: 0o644, content, secret: false };
-}
-
-function symbolicLink(path: string, link: string): OverlayFile {
-  return { ...publicFile(path, new Uint8Array()), link };
 }
 
 /** Node takes a file for a module by its name's end, so a command is a script that names it. */

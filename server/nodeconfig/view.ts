@@ -6,6 +6,7 @@ import { type ClusterNode, isNodeName, nameClash, type SshHostKey } from "../mod
 import type { EffectiveSettings } from "../model/settings/settings.ts";
 import type { NodePrograms } from "./agent-bundle.ts";
 import type { Templates } from "../template/engine.ts";
+import type { OverlayFile } from "./overlay-file.ts";
 import { portNames } from "./network/resolve.ts";
 
 /** All that the files of one node depend on. */
@@ -40,6 +41,10 @@ export type OverlayInput = {
   search: readonly string[];
   /** The administrator's; absent: the head's configuration names no directory of them. */
   ownTemplates?: Templates;
+  /** Whether nodes get the head's accounts. Their users can then log in from node to node. */
+  accounts?: boolean;
+  /** The files of the head's other features (file-sources.ts). */
+  contributed?: readonly OverlayFile[];
 };
 
 /** What a node's templates may say: `templates/node/*.hbs` can use these names and no others. */

@@ -10,9 +10,11 @@ import {
   planResponse,
   planHash,
   touchedNodes,
+  withLiveUpdates,
 } from "../inventory/plan-response.ts";
 import { planTarget, type Target } from "../inventory/target.ts";
 import { sizeErrors } from "../inventory/validate/size.ts";
+import type { Config } from "../config/config.ts";
 import type { ValidationError } from "../lib/errors.ts";
 import { inSlices, mapInSlices } from "../lib/steps.ts";
 import { type Caller, hasRole } from "../model/access.ts";
@@ -47,12 +49,22 @@ export function clusterFile({ text, file, merge = false }: PlanRequest): Describ
 export class ClusterService {
   readonly #inventory: Inventory;
   readonly #history: HistoryStore;
+  readonly #liveUpdates: boolean;
   /** The latest plan, until the inventory changes. */
   #cached: Plan | undefined;
 
-  constructor({ inventory, history }: { inventory: Inventory; history: HistoryStore }) {
+  constructor({
+    inventory,
+    history,
+    config,
+  }: {
+    inventory: Inventory;
+    history: HistoryStore;
+    config?: Config;
+  }) {
     this.#inventory = inventory;
     this.#history = history;
+    this.#liveUpdates = config?.liveUpdates ?? false;
     inventory.onCommit(() => {
       this.#cached = undefined;
     });
@@ -111,7 +123,7 @@ export class ClusterService {
       planResponse(target, view.directory, { hash: planHash(changeNumber, text), isUp }),
     );
     await check(await newTemplateErrors(touchedNodes(target, answer), target.directory));
-    this.#cached = { target, answer };
+    this.#cached = { target, answer: this.#liveUpdates ? withLiveUpdates(answer) : answer };
     return this.#cached;
   }
 

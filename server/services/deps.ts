@@ -18,6 +18,7 @@ import type { TokenStore } from "../store/token-store.ts";
 import type { WipeOrders } from "../store/wipe-orders.ts";
 import type { StorageWatch } from "../tracker/storage-watch.ts";
 import type { Tracker } from "../tracker/tracker.ts";
+import type { LiveUpdates } from "./live-updates.ts";
 
 /** State that exists only while the head's network servers run. */
 export type RunningHead = {
@@ -49,6 +50,7 @@ export type ServiceDeps = {
   storage: StorageWatch;
   wipeOrders: WipeOrders;
   jobRules: JobRulesTable;
+  liveUpdates: LiveUpdates;
   /** Returns the loader of a node, or the one for unknown machines. */
   loaderFor: (node: ClusterNode | undefined) => LoaderKind;
   /** Renders a node's overlay. Without a boot token the result is a preview that cannot be booted. */

@@ -16,11 +16,21 @@ import { isAccessRefusal, withAccessFindings } from "../tracker/access-findings.
 import { linkTroubles } from "../tracker/bond-changes.ts";
 import { diagnose } from "../tracker/diagnosis.ts";
 import { withNodeFindings } from "../tracker/node-findings.ts";
+import { withUpdateFindings } from "../tracker/update-findings.ts";
 import type { ServiceDeps } from "./deps.ts";
 
 type Deps = Pick<
   ServiceDeps,
-  "config" | "catalog" | "directory" | "tracker" | "bootStore" | "desk" | "storage" | "loaderFor" | "running"
+  | "config"
+  | "catalog"
+  | "directory"
+  | "tracker"
+  | "bootStore"
+  | "desk"
+  | "storage"
+  | "loaderFor"
+  | "running"
+  | "liveUpdates"
 >;
 
 /** Explains how far a boot got and why it stopped. */
@@ -75,15 +85,13 @@ export class DiagnoseService {
     if (node === undefined) return answer;
     const storage = deps.storage.stateOf(node.id);
     const findings = [...answer.findings, ...(storage === undefined ? [] : storageFindings(storage))];
-    return withNodeFindings(
-      { ...answer, findings },
-      {
-        ip: node.ip,
-        problems: tracker.problemsOf(node),
-        wait: tracker.waitOf(node),
-        nowMs: systemClock.nowMs(),
-      },
-    );
+    const updates = await deps.liveUpdates.stateOf(node, deps.desk.planOf(node));
+    return withNodeFindings(withUpdateFindings({ ...answer, findings }, updates), {
+      ip: node.ip,
+      problems: tracker.problemsOf(node),
+      wait: tracker.waitOf(node),
+      nowMs: systemClock.nowMs(),
+    });
   }
 
   #faultsFor(node: ClusterNode | undefined, events: readonly BootEvent[]): HeadFault[] {

@@ -1,5 +1,5 @@
 import type { StorageReport } from "../../common/contract.ts";
-import { planBoot } from "../boot/boot-plan.ts";
+import { type BootPlan, planBoot } from "../boot/boot-plan.ts";
 import { type LazyList, lazyList } from "../lib/lazy-list.ts";
 import { type Caller, hasRole } from "../model/access.ts";
 import type {
@@ -11,6 +11,7 @@ import type {
 import type { ImageVersion } from "../model/image.ts";
 import { inherited } from "../model/inherited.ts";
 import { nodeNamed, nodesOfRange } from "../model/node-lookup.ts";
+import type { NodeUpdates } from "../model/node-updates.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { ServiceDeps } from "./deps.ts";
 import { existingGroup } from "./groups.ts";
@@ -21,7 +22,7 @@ import { originsWithoutFileContents, withoutFileContents } from "./redaction.ts"
 
 type Deps = Pick<
   ServiceDeps,
-  "config" | "directory" | "tracker" | "catalog" | "storage" | "wipeOrders" | "jobRules"
+  "config" | "directory" | "tracker" | "catalog" | "storage" | "wipeOrders" | "jobRules" | "liveUpdates"
 >;
 
 /** Lists nodes and groups, without their secrets. A method that takes a range throws AppError if it is invalid. */
@@ -116,8 +117,14 @@ async function nodeResponses(deps: Deps, nodes: readonly ClusterNode[]): Promise
     const report = await deps.storage.reportOf(id);
     if (report !== undefined) reports.set(id, report);
   }
+  const planOf = (node: ClusterNode): BootPlan =>
+    planBoot(node, directory, { ...catalog, find }, config.image);
+  const updates = new Map<number, NodeUpdates | undefined>();
+  for (const node of nodes.filter((each) => deps.liveUpdates.tracks(each)))
+    updates.set(node.id, await deps.liveUpdates.stateOf(node, planOf(node)));
   return nodes.map((node) =>
     nodeResponse(node, {
+      updates: updates.get(node.id),
       storage: reports.get(node.id),
       toBeWiped: deps.wipeOrders.pending(node.id)?.disks.map(({ serial, path }) => serial ?? path ?? "?"),
       jobs: jobsOfNode(deps, node),
@@ -127,7 +134,7 @@ async function nodeResponses(deps: Deps, nodes: readonly ClusterNode[]): Promise
       missingPorts: tracker.missingPortsOf(node),
       problems: tracker.problemsOf(node),
       hardware: hardware.get(node.id),
-      plan: planBoot(node, directory, { ...catalog, find }, config.image),
+      plan: planOf(node),
       loader: inherited("loader", node, directory, config),
       lineage: directory.lineage(node.groups),
     }),

@@ -3,7 +3,7 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import type { Config } from "../config/config.ts";
 import { resolverOf } from "../dhcp/option-settings.ts";
-import { AppError, formatError, type ValidationError } from "../lib/errors.ts";
+import { AppError, formatError, messageOf, type ValidationError } from "../lib/errors.ts";
 import { inSlices, mapInSteps, pollSockets } from "../lib/steps.ts";
 import type { Owner } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
@@ -14,14 +14,16 @@ import { type ClusterNode, isNodeName, nameClash } from "../model/node.ts";
 import { exportsOf, sharedMount } from "../nfs/exports.ts";
 import { type Bundles, bundlePrograms, type NodePrograms } from "../nodeconfig/agent-bundle.ts";
 import { ClusterFiles } from "../nodeconfig/cluster-files.ts";
+import { contributedFiles, type FileSource, type RenderedFiles } from "../nodeconfig/file-sources.ts";
 import { nativeProgram } from "../nodeconfig/native-program.ts";
 import type { OverlayFile } from "../nodeconfig/overlay-file.ts";
-import { ownFileFaults, ownView } from "../nodeconfig/custom-files.ts";
+import { noTemplateDirectory, ownFileFaults, ownView } from "../nodeconfig/custom-files.ts";
 import { commonTemplates, overlayFiles } from "../nodeconfig/overlay.ts";
 import { storageConfig } from "../nodeconfig/storage.ts";
 import { listedNodes, nodeView, type NodeView, type OverlayInput } from "../nodeconfig/view.ts";
 import { templateDirectory } from "../paths.ts";
 import { createTemplates, type Templates } from "../template/engine.ts";
+import { RenderInputs } from "./render-inputs.ts";
 
 /** What is one node's alone, and one boot's. */
 type OverlayIdentity = Pick<OverlayInput, "token" | "sshHostKey" | "programs"> & {
@@ -44,6 +46,16 @@ const noPrograms: NodePrograms = {
   storage: new Uint8Array(),
   mon: new Uint8Array(),
 };
+
+/** Stands in for the secrets of a boot, where the rendered overlay is not booted. */
+function withoutSecrets(node: ClusterNode, programs: NodePrograms): OverlayIdentity {
+  return {
+    token: "0".repeat(64),
+    sshHostKey: { privateKey: "", publicKey: node.sshPublicKey },
+    storage: { mark: "0".repeat(64), wipe: undefined },
+    programs,
+  };
+}
 
 /** What runs on nodes, and on the head. `native`: the file of mexec here; `fault`: why there is none. */
 export type Programs = NodePrograms & Bundles & { native?: string; fault?: string };
@@ -70,6 +82,8 @@ export class NodeFiles {
   readonly #templates = createTemplates(templateDirectory("node"), "templates/node");
   readonly #own: Templates | undefined;
   readonly #common = new ClusterFiles();
+  readonly #sources: FileSource[] = [];
+  readonly #inputs: RenderInputs;
   #programs: Promise<Programs> | undefined;
 
   /** `url`: the head's, by HTTP. */
@@ -78,6 +92,42 @@ export class NodeFiles {
     this.#url = url;
     this.#sharedMount = sharedMount(exportsOf(config));
     this.#own = config.templates === undefined ? undefined : createTemplates(config.templates);
+    this.#inputs = new RenderInputs(config, this.#own);
+  }
+
+  /** Registers a feature that contributes files to nodes. */
+  addSource(source: FileSource): void {
+    this.#sources.push(source);
+  }
+
+  /** Returns another value whenever `current` may return other files for an unchanged inventory. */
+  revision(): string {
+    this.#inputs.refresh();
+    return [this.#inputs, ...this.#sources].map((each) => each.revision()).join(" ");
+  }
+
+  /** Renders the overlay of a running node, without the secrets of a boot. A template or source that fails affects only its own files. */
+  async current(node: ClusterNode, directory: Directory): Promise<RenderedFiles> {
+    const input = this.#input(node, directory, withoutSecrets(node, await this.programs()));
+    const view = await this.#prepareCommon(input);
+    const sources = contributedFiles(this.#sources, node, directory);
+    const broken = new Map<string, string>();
+    const prepared = await this.#prepareOwn(input, view, (path, error) => {
+      const reason = error instanceof AppError ? errorMessages(error).join("; ") : messageOf(error);
+      broken.set(path, `cannot render ${path}: ${reason}`);
+    });
+    const files = Object.entries(input.settings.files ?? {}).filter(([path]) => !broken.has(path));
+    const settings =
+      broken.size === 0 ? input.settings : { ...input.settings, files: Object.fromEntries(files) };
+    return {
+      files: overlayFiles(
+        this.#templates,
+        { ...prepared, settings, contributed: sources.files },
+        this.#common,
+      ),
+      keep: [...broken.keys(), ...sources.keep],
+      errors: [...broken.values(), ...sources.errors, ...this.#inputs.errors()],
+    };
   }
 
   /** @throws AppError("invalid") for files that cannot be made */
@@ -86,25 +136,49 @@ export class NodeFiles {
     directory: Directory,
     own: Omit<OverlayIdentity, "programs">,
   ): Promise<readonly OverlayFile[]> {
+    this.#inputs.refresh();
     const input = this.#input(node, directory, { ...own, programs: await this.programs() });
-    const prepared = input.nodes.length > nodesAtOnce ? await this.#prepare(input) : input;
-    return overlayFiles(this.#templates, prepared, this.#common);
+    const prepared =
+      input.nodes.length > nodesAtOnce
+        ? await this.#prepareOwn(input, await this.#prepareCommon(input))
+        : input;
+    const contributed = contributedFiles(this.#sources, node, directory).files;
+    return overlayFiles(this.#templates, { ...prepared, contributed }, this.#common);
   }
 
-  /** Renders the templates that may list all nodes, without holding up the event loop. Returns an input that reuses the results. */
-  async #prepare(input: OverlayInput): Promise<OverlayInput> {
+  /** In a large inventory, caches the files that list all nodes without holding up the event loop. Returns the node's view. */
+  async #prepareCommon(input: OverlayInput): Promise<NodeView> {
     const view = nodeView(input, this.#common.faults(input.nodes));
+    if (input.nodes.length <= nodesAtOnce) return view;
     await pollSockets();
     await inSlices(listedNodes(input.nodes, input.head.name));
-    for (const template of commonTemplates)
+    for (const template of commonTemplates(view, input))
       await this.#common.prepare(this.#templates, template, view, input.nodes);
+    return view;
+  }
+
+  /** Renders the administrator's templates in slices, and returns an input that reuses the results. Without `onError`, it throws. */
+  async #prepareOwn(
+    input: OverlayInput,
+    view: NodeView,
+    onError?: (path: string, error: unknown) => void,
+  ): Promise<OverlayInput> {
     const own = this.#own;
-    if (own === undefined) return input;
     const texts = new Map<string, string>();
-    for (const { template } of Object.values(input.settings.files ?? {}))
-      if (template !== undefined)
+    for (const [path, { template }] of Object.entries(input.settings.files ?? {})) {
+      if (template === undefined) continue;
+      this.#inputs.use(template);
+      try {
+        if (own === undefined) throw noTemplateDirectory(template);
         texts.set(template, await own.renderInSlices(template, ownView(input.settings, view)));
-    return { ...input, ownTemplates: { ...own, render: (name) => texts.get(name) ?? "" } };
+      } catch (error) {
+        if (onError === undefined) throw error;
+        onError(path, error);
+      }
+    }
+    return own === undefined
+      ? input
+      : { ...input, ownTemplates: { ...own, render: (name) => texts.get(name) ?? "" } };
   }
 
   /** Made once. A head without a C compiler boots its nodes all the same, but without mexec. */
@@ -143,12 +217,7 @@ export class NodeFiles {
   ): ValidationError[] {
     const settings = effectiveSettings(node, directory);
     if (sound.has(settings) && settings.files === undefined) return [];
-    const input = this.#input(node, directory, {
-      token: "0".repeat(64),
-      sshHostKey: { privateKey: "", publicKey: node.sshPublicKey },
-      storage: { mark: "0".repeat(64), wipe: undefined },
-      programs: noPrograms,
-    });
+    const input = this.#input(node, directory, withoutSecrets(node, noPrograms));
     try {
       // Of the nodes that share their settings, only the administrator's templates can fail for one and not for another.
       if (sound.has(settings)) renderOwnTemplates(settings, nodeView(input, []), ownTemplates);
@@ -174,7 +243,7 @@ export class NodeFiles {
   }
 
   #input(node: ClusterNode, directory: Directory, { storage, ...own }: OverlayIdentity): OverlayInput {
-    const { address, domain, authorizedKeys } = this.#config;
+    const { address, domain, accounts } = this.#config;
     const settings = effectiveSettings(node, directory);
     return {
       ...own,
@@ -183,7 +252,8 @@ export class NodeFiles {
       storage: storageConfig(settings, storage),
       nodes: directory.nodes(),
       head: { name: headName(), address, domain, url: this.#url },
-      authorizedKeys,
+      authorizedKeys: this.#inputs.authorizedKeys(),
+      accounts: accounts.enabled,
       sharedMount: this.#sharedMount,
       ...resolverOf(node, this.#config, directory),
       ...(this.#own === undefined ? {} : { ownTemplates: this.#own }),

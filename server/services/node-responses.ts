@@ -16,6 +16,7 @@ import type {
 import type { NodeState } from "../model/boot-record.ts";
 import type { Directory } from "../model/directory.ts";
 import { clientIdText, relayPortText } from "../model/machine-identity.ts";
+import type { NodeUpdates } from "../model/node-updates.ts";
 import type { ClusterNode, DhcpOption, Group } from "../model/node.ts";
 import type { Settings } from "../model/settings/settings.ts";
 import { bondTrouble, linkTroubles } from "../tracker/bond-changes.ts";
@@ -30,6 +31,7 @@ export type NodeFacts = {
   bonds: readonly BondReport[];
   missingPorts: readonly string[];
   problems: readonly NodeProblem[];
+  updates: NodeUpdates | undefined;
   storage?: StorageReport | undefined;
   toBeWiped?: readonly string[] | undefined;
   jobs: NodeJobsResponse;
@@ -70,6 +72,7 @@ export function nodeResponse(node: ClusterNode, facts: NodeFacts): NodeResponse 
     ...(bonds.length === 0 ? {} : { bonds: bonds.map(bondResponse) }),
     ...(missingPorts.length === 0 ? {} : { missingPorts }),
     ...(facts.problems.length === 0 ? {} : { problems: facts.problems }),
+    ...(facts.updates === undefined ? {} : { updates: facts.updates }),
     jobs,
     sshHostKey: node.sshPublicKey.trim(),
     machineId: node.machineId,
@@ -98,6 +101,7 @@ export function briefNodeResponse(node: NodeResponse): BriefNodeResponse {
   const troubles = linkTroubles(node.bonds ?? [], node.missingPorts ?? []);
   if (troubles.length > 0) brief.linkTroubles = troubles;
   if (node.problems !== undefined) brief.problems = node.problems;
+  if (node.updates !== undefined) brief.updates = node.updates;
   const jobs = jobsWord(node.jobs);
   if (jobs !== undefined) brief.jobs = jobs;
   return brief;

@@ -13,6 +13,8 @@ export type HeadPlace = {
   /** As messages call it: `the lab's head`. */
   name: string;
   namespace: string;
+  /** A command that prepares the namespace and then runs its arguments. */
+  prefix?: readonly string[];
   /** Its configuration. */
   config: string;
   /** What it writes is appended here. */
@@ -27,12 +29,12 @@ const startTimeoutMs = 60_000;
  * process's loopback interface, instead of the one in the namespace.
  */
 export async function startHead(
-  { namespace, config, log }: HeadPlace,
+  { namespace, prefix = [], config, log }: HeadPlace,
   { apiOnHost = false } = {},
 ): Promise<ProcessIdentity> {
   const argv = [provisionCommand, "serve", "--config", config];
   const fd = apiOnHost ? loopbackListener() : undefined;
-  if (fd === undefined) return startDetached(inNamespace(namespace, argv), log);
+  if (fd === undefined) return startDetached(inNamespace(namespace, [...prefix, ...argv]), log);
   try {
     return await startDetached(inNamespace(namespace, ["env", "PROVISION_API_FD=3", ...argv]), log, [fd]);
   } finally {

@@ -51,6 +51,7 @@ function hintFor(kind: string, node: string, ip: string): string | undefined {
   return new Map([
     ["mount", "provision status    (shows the state of the NFS server)"],
     ["unit", `ssh root@${ip} systemctl status --failed`],
+    ["account", "change the ID or the name on the head (usermod, groupmod), or in the image"],
     ["file", `provision show-node ${node} --origins    (shows the node's files and where they are set)`],
   ]).get(kind);
 }

@@ -1,4 +1,4 @@
-import { createHash, randomBytes } from "node:crypto";
+import { createHash, createPublicKey, generateKeyPairSync, type KeyObject, randomBytes } from "node:crypto";
 import type { CertificateResponse, Member, Membership, UserRule } from "../../common/membership.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import type { JobRules } from "../model/job-rules.ts";
@@ -91,6 +91,28 @@ export class Registry {
     const { name } = binding.given ?? node;
     const holder = { id: node.id, name, boot: binding.boot };
     return { certificate: certify(holder, publicKey, authority), authority: authority.certificate };
+  }
+
+  /** Returns the certificate of the cluster's authority, in PEM. */
+  authorityCertificate(): string {
+    return (this.#authority as Authority).certificate;
+  }
+
+  /** Creates a key and a certificate by which nodes recognize the head's own process: member 0, without a boot. */
+  headIdentity(): { key: string; cert: string } {
+    const { privateKey, publicKey } = generateKeyPairSync("ec", {
+      namedCurve: "prime256v1",
+      publicKeyEncoding: { type: "spki", format: "pem" },
+      privateKeyEncoding: { type: "pkcs8", format: "pem" },
+    });
+    const holder = { id: 0, name: this.#deps.head.name, boot: 0 };
+    return { key: privateKey, cert: certify(holder, publicKey, this.#authority as Authority) };
+  }
+
+  /** Returns true if `key` is the one that was certified for this credential of the node. */
+  holdsKey(nodeId: number, credential: string, key: KeyObject): boolean {
+    const binding = this.#bindings.get(nodeId);
+    return binding?.credentialDigest === digest(credential) && createPublicKey(binding.publicKey).equals(key);
   }
 
   /** A report came from there. Who asks for its address again while it runs gets the one that the inventory has by now. */

@@ -185,6 +185,7 @@ export async function openBootRack(
   const nodes = nodeFacing(
     {
       registry,
+      liveUpdates: { reported: async () => undefined },
       storage,
       wipeOrders,
       jobRules,

@@ -16,9 +16,14 @@ export type HeadProcess = {
   provision: (...argv: string[]) => Promise<{ stdout: string; stderr: string; exitCode: number | undefined }>;
   /**
    * Starts the head and resolves when it serves; rejects with what it said when it ends before. `core`: the only one it
-   * may run on. `groups`: it sees the machine's control groups, which its agent needs for jobs.
+   * may run on. `groups`: it sees the machine's control groups, which its agent needs for jobs. `prefix`: a command that runs it.
    */
-  start: (options?: { core?: number; groups?: boolean; flags?: readonly string[] }) => Promise<void>;
+  start: (options?: {
+    core?: number;
+    groups?: boolean;
+    flags?: readonly string[];
+    prefix?: readonly string[];
+  }) => Promise<void>;
   /** What it has said since it was started. */
   said: () => string;
   /** `signal` and the end of it. */
@@ -67,9 +72,9 @@ export function createHeadProcess(
     directory,
     provision,
     said: () => said,
-    start: async ({ core, groups = false, flags = [] } = {}) => {
+    start: async ({ core, groups = false, flags = [], prefix = [] } = {}) => {
       const pinned = core === undefined ? [] : ["taskset", "--cpu-list", String(core)];
-      const words = [...pinned, command, "--config", config, "serve", ...flags];
+      const words = [...prefix, ...pinned, command, "--config", config, "serve", ...flags];
       // In a namespace of `ip netns exec` there are none until they are mounted again.
       const mount = 'mount -t cgroup2 none /sys/fs/cgroup && exec "$@"';
       const argv = groups ? ["sh", "-c", mount, "sh", ...words] : words;

@@ -53,7 +53,17 @@ function agent(...names: string[]): string[] {
 const dhcpOptionText = "dhcp/option-text.ts";
 
 const protocols = ["dhcp", "dhcp6", "tftp", "nfs", "boot", "image", "nodeconfig", "tracker", "trust"];
-const belowServices = ["model", "config", "template", "net", "system", "store", "inventory", ...protocols];
+const belowServices = [
+  "model",
+  "config",
+  "template",
+  "net",
+  "system",
+  "store",
+  "inventory",
+  "accounts",
+  ...protocols,
+];
 const belowApp = [...belowServices, "services", "api", "http"];
 const agentModules = ["probes", "gossip", "peers", "placement", "local", "jobs", "storage"];
 
@@ -83,6 +93,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "server/nodeconfig": server("model", "template"),
   "server/tracker": server("model"),
   "server/trust": server("model"),
+  "server/accounts": server("model", "config", "system"),
 
   "server/services": [...server(...belowServices), "agent/membership/head-role.ts"],
   "server/http": server("model", "net", "store", "boot", "tracker", "trust", "services"),
@@ -110,6 +121,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "agent/session": agent("probes"),
   "agent/storage": agent("config.ts", "probes", "session"),
   "agent/problems": agent("probes", "storage/command.ts"),
+  "agent/updates": agent("probes", "peers/verify.ts", "storage/command.ts"),
   "agent/membership": agent(...agentModules, "session"),
   "agent/main.ts": ["agent"],
   "agent/head-main.ts": ["agent"],

@@ -27,6 +27,7 @@ export const statusSchema = schemaFor<answers.StatusResponse>("Status")(
           "nfs",
           "agent",
           "database",
+          "accounts",
           "schedules",
           "image-builds",
         ]),

@@ -22,6 +22,8 @@ import {
 } from "./fields.ts";
 import { nodeJobs } from "./jobs.ts";
 
+const nodeUpdates = z.strictObject({ behind: flag, rebootFor: texts, errors: texts });
+
 const inheritable = {
   image: optionalText,
   loader: loader.exactOptional(),
@@ -57,6 +59,7 @@ export const nodeSchema = schemaFor<answers.NodeResponse>("Node")(
     bonds: z.array(bondReportSchema.extend({ trouble: optionalText })).exactOptional(),
     missingPorts: optionalTexts,
     problems: problemsSchema.exactOptional(),
+    updates: nodeUpdates.exactOptional(),
     storage: storageReportSchema.exactOptional(),
     toBeWiped: optionalTexts,
     jobs: nodeJobs,
@@ -79,6 +82,7 @@ export const briefNodeSchema = schemaFor<answers.BriefNodeResponse>()(
       .exactOptional(),
     linkTroubles: optionalTexts,
     problems: problemsSchema.exactOptional(),
+    updates: nodeUpdates.exactOptional(),
     jobs: optionalText,
   }),
 );

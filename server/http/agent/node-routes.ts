@@ -2,6 +2,8 @@ import { createHash } from "node:crypto";
 import { json, Router, type Request } from "express";
 import { type PhaseReport, rebootHeader } from "../../../common/contract.ts";
 import { membersHeader } from "../../../common/membership.ts";
+import { updatesHeader } from "../../../common/updates.ts";
+import type { LiveUpdates } from "../../services/live-updates.ts";
 import type { JobRulesTable } from "../../store/job-rules-table.ts";
 import type { WipeOrders } from "../../store/wipe-orders.ts";
 import type { BootAccess } from "../../boot/access.ts";
@@ -38,6 +40,7 @@ export type NodeRouteDeps = {
   wipeOrders: WipeOrders;
   jobRules: JobRulesTable;
   registry: Registry;
+  liveUpdates: Pick<LiveUpdates, "reported">;
   clock: Clock;
   log: Log;
 };
@@ -80,6 +83,8 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
     if (report.storage !== undefined) deps.storage.heard(node, report.storage);
     deps.registry.heardFrom(node, request.ip);
     response.set(membersHeader, await deps.registry.version(deps.clock.nowMs()));
+    const filesVersion = await deps.liveUpdates.reported(node, report.updates);
+    if (filesVersion !== undefined) response.set(updatesHeader, filesVersion);
     const { rebooting } = deps.jobRules.of(node.id);
     if (rebooting !== undefined) response.set(rebootHeader, rebooting.evicts ? "now" : "drained");
     response.status(204).end();

@@ -145,6 +145,12 @@ export const nodeReportSchema: z.ZodType<NodeReport> = z.strictObject({
   bonds: z.array(bondReportSchema).max(64).exactOptional(),
   missingPorts: z.array(word).max(256).exactOptional(),
   problems: problemsSchema.exactOptional(),
+  updates: z
+    .strictObject({
+      version: word,
+      boot: z.record(word, word).refine((boot) => Object.keys(boot).length <= 64, "too many subjects"),
+    })
+    .exactOptional(),
   storage: storageReportSchema.exactOptional(),
   jobs: z
     .strictObject({

@@ -14,11 +14,13 @@ export function checkFiles(settings: EffectiveSettings, report: Report): void {
   const mounts = [...alwaysMounted, ...Object.keys(settings.filesystems ?? {})].filter((place) =>
     place.startsWith("/"),
   );
-  for (const [name, { template, content }] of entriesOf(files)) {
+  for (const [name, { template, content, reload }] of entriesOf(files)) {
     const path = ["files", name];
     if (template === undefined && content === undefined) report(path, "needs either template or content");
     if (template !== undefined && content !== undefined)
       report(path, "sets both template and content; use only one");
+    if (reload === agentUnit)
+      report([...path, "reload"], "cannot be the agent: restarting it would end the node's jobs");
     const reserved = reservedFile(name);
     if (reserved !== undefined) report(path, `cannot be set: ${reserved}`);
     const above = parentsOf(name).find((parent) => Object.hasOwn(files, parent));

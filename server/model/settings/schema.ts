@@ -245,6 +245,11 @@ const filesystem = thing({
   scratch: flag.exactOptional(),
 });
 
+const unit = words(
+  /^[A-Za-z0-9:_.\\@-]{1,240}\.(?:service|socket|timer|mount|automount|path|target|swap|slice)$/,
+  "a systemd unit name with its suffix, such as ssh.service",
+);
+
 const fileContent = z
   .union([z.string(), z.strictObject({ base64: z.string() })], "expected text, or {base64: DATA}")
   .superRefine((content, context) => {
@@ -271,6 +276,8 @@ const file = thing({
    * false.
    */
   secret: flag.exactOptional(),
+  /** A systemd unit that a running node reloads or restarts after a live update has changed or removed the file. */
+  reload: unit.exactOptional(),
 }).register(settingHints, { alternatives: [["template"], ["content"]] });
 
 const cleanPath = read(
@@ -281,10 +288,6 @@ const swapName = /^[a-z0-9](?:[a-z0-9_-]{0,30}[a-z0-9])?$/i;
 const place = read(
   (text) => isCleanPath(text) || swapName.test(text) || undefined,
   "a mount point (a normalized absolute path) or a name for a swap area",
-);
-const unit = words(
-  /^[A-Za-z0-9:_.\\@-]{1,240}\.(?:service|socket|timer|mount|automount|path|target|swap|slice)$/,
-  "a systemd unit name with its suffix, such as ssh.service",
 );
 
 const named = <T>(key: z.ZodType<string, string>, value: z.ZodType<T>, what: string) =>
@@ -328,7 +331,7 @@ export const settingsSchema = z.strictObject(
     arrays: named(name, array, "arrays"),
     /** File systems, keyed by mount point, and swap areas, keyed by name. */
     filesystems: named(place, filesystem, "file systems"),
-    /** Files to install when the node boots, keyed by absolute path. Each needs either `template` or `content`. */
+    /** Files to install on the node, keyed by absolute path. Each needs either `template` or `content`. */
     files: named(cleanPath, file, "files"),
     /** systemd units to enable (`on`) or mask (`off`), keyed by unit name, such as `ssh.service`. */
     services: named(unit, choice(["on", "off"]), "services"),

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { type AppError, errorLocation } from "../../../server/lib/errors.ts";
-import { ownFiles } from "../../../server/nodeconfig/custom-files.ts";
+import { ownersList, ownFiles } from "../../../server/nodeconfig/custom-files.ts";
 import type { NodeView } from "../../../server/nodeconfig/view.ts";
 import { createTemplates } from "../../../server/template/engine.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
@@ -44,7 +44,7 @@ test("files are what their templates and texts say, with their modes; owners are
     view,
     createTemplates(directory),
   );
-  const told = files.map(({ path, mode, content, secret, place }) => [
+  const told = [...files, ...ownersList(files)].map(({ path, mode, content, secret, place }) => [
     place,
     path,
     mode.toString(8),

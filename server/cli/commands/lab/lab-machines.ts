@@ -37,11 +37,12 @@ function addConsole(lab: Command, cli: CliContext): void {
 }
 
 const sshText: CommandText = {
-  summary: "log in to a lab node as root, or run a command on it",
+  summary: "log in to a lab node, or run a command on it",
   description: `Runs ssh in the lab's network namespace with the lab's SSH key. The node's host key is verified against the one in the inventory.`,
   examples: [
     ["sudo provision lab ssh n001", "open a shell on n001"],
     ["sudo provision lab ssh n001 -- findmnt /", "run one command and return its exit status"],
+    ["sudo provision lab ssh n001 --user ada", "log in as a user from provision lab add-user"],
   ],
   exitStatus: [
     "0-254  exit status of the remote command",
@@ -54,11 +55,18 @@ function addSsh(lab: Command, cli: CliContext): void {
   const command = define(lab, "ssh", sshText)
     .argument("<node>", "node name")
     .argument("[command...]", "command to run on the node; put -- before it")
+    .option("--user <user>", "user to log in as (default: root)")
     .addOption(labName());
-  actOnLab<LabOptions>(command, sshText, "other", cli, async (run, node = "", ...words) => {
-    const { labSsh } = await import("../../../lab/ssh.ts");
-    return labSsh(run.options.name, node, words, labContext(run).connectHead);
-  });
+  actOnLab<LabOptions & { user?: string }>(
+    command,
+    sshText,
+    "other",
+    cli,
+    async (run, node = "", ...words) => {
+      const { labSsh } = await import("../../../lab/ssh.ts");
+      return labSsh(run.options.name, node, words, labContext(run).connectHead, run.options.user);
+    },
+  );
 }
 
 const powerText: CommandText = {

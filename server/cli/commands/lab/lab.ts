@@ -18,6 +18,7 @@ import { describeLab } from "./lab-report.ts";
 import type { Run, CliContext } from "../../run.ts";
 import { readTextFile } from "../../text-file.ts";
 import { addLabMachineCommands } from "./lab-machines.ts";
+import { addLabUserCommands } from "./lab-users.ts";
 
 /** `provision lab …` */
 export function addLab(program: Command, cli: CliContext): void {
@@ -34,6 +35,7 @@ If this machine has no configuration file, all other commands (list-nodes, why, 
   addUp(lab, cli);
   addStatus(lab, cli);
   addLabMachineCommands(lab, cli);
+  addLabUserCommands(lab, cli);
   addDown(lab, cli);
 }
 

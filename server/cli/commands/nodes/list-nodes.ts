@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
+import { updatesText } from "../../../model/node-updates.ts";
 import type { BriefNodeResponse } from "../../../model/responses.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatAge } from "../../../../common/time.ts";
@@ -16,6 +17,8 @@ PHASE is the state of the node. A node that has never booted is "new". A boot pa
 NICS lists the network interfaces of the node. A "-" after a name means no link.
 
 DISKS appears if any node has storage configured. It shows "ok" or the most serious problem; see provision show-node.
+
+UPDATES appears if any running node is not "current". "behind" means that the node has not applied the latest files and accounts yet, "reboot needed" lists the changes that only a reboot applies, and "error" means that the head cannot read a template or an account source; see provision why.
 
 JOBS appears if any node is drained, rebooting, blocked or limited, and shows that restriction on remote jobs.`,
   examples: [
@@ -77,6 +80,7 @@ function nodeColumns(
     },
     { title: "NICS", value: nicsOf, least: 6 },
     ...(nodes.some(({ storage }) => storage !== undefined) ? [disksColumn] : []),
+    ...(nodes.some(isOutdated) ? [updatesColumn] : []),
     ...(nodes.some(({ jobs }) => jobs !== undefined) ? [jobsColumn] : []),
     {
       title: "HEARTBEAT",
@@ -101,6 +105,17 @@ const jobsColumn: Column<BriefNodeResponse> = {
   style: ({ jobs }) => (jobs === undefined ? "dim" : "yellow"),
   least: 8,
 };
+
+const updatesColumn: Column<BriefNodeResponse> = {
+  title: "UPDATES",
+  value: ({ updates }) => (updates === undefined ? "-" : updatesText(updates)),
+  style: (node) => (isOutdated(node) ? "yellow" : "dim"),
+  least: 14,
+};
+
+function isOutdated({ updates }: BriefNodeResponse): boolean {
+  return updates !== undefined && updatesText(updates) !== "current";
+}
 
 function cpuOf({ hardware }: BriefNodeResponse): string {
   return hardware === undefined ? "-" : `${hardware.cpu.threads} × ${hardware.cpu.model}`;

@@ -9,7 +9,7 @@ import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "change a group",
-  description: `Changes the values that a group passes on to its nodes. The nodes apply them at their next boot. Values that you do not specify stay unchanged.`,
+  description: `Changes the values that a group passes on to its nodes. Running nodes receive changed files within seconds if liveUpdates is on, and apply the other values at their next boot. Values that you do not specify stay unchanged.`,
   examples: [
     ["provision set-group compute --image debian-13@20261122-3f9a1c04", "pin the group to one image version"],
     [

@@ -10,7 +10,7 @@ import { addSettingFlag, addUnsetFlag, type SettingFlags, settingValues } from "
 
 const text: CommandText = {
   summary: "change nodes",
-  description: `Changes the nodes in a range. A running head serves the new values immediately. A node that is already up keeps its old values until it reboots or renews its DHCP lease.
+  description: `Changes the nodes in a range. A running head serves the new values immediately. A node that is up receives changed files within seconds if liveUpdates is on. It keeps its other values until it reboots or renews its DHCP lease.
 
 Each option replaces the whole previous value, except --add-mac, --setting and --unset. Values that you do not specify stay unchanged. Lists and FIRST+ work as in add-node.`,
   examples: [

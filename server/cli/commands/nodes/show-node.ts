@@ -8,6 +8,7 @@ import type {
   OriginsResponse,
 } from "../../../model/responses.ts";
 import { jobsWord, type NodeJobsResponse } from "../../../model/job-rules.ts";
+import { updatesText } from "../../../model/node-updates.ts";
 import { arrayText } from "../../../model/storage-word.ts";
 import {
   type DiskReport,
@@ -90,6 +91,9 @@ function fieldsOf(
     ...(node.problems === undefined
       ? []
       : [["problems", node.problems.map(problemText).join("\n")] as const]),
+    ...(node.updates === undefined
+      ? []
+      : [["updates", [updatesText(node.updates), ...node.updates.errors].join("\n")] as const]),
     ["address", node.ip],
     ["mac addresses", node.macs.join("\n") || "none"],
     ...(node.uuid === undefined ? [] : [["uuid", node.uuid] as const]),

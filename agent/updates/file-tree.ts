@@ -1,0 +1,135 @@
+import { randomBytes } from "node:crypto";
+import { constants, existsSync, promises as fs, renameSync, rmdirSync, rmSync } from "node:fs";
+import { basename, dirname, join, relative } from "node:path";
+import type { Run } from "../storage/command.ts";
+
+/** What a path is to become. `owner` is `USER` or `USER:GROUP`, by name or by number. */
+export type Entry =
+  | { kind: "file"; content: Uint8Array; mode: number; owner?: string | undefined }
+  | { kind: "link"; target: string }
+  | { kind: "none" };
+
+/** A change that is prepared beside its path. `commit` makes it visible in one step. */
+export type Staged = { commit: () => void; discard: () => void };
+
+/** Where dracut mounts the read-only image below the node's overlay file system. */
+const imageMount = "/run/rootfsbase";
+
+/** Replaces files below a root directory. It holds directories open, so dispose of it after each update. */
+export class FileTree implements AsyncDisposable {
+  readonly #root: string;
+  readonly #run: Run;
+  readonly #directories = new Map<string, fs.FileHandle>();
+
+  constructor(root: string, run: Run) {
+    this.#root = root;
+    this.#run = run;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const handle of this.#directories.values()) await handle.close();
+  }
+
+  /** Returns the bytes of a file as Latin-1, or an empty string if it does not exist. */
+  async read(path: string): Promise<string> {
+    return (await unlessMissing(fs.readFile(join(this.#root, path), "latin1"))) ?? "";
+  }
+
+  /** Returns what the node's image has at a path. */
+  async original(path: string): Promise<Entry> {
+    const directory = await unlessMissing(fs.realpath(join(this.#root, dirname(path))));
+    if (directory === undefined) return { kind: "none" };
+    const file = join(
+      this.#root,
+      imageMount,
+      relative(await fs.realpath(this.#root), directory),
+      basename(path),
+    );
+    const stats = await unlessMissing(fs.lstat(file));
+    if (stats?.isSymbolicLink() === true) return { kind: "link", target: await fs.readlink(file) };
+    if (stats?.isFile() !== true) return { kind: "none" };
+    const owner =
+      stats.uid === process.getuid?.() && stats.gid === process.getgid?.()
+        ? undefined
+        : `${stats.uid}:${stats.gid}`;
+    return { kind: "file", content: await fs.readFile(file), mode: stats.mode & 0o7777, owner };
+  }
+
+  /** Prepares a change. @throws Error if it would fail; nothing has changed then, except for new directories */
+  async stage(path: string, entry: Entry): Promise<Staged> {
+    if (entry.kind === "none" && !existsSync(join(this.#root, dirname(path))))
+      return { commit: () => {}, discard: () => {} };
+    const directory = await this.#open(dirname(path));
+    const target = `${directory}/${basename(path)}`;
+    const isDirectory = (await unlessMissing(fs.lstat(target)))?.isDirectory() === true;
+    if (entry.kind === "none")
+      return { commit: () => (isDirectory ? undefined : rmSync(target, { force: true })), discard: () => {} };
+    if (isDirectory && (await fs.readdir(target)).length > 0)
+      throw new Error("it is a directory on the node");
+    // Programs that read all files of a directory skip names that start with a dot.
+    const draft = `${directory}/.provision-${randomBytes(8).toString("hex")}`;
+    const discard = (): void => rmSync(draft, { force: true });
+    try {
+      await (entry.kind === "link" ? fs.symlink(entry.target, draft) : this.#write(draft, entry));
+    } catch (error) {
+      discard();
+      throw error;
+    }
+    const commit = (): void => {
+      if (isDirectory) rmdirSync(target);
+      renameSync(draft, target);
+    };
+    return { commit, discard };
+  }
+
+  async #write(file: string, { content, mode, owner }: Extract<Entry, { kind: "file" }>): Promise<void> {
+    await using handle = await fs.open(file, "wx", 0o600);
+    await handle.writeFile(content);
+    if (owner !== undefined) {
+      const { status, stderr } = await this.#run([
+        "chown",
+        "--",
+        owner,
+        `/proc/${process.pid}/fd/${handle.fd}`,
+      ]);
+      if (status !== 0)
+        throw new Error(`cannot set the owner to ${owner}: ${stderr.trim().replace(/^chown: /, "")}`);
+    }
+    // After chown, which clears the set-user-ID bit.
+    await handle.chmod(mode);
+  }
+
+  /**
+   * Opens a directory, creating it if necessary, and returns a path that stays bound to it. Users are logged in, and one who can write
+   * to a parent directory must not be able to redirect the file with a symbolic link.
+   */
+  async #open(path: string): Promise<string> {
+    let handle = this.#directories.get(path);
+    if (handle === undefined) {
+      const place = path === "/" ? this.#root : `${await this.#open(dirname(path))}/${basename(path)}`;
+      const stats = await unlessMissing(fs.lstat(place));
+      if (stats === undefined) await fs.mkdir(place, 0o755);
+      const isLink = stats?.isSymbolicLink() === true;
+      if (isLink && stats.uid !== process.getuid?.())
+        throw new Error(`${path} is a symbolic link that does not belong to root`);
+      handle = await fs.open(place, constants.O_DIRECTORY | (isLink ? 0 : constants.O_NOFOLLOW));
+      this.#directories.set(path, handle);
+    }
+    return `/proc/self/fd/${handle.fd}`;
+  }
+}
+
+async function unlessMissing<T>(result: Promise<T>): Promise<T | undefined> {
+  try {
+    return await result;
+  } catch (error) {
+    if (["ENOENT", "ENOTDIR"].includes((error as NodeJS.ErrnoException).code ?? "")) return undefined;
+    throw error;
+  }
+}
+
+/** Describes an error without the paths in /proc that Node's messages would contain. */
+export function reasonOf(error: unknown): string {
+  const message = error instanceof Error ? error.message : String(error);
+  return /^E[A-Z]+: ([^,]+),/.exec(message)?.[1] ?? message;
+}

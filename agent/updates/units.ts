@@ -1,0 +1,58 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import type { NodeProblem } from "../../common/contract.ts";
+import type { LiveFile } from "../../common/updates.ts";
+import { failureText, type Run } from "../storage/command.ts";
+import type { FileChange } from "./install.ts";
+
+/** Reloads, starts and stops the systemd units of changed files. It runs in the background, so that a slow service delays no update. */
+export class UnitActions {
+  readonly #root: string;
+  readonly #run: Run;
+  readonly #say: (line: string) => void;
+  readonly #failures = new Map<string, string>();
+  #queue: Promise<void> = Promise.resolve();
+
+  constructor(root: string, run: Run, say: (line: string) => void) {
+    this.#root = root;
+    this.#run = run;
+    this.#say = say;
+  }
+
+  /** Returns the failed actions on units that one of `files` still names. */
+  problems(files: readonly LiveFile[]): NodeProblem[] {
+    return [...this.#failures]
+      .filter(([unit]) => files.some(({ reload, starts }) => unit === reload || unit === starts))
+      .map(([subject, message]) => ({ kind: "unit", subject, message }));
+  }
+
+  /** Resolves when the actions for these changes have run. Never rejects. */
+  apply(changes: readonly FileChange[]): Promise<void> {
+    this.#queue = this.#queue.then(() => this.#apply(changes));
+    return this.#queue;
+  }
+
+  async #apply(changes: readonly FileChange[]): Promise<void> {
+    const stopped = new Set(changes.flatMap(({ before, after }) => (after ? [] : (before?.starts ?? []))));
+    const started = new Set(changes.flatMap(({ after }) => after?.starts ?? []));
+    const reloaded = new Set(changes.flatMap(({ before, after }) => (after ?? before)?.reload ?? []));
+    if (!existsSync(join(this.#root, "run/systemd/system"))) {
+      const units = [...stopped.union(started).union(reloaded)];
+      if (units.length > 0) this.#say(`not reloading ${units.join(", ")}: this node does not run systemd`);
+      return;
+    }
+    for (const unit of stopped) await this.#systemctl("stop", unit);
+    if (changes.some(({ path }) => /\/systemd\/system\/(?![^/]+\.wants\/)/.test(path)))
+      await this.#run(["systemctl", "daemon-reload"]);
+    for (const unit of reloaded.difference(stopped)) await this.#systemctl("try-reload-or-restart", unit);
+    // A unit that fails to start is reported with the other failed units.
+    for (const unit of started) await this.#systemctl("start", unit, "--no-block");
+  }
+
+  async #systemctl(verb: string, unit: string, ...options: string[]): Promise<void> {
+    const result = await this.#run(["systemctl", verb, ...options, "--", unit]);
+    this.#failures.delete(unit);
+    if (result.status === 0) this.#say(`ran systemctl ${verb} ${unit}`);
+    else this.#failures.set(unit, `after a file update, ${failureText(`systemctl ${verb}`, result)}`);
+  }
+}

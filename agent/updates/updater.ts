@@ -1,0 +1,126 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { NodeProblem } from "../../common/contract.ts";
+import { type InstalledFiles, installedFile, type UpdatesReport } from "../../common/updates.ts";
+import { readText } from "../probes/system.ts";
+import type { Run } from "../storage/command.ts";
+import { downloadUpdate } from "./download.ts";
+import { FileTree, reasonOf } from "./file-tree.ts";
+import { Installation } from "./install.ts";
+import { UnitActions } from "./units.ts";
+
+export type UpdaterDeps = {
+  /** The node's URL on the head. */
+  url: string;
+  /** The node's root directory. */
+  root: string;
+  /** The file in which the initrd records its problems (problems/recorded.ts). */
+  initrdProblems: string;
+  /** Returns the node's member certificate and its key, once it has joined. */
+  identity: () => { certificate: string; key: string } | undefined;
+  run: Run;
+  nowMs: () => number;
+  say: (line: string) => void;
+};
+
+/** The pause before an update is tried again after it made no progress. */
+const retryMs = 10_000;
+
+/** Downloads fail briefly whenever the head restarts. */
+const failuresBeforeReport = 3;
+
+/** Keeps the node's files and accounts at the version that the head announces. */
+export class Updater {
+  readonly #deps: UpdaterDeps;
+  readonly #units: UnitActions;
+  /** Undefined if the boot brought no record of its files. Nothing is updated then. */
+  #installed: InstalledFiles | undefined;
+  #busy = false;
+  #retry = { version: "", atMs: 0 };
+  #download = { failures: 0, reason: "" };
+  #fileProblems: readonly NodeProblem[] = [];
+  #sysusersProblems: readonly NodeProblem[] = [];
+
+  constructor(deps: UpdaterDeps) {
+    this.#deps = deps;
+    this.#units = new UnitActions(deps.root, deps.run, deps.say);
+    try {
+      this.#installed = JSON.parse(readText(join(deps.root, installedFile)) ?? "") as InstalledFiles;
+    } catch {
+      deps.say(`live updates are unavailable: ${installedFile} is missing or damaged`);
+    }
+  }
+
+  report(): UpdatesReport | undefined {
+    return this.#installed && { version: this.#installed.version, boot: this.#installed.boot };
+  }
+
+  problems(): NodeProblem[] {
+    const { failures, reason } = this.#download;
+    return [
+      ...(failures < failuresBeforeReport ? [] : [{ kind: "update", subject: "download", message: reason }]),
+      ...this.#fileProblems,
+      ...this.#sysusersProblems,
+      ...this.#units.problems(this.#installed?.files ?? []),
+      ...(this.#installed?.clashes ?? []).map((clash) => ({ kind: "account", ...clash })),
+    ];
+  }
+
+  /** Handles the version in the head's response to a report. Resolves when the update and its reloads are done. Never rejects. */
+  async announced(credential: string, version: string | undefined): Promise<void> {
+    const { url, identity, nowMs } = this.#deps;
+    const installed = this.#installed;
+    const own = identity();
+    if (version === installed?.version) this.#download.failures = 0;
+    if (installed === undefined || own === undefined || version === undefined || this.#busy) return;
+    if (version === installed.version || (version === this.#retry.version && nowMs() < this.#retry.atMs))
+      return;
+    this.#busy = true;
+    let installation: Installation;
+    try {
+      const access = {
+        certificate: own.certificate,
+        key: own.key,
+        url,
+        credential,
+        authority: installed.authority,
+      };
+      const update = await downloadUpdate(access, { have: installed.files.map(({ digest }) => digest) });
+      this.#download.failures = 0;
+      await using tree = new FileTree(this.#deps.root, this.#deps.run);
+      installation = new Installation(tree, installed, update);
+      await installation.run(() => this.#runSysusers());
+      this.#finish(installation, version);
+    } catch (error) {
+      this.#download = { failures: this.#download.failures + 1, reason: reasonOf(error) };
+      if (this.#download.failures === 1) this.#deps.say(`cannot download an update: ${reasonOf(error)}`);
+      return;
+    } finally {
+      this.#busy = false;
+    }
+    await this.#units.apply(installation.done);
+  }
+
+  #finish({ installed, problems, done }: Installation, version: string): void {
+    this.#installed = installed;
+    this.#fileProblems = problems;
+    const isStuck = problems.length > 0 && done.length === 0;
+    this.#retry = { version, atMs: isStuck ? this.#deps.nowMs() + retryMs : 0 };
+    for (const { path, after } of done)
+      this.#deps.say(`${after === undefined ? "removed" : "updated"} ${path}`);
+  }
+
+  async #runSysusers(): Promise<void> {
+    const { root, run, initrdProblems } = this.#deps;
+    // It exits with 0 after some errors, so its warnings count too.
+    const { stderr } = await run(["env", "SYSTEMD_LOG_LEVEL=warning", "systemd-sysusers", `--root=${root}`]);
+    this.#sysusersProblems = stderr
+      .split("\n")
+      .filter((line) => line !== "")
+      .map((message) => ({ kind: "file", subject: "sysusers.d", message }));
+    // This run supersedes the one at boot.
+    const recorded = readText(initrdProblems);
+    const others = recorded?.replaceAll(/^file\tsysusers\.d\t.*\n?/gm, "");
+    if (others !== undefined && others !== recorded) writeFileSync(initrdProblems, others);
+  }
+}

@@ -1,0 +1,175 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { accountsFile, nothingAdded } from "../../common/accounts.ts";
+import {
+  type BootDigests,
+  type InstalledFiles,
+  installedFile,
+  type UpdatesReport,
+} from "../../common/updates.ts";
+import { type BootPlan, planBoot } from "../boot/boot-plan.ts";
+import type { Config } from "../config/config.ts";
+import { messageOf } from "../lib/errors.ts";
+import { pacer } from "../lib/steps.ts";
+import type { Directory } from "../model/directory.ts";
+import type { ImageCatalog } from "../model/image.ts";
+import type { NodeUpdates } from "../model/node-updates.ts";
+import type { ClusterNode } from "../model/node.ts";
+import type { Phase } from "../model/phase.ts";
+import { effectiveSettings } from "../model/settings/effective.ts";
+import { bootAccounts } from "../nodeconfig/boot-accounts.ts";
+import { bootFileDigests, digestOf, type Update, updateOf } from "../nodeconfig/manifest.ts";
+import { type OverlayFile, publicFile } from "../nodeconfig/overlay-file.ts";
+import type { NodeFiles } from "./node-files.ts";
+
+export type LiveUpdateDeps = {
+  config: Config;
+  directory: Directory & { revision: () => number };
+  catalog: ImageCatalog;
+  nodeFiles: NodeFiles;
+  phaseOf: (node: ClusterNode) => Phase;
+  /** Returns the certificate of the cluster's authority. */
+  authority: () => string;
+};
+
+/** What a node should have, without the contents. Only `errors` is set if its overlay cannot be rendered at all. */
+type Wanted = { version?: string; boot?: BootDigests; errors: readonly string[] };
+
+/** `report` is undefined for an agent of a release without live updates. */
+type Tracked = { report: UpdatesReport | undefined; wanted?: { revision: string; value: Promise<Wanted> } };
+
+/** A heartbeat waits no longer for its node's files to be rendered. The next one gets the result. */
+const renderWaitMs = 500;
+
+/** Compares the files of running nodes with what the head would give them now, and provides their updates. */
+export class LiveUpdates {
+  readonly #deps: LiveUpdateDeps;
+  readonly #nodes = new Map<number, Tracked>();
+  readonly #pace = pacer();
+  readonly #settled = new WeakMap<Promise<Wanted>, Wanted>();
+  #queue: Promise<unknown> = Promise.resolve();
+  #prunedAt = 0;
+
+  constructor(deps: LiveUpdateDeps) {
+    this.#deps = deps;
+  }
+
+  /** Completes the overlay of a boot with the merged accounts, and with the record of its files from which updates start. */
+  forBoot(node: ClusterNode, overlay: readonly OverlayFile[]): OverlayFile[] {
+    const { config, directory, catalog, authority } = this.#deps;
+    const plan = planBoot(node, directory, catalog, config.image);
+    const accounts = plan.image === undefined ? undefined : bootAccounts(overlay, plan.image.root);
+    // Accounts that could not be merged here are left to the first update.
+    const files = overlay.filter(({ path }) => accounts !== undefined || path !== accountsFile);
+    const { manifest } = updateOf(files, []);
+    const installed: InstalledFiles = {
+      version: manifest.version,
+      boot: { ...bootFileDigests(files), ...this.#bootValues(node, plan) },
+      authority: authority(),
+      files: manifest.files,
+      added: accounts?.added ?? nothingAdded,
+      clashes: accounts?.clashes ?? [],
+    };
+    const merged = accounts?.files ?? [];
+    return [
+      ...files.filter(({ path }) => !merged.some((file) => file.path === path)),
+      ...merged,
+      // The digest of a short secret file would allow guessing it.
+      { ...publicFile(installedFile, Buffer.from(JSON.stringify(installed))), mode: 0o600, secret: true },
+    ];
+  }
+
+  /** Records a node's report. Returns the version that it should have, or undefined if it should not update now. */
+  async reported(node: ClusterNode, report: UpdatesReport | undefined): Promise<string | undefined> {
+    this.#prune();
+    const tracked = this.#nodes.get(node.id) ?? { report };
+    tracked.report = report;
+    this.#nodes.set(node.id, tracked);
+    if (report === undefined || !this.#deps.config.liveUpdates) return undefined;
+    const value = this.#wanted(node, tracked);
+    const wanted =
+      this.#settled.get(value) ?? Promise.race([value, sleep(renderWaitMs, undefined, { ref: false })]);
+    return (await wanted)?.version;
+  }
+
+  /** Renders a node's live files. @throws if live updates are off or the overlay cannot be rendered */
+  async update(node: ClusterNode): Promise<Update> {
+    const { config, nodeFiles, directory } = this.#deps;
+    if (!config.liveUpdates) throw new Error("live updates are turned off");
+    return this.#queued(async () => {
+      const { files, keep } = await nodeFiles.current(directory.byId(node.id) ?? node, directory);
+      return updateOf(files, keep);
+    });
+  }
+
+  /** Returns true if the node is up or lost, and has reported since the head started. */
+  tracks(node: ClusterNode): boolean {
+    return this.#nodes.has(node.id) && ["up", "lost"].includes(this.#deps.phaseOf(node));
+  }
+
+  /** Returns undefined for a node that is not tracked. */
+  async stateOf(node: ClusterNode, plan: BootPlan): Promise<NodeUpdates | undefined> {
+    const { config } = this.#deps;
+    const tracked = this.#nodes.get(node.id);
+    if (tracked === undefined || !this.tracks(node)) return undefined;
+    const { report } = tracked;
+    const { version, boot, errors } = await this.#wanted(node, tracked);
+    if (report === undefined) return { behind: false, rebootFor: ["agent"], errors };
+    if (boot === undefined) return { behind: false, rebootFor: [], errors };
+    const digests = { ...boot, ...this.#bootValues(node, plan) };
+    const changed = Object.keys({ ...report.boot, ...digests })
+      .filter((subject) => report.boot[subject] !== digests[subject])
+      .sort();
+    const differs = version !== report.version;
+    return config.liveUpdates
+      ? { behind: differs, rebootFor: changed, errors }
+      : { behind: false, rebootFor: differs ? [...changed, "files"] : changed, errors };
+  }
+
+  #wanted(node: ClusterNode, tracked: Tracked): Promise<Wanted> {
+    const { directory, nodeFiles } = this.#deps;
+    const revision = `${directory.revision()} ${nodeFiles.revision()}`;
+    if (tracked.wanted?.revision === revision) return tracked.wanted.value;
+    const value = this.#queued(() => this.#render(directory.byId(node.id) ?? node));
+    void value.then((wanted) => this.#settled.set(value, wanted));
+    tracked.wanted = { revision, value };
+    return value;
+  }
+
+  async #render(node: ClusterNode): Promise<Wanted> {
+    const { directory, nodeFiles } = this.#deps;
+    try {
+      const { files, keep, errors } = await nodeFiles.current(node, directory);
+      return { version: updateOf(files, keep).manifest.version, boot: bootFileDigests(files), errors };
+    } catch (error) {
+      return { errors: [`cannot render the node's files: ${messageOf(error)}`] };
+    }
+  }
+
+  /** Renders one node at a time and yields in between, so that a change to all nodes does not delay DHCP. */
+  #queued<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#queue.then(this.#pace).then(work);
+    this.#queue = result.catch(() => undefined);
+    return result;
+  }
+
+  /** Returns digests of what a boot applies besides its overlay. */
+  #bootValues(node: ClusterNode, { reference, image, root }: BootPlan): BootDigests {
+    const { config, directory } = this.#deps;
+    const { disks, arrays, filesystems } = effectiveSettings(node, directory);
+    const ofGroups = directory.lineage(node.groups).flatMap(({ group }) => group.kernelArguments);
+    return {
+      image: digestOf(image === undefined ? reference : [image.name, image.version]),
+      root: digestOf(root),
+      address: digestOf(node.ip),
+      "kernel arguments": digestOf([config.kernelArguments, ofGroups, node.kernelArguments]),
+      disks: digestOf([disks, arrays, filesystems]),
+    };
+  }
+
+  #prune(): void {
+    const { directory } = this.#deps;
+    if (this.#prunedAt === directory.revision()) return;
+    this.#prunedAt = directory.revision();
+    for (const id of this.#nodes.keys()) if (directory.byId(id) === undefined) this.#nodes.delete(id);
+  }
+}

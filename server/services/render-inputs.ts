@@ -1,0 +1,78 @@
+import type { Config } from "../config/config.ts";
+import { loadConfig } from "../config/load.ts";
+import { messageOf } from "../lib/errors.ts";
+import { fileVersion } from "../system/file-version.ts";
+import type { Templates } from "../template/engine.ts";
+
+const checkIntervalMs = 500;
+
+/** Detects changes to the files that an administrator edits by hand: the templates in use, and `authorizedKeys` in the configuration. */
+export class RenderInputs {
+  readonly #config: Config;
+  readonly #templates: Templates | undefined;
+  /** The compiled form of each template, or its error. */
+  readonly #used = new Map<string, unknown>();
+  #configVersion: string;
+  #authorizedKeys: readonly string[];
+  #configError: string | undefined;
+  #checkedAtMs = 0;
+  #revision = 0;
+
+  constructor(config: Config, templates: Templates | undefined) {
+    this.#config = config;
+    this.#templates = templates;
+    this.#configVersion = fileVersion(config.file);
+    this.#authorizedKeys = config.authorizedKeys;
+  }
+
+  /** Returns another number after `refresh` has found a change. */
+  revision(): number {
+    return this.#revision;
+  }
+
+  /** Checks the files, unless that was done a moment ago. */
+  refresh(): void {
+    if (performance.now() - this.#checkedAtMs < checkIntervalMs) return;
+    this.#checkedAtMs = performance.now();
+    if (this.#config.liveUpdates) this.#checkConfig();
+    if ([...this.#used].some(([name, state]) => this.#stateOf(name) !== state)) {
+      // Every node is rendered again, which registers the templates that are still in use.
+      this.#used.clear();
+      this.#revision += 1;
+    }
+  }
+
+  /** Registers a template. Call it before rendering, so that no later edit is missed. */
+  use(name: string): void {
+    if (!this.#used.has(name)) this.#used.set(name, this.#stateOf(name));
+  }
+
+  authorizedKeys(): readonly string[] {
+    return this.#authorizedKeys;
+  }
+
+  errors(): string[] {
+    return this.#configError === undefined ? [] : [`cannot reload authorizedKeys: ${this.#configError}`];
+  }
+
+  #stateOf(name: string): unknown {
+    try {
+      return this.#templates?.compiled(name);
+    } catch (error) {
+      return messageOf(error);
+    }
+  }
+
+  #checkConfig(): void {
+    const version = fileVersion(this.#config.file);
+    if (version === this.#configVersion) return;
+    this.#configVersion = version;
+    this.#revision += 1;
+    try {
+      this.#authorizedKeys = loadConfig(this.#config.file).authorizedKeys;
+      this.#configError = undefined;
+    } catch (error) {
+      this.#configError = messageOf(error);
+    }
+  }
+}
