@@ -58,6 +58,7 @@ export async function writeDebianTree(tree: string, release: Release): Promise<v
   for (const name of commands) symlinkSync(`../lib/provision/scripts/${name}`, join(tree, "usr/bin", name));
 
   copy("packaging/provision.service", "usr/lib/systemd/system/provision.service");
+  copy("packaging/monitoring", "usr/share/provision/monitoring");
   copy("packaging/debian/lintian-overrides", "usr/share/lintian/overrides/provision");
   write("usr/share/bash-completion/completions/provision", `${bashCompletion(commandTree())}\n`);
   write("usr/share/bash-completion/completions/mon", monCompletion());

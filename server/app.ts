@@ -95,6 +95,7 @@ export async function createHead(
         },
         stop: async () => link.stop(),
       },
+      { name: "metrics", start: () => core.services.metrics.start(), stop: async () => {} },
       { name: "listener", start: listener.start, stop: listener.stop },
       reachedByInterface(nfsPart(config, nfs), link),
       { name: "loaders", start: () => makeGrubImages(builtLoaders(config), log), stop: async () => {} },

@@ -8,7 +8,7 @@ import type {
   GroupRequest,
   UpdateNodesRequest,
 } from "../model/change-requests.ts";
-import { rejection, summarizeErrors } from "../model/inventory-errors.ts";
+import { inventoryReason, rejection, summarizeErrors } from "../model/inventory-errors.ts";
 import { pathText } from "../model/settings/path.ts";
 import {
   type AddNodesFlags,
@@ -50,7 +50,7 @@ export async function flagResponse(result: Promise<ChangeResult>): Promise<Chang
     dryRun,
     changed,
     unchanged,
-    failed: failed.map(({ name, message }) => ({ name, message: flagWording(message) })),
+    failed: failed.map(({ name, ...failure }) => ({ name, message: flagMessage(failure) })),
     lines,
   };
 }
@@ -62,14 +62,14 @@ export function withFlagWording<T>(result: Promise<T>): Promise<T> {
       const [kind, name = "", ...field] = error.path;
       const isOwned = error.source === undefined && (kind === "node" || kind === "group");
       const path = isOwned ? [kind === "node" ? name : `group ${name}`, ...field] : error.path;
-      return { ...error, path, message: flagWording(error.message) };
+      return { ...error, path, message: flagMessage(error) };
     }),
   );
 }
 
 /** Converts errors in stored nodes and groups for display. */
 export function storedErrors(errors: readonly ValidationError[]): ValidationError[] {
-  return summarizeErrors(errors).map(({ path, message }) => ({ path, message: flagWording(message) }));
+  return summarizeErrors(errors).map((error) => ({ path: error.path, message: flagMessage(error) }));
 }
 
 function submit<Request extends { dryRun?: boolean }>(
@@ -94,9 +94,9 @@ async function rejectWithAll(
   const found = await dryRun.then(
     () => [],
     (error: unknown) => {
-      if (error instanceof AppError && error.message === rejected) return error.faults;
+      if (error instanceof AppError && error.reason?.code === "invalid-values") return error.faults;
       // An incomplete request may lack what the templates need.
-      if (error instanceof AppError && error.message === rejection.templates) return [];
+      if (error instanceof AppError && error.reason?.code === "template-errors") return [];
       throw error;
     },
   );
@@ -113,8 +113,14 @@ async function mapErrors<T>(
     return await result;
   } catch (error) {
     if (!(error instanceof AppError)) throw error;
-    const hint = error.hint === undefined ? {} : { hint: flagWording(error.hint) };
-    throw new AppError(error.code, error.message, { faults: convert(error.faults), ...hint, cause: error });
+    const hint = flagHint(error);
+    const faults = convert(error.faults);
+    throw new AppError(error.code, error.message, {
+      faults,
+      reason: error.reason,
+      ...(hint === undefined ? {} : { hint }),
+      cause: error,
+    });
   }
 }
 
@@ -152,24 +158,30 @@ function flagError(error: ValidationError): { error: ValidationError; rank: numb
   const last = fieldOrder.length;
   if (flag === undefined) return { error, rank: last };
   const place = field === "settings" && rest.length > 0 ? `${flag} ${pathText(rest)}` : flag;
+  const reason = kind === "node" ? inventoryReason(error) : undefined;
   // The flag does not identify the node, so the message of a conflict has to.
-  const conflict = error.message
-    .replace(/ (is already used by \S+)$/, ` of ${name} $1`)
-    .replace(/ (is listed twice)$/, ` of ${name} $1`);
-  if (kind === "node" && conflict !== error.message)
-    return { error: { path: [place], message: conflict }, rank: last };
-  return {
-    error: { path: [place], message: inTextNotation(error.message) },
-    rank: fieldOrder.indexOf(field),
-  };
+  if (reason?.code === "already-used" || reason?.code === "listed-twice") {
+    const conflict =
+      reason.code === "already-used" ? `is already used by ${reason.owner}` : "is listed twice";
+    return { error: { path: [place], message: `${reason.value} of ${name} ${conflict}` }, rank: last };
+  }
+  return { error: { path: [place], message: inTextNotation(error) }, rank: fieldOrder.indexOf(field) };
 }
 
-/** Adds the flag to advice that the services give in general terms. */
-function flagWording(text: string): string {
-  return text
-    .replace(/, or force the removal$/, ", or use --force")
-    .replace(/; add it to the node\b/, "; add it with --add-mac")
-    .replace(/^provision help set-node$/, "provision set-node --help")
-    .replace(/^change the groups of the nodes (\S+)$/, "provision set-node $1 --group …")
-    .replace(/^change the parents of the group (\S+)$/, "provision set-group $1 --group …");
+/** Names the flag in advice that the services give in general terms. */
+function flagMessage(error: Pick<ValidationError, "message" | "reason">): string {
+  const reason = inventoryReason(error);
+  if (reason?.code === "node-is-up") return "is up: shut it down first, or use --force";
+  if (reason?.code !== "foreign-mac") return error.message;
+  const affected = reason.affected === undefined ? "" : ` (${reason.affected})`;
+  return `${reason.mac} is not one of the node's MAC addresses; add it with --add-mac${affected}`;
+}
+
+function flagHint(error: AppError): string | undefined {
+  const reason = inventoryReason(error);
+  if (reason?.code === "node-is-up") return "shut them down first, or use --force";
+  if (reason?.code === "nothing-to-set") return "provision set-node --help";
+  if (reason?.code === "group-has-members") return `provision set-node @${reason.group} --group …`;
+  if (reason?.code === "group-has-children") return `provision set-group ${reason.child} --group …`;
+  return error.hint;
 }

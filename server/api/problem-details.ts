@@ -4,7 +4,7 @@ import { z } from "zod";
 import { type AppError, httpStatusOf, limitErrors } from "../lib/errors.ts";
 import type { ProblemDetails } from "../model/responses.ts";
 import { schemaFor } from "./schema-for.ts";
-import { optionalText, text, texts } from "./schemas/fields.ts";
+import { optionalText, reason, text, texts } from "./schemas/fields.ts";
 
 export const problemContentType = "application/problem+json";
 
@@ -16,18 +16,21 @@ export const problemSchema = schemaFor<ProblemDetails>("Problem")(
     detail: text.describe("The error message. Its wording can change."),
     code: text.describe(`The category of the error: ${Object.keys(httpStatusOf).join(", ")}.`),
     hint: optionalText,
+    reason: reason.exactOptional(),
     errors: z.array(
       z.strictObject({
         path: texts.describe("The keys that lead to the invalid field."),
         message: text,
         source: optionalText.describe("The position in a cluster file."),
+        reason: reason.exactOptional(),
       }),
     ),
   }),
 );
 
 /** Sends an error of the versioned API as problem details (RFC 9457). */
-export function sendProblemDetails(response: Response, { code, message, hint, faults }: AppError): void {
+export function sendProblemDetails(response: Response, error: AppError): void {
+  const { code, message, hint, faults } = error;
   const status = httpStatusOf[code];
   const problem: ProblemDetails = {
     type: "about:blank",
@@ -36,6 +39,7 @@ export function sendProblemDetails(response: Response, { code, message, hint, fa
     detail: message,
     code,
     ...(hint === undefined ? {} : { hint }),
+    ...(error.reason === undefined ? {} : { reason: error.reason }),
     errors: limitErrors(faults),
   };
   response.type(problemContentType).json(problem);

@@ -50,15 +50,28 @@ function bodyOf(request: Request): object {
   throw new AppError("invalid", "the request body must be a JSON object");
 }
 
-function issueErrors(issue: z.core.$ZodIssue, fields: object): ValidationError[] {
-  const path = issue.path.map(String);
+function issueErrors(
+  issue: z.core.$ZodIssue,
+  fields: object,
+  parent: readonly string[] = [],
+): ValidationError[] {
+  const path = [...parent, ...issue.path.map(String)];
+  const causes = causesOf(issue);
+  if (causes !== undefined) return causes.flatMap((cause) => issueErrors(cause, fields, path));
   if (issue.code === "unrecognized_keys")
     return issue.keys.map((key) => ({ path: [...path, key], message: "is not a known field" }));
-  const value = path.reduce<unknown>(
-    (parent, key) => (Object(parent) as Record<string, unknown>)[key],
-    fields,
-  );
+  const value = path.reduce<unknown>((outer, key) => (Object(outer) as Record<string, unknown>)[key], fields);
   return [{ path, message: value === undefined && issue.code !== "custom" ? "is required" : issue.message }];
+}
+
+/** Returns the issues behind a vague one: those of an invalid key, or of the only alternative that has the value's type. */
+function causesOf(issue: z.core.$ZodIssue): readonly z.core.$ZodIssue[] | undefined {
+  if (issue.code === "invalid_key") return issue.issues;
+  if (issue.code !== "invalid_union") return undefined;
+  const plausible = issue.errors.filter(
+    (issues) => !issues.some(({ code, path }) => code === "invalid_type" && path.length === 0),
+  );
+  return plausible.length === 1 ? plausible[0] : undefined;
 }
 
 /** Converts the text of parameters to the types that the schema expects. Other text is left for the schema to reject. */

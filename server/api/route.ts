@@ -78,6 +78,13 @@ export function jsonRoute<Response, Request = undefined>(
   return { kind: "json", ...definition };
 }
 
+/** Defines a route that responds with text. */
+export function textRoute<Request = undefined>(
+  definition: Omit<TextRoute<Request>, "kind" | "response">,
+): TextRoute<Request> {
+  return { kind: "text", response: z.string(), ...definition };
+}
+
 export const defaultPageItems = 100;
 
 /** The query parameter `limit` of every route that returns pages. */

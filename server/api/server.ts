@@ -37,10 +37,11 @@ export function createApi(services: Services, log: Log, transport: Transport = {
   if (transport.kind === "tcp") app.use(...transport.guards);
   app.use(createRouter({ services, log, transport, openApi: () => (document ??= openApiDocument(routes)) }));
   app.use((request) => {
-    throw new AppError("not-found", `there is no ${request.method} ${request.path}`);
+    throw new AppError("not-found", `there is no ${request.method} ${request.path}`, {
+      reason: { code: "unknown-route" },
+    });
   });
   app.use([apiPrefix, "/metrics"], errorHandler(log, sendProblemDetails));
-  app.use("/api/inventory", problemHandler(log, { fieldPaths: true }));
   app.use(problemHandler(log));
   return app;
 }

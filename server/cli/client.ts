@@ -7,6 +7,7 @@ import type { EventRouteKey, JsonRouteKey, RequestArguments, RouteResponse } fro
 import { AppError, errnoOf, type ErrorCode, exitStatusOf } from "../lib/errors.ts";
 import type { ProblemDetails, ProblemResponse } from "../model/responses.ts";
 import { socketProblem } from "./output/problem.ts";
+import type { RemoteHead } from "./remote-head.ts";
 
 type HttpRequest = { method: Method; path: string; body?: object };
 
@@ -17,16 +18,17 @@ const silenceMs = 120_000;
 export type Author = { user?: string; command?: string };
 
 /**
- * Calls the head's API over its Unix socket. Routes, requests and responses are typed from the route table, which is imported
+ * Calls the head's API over its Unix socket or over TCP. Routes, requests and responses are typed from the route table, which is imported
  * as a type only so that commands start fast. Responses are not validated: they come from our own head.
  */
 export class HeadClient {
-  readonly #socket: string;
+  readonly #target: string | RemoteHead;
   readonly #signal: AbortSignal;
   readonly #author: Author;
 
-  constructor(socket: string, signal: AbortSignal, author: Author = {}) {
-    this.#socket = socket;
+  /** `target` is the path of the local socket, or a remote head. */
+  constructor(target: string | RemoteHead, signal: AbortSignal, author: Author = {}) {
+    this.#target = target;
     this.#signal = signal;
     this.#author = author;
   }
@@ -53,8 +55,9 @@ export class HeadClient {
         AbortSignal.any([this.#signal, timeout]),
       );
       const answer = await textOf(response);
-      if (!isSuccess(response)) throw problemOf(response, answer);
-      return JSON.parse(answer) as RouteResponse<Key>;
+      const value = isSuccess(response) ? parseObject(answer) : undefined;
+      if (value === undefined) throw problemOf(response, answer);
+      return value as RouteResponse<Key>;
     } catch (error) {
       if (!timeout.aborted || this.#signal.aborted) throw error;
       throw new AppError("unavailable", `the head did not respond within ${silenceMs / 1000} s`, {
@@ -73,10 +76,17 @@ export class HeadClient {
         ? {}
         : { "content-type": "application/json", "content-length": Buffer.byteLength(json) }),
     };
+    const target = this.#target;
+    const options = { method, path, headers, signal };
     return new Promise((resolve, reject) => {
-      const request = http.request({ socketPath: this.#socket, method, path, headers, signal }, resolve);
+      const request =
+        typeof target === "string"
+          ? http.request({ ...options, socketPath: target }, resolve)
+          : target.request(options, resolve);
       request.on("error", (error) => {
-        reject(signal.aborted ? error : (socketProblem(error, this.#socket) ?? headGone(error)));
+        if (signal.aborted) reject(error);
+        else if (typeof target === "string") reject(socketProblem(error, target) ?? headGone(error));
+        else reject(target.problem(error));
       });
       request.end(json);
     });
@@ -153,7 +163,7 @@ function wasCut(error: unknown): boolean {
 }
 
 function problemOf(response: http.IncomingMessage, body: string): AppError {
-  const answer = parseProblem(body);
+  const answer: Partial<ProblemResponse & ProblemDetails> | undefined = parseObject(body);
   const code = answer?.code;
   const message = answer?.detail ?? answer?.message;
   if (
@@ -167,15 +177,26 @@ function problemOf(response: http.IncomingMessage, body: string): AppError {
       `unexpected response from the head (HTTP ${response.statusCode}): ${body.slice(0, 200)}`,
     );
   }
+  // Releases without /api/v1 send no reason, but always this message.
+  if (/^there is no [A-Z]+ \/api\/v1\//.test(answer.message ?? ""))
+    return new AppError(
+      "not-found",
+      "the running head is an older release that does not support this command",
+      {
+        hint: "restart the head",
+        reason: { code: "unknown-route" },
+      },
+    );
   const faults =
     answer.errors ?? (answer.faults ?? []).map(({ place, message }) => ({ path: [place], message }));
   return new AppError(code as ErrorCode, message, {
     faults,
+    reason: answer.reason,
     ...(answer.hint === undefined ? {} : { hint: answer.hint }),
   });
 }
 
-function parseProblem(body: string): Partial<ProblemResponse & ProblemDetails> | undefined {
+function parseObject(body: string): object | undefined {
   try {
     const value: unknown = JSON.parse(body);
     return typeof value === "object" && value !== null ? value : undefined;

@@ -69,6 +69,11 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
     "list-discovered": async () => (await import("./commands/inspect/list-discovered.ts")).addListDiscovered,
     "list-leases": async () => (await import("./commands/inspect/list-leases.ts")).addListLeases,
   },
+  "API tokens:": {
+    "add-token": async () => (await import("./commands/tokens/add-token.ts")).addAddToken,
+    "list-tokens": async () => (await import("./commands/tokens/list-tokens.ts")).addListTokens,
+    "remove-token": async () => (await import("./commands/tokens/remove-token.ts")).addRemoveToken,
+  },
   "Testing without hardware:": {
     simulate: async () => (await import("./commands/simulate/simulate.ts")).addSimulate,
     lab: async () => (await import("./commands/lab/lab.ts")).addLab,
@@ -99,8 +104,8 @@ export function loadCommands(names: readonly string[]): Promise<CommandGroup[]> 
 export function commandsNeeded(words: readonly string[]): readonly string[] | "all" {
   const [first = "", ...rest] = words;
   if (first === "--version") return [];
-  if (/^--(?:config|color)$/.test(first)) return commandsNeeded(rest.slice(1));
-  if (/^--(?:config|color)=/.test(first)) return commandsNeeded(rest);
+  if (/^--(?:config|color|remote)$/.test(first)) return commandsNeeded(rest.slice(1));
+  if (/^--(?:config|color|remote)=/.test(first)) return commandsNeeded(rest);
   const showsTree = first === "help" || (first === "completion" && rest[0] !== "words");
   return commandNames.includes(first) && !showsTree ? [first] : "all";
 }

@@ -1,5 +1,6 @@
 import { type Command, Option } from "commander";
 import { addGeneralOptions } from "./general-options.ts";
+import { isLocalCommand, localCommandError } from "./head-choice.ts";
 import { Run, type SharedOptions, type CliContext } from "./run.ts";
 
 /** The help text of a command, apart from its arguments and options. */
@@ -55,9 +56,15 @@ export function act<Options extends object>(
     if (kind === "changes") context.finishUnread();
     const named = args.slice(0, command.registeredArguments.length).flat();
     const run = new Run<Options>(context, command.optsWithGlobals<Options & SharedOptions>(), command.name());
+    const name = topLevelName(command);
+    if (run.remote() !== undefined && isLocalCommand(name)) throw localCommandError(name);
     const status = await handler(run, ...(named as string[]));
     if (status !== undefined) context.setExitStatus(status);
   });
+}
+
+function topLevelName(command: Command): string {
+  return command.parent?.parent ? topLevelName(command.parent) : command.name();
 }
 
 function endOfHelp(text: CommandText, kind: CommandKind): string {

@@ -15,6 +15,12 @@ export function addGeneralOptions(command: Command, json: boolean): void {
   );
   command.addOption(
     general(
+      "--remote <url>",
+      "URL of a remote head to use, with the token in $PROVISION_TOKEN (default: $PROVISION_REMOTE)",
+    ),
+  );
+  command.addOption(
+    general(
       "--color <when>",
       "when to use color: auto, always or never (default: auto, on a terminal unless NO_COLOR is set)",
     ).argParser(colorChoice),

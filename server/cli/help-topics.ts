@@ -130,6 +130,10 @@ Exit status:
   130    interrupted by Ctrl-C
 
 Environment:
-  PROVISION_CONFIG  path of the configuration file, like --config
-  NO_COLOR          disables color, like --color never
-  PROVISION_DEBUG   set to 1 to print stack traces and debug logs`;
+  PROVISION_CONFIG      path of the configuration file, like --config
+  PROVISION_REMOTE      URL of a remote head, like --remote
+  PROVISION_TOKEN       token for the remote head, from provision add-token
+  PROVISION_TOKEN_FILE  file with that token, if PROVISION_TOKEN is not set
+  PROVISION_CA_FILE     certificate authority of the remote head, instead of the system's
+  NO_COLOR              disables color, like --color never
+  PROVISION_DEBUG       set to 1 to print stack traces and debug logs`;

@@ -4,8 +4,9 @@ import { loadConfig, loadUsableConfig } from "../config/load.ts";
 import { formatError } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import { ignoredArgumentErrors } from "../model/kernel-arguments.ts";
-import type { HeadClient } from "./client.ts";
+import { type Author, HeadClient, headListens } from "./client.ts";
 import { chooseConfigFile, labDirectory } from "./config-file.ts";
+import { chooseRemote, localCommandError } from "./head-choice.ts";
 import { withHead } from "./head.ts";
 import { type ColorChoice, createTerminal, type Streams, type Terminal } from "./output/terminal.ts";
 
@@ -21,7 +22,13 @@ export type CliContext = {
 };
 
 /** Options that commands share. `define.ts` decides which of them a command has. */
-export type SharedOptions = { config?: string; color?: ColorChoice; json?: boolean; dryRun?: boolean };
+export type SharedOptions = {
+  config?: string;
+  remote?: string;
+  color?: ColorChoice;
+  json?: boolean;
+  dryRun?: boolean;
+};
 
 /** Commands that save or repair the inventory. Errors in the configuration file must not lock them out. */
 const repairCommands: ReadonlySet<string> = new Set([
@@ -53,8 +60,14 @@ export class Run<Options = object> {
     this.terminal = createTerminal(context.streams, options.color ?? "auto", noColor);
   }
 
-  /** Returns the path of the configuration file. Prints a notice if it belongs to a lab. */
+  /** Returns the URL of the remote head, or undefined if the command uses the head on this machine. */
+  remote(): string | undefined {
+    return chooseRemote(this.options, this.context.env["PROVISION_REMOTE"]);
+  }
+
+  /** Returns the path of the configuration file. Prints a notice if it belongs to a lab. @throws AppError if the head is remote */
   configFile(): string {
+    if (this.remote() !== undefined) throw localCommandError(this.#command);
     if (this.#configFile === undefined) {
       const { file, lab } = chooseConfigFile(this.options.config, this.context.env["PROVISION_CONFIG"]);
       if (lab) this.terminal.err(`provision: using the lab's head (${labDirectory})`);
@@ -83,11 +96,37 @@ export class Run<Options = object> {
     return config;
   }
 
-  /** Calls the running head, or opens the database directly if no head is running. */
-  head<T>(ask: (head: HeadClient) => Promise<T>): Promise<T> {
-    const config = this.config();
-    const author = { user: userOf(this.context.env), command: this.#command };
-    return withHead(config, { signal: this.context.interrupt(), log: this.log(), author }, ask);
+  /** Calls the remote or running head, or opens the database directly if no head is running. */
+  async head<T>(ask: (head: HeadClient) => Promise<T>): Promise<T> {
+    const remote = await this.#remoteHead();
+    if (remote !== undefined) return ask(remote);
+    return withHead(
+      this.config(),
+      { signal: this.context.interrupt(), log: this.log(), author: this.#author() },
+      ask,
+    );
+  }
+
+  /** Returns a client for the remote or running head, or undefined if no head is running on this machine. */
+  async runningHead(): Promise<HeadClient | undefined> {
+    if (this.remote() !== undefined) return this.#remoteHead();
+    const { socket } = this.config();
+    return (await headListens(socket))
+      ? new HeadClient(socket, this.context.interrupt(), this.#author())
+      : undefined;
+  }
+
+  async #remoteHead(): Promise<HeadClient | undefined> {
+    const url = this.remote();
+    if (url === undefined) return undefined;
+    const { remoteHead } = await import("./remote-head.ts");
+    return new HeadClient(remoteHead(url, this.context.env), this.context.interrupt(), {
+      command: this.#command,
+    });
+  }
+
+  #author(): Author {
+    return { user: userOf(this.context.env), command: this.#command };
   }
 
   /** Returns a log that writes warnings and errors to standard error, and all levels with PROVISION_DEBUG=1. */

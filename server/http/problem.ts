@@ -3,16 +3,13 @@ import { AppError, httpStatusOf, messageOf, toErrorDetail } from "../lib/errors.
 import type { Log } from "../lib/log.ts";
 import type { ProblemResponse } from "../model/responses.ts";
 
-/** Errors as JSON, for the command line and the agents. With `fieldPaths` the response also has `errors`. */
-export function problemHandler(
-  log: Log,
-  { fieldPaths = false }: { fieldPaths?: boolean } = {},
-): ErrorRequestHandler {
+/** Errors as JSON, for the command line and the agents. */
+export function problemHandler(log: Log): ErrorRequestHandler {
   return errorHandler(log, (response, error) => {
     const { code, message, hint } = error;
     const faults = error.faults.map(toErrorDetail);
     const problem: ProblemResponse = { code, message, faults, ...(hint === undefined ? {} : { hint }) };
-    response.json(fieldPaths ? { ...problem, errors: error.faults } : problem);
+    response.json(problem);
   });
 }
 

@@ -150,8 +150,8 @@ export async function editGroup(
 async function validate(change: Partial<Change>, view: InventoryView, errors: ErrorList): Promise<void> {
   const reported = new Set(errors.list().map(({ path }) => path[0]));
   const repeated = new Set(["image", "kernelArguments", "groups"].filter((field) => reported.has(field)));
-  for (const { path, message } of await inSlices(validateChange({ ...noChange, ...change }, view)))
-    if (!repeated.has(path[2] ?? "")) errors.report(path, message);
+  for (const { path, message, reason } of await inSlices(validateChange({ ...noChange, ...change }, view)))
+    if (!repeated.has(path[2] ?? "")) errors.report(path, message, reason);
 }
 
 /** Reports unusable addresses as one error if they are too many to list. A large request then fails before its keys are generated. */

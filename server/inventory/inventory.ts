@@ -163,7 +163,8 @@ export class Inventory {
       hasTemplates(effectiveSettings(node, proposed));
     const affected = await inSlices(filterInSteps(proposed.nodes(), isAffected));
     const faults = await this.newTemplateErrors(affected, proposed);
-    if (faults.length > 0) throw new AppError("invalid", rejection.templates, { faults });
+    if (faults.length > 0)
+      throw new AppError("invalid", rejection.templates, { faults, reason: { code: "template-errors" } });
   }
 
   onCommit(listener: () => void): void {

@@ -1,8 +1,10 @@
+import type { Reason } from "../lib/errors.ts";
 import { type Ipv4, ipv4FromNumber, ipv4ToNumber } from "../lib/ipv4.ts";
 import { exceedsLimit, limits } from "../lib/limits.ts";
 import { type Mac, nextMac } from "../lib/mac.ts";
 import { type Reading, readIpv4, readMac } from "../lib/read-address.ts";
 import type { NodeFields, PerNode } from "../model/change-requests.ts";
+import { inventoryReason } from "../model/inventory-errors.ts";
 import {
   type ClientId,
   nextRelayPort,
@@ -107,14 +109,23 @@ function parseList<T>(text: string, kind: Kind<T>, report: Report): readonly T[]
 }
 
 /** Rewords an error of `expandPerNodeFields` for a reader who used the text notation. */
-export function inTextNotation(message: string): string {
-  return message
-    .replace(/^(one value for \d+ nodes); use a sequence from (.*)$/, "$1; write $2+ to count up")
-    .replace(
-      /^(one value for \d+ nodes); list one for each node$/,
-      "$1; list one for each node, separated by commas",
-    )
-    .replace(/^the sequence from (.*) (runs out of values)/, "$1+ $2");
+export function inTextNotation(error: { message: string; reason?: Reason | undefined }): string {
+  const reason = inventoryReason(error);
+  if (reason?.code === "sequence-exhausted") return exhaustedText(`${reason.start}+`, reason.nodes);
+  if (reason?.code !== "one-value") return error.message;
+  const { nodes, first } = reason;
+  return oneValueText(
+    nodes,
+    first === undefined ? "list one for each node, separated by commas" : `write ${first}+ to count up`,
+  );
+}
+
+function exhaustedText(sequence: string, nodes: string): string {
+  return `${sequence} runs out of values before the last of ${nodes} nodes`;
+}
+
+function oneValueText(nodes: string, advice: string): string {
+  return `one value for ${nodes} nodes; ${advice}`;
 }
 
 /** The values by which a node is recognized, apart from its MACs. */
@@ -179,22 +190,29 @@ function expand<T>(
   count: number,
   report: Report,
 ): readonly T[] | undefined {
+  const nodes = String(count);
   if ("start" in values) {
     const sequence = Array.from({ length: count }, (_, step) => next?.(values.start, step)).filter(
       (value) => value !== undefined,
     );
     if (sequence.length === count) return sequence;
-    report(
-      [],
-      `the sequence from ${format(values.start)} runs out of values before the last of ${count} nodes`,
-    );
+    const start = format(values.start);
+    report([], exhaustedText(`the sequence from ${start}`, nodes), {
+      code: "sequence-exhausted",
+      nodes,
+      start,
+    });
     return undefined;
   }
   if (values.length === count) return values;
   const [first] = values;
   if (first !== undefined && values.length === 1 && count > 1) {
     const advice = next === undefined ? "list one for each node" : `use a sequence from ${format(first)}`;
-    report([], `one value for ${count} nodes; ${advice}`);
+    report([], oneValueText(nodes, advice), {
+      code: "one-value",
+      nodes,
+      ...(next === undefined ? {} : { first: format(first) }),
+    });
   } else {
     report([], `${values.length} values for ${count} node${count === 1 ? "" : "s"}`);
   }

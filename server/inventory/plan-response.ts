@@ -135,6 +135,7 @@ export function checkPlan(
     `this change would remove nodes that are up: ${namesText(answer.protected)}`,
     {
       hint: "shut them down first, or force the removal",
+      reason: { code: "node-is-up" },
     },
   );
 }

@@ -15,6 +15,9 @@ export type ErrorCode =
 /** Keys that lead to a field: `["settings", "bonds", "bond0", "mode"]`. List indexes are strings. */
 export type FieldPath = readonly string[];
 
+/** Identifies an error for programs, which must not match on its message. The other fields are the values in the message. */
+export type Reason = { readonly code: string; readonly [value: string]: string };
+
 /** One invalid value in a request, a file or the inventory. */
 export type ValidationError = {
   /** The field, or the name of the checked object when it has no fields. Empty for the input as a whole. */
@@ -22,6 +25,7 @@ export type ValidationError = {
   message: string;
   /** The file and position that the value was read from: `provision.yaml:12`. */
   source?: string;
+  reason?: Reason;
 };
 
 /** A validation error in API responses and in `--json` output. */
@@ -73,17 +77,25 @@ export class AppError extends Error {
   readonly faults: readonly ValidationError[];
   /** A suggested fix: a sentence or a command line. */
   readonly hint: string | undefined;
+  /** Set if a caller needs to distinguish this error from others with the same `code`. */
+  readonly reason: Reason | undefined;
 
   constructor(
     code: ErrorCode,
     message: string,
-    options: { faults?: readonly ValidationError[]; hint?: string; cause?: unknown } = {},
+    options: {
+      faults?: readonly ValidationError[];
+      hint?: string;
+      reason?: Reason | undefined;
+      cause?: unknown;
+    } = {},
   ) {
     super(message, { cause: options.cause });
     this.name = "AppError";
     this.code = code;
     this.faults = options.faults ?? [];
     this.hint = options.hint;
+    this.reason = options.reason;
   }
 }
 

@@ -42,6 +42,8 @@ export const limits = {
   tokens: 1000,
   /** Lifetime of an API token. */
   tokenDays: 3650,
+  /** Nodes that have series of their own in the metrics. */
+  metricNodes: 10_000,
   templateBytes: mebibyte,
   /** Braces, names, arguments and runs of text in one template. Compile time depends on their number. */
   templateTokens: 5000,

@@ -17,7 +17,12 @@ export async function renameFields<T>(
       const name = renamed.get(fault.path.join("."));
       return name === undefined ? fault : { ...fault, path: [name] };
     });
-    const { code, message, hint } = error;
-    throw new AppError(code, message, { faults, cause: error, ...(hint === undefined ? {} : { hint }) });
+    const { code, message, hint, reason } = error;
+    throw new AppError(code, message, {
+      faults,
+      reason,
+      cause: error,
+      ...(hint === undefined ? {} : { hint }),
+    });
   }
 }

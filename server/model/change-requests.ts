@@ -1,4 +1,5 @@
 import { z } from "zod";
+import type { Reason } from "../lib/errors.ts";
 import { readIpv4, readMac } from "../lib/read-address.ts";
 import { loaderKinds } from "./arch.ts";
 import { parseClientId, parseStoredRelayPort, parseUuid } from "./machine-identity.ts";
@@ -125,4 +126,7 @@ export type ChangeResponse = {
 };
 
 /** The result of a change to nodes or groups. `changes` has the old and new values, except the content of files. */
-export type ChangeResult = ChangeResponse & { changes: readonly PlannedChange[] };
+export type ChangeResult = Omit<ChangeResponse, "failed"> & {
+  failed: readonly { name: string; message: string; reason: Reason }[];
+  changes: readonly PlannedChange[];
+};

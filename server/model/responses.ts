@@ -1,5 +1,5 @@
 import type { BondReport, Hardware, Load, NodeProblem, StorageReport } from "../../common/contract.ts";
-import type { ErrorDetail, ValidationError } from "../lib/errors.ts";
+import type { ErrorDetail, Reason, ValidationError } from "../lib/errors.ts";
 import type { LoaderKind } from "./arch.ts";
 import type { BootEvent } from "./boot-event.ts";
 import type { ImageUsers, ImageVersion, UnreadableImage } from "./image.ts";
@@ -17,8 +17,6 @@ export type ProblemResponse = {
   code: string;
   message: string;
   faults: readonly ErrorDetail[];
-  /** The same errors with their field paths. Only routes below `/api/inventory` send them. */
-  errors?: readonly ValidationError[];
   hint?: string;
 };
 
@@ -30,6 +28,7 @@ export type ProblemDetails = {
   detail: string;
   code: string;
   hint?: string;
+  reason?: Reason;
   errors: readonly ValidationError[];
 };
 

@@ -86,15 +86,20 @@ function checkUnused(name: string, directory: Directory): void {
   const members = directory.nodes().flatMap((node) => (node.groups.includes(name) ? [node.name] : []));
   if (members.length > 0) {
     const hint = `change the groups of the nodes @${name}`;
-    throw new AppError("conflict", `the group ${name} still has members: ${namesText(members)}`, { hint });
+    throw new AppError("conflict", `the group ${name} still has members: ${namesText(members)}`, {
+      hint,
+      reason: { code: "group-has-members", group: name },
+    });
   }
   const children = directory
     .groups()
     .flatMap((group) => (group.groups?.includes(name) === true ? [group.name] : []));
-  if (children.length > 0) {
-    const hint = `change the parents of the group ${children[0]}`;
+  const [child] = children;
+  if (child !== undefined) {
+    const hint = `change the parents of the group ${child}`;
     throw new AppError("conflict", `the group ${name} is still a parent of ${foldNames(children, "@")}`, {
       hint,
+      reason: { code: "group-has-children", child },
     });
   }
 }

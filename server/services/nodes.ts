@@ -41,7 +41,10 @@ export class NodeService {
     return this.#inventory.exclusive(async (view) => {
       const nodes = nodesOfRange(range, view.directory);
       if (Object.keys(fields).length === 0)
-        throw new AppError("invalid", "nothing to set", { hint: "provision help set-node" });
+        throw new AppError("invalid", "nothing to set", {
+          hint: "provision help set-node",
+          reason: { code: "nothing-to-set" },
+        });
       const edits = await mapInSlices(await editNodes(nodes, request, view), (update) => ({
         ...update,
         diff: diffNode(update.before, update.after, allFiles),
@@ -78,6 +81,7 @@ export class NodeService {
         failed: kept.map(({ name }) => ({
           name,
           message: "is up: shut it down first, or force the removal",
+          reason: { code: "node-is-up" },
         })),
         lines,
         changes: await mapInSlices(removed, (node) => diffNode(node, undefined, allFiles)),

@@ -10,6 +10,7 @@ import { ImageService } from "./images.ts";
 import { InventoryQueryService } from "./inventory-queries.ts";
 import { JobRuleService } from "./job-rules.ts";
 import { LeaseService } from "./leases.ts";
+import { MetricsService } from "./metrics/metrics.ts";
 import { NodeService } from "./nodes.ts";
 import { RenderService } from "./render.ts";
 import { SnapshotService } from "./snapshots.ts";
@@ -36,6 +37,7 @@ export type Services = {
   backups: BackupService;
   storedData: StoredDataService;
   tokens: TokenService;
+  metrics: MetricsService;
 };
 
 export function createServices(deps: ServiceDeps): Services {
@@ -58,5 +60,6 @@ export function createServices(deps: ServiceDeps): Services {
     backups: new BackupService(deps),
     storedData: new StoredDataService(deps),
     tokens: new TokenService(deps),
+    metrics: new MetricsService(deps),
   };
 }

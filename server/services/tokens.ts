@@ -103,7 +103,8 @@ export class TokenService {
     return this.#store.all().find((token) => token.name === name);
   }
 
-  #response({ digest: _, ...token }: StoredToken): TokenResponse {
+  #response(stored: StoredToken): TokenResponse {
+    const { digest: _, ...token } = stored;
     return { ...token, expired: token.expiresAtMs <= this.#clock.nowMs() };
   }
 

@@ -90,12 +90,12 @@ try {
   const server = createApi(core.services, silentLog).listen(config.socket);
   await once(server, "listening");
   const range = `n[1-${nodes}]`;
-  await send("add-node", "POST /api/inventory/nodes", {
+  await send("add-node", "POST /api/v1/nodes", {
     range,
     macs: [{ start: "02:00:01:00:00:01" }],
     groups: ["compute"],
   });
-  await send("set-node", "PATCH /api/inventory/nodes", { range: "@compute", kernelArguments: ["quiet"] });
+  await send("set-node", "PATCH /api/v1/nodes", { range: "@compute", kernelArguments: ["quiet"] });
   await send("set-group with a template", "PATCH /api/groups", {
     name: "compute",
     settings: ["files./etc/peers.template=peers"],
@@ -109,7 +109,7 @@ try {
   await send("job rules", "GET /api/job-rules");
   await send("plan and apply", "POST /api/cluster/apply", { text: clusterText(), file: "cluster.yaml" });
   await send("export", "GET /api/cluster");
-  await send("remove-node", "DELETE /api/inventory/nodes", { range });
+  await send("remove-node", "DELETE /api/nodes", { range });
   await send("rollback", "POST /api/rollback", { to: 4 });
   server.close();
   await core.close();

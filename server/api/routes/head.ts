@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { toErrorDetail } from "../../lib/errors.ts";
 import { storedErrors } from "../flag-adapter.ts";
-import { jsonRoute, type RouteTable } from "../route.ts";
+import { jsonRoute, type RouteTable, textRoute } from "../route.ts";
 import { checkSchema, snapshotSchema, statusSchema } from "../schemas/head.ts";
 
 export const headRoutes = {
@@ -32,5 +32,12 @@ export const headRoutes = {
     role: "admin",
     response: snapshotSchema,
     handler: (_, { backups }) => backups.create("manual"),
+  }),
+  // Outside /api, where Prometheus looks by default.
+  "GET /metrics": textRoute({
+    summary: "Get the metrics in Prometheus's text format",
+    role: "viewer",
+    contentType: "text/plain; version=0.0.4; charset=utf-8",
+    handler: (_, { metrics }) => metrics.scrape(),
   }),
 } satisfies RouteTable;

@@ -60,7 +60,8 @@ export const nodeRoutes = {
     handler: async ({ name, ...fields }, { nodes, queries, author }) => {
       const result = await nodes.remove({ range: queries.rangeOf(name), ...fields }, author);
       const [failure] = result.failed;
-      if (failure !== undefined) throw new AppError("conflict", `${failure.name} ${failure.message}`);
+      if (failure !== undefined)
+        throw new AppError("conflict", `${failure.name} ${failure.message}`, { reason: failure.reason });
       return result;
     },
   }),

@@ -86,12 +86,6 @@ export const unversionedRoutes = {
     response: groupsSchema,
     handler: (_, { queries, caller }) => ({ groups: queries.for(caller).groups() }),
   }),
-  "POST /api/inventory/nodes": nodeRoutes["POST /api/v1/nodes"],
-  "PATCH /api/inventory/nodes": nodeRoutes["PATCH /api/v1/nodes"],
-  "DELETE /api/inventory/nodes": nodeRoutes["DELETE /api/v1/nodes"],
-  "POST /api/inventory/groups": groupRoutes["POST /api/v1/groups"],
-  "PATCH /api/inventory/groups": groupRoutes["PATCH /api/v1/groups/:name"],
-  "DELETE /api/inventory/groups": groupRoutes["DELETE /api/v1/groups/:name"],
 
   // The same changes with the values of flags as text, and with errors located at flags
   "POST /api/nodes": jsonRoute({

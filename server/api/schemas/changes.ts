@@ -7,7 +7,7 @@ import type {
   PlanResponse,
 } from "../../model/plan-responses.ts";
 import { schemaFor } from "../schema-for.ts";
-import { flag, number, optionalNumber, optionalText, text, texts } from "./fields.ts";
+import { flag, number, optionalNumber, optionalText, reason, text, texts } from "./fields.ts";
 
 const changeFields = {
   dryRun: flag,
@@ -38,7 +38,11 @@ const plannedChanges = z.array(
 );
 
 export const changeResultSchema = schemaFor<ChangeResult>("ChangeResult")(
-  z.strictObject({ ...changeFields, changes: plannedChanges }),
+  z.strictObject({
+    ...changeFields,
+    failed: z.array(z.strictObject({ name: text, message: text, reason })),
+    changes: plannedChanges,
+  }),
 );
 
 export const planSchema = schemaFor<PlanResponse>("Plan")(

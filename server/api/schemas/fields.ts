@@ -27,3 +27,8 @@ export const mac = branded<Mac>(z.mac());
 export const ipv4 = branded<Ipv4>(z.ipv4());
 export const ipv6 = branded<Ipv6>(z.ipv6());
 export const uuid = branded<Uuid>(z.guid());
+
+export const reason = z
+  .object({ code: text })
+  .catchall(text)
+  .describe("Identifies the error for programs. The other fields are the values in its message.");

@@ -261,8 +261,8 @@ function readPerNodeFields(entry: PerNodeText, count: number, report: Report): E
   const errors = new ErrorList();
   const fields = parsePerNodeFields(entry, errors.report);
   const unparsed = new Set(errors.list().map(({ path }) => path.join()));
-  const expanded = expandPerNodeFields(fields, count, (path, message) => {
-    if (!unparsed.has(path.join())) errors.report(path, inTextNotation(message));
+  const expanded = expandPerNodeFields(fields, count, (path, message, reason) => {
+    if (!unparsed.has(path.join())) errors.report(path, inTextNotation({ message, reason }));
   });
   // Errors in client identifiers are located at the list, not at its items.
   const located = new ErrorList();

@@ -147,8 +147,13 @@ function* validateUnique(
     for (const { path, label, find } of claims(node)) {
       const owner = storedOwner(find) ?? owners.get(label);
       if (owner === undefined) owners.set(label, node);
-      else if (owner === node) own(path, `${label} is listed twice`);
-      else if (owner.name !== node.name) own(path, `${label} is already used by ${owner.name}`);
+      else if (owner === node) own(path, `${label} is listed twice`, { code: "listed-twice", value: label });
+      else if (owner.name !== node.name)
+        own(path, `${label} is already used by ${owner.name}`, {
+          code: "already-used",
+          value: label,
+          owner: owner.name,
+        });
     }
     yield;
   }

@@ -35,18 +35,23 @@ export function* inventoryFaults(proposed: Proposed): Steps<ValidationError[]> {
   for (const node of touched) {
     for (const name of node.groups) {
       if (!groups.has(name))
-        faults.add({ kind: "node", name: node.name }, ["groups"], `there is no group ${name}`, node.name);
+        faults.add(
+          { kind: "node", name: node.name },
+          ["groups"],
+          { message: `there is no group ${name}` },
+          node.name,
+        );
     }
     const settings = effectiveSettings(node, directory);
     for (const finding of [...checkSettings(settings, proposed.site), ...checkMachine(settings, node)]) {
       if (proposed.isExisting?.(node, finding) === true) continue;
-      faults.add(shared(node, settings, finding), ["settings", ...finding.path], finding.message, node.name);
+      faults.add(shared(node, settings, finding), ["settings", ...finding.path], finding, node.name);
     }
     yield;
   }
   for (const { node, finding } of yield* sharedAddresses(proposed, new Set(touched), directory)) {
     const owner = shared(node, effectiveSettings(node, directory), finding);
-    faults.add(owner, ["settings", ...finding.path], finding.message, node.name);
+    faults.add(owner, ["settings", ...finding.path], finding, node.name);
     yield;
   }
   return faults.list();
@@ -57,13 +62,14 @@ function* checkGroups(groups: ReadonlyMap<string, Group>, faults: Collector): St
   const inLoops = new Set<string>();
   for (const { name, groups: parents = [] } of groups.values()) {
     for (const parent of parents) {
-      if (!groups.has(parent)) faults.add({ kind: "group", name }, ["groups"], `there is no group ${parent}`);
+      if (!groups.has(parent))
+        faults.add({ kind: "group", name }, ["groups"], { message: `there is no group ${parent}` });
     }
     yield;
     const loop = !hasLoop || inLoops.has(name) ? undefined : loopFrom(name, (each) => groups.get(each));
     if (loop === undefined) continue;
     for (const each of loop) inLoops.add(each);
-    faults.add({ kind: "group", name }, ["groups"], `inherits from itself: ${loop.join(" > ")}`);
+    faults.add({ kind: "group", name }, ["groups"], { message: `inherits from itself: ${loop.join(" > ")}` });
   }
 }
 
@@ -124,18 +130,29 @@ function* sharedAddresses(
 class Collector {
   readonly #errors = new Map<string, ValidationError & { nodes: string[] }>();
 
-  add({ kind, name }: Owner, field: FieldPath, message: string, node?: string): void {
+  add(
+    { kind, name }: Owner,
+    field: FieldPath,
+    { message, reason }: Omit<ValidationError, "path">,
+    node?: string,
+  ): void {
     const path = [kind, name, ...field];
     const key = JSON.stringify([path, message]);
     let error = this.#errors.get(key);
-    if (error === undefined) this.#errors.set(key, (error = { path, message, nodes: [] }));
+    if (error === undefined)
+      this.#errors.set(
+        key,
+        (error = { path, message, ...(reason === undefined ? {} : { reason }), nodes: [] }),
+      );
     if (kind === "group" && node !== undefined && error.nodes.at(-1) !== node) error.nodes.push(node);
   }
 
   list(): ValidationError[] {
-    return [...this.#errors.values()].map(({ path, message, nodes }) => ({
-      path,
-      message: nodes.length === 0 ? message : `${message} (${namesText(nodes)})`,
-    }));
+    return [...this.#errors.values()].map(({ nodes, ...error }) => {
+      if (nodes.length === 0) return error;
+      const affected = namesText(nodes);
+      const reason = error.reason === undefined ? {} : { reason: { ...error.reason, affected } };
+      return { path: error.path, message: `${error.message} (${affected})`, ...reason };
+    });
   }
 }

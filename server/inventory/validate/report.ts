@@ -1,15 +1,25 @@
-import { AppError, type FieldPath, limitErrors, type ValidationError } from "../../lib/errors.ts";
+import {
+  AppError,
+  type FieldPath,
+  limitErrors,
+  type Reason,
+  type ValidationError,
+} from "../../lib/errors.ts";
 import { similarityKey } from "../../model/inventory-errors.ts";
 
 /** Records a validation error. */
-export type Report = (path: FieldPath, message: string) => void;
+export type Report = (path: FieldPath, message: string, reason?: Reason) => void;
 
 /** Collects validation errors, each once, so that all of them are reported together. */
 export class ErrorList {
   readonly #errors = new Map<string, ValidationError>();
 
-  readonly report: Report = (path, message) => {
-    this.#errors.set(JSON.stringify([path, message]), { path, message });
+  readonly report: Report = (path, message, reason) => {
+    this.#errors.set(JSON.stringify([path, message]), {
+      path,
+      message,
+      ...(reason === undefined ? {} : { reason }),
+    });
   };
 
   list(): ValidationError[] {
@@ -19,13 +29,16 @@ export class ErrorList {
   /** @throws AppError("invalid") with this message if any error was reported */
   throwIfAny(message: string): void {
     if (this.#errors.size > 0)
-      throw new AppError("invalid", message, { faults: limitErrors(this.list(), similarityKey) });
+      throw new AppError("invalid", message, {
+        faults: limitErrors(this.list(), similarityKey),
+        reason: { code: "invalid-values" },
+      });
   }
 }
 
 /** Returns a `Report` for the fields below `prefix`. */
 export function below(report: Report, prefix: FieldPath): Report {
-  return (path, message) => report([...prefix, ...path], message);
+  return (path, message, reason) => report([...prefix, ...path], message, reason);
 }
 
 /** Entries of a section that may be absent. */

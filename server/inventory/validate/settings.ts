@@ -68,13 +68,15 @@ export type CheckedMachine = { ip: Ipv4; macs: readonly string[] };
 /** Validates settings against one node's address and MAC addresses. */
 export function checkMachine(settings: EffectiveSettings, machine: CheckedMachine): ValidationError[] {
   const findings: ValidationError[] = [];
-  const report: Report = (path, message) => findings.push({ path, message });
+  const report: Report = (path, message, reason) =>
+    findings.push({ path, message, ...(reason === undefined ? {} : { reason }) });
   const macs = new Set(machine.macs);
   for (const [name, { mac }] of entriesOf(settings.interfaces)) {
     if (mac !== undefined && !macs.has(mac.toLowerCase()))
       report(
         ["interfaces", name, "mac"],
         `${mac} is not one of the node's MAC addresses; add it to the node`,
+        { code: "foreign-mac", mac },
       );
   }
   checkBootPort(settings, machine, report);

@@ -53,9 +53,9 @@ test("no route lets a viewer change anything", () => {
 
 test("only administrators can change nodes, groups, images or tokens, or export the cluster", () => {
   const privileged =
-    /^(?:POST|PATCH|DELETE) \/api\/(?:v1\/|inventory\/)?(?:(?:nodes|groups)(?:\/:name)?$|images|rollback)|\/(?:cluster|tokens|render|wipe-disks|backups)\b/;
+    /^(?:POST|PATCH|DELETE) \/api\/(?:v1\/)?(?:(?:nodes|groups)(?:\/:name)?$|images|rollback)|\/(?:cluster|tokens|render|wipe-disks|backups)\b/;
   const matching = table.filter(([key]) => privileged.test(key));
-  assert.ok(matching.length > 30);
+  assert.ok(matching.length > 25);
   assert.deepEqual(
     matching.filter(([, { role }]) => role !== "admin").map(([key]) => key),
     [],
@@ -89,8 +89,10 @@ nodes:
 `;
   for (const password of ["hunter1", "hunter2"])
     await client.call("POST /api/v1/cluster/apply", { text: cluster(password), file: "cluster.yaml" });
-  const readAll = async (secret: string): Promise<string> => {
-    const readable = table.filter(([key, { kind }]) => key.startsWith("GET ") && kind !== "events");
+  const readAll = async (secret: string, skipped?: string): Promise<string> => {
+    const readable = table.filter(
+      ([key, { kind }]) => key.startsWith("GET ") && kind !== "events" && !(skipped && key.includes(skipped)),
+    );
     const lines = [
       ...readable.map(([key]) => key),
       "GET /api/v1/cluster?secrets=true",
@@ -100,7 +102,8 @@ nodes:
     for (const line of lines) all += await (await send(line.replaceAll(/:\w+/g, "n1"), secret)).text();
     return all;
   };
-  const asAdmin = await readAll(await token("admin"));
+  // Rendering would compile the agent's programs.
+  const asAdmin = await readAll(await token("admin"), "/render");
   for (const pattern of [/hunter1-unmarked/, /hunter2-marked/, /PRIVATE KEY/]) assert.match(asAdmin, pattern);
   assert.doesNotMatch(asAdmin, /prv_|"digest"/);
   for (const role of ["viewer", "operator"] as const) {

@@ -78,9 +78,13 @@ test("a typed route reports errors by field path, and the text route by flag", a
   const { send } = await serveApi(t);
   const problem = { code: "invalid", message: "cannot add n1" };
   const message = "10.9.0.1 is the head's own address";
-  assert.deepEqual((await send("POST", "/api/inventory/nodes", { range: "n1", ip: ["10.9.0.1"] })).body, {
-    ...problem,
-    faults: [{ place: "node.n1.ip", message }],
+  assert.deepEqual((await send("POST", "/api/v1/nodes", { range: "n1", ip: ["10.9.0.1"] })).body, {
+    type: "about:blank",
+    title: "Bad Request",
+    status: 400,
+    code: "invalid",
+    detail: "cannot add n1",
+    reason: { code: "invalid-values" },
     errors: [{ path: ["node", "n1", "ip"], message }],
   });
   assert.deepEqual((await send("POST", "/api/nodes", { range: "n1", ip: "10.9.0.1" })).body, {

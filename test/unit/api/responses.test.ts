@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Hardware, NodeReport, StorageReport } from "../../../common/contract.ts";
+import type { Route } from "../../../server/api/route.ts";
 import { routes } from "../../../server/api/routes.ts";
 import type { HeadClient } from "../../../server/cli/client.ts";
 import type { Core } from "../../../server/core.ts";
@@ -105,7 +106,7 @@ async function recordActivity({ directory, tracker, storage: watch, ...core }: C
   });
 }
 
-test("the real response of every route matches its schema", async (t) => {
+test("the real responses of the routes for the inventory, images, jobs and boots match their schemas", async (t) => {
   const { core, client } = await serveApi(t);
   const checked = new Set<string>();
   const check = (key: keyof typeof routes, response: unknown): void => {
@@ -168,16 +169,40 @@ test("the real response of every route matches its schema", async (t) => {
   await call("POST /api/groups", { name: "spare" });
   await call("DELETE /api/groups", { name: "spare" });
 
-  await call("POST /api/inventory/groups", { name: "spare", settings: { root: "ram" } });
-  await call("PATCH /api/inventory/groups", { name: "spare", settings: null });
-  await call("POST /api/inventory/nodes", { range: "n3", macs: [[unknownMac]], groups: ["spare"] });
-  await call("PATCH /api/inventory/nodes", { range: "n3", rename: "n4", loader: "grub" });
-  await call("DELETE /api/inventory/nodes", { range: "n4" });
-  await call("DELETE /api/inventory/groups", { name: "spare" });
+  await call("POST /api/v1/groups", { name: "spare", settings: { root: "ram" } });
+  await call("PATCH /api/v1/groups/:name", { name: "spare", settings: null });
+  await call("POST /api/v1/nodes", { range: "n[3,5]", groups: ["spare"] });
+  await call("PATCH /api/v1/nodes/:name", { name: "n3", rename: "n4", macs: [[unknownMac]] });
+  await call("PATCH /api/v1/nodes", { range: "@spare", loader: "grub" });
+  await call("DELETE /api/v1/nodes/:name", { name: "n4" });
+  assert.equal((await call("DELETE /api/v1/nodes", { range: "n[1,5]" })).failed.length, 1, "n1 is up");
+  await call("DELETE /api/v1/groups/:name", { name: "spare" });
+
+  const file = { text, file: "cluster.yaml" };
+  await call("POST /api/v1/cluster/plan", file);
+  await call("POST /api/v1/cluster/apply", file);
+  await call("POST /api/v1/cluster/rollback", { to: previous.number, dryRun: true });
+  await call("POST /api/v1/job-rules", { range: "n1", change: { kind: "block" } });
+  await call("POST /api/v1/nodes/:name/wipe-disks", { name: "n1", cancel: true });
+  await call("POST /api/v1/images/promote", { reference: `debian-13@${versions[1]}` });
+  await call("POST /api/v1/images/rollback", { name: "debian-13" });
+  await call("POST /api/v1/images/collect", { dryRun: true });
+  await call("DELETE /api/v1/images/:reference", { reference: `debian-13@${versions[2]}`, dryRun: true });
+  await call("POST /api/v1/backups");
+  await call("POST /api/v1/tokens", { name: "ci", role: "viewer" });
+  await call("DELETE /api/v1/tokens/:name", { name: "ci", dryRun: true });
+  await call("GET /api/v1/groups/:name", { name: "rack" });
+  await call("GET /api/v1/why/:subject", { subject: "n1" });
+  for (const part of ["", "/origins", "/render"] as const)
+    await call(`GET /api/v1/nodes/:name${part}`, { name: "n1" });
+  // The remaining reads take no required parameter.
+  for (const [key, { kind, request }] of Object.entries<Route>(routes))
+    if (key.startsWith("GET /api/v1/") && kind === "json" && (request?.safeParse({}).success ?? true))
+      await call(key as "GET /api/v1/status");
 
   assert.deepEqual(
-    Object.keys(routes).filter((key) => !checked.has(key) && !key.includes("/api/v1/")),
+    Object.keys(routes).filter((key) => !checked.has(key) && / \/api\/(?!v1\/)/.test(key)),
     [],
-    "routes that this test does not call",
+    "unversioned routes that this test does not call",
   );
 });

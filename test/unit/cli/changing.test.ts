@@ -4,7 +4,7 @@ import { fakeHead, problem, provision } from "./fake-head.ts";
 import { changed } from "./fixtures.ts";
 import { provisionInProcess } from "./in-process.ts";
 
-/** Commands, and the request that a head without the routes below /api/inventory must receive. */
+/** Commands, and the request that a head without the routes below /api/v1 must receive. */
 const requests: readonly { words: readonly string[]; method: string; url: string; body: object }[] = [
   {
     words: ["add-node", "n[1-2]"],
@@ -192,7 +192,7 @@ const requests: readonly { words: readonly string[]; method: string; url: string
 const typedRequests: readonly { command: string; route: string; body: object }[] = [
   {
     command: "add-node n[1-2] --mac 52-54-00-00-00-0A+ --ip 10.9.0.2,10.9.0.9 --option ntp-servers=10.9.0.1",
-    route: "POST /api/inventory/nodes",
+    route: "POST /api/v1/nodes",
     body: {
       range: "n[1-2]",
       macs: [{ start: "52:54:00:00:00:0a" }],
@@ -202,7 +202,7 @@ const typedRequests: readonly { command: string; route: string; body: object }[]
   },
   {
     command: "set-node n1 --no-image --no-uuid --setting bonds.bond0.ports=eth0,eth1 --unset vlans",
-    route: "PATCH /api/inventory/nodes",
+    route: "PATCH /api/v1/nodes",
     body: {
       range: "n1",
       image: null,
@@ -214,27 +214,22 @@ const typedRequests: readonly { command: string; route: string; body: object }[]
     },
   },
   {
-    command: "remove-node n1 --force",
-    route: "DELETE /api/inventory/nodes",
-    body: { range: "n1", force: true },
-  },
-  {
     command: "add-group gpu --loader grub",
-    route: "POST /api/inventory/groups",
+    route: "POST /api/v1/groups",
     body: { name: "gpu", loader: "grub" },
   },
   {
     command: "set-group gpu --no-loader",
-    route: "PATCH /api/inventory/groups",
-    body: { name: "gpu", loader: null },
+    route: "PATCH /api/v1/groups/gpu",
+    body: { loader: null },
   },
-  { command: "remove-group gpu", route: "DELETE /api/inventory/groups", body: { name: "gpu" } },
 ];
 
 describe("changing commands", { concurrency: 2 }, () => {
   for (const { words, method, url, body } of requests) {
     it(words.join(" "), async (context) => {
-      const typedRoute = `${method} ${url.replace("/api/", "/api/inventory/")}`;
+      const name = `${method} ${url}` === "PATCH /api/groups" ? `/${words[1]}` : "";
+      const typedRoute = `${method} ${url.replace("/api/", "/api/v1/")}${name}`;
       const head = await fakeHead(context, {
         [typedRoute]: problem(404, { code: "not-found", message: `there is no ${typedRoute}`, faults: [] }),
         [`${method} ${url}`]: { ...changed({ changed: ["n1"] }), freedBytes: 0 },
@@ -266,10 +261,19 @@ describe("changing commands", { concurrency: 2 }, () => {
   it("report syntax errors together with the errors of a dry run, at their flags", async (context) => {
     const errors = [
       { path: ["macs", "1"], message: "0 values for 1 node" },
-      { path: ["node", "n2", "macs", "0"], message: "MAC 52:54:00:00:00:01 is already used by n1" },
+      {
+        path: ["node", "n2", "macs", "0"],
+        message: "MAC 52:54:00:00:00:01 is already used by n1",
+        reason: { code: "already-used", value: "MAC 52:54:00:00:00:01", owner: "n1" },
+      },
     ];
-    const refusal = problem(400, { code: "invalid", message: "cannot add n2", faults: [], errors });
-    const head = await fakeHead(context, { "POST /api/inventory/nodes": refusal });
+    const refusal = problem(400, {
+      code: "invalid",
+      detail: "cannot add n2",
+      reason: { code: "invalid-values" },
+      errors,
+    });
+    const head = await fakeHead(context, { "POST /api/v1/nodes": refusal });
     const words = ["add-node", "n2", "--mac", "52:54:00:00:00:01", "--mac", "x", "--config", head.config];
     const { status, stderr } = await provision(words);
     assert.deepEqual(
@@ -300,7 +304,7 @@ describe("changing commands", { concurrency: 2 }, () => {
   it("print what was done, folded", async (context) => {
     const lines = ["n001: added 10.9.0.2", "n002: added 10.9.0.3"];
     const answer = changed({ changed: ["n001", "n002"], unchanged: ["n007"], lines });
-    const head = await fakeHead(context, { "POST /api/inventory/nodes": answer });
+    const head = await fakeHead(context, { "POST /api/v1/nodes": answer });
     const words = ["add-node", "n[001-002],n007", "--config", head.config];
     const people = await provisionInProcess(words);
     assert.equal(
@@ -313,7 +317,7 @@ describe("changing commands", { concurrency: 2 }, () => {
 
   it("say of a dry run that it is one", async (context) => {
     const answer = changed({ dryRun: true, changed: ["n1"], lines: ["n1: ip 10.9.0.2"] });
-    const head = await fakeHead(context, { "PATCH /api/inventory/nodes": answer });
+    const head = await fakeHead(context, { "PATCH /api/v1/nodes": answer });
     const { stdout } = await provisionInProcess([
       "set-node",
       "n1",
@@ -329,7 +333,7 @@ describe("changing commands", { concurrency: 2 }, () => {
   it("do not flood the terminal", async (context) => {
     const names = Array.from({ length: 200 }, (_, index) => `n${index}`);
     const answer = changed({ changed: names, lines: names.map((name) => `${name}: added`) });
-    const head = await fakeHead(context, { "POST /api/inventory/nodes": answer });
+    const head = await fakeHead(context, { "POST /api/v1/nodes": answer });
     const { stdout } = await provisionInProcess(["add-node", "n[0-199]", "--config", head.config]);
     assert.equal(stdout.split("\n").length, 53);
     assert.match(stdout, /^… and 150 more \(--json prints them all\)\nadded: n\[0-199\]$/m);
@@ -345,7 +349,7 @@ describe("changing commands", { concurrency: 2 }, () => {
       { name: "n046", message: busy },
     ];
     const answer = changed({ changed: ["n001"], failed });
-    const head = await fakeHead(context, { "DELETE /api/inventory/nodes": answer });
+    const head = await fakeHead(context, { "DELETE /api/nodes": answer });
     const { status, stdout, stderr } = await provision(["remove-node", "all", "--config", head.config]);
     assert.equal(stdout, "removed: n001\n");
     assert.equal(stderr, "failed: n[012,044-046]: it is up\nfailed: n050: a reason of its own\n");
@@ -394,7 +398,7 @@ describe("refusals of the head", { concurrency: 2 }, () => {
         ],
         hint: "provision list-nodes",
       };
-      const head = await fakeHead(context, { "POST /api/inventory/nodes": problem(http, answer) });
+      const head = await fakeHead(context, { "POST /api/v1/nodes": problem(http, answer) });
       const { status, stdout, stderr } = await provision(["add-node", "n1", "--config", head.config]);
       assert.equal(stdout, "");
       assert.equal(

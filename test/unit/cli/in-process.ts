@@ -8,12 +8,13 @@ process.env["TZ"] = "UTC";
  */
 export async function provisionInProcess(
   words: readonly string[],
+  env: Readonly<Record<string, string>> = {},
 ): Promise<{ status: number; stdout: string; stderr: string }> {
   const outcome = { status: 0, stdout: "", stderr: "" };
   const output = (name: "stdout" | "stderr") => ({ write: (text: string) => (outcome[name] += text) });
   await createProgram({
     streams: { stdin: {}, stdout: output("stdout"), stderr: output("stderr") },
-    env: {},
+    env,
     interrupt: () => new AbortController().signal,
     finishUnread: () => undefined,
     setExitStatus: (status) => (outcome.status = status),

@@ -26,6 +26,7 @@ const rows: Record<keyof typeof limits, string> = {
   failedAuthenticationsPerMinute: "Requests without a valid token",
   tokens: "API tokens",
   tokenDays: "Lifetime of a token",
+  metricNodes: "Nodes with their own series",
   templateBytes: "Size of a template",
   templateTokens: "Tokens in a template",
   templateSteps: "Steps in one rendering",

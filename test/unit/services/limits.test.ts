@@ -134,7 +134,7 @@ test("a large inventory is stored, rendered, exported and rolled back in slices"
 test("a request body past a limit is refused with the limit's name", async (t) => {
   const { send } = await serveApi(t);
   const refusal = async (body: unknown): Promise<string> => {
-    const response = await send("POST", "/api/inventory/groups", body);
+    const response = await send("POST", "/api/v1/groups", body);
     assert.equal(response.status, 400);
     return JSON.stringify(response.body);
   };

@@ -1,5 +1,4 @@
 import type { Command } from "commander";
-import { HeadClient, headListens } from "../../client.ts";
 import { bashCompletion } from "./completion-script.ts";
 import { zshCompletion } from "./zsh-completion.ts";
 import { act, type CommandText, define } from "../../define.ts";
@@ -38,9 +37,8 @@ export function addCompletion(program: Command, context: CliContext): void {
 /** Names for the script, one a line; silent about everything that is wrong, since the user is in the midst of a line. */
 async function printWords(run: Run): Promise<void> {
   try {
-    const { socket } = run.config();
-    if (!(await headListens(socket))) return;
-    const head = new HeadClient(socket, run.context.interrupt());
+    const head = await run.runningHead();
+    if (head === undefined) return;
     const [{ nodes }, { groups }, { images }] = await Promise.all([
       head.call("GET /api/nodes?brief=1"),
       head.call("GET /api/groups"),

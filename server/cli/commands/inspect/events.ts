@@ -2,7 +2,6 @@ import { type Command, InvalidArgumentError } from "commander";
 import { escapeControls } from "../../../../common/escape-controls.ts";
 import { AppError } from "../../../lib/errors.ts";
 import type { EventResponse } from "../../../model/responses.ts";
-import { HeadClient, headListens } from "../../client.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatTime } from "../../../../common/time.ts";
 import type { Run, CliContext } from "../../run.ts";
@@ -59,13 +58,12 @@ function countOf(value: string): number {
 }
 
 async function follow(run: Run<Options>, range: string | undefined): Promise<void> {
-  const { socket } = run.config();
-  if (!(await headListens(socket))) {
+  const head = await run.runningHead();
+  if (head === undefined) {
     throw new AppError("unavailable", "no head is running, so there are no new events to follow", {
       hint: "start the head with provision serve, or omit --follow to print past events",
     });
   }
-  const head = new HeadClient(socket, run.context.interrupt());
   const print = (event: EventResponse): void => {
     run.terminal.out(run.options.json === true ? JSON.stringify(event) : eventLine(event, run.terminal));
   };
@@ -78,7 +76,8 @@ async function follow(run: Run<Options>, range: string | undefined): Promise<voi
     last = events.at(-1)?.sequence ?? -1;
   }
   for await (const event of stream) if (event.sequence > last) print(event);
-  throw new AppError("unavailable", "the head has stopped", { hint: "provision status" });
+  const message = run.remote() === undefined ? "the head has stopped" : "the head has closed the connection";
+  throw new AppError("unavailable", message, { hint: "provision status" });
 }
 
 function eventLine(event: EventResponse, { paint }: Terminal): string {

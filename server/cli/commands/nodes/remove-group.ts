@@ -2,7 +2,6 @@ import type { Command } from "commander";
 import { reportChange } from "../../output/changes.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
-import { removeGroup } from "./inventory-calls.ts";
 
 const text: CommandText = {
   summary: "remove a group",
@@ -18,7 +17,7 @@ export function addRemoveGroup(program: Command, context: CliContext): void {
   const command = define(program, "remove-group", text).argument("<name>", "name of the group");
   act(command, text, "changes", context, async (run, name = "") => {
     const request = { name, ...(run.options.dryRun === true ? { dryRun: true } : {}) };
-    const answer = await run.head((head) => removeGroup(head, request));
+    const answer = await run.head((head) => head.call("DELETE /api/groups", request));
     return reportChange(run, { done: "removed", wouldBe: "would remove" }, answer);
   });
 }

@@ -2,7 +2,6 @@ import type { Command } from "commander";
 import { reportChange } from "../../output/changes.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
-import { removeNodes } from "./inventory-calls.ts";
 
 const text: CommandText = {
   summary: "remove nodes from the inventory",
@@ -27,7 +26,7 @@ export function addRemoveNode(program: Command, context: CliContext): void {
       ...(force === true ? { force } : {}),
       ...(dryRun === true ? { dryRun } : {}),
     };
-    const answer = await run.head((head) => removeNodes(head, request));
+    const answer = await run.head((head) => head.call("DELETE /api/nodes", request));
     return reportChange(run, { done: "removed", wouldBe: "would remove" }, answer);
   });
 }

@@ -1,0 +1,123 @@
+import assert from "node:assert/strict";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { execa } from "execa";
+import { createHeadProcess } from "../support/head-process.ts";
+import { fillMetrics } from "../support/metrics-scene.ts";
+import { createRack } from "../support/netns.ts";
+import { temporaryDirectory } from "../support/temporary.ts";
+import { leaseByUdhcpc } from "../support/udhcpc.ts";
+import { until } from "../support/until.ts";
+import { serveApi } from "../unit/api/api-fixture.ts";
+
+const shipped = join(import.meta.dirname, "../../packaging/monitoring");
+
+type Dashboard = { panels: { targets: { expr: string }[] }[] };
+
+/** Converts one scrape to input for promtool: half an hour in which gauges stay and counters grow by their value each minute. */
+function inputSeries(metrics: string): { series: string; values: string }[] {
+  return [...metrics.matchAll(/^(\w+)(?:{(.*)})? (\S+)$/gm)].map(([, name = "", labels, value = ""]) => ({
+    series: `${name}{job="provision",instance="head"${labels === undefined ? "" : `,${labels}`}}`,
+    values: `${value}+${/_(?:total|sum|count|bucket)$/.test(name) ? value : 0}x35`,
+  }));
+}
+
+function firing(...alerts: string[]): object {
+  return {
+    expr: 'group by (alertname) (ALERTS{alertstate="firing"})',
+    eval_time: "32m",
+    exp_samples: alerts.map((name) => ({ labels: `{alertname="Provision${name}"}`, value: 1 })),
+  };
+}
+
+test("promtool accepts the metrics and rules, every alert fires for its fault, and every panel has data", async (t) => {
+  const { core } = await serveApi(t);
+  await core.services.metrics.start();
+  const healthy = await core.services.metrics.scrape();
+  await fillMetrics(core);
+  const faulty = await core.services.metrics.scrape();
+  await execa("promtool", ["check", "metrics"], { input: faulty });
+  const rules = join(shipped, "alerts.yml");
+  await execa("promtool", ["check", "rules", "--lint-fatal", rules]);
+
+  const { panels } = JSON.parse(readFileSync(join(shipped, "grafana-dashboard.json"), "utf8")) as Dashboard;
+  const panelTests = panels.flatMap(({ targets }) =>
+    targets.map(({ expr }) => ({
+      expr: `group(${expr.replaceAll("$instance", "head").replaceAll("$__rate_interval", "5m")})`,
+      eval_time: "32m",
+      exp_samples: [{ labels: "{}", value: 1 }],
+    })),
+  );
+  const scenarios: [metrics: string, alerts: string[], queries?: object[]][] = [
+    [healthy, []],
+    [
+      faulty,
+      [
+        "ComponentDown",
+        "ComponentRestarting",
+        "BootFailed",
+        "BondDegraded",
+        "ArrayDegraded",
+        "NodeProblem",
+        "DhcpDropsRequests",
+      ],
+      panelTests,
+    ],
+    ["up 0", ["HeadUnreachable"]],
+    ['provision_component_up{component="schedules"} 0', ["ScheduledTaskFailed"]],
+    ['provision_node_phase{node="n1",phase="lost"} 1', ["NodeLost"]],
+    ['provision_node_phase{node="n1",phase="lost"} 1\nprovision_node_drained{node="n1"} 1', []],
+    ['provision_nodes{phase="lost"} 4\nprovision_nodes{phase="up"} 10', ["ManyNodesLost"]],
+    ['provision_nodes{phase="lost"} 4\nprovision_nodes{phase="up"} 100', []],
+    ['provision_node_phase{node="n1",phase="initrd"} 1', ["BootStuck"]],
+    ['provision_node_array_state{node="n1",array="data",state="failed"} 1', ["ArrayFailed"]],
+    ["provision_dhcp_pool_addresses 10\nprovision_dhcp_pool_used_addresses 10", ["DhcpPoolNearlyFull"]],
+  ];
+  assert.deepEqual(
+    scenarios.flatMap(([, alerts]) => alerts).toSorted(),
+    readFileSync(rules, "utf8")
+      .match(/(?<=alert: Provision)\w+/g)
+      ?.toSorted(),
+  );
+  const tests = scenarios.map(([metrics, alerts, queries = []]) => ({
+    interval: "1m",
+    input_series: inputSeries(metrics),
+    promql_expr_test: [firing(...alerts), ...queries],
+  }));
+  const file = join(temporaryDirectory(t), "tests.yml");
+  writeFileSync(file, JSON.stringify({ rule_files: [rules], tests }));
+  await execa("promtool", ["test", "rules", file]);
+});
+
+test("Prometheus scrapes a running head with the shipped configuration", async (t) => {
+  const rack = await createRack({ clients: ["a"] });
+  t.after(rack.dispose);
+  const directory = temporaryDirectory(t);
+  const head = createHeadProcess(rack, directory, { nfsBackend: "none" });
+  await head.start();
+  assert.notEqual(await leaseByUdhcpc(rack, "a"), "");
+  const { stdout: token } = await head.provision("add-token", "prometheus");
+  const curl = async (...argv: string[]): Promise<string> =>
+    (await rack.exec(rack.head, ["curl", "-s", ...argv], { reject: false })).stdout;
+  const metrics = await curl("-f", "--oauth2-bearer", token, "http://127.0.0.1:8470/metrics");
+  assert.match(metrics, /^provision_component_up\{component="dhcp"} 1$/m);
+  await execa("promtool", ["check", "metrics"], { input: `${metrics}\n` });
+
+  cpSync(shipped, directory, { recursive: true });
+  writeFileSync(join(directory, "provision.token"), `${token}\n`);
+  const config = join(directory, "prometheus.yml");
+  writeFileSync(config, readFileSync(config, "utf8").replace("15s", "3s"));
+  const flags = [
+    `--config.file=${config}`,
+    `--storage.tsdb.path=${directory}/tsdb`,
+    "--web.listen-address=127.0.0.1:9090",
+  ];
+  const prometheus = rack.spawn(rack.head, ["prometheus", ...flags], { stdio: "ignore" });
+  const query = 'query=provision_dhcp_decisions_total{decision="ack"} > 0';
+  await until("Prometheus has the DHCP reply", async () =>
+    (await curl("--data-urlencode", query, "http://127.0.0.1:9090/api/v1/query")).includes('"server":"dhcp"'),
+  );
+  prometheus.kill("SIGKILL");
+  await Promise.all([prometheus, head.stop()]);
+});

@@ -1,0 +1,88 @@
+import assert from "node:assert/strict";
+import { appendFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { execa } from "execa";
+import type { StatusResponse } from "../../server/model/responses.ts";
+import { provisionCommand } from "../../server/paths.ts";
+import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
+import { createRack } from "../support/netns.ts";
+import { temporaryDirectory } from "../support/temporary.ts";
+import { leaseByUdhcpc } from "../support/udhcpc.ts";
+import { until } from "../support/until.ts";
+
+async function apiOf(head: HeadProcess): Promise<StatusResponse["api"]> {
+  return (JSON.parse((await head.provision("status", "--json")).stdout) as StatusResponse).api;
+}
+
+test("the command line on another host manages the head over TLS", async (t) => {
+  const rack = await createRack({ clients: [{ name: "desk", address: "10.77.0.5/24" }, "node"] });
+  t.after(rack.dispose);
+  const directory = temporaryDirectory(t);
+  const [certificate, key] = [join(directory, "api.crt"), join(directory, "api.key")];
+  const request =
+    "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=head -addext subjectAltName=IP:10.77.0.1";
+  await execa("openssl", [...request.split(" "), "-keyout", key, "-out", certificate]);
+  const head = createHeadProcess(rack, directory, { nfsBackend: "none" });
+  appendFileSync(
+    head.config,
+    `\napi: ${JSON.stringify({ address: "0.0.0.0", tls: { certificate, key } })}\n`,
+  );
+  await head.start();
+  const url = "https://10.77.0.1:8470";
+  assert.deepEqual(await apiOf(head), { url });
+
+  const { stdout: token } = await head.provision("add-token", "alice", "--role", "admin");
+  const env = { PROVISION_REMOTE: url, PROVISION_TOKEN: token, PROVISION_CA_FILE: certificate };
+  const desk = rack.client("desk");
+  const untrusting = await rack.exec(desk, [provisionCommand, "status"], {
+    env: { ...env, PROVISION_CA_FILE: "" },
+    reject: false,
+  });
+  assert.equal(untrusting.exitCode, 1);
+  assert.match(untrusting.stderr, /self-signed certificate\ntry: set PROVISION_CA_FILE/);
+  const plain = await rack.exec(desk, ["curl", "-s", "http://10.77.0.1:8470/api/v1/status"], {
+    reject: false,
+  });
+  assert.doesNotMatch(plain.stdout, /token/);
+  const bootPort = await rack.exec(desk, [
+    "curl",
+    "-s",
+    "--oauth2-bearer",
+    token,
+    "http://10.77.0.1:8080/api/v1/status",
+  ]);
+  assert.match(bootPort.stdout, /not found/);
+
+  await rack.exec(
+    desk,
+    [provisionCommand, "add-node", "n1", "--mac", rack.client("node").mac, "--ip", "10.77.0.9"],
+    { env },
+  );
+  assert.equal(await leaseByUdhcpc(rack, "node"), "10.77.0.9");
+  await until("the change is logged", () =>
+    /"caller":"alice \(token\)","address":"10.77.0.5"/.test(head.said()),
+  );
+  assert.ok(!head.said().includes(token));
+  await head.stop();
+});
+
+test("a head whose default port is taken uses a free one, on loopback only", async (t) => {
+  const rack = await createRack({ clients: [] });
+  t.after(rack.dispose);
+  void rack.spawn(rack.head, [process.execPath, "-e", 'net.createServer().listen(8470, "127.0.0.1")']);
+  const listening = async (): Promise<string> => (await rack.exec(rack.head, ["ss", "-Hltn"])).stdout;
+  await until("the port is taken", async () => (await listening()).includes(":8470 "));
+  const head = createHeadProcess(rack, temporaryDirectory(t), { nfsBackend: "none" });
+  await head.start();
+  const api = await apiOf(head);
+  assert.ok(api !== undefined && "url" in api);
+  const { host, port } = new URL(api.url);
+  assert.notEqual(port, "8470");
+  assert.deepEqual((await listening()).match(new RegExp(`\\S+:${port}\\b`, "g")), [`127.0.0.1:${port}`]);
+  assert.match(
+    (await rack.exec(rack.head, ["curl", "-s", `http://${host}/metrics`])).stdout,
+    /"unauthenticated"/,
+  );
+  await head.stop();
+});

@@ -1,0 +1,102 @@
+import assert from "node:assert/strict";
+import type { Core } from "../../server/core.ts";
+import type { Ipv4 } from "../../server/lib/ipv4.ts";
+import type { Mac } from "../../server/lib/mac.ts";
+
+/** A bond name that needs every escape of the text format. */
+export const awkwardName = 'b"0\\\n# x';
+
+/**
+ * Gives an empty head a value for every metric. n1 boots in 30 s and reports a degraded bond and array, n2 has failed, and
+ * n3 is drained.
+ */
+export async function fillMetrics(core: Core): Promise<void> {
+  const { services, tracker, directory, storage } = core;
+  const mac = "52:54:00:00:00:01" as Mac;
+  await services.metrics.start();
+  await services.nodes.add({ range: "n[1-3]", macs: [{ start: mac }] }, { user: "anna", command: "test" });
+  await services.jobRules.change({ range: "n3", change: { kind: "drain", now: false } }, "anna");
+
+  const startMs = Date.now() - 60_000;
+  const at = (seconds: number): { mac: Mac; atMs: number } => ({ mac, atMs: startMs + seconds * 1000 });
+  tracker.record({
+    kind: "offered",
+    ...at(0),
+    client: "firmware",
+    firmware: "bios",
+    bootFile: "undionly.kpxe",
+  });
+  tracker.record({
+    kind: "loader",
+    ...at(1),
+    file: "undionly.kpxe",
+    bytes: 70_000,
+    durationMs: 1,
+    via: "tftp",
+  });
+  tracker.record({ kind: "script", ...at(4), bytes: 100, known: true });
+  for (const second of [6, 7])
+    tracker.record({ kind: "kernel", ...at(second), file: "k", bytes: 500, durationMs: 1, via: "http" });
+  tracker.record({ kind: "root", ...at(18) });
+  tracker.record({ kind: "up", ...at(30) });
+  tracker.record({ kind: "failed", ...at(5), mac: "52:54:00:00:00:02" as Mac, message: "no root" });
+
+  const node = directory.byName("n1");
+  assert.ok(node);
+  const bond = (name: string, up: boolean) => ({
+    name,
+    mode: "active-backup",
+    up: true,
+    failovers: 0,
+    ports: [{ name: "eth0", up, failures: 0 }],
+  });
+  tracker.heartbeat(node, {
+    uptimeSeconds: 20,
+    load: { average: [1.5, 1, 1], runnable: 1, memoryAvailableBytes: 1024, cpuBusy: 0.25 },
+    bonds: [bond(awkwardName, false), bond("bond1", true), bond("bond1", true)],
+    problems: ["/home", "/opt"].map((subject) => ({ kind: "mount", subject, message: "not mounted" })),
+    jobs: { guests: 2, drained: false },
+  });
+  const array = {
+    name: "data",
+    level: 5,
+    state: "degraded",
+    devices: 3,
+    working: 2,
+    bytes: 1,
+    created: false,
+  } as const;
+  storage.heard(node, { arrays: [array], filesystems: [], refusals: [], disks: [], done: [] });
+
+  const lease = { mac, client: "x", knownBy: "port", state: "bound", startedAtMs: startMs } as const;
+  const parts = {
+    dhcp: {
+      received: 9,
+      "received.DISCOVER": 5,
+      "sent.OFFER": 3,
+      "dropped.pool-exhausted": 2,
+      "send-failed": 1,
+      "probe.taken": 1,
+    },
+    tftp: { active: 0, done: 1, repeats: 0 },
+    http: { loading: 1, waiting: 4, connections: 1, turnedAway: 0, transfers: 0, "cache.bytes": 1 },
+    nfs: { restarts: 2 },
+  };
+  core.setRunning({
+    hasStarted: () => true,
+    startedAtMs: startMs,
+    parts: () =>
+      Object.entries(parts).map(([name, counters]) => ({
+        name: name as "nfs",
+        state: name === "nfs" ? "backing-off" : "running",
+        detail: "",
+        counters,
+      })),
+    leases: () => [
+      { ...lease, ip: "10.9.0.200" as Ipv4, expiresAtMs: startMs + 86_400_000 },
+      { ...lease, ip: "10.9.0.201" as Ipv4, expiresAtMs: startMs },
+      { ...lease, ip: "10.9.0.2" as Ipv4, expiresAtMs: startMs + 86_400_000 },
+    ],
+    faults: () => [],
+  });
+}
