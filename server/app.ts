@@ -87,6 +87,7 @@ export async function createHead(
       backupPart(core, log),
       imageBuildPart(core, log),
       ...accountParts(core),
+      consolesPart(core),
       {
         name: "interface",
         start: async () => {
@@ -150,6 +151,15 @@ function accountParts({ accounts }: Core): Part[] {
       status: () => accounts.status(),
     },
   ];
+}
+
+function consolesPart({ services: { consoles } }: Core): Part {
+  return {
+    name: "consoles",
+    start: () => consoles.start(),
+    stop: () => consoles.stop(),
+    status: () => consoles.status(),
+  };
 }
 
 function nfsPart(config: Config, nfs: NfsServer): Part {

@@ -13,6 +13,7 @@ import { initializedMarker } from "./config/load.ts";
 import { createImageCatalog } from "./image/versions.ts";
 import { Inventory } from "./inventory/inventory.ts";
 import { LiveDirectory } from "./inventory/live-directory.ts";
+import { labOfConfig } from "./lab/paths.ts";
 import { systemClock as clock } from "./lib/clock.ts";
 import { AppError, messageOf } from "./lib/errors.ts";
 import { type Log, withoutRepeatedErrors } from "./lib/log.ts";
@@ -130,6 +131,7 @@ async function compose(config: Config, database: Database, log: Log): Promise<Co
     loaderFor: (node) => inherited("loader", node, directory, config).value,
     liveUpdates,
     overlay: async (node, token) => liveUpdates.forBoot(node, await overlay(node, token)),
+    labDriver: labDriverOf(config),
     running: () => running,
   };
   return {
@@ -159,7 +161,10 @@ async function compose(config: Config, database: Database, log: Log): Promise<Co
 }
 
 /** The stores and their in-memory views, not yet loaded. */
-type State = Omit<ServiceDeps, "inventory" | "desk" | "loaderFor" | "overlay" | "running" | "liveUpdates"> &
+type State = Omit<
+  ServiceDeps,
+  "inventory" | "desk" | "loaderFor" | "overlay" | "running" | "liveUpdates" | "labDriver"
+> &
   Pick<Core, "credentials" | "access" | "addresses" | "refusals" | "urls6"> & {
     directory: LiveDirectory;
     nodeStore: NodeStore;
@@ -238,6 +243,13 @@ function createAccessControl(
     clock,
   });
   return { access, addresses, refusals };
+}
+
+function labDriverOf({ file }: Config): ServiceDeps["labDriver"] {
+  const lab = labOfConfig(file);
+  return lab === undefined
+    ? undefined
+    : async () => (await import("./lab/power-driver.ts")).labPowerDriver(lab);
 }
 
 function nfsNodesOf({ directory, addresses, tracker }: State): NfsNodes {

@@ -7,6 +7,7 @@ import { headRoutes } from "./routes/head.ts";
 import { imageRoutes } from "./routes/images.ts";
 import { jobRoutes } from "./routes/jobs.ts";
 import { nodeRoutes } from "./routes/nodes.ts";
+import { powerRoutes } from "./routes/power.ts";
 import { tokenRoutes } from "./routes/tokens.ts";
 import { unversionedRoutes } from "./routes/unversioned.ts";
 
@@ -21,6 +22,7 @@ export const routes = {
   ...clusterRoutes,
   ...imageRoutes,
   ...jobRoutes,
+  ...powerRoutes,
   ...bootRoutes,
   ...tokenRoutes,
   ...unversionedRoutes,

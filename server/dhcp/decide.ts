@@ -15,7 +15,7 @@ import { settingsOf } from "./option-settings.ts";
 import { type DhcpPacket, noAddress } from "./packet.ts";
 import { type Grant, informReply, leaseReply, nakReply, noAddressReply } from "./reply.ts";
 import type { DhcpView } from "./site.ts";
-import { type Context, chooseAddress, knows, offeredAddress, ownership } from "./ownership.ts";
+import { bmcAddress, type Context, chooseAddress, knows, offeredAddress, ownership } from "./ownership.ts";
 
 /** Why a request gets no answer; these are counter names too. */
 type IgnoreReason =
@@ -60,14 +60,16 @@ export function decide(request: DhcpRequest, view: DhcpView, nowMs: number): Dec
   const found = linkOf(request, site.networks);
   if (found.kind === "foreign") return ignore(found.reason);
   const { link } = found;
-  const identity = identify(request, view, nowMs);
+  const bmcIp = bmcAddress(request.mac, view, link);
+  // A BMC can have the UUID and the switch port of its node.
+  const identity = bmcIp === undefined ? identify(request, view, nowMs) : ({ kind: "unknown" } as const);
   if (identity.kind === "conflict") {
     const events = request.type === "DISCOVER" ? conflictEvents(request.mac, identity, nowMs) : [];
     return { kind: "ignore", reason: "conflict", events };
   }
   const node = identity.kind === "node" ? identity.node : undefined;
-  const context: Context = { request, view, nowMs, link, node };
-  if (node === undefined && site.unknownMachines === "ignore") {
+  const context: Context = { request, view, nowMs, link, node, bmcIp };
+  if ((node ?? bmcIp) === undefined && site.unknownMachines === "ignore") {
     return refuse(
       context,
       "unknown-machine",
@@ -110,8 +112,9 @@ export function decide(request: DhcpRequest, view: DhcpView, nowMs: number): Dec
 }
 
 function discover(context: Context): Decision {
-  const { request, view, nowMs, node } = context;
-  const ip = node?.ip ?? chooseAddress(context);
+  const { request, view, nowMs, node, bmcIp } = context;
+  const reserved = node?.ip ?? bmcIp;
+  const ip = reserved ?? chooseAddress(context);
   if (ip === undefined) return noneFree(context);
   const packet = leaseReply("OFFER", request, grantOf(ip, context), view.site);
   return {
@@ -120,8 +123,8 @@ function discover(context: Context): Decision {
     packet,
     to: destinationOf("OFFER", request, ip),
     leases: [],
-    ...(node === undefined ? { hold: { ip, untilMs: nowMs + holdMs } } : {}),
-    events: offerEvents(context, ip),
+    ...(reserved === undefined ? { hold: { ip, untilMs: nowMs + holdMs } } : {}),
+    events: bmcIp === undefined ? offerEvents(context, ip) : [],
   };
 }
 
@@ -251,7 +254,7 @@ function decline(context: Context): Decision {
       `${ip} is in use by another machine: ${request.mac} detected the conflict and declined the address`,
     ),
   ];
-  if (node !== undefined) return { kind: "note", leases: [], events };
+  if ((node ?? context.bmcIp) !== undefined) return { kind: "note", leases: [], events };
   return { kind: "note", leases: [quarantined(ip, request, nowMs)], events };
 }
 

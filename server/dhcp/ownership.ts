@@ -1,6 +1,8 @@
 import type { Ipv4 } from "../lib/ipv4.ts";
+import type { Mac } from "../lib/mac.ts";
 import { networkOf, poolOf } from "../model/network.ts";
 import type { ClusterNode } from "../model/node.ts";
+import { bmcReservation } from "../model/settings/bmc.ts";
 import type { DhcpRequest } from "./client.ts";
 import type { Link } from "./link.ts";
 import { option } from "./option-table.ts";
@@ -15,19 +17,29 @@ export type Context = {
   link: Link;
   /** Whose port it is; a reservation is by MAC alone, whatever client identifier comes with it. */
   node: ClusterNode | undefined;
+  /** The address that is reserved for this client as the BMC of a node. */
+  bmcIp?: Ipv4 | undefined;
 };
+
+/** Returns the address that is reserved for a BMC, if it belongs to the network that the request came from. */
+export function bmcAddress(mac: Mac, { directory }: DhcpView, link: Link): Ipv4 | undefined {
+  const node = directory.byBmc(mac);
+  const ip = node === undefined ? undefined : bmcReservation(node)?.ip;
+  return ip !== undefined && networkOf(ip, link) !== undefined ? ip : undefined;
+}
 
 /** What an address is to this client: its own, nobody's, or none of its business. */
 export type Ownership = "own" | "free" | "taken";
 
 /** A REQUEST must name an address; the npm package `dhcp` does not, and can only mean the one it was offered. */
 export function offeredAddress(context: Context): Ipv4 | undefined {
-  return context.node?.ip ?? lastAddress(context);
+  return context.node?.ip ?? context.bmcIp ?? lastAddress(context);
 }
 
 /** Whether this client may have the address. */
 export function ownership(ip: Ipv4, context: Context): Ownership {
-  if (context.node !== undefined) return ip === context.node.ip ? "own" : "taken";
+  const reserved = context.node?.ip ?? context.bmcIp;
+  if (reserved !== undefined) return ip === reserved ? "own" : "taken";
   return poolOwnership(ip, context);
 }
 
@@ -72,9 +84,9 @@ function lastAddress({ request, view, nowMs, link: [{ wire }] }: Context): Ipv4 
  * Whether we know enough to refuse an address: the client is ours, or the address is. A server that is not authoritative
  * says nothing of the rest, which may be another's (RFC 2131 section 4.3.2).
  */
-export function knows(asked: Ipv4, { request, view, link, node }: Context): boolean {
+export function knows(asked: Ipv4, { request, view, link, node, bmcIp }: Context): boolean {
   return (
-    node !== undefined ||
+    (node ?? bmcIp) !== undefined ||
     view.leases.poolLeaseOf(link[0].wire, request.mac) !== undefined ||
     view.directory.byIp(asked) !== undefined ||
     view.site.networks.some((network) => poolOf(asked, network) !== undefined)

@@ -34,6 +34,8 @@ const stateFiles = /^(?:provision\.db|leases\.log|accounts\.json|snapshot-[0-9a-
 const generatedDirectories: Readonly<Record<string, RegExp>> = {
   nfs: /^(?:ganesha\.conf|mountd\.log|child\.json)$/,
   native: /^(?:mexec-[0-9a-f]{16}|head\.mjs)$/,
+  consoles: /\.log$/,
+  "bmc-certificates": /\.sha256$/,
   loaders: /^grub-first\.cfg$/,
 };
 

@@ -2,6 +2,7 @@ import { optionText } from "../dhcp/option-text.ts";
 import { clientIdText, relayPortText } from "../model/machine-identity.ts";
 import type { Group } from "../model/node.ts";
 import type { PlannedChange } from "../model/plan-responses.ts";
+import { hiddenText } from "../model/settings/hidden.ts";
 import { type OwnSetting, ownSettings } from "../model/settings/own.ts";
 import { parsePath, shapeAt } from "../model/settings/path.ts";
 import { settingText } from "../model/settings/text.ts";
@@ -98,6 +99,7 @@ function settingTexts(settings: Settings | undefined): string[] {
 function valueText({ path, value }: OwnSetting): string {
   if (value === null) return "null";
   if (path[0] === "files" && path[2] === "content") return "(text)";
+  if (path[0] === "bmc" && path[1] === "password") return hiddenText;
   const shape = shapeAt(path);
   return (shape === undefined ? JSON.stringify(value) : settingText(value, shape)) || "none";
 }

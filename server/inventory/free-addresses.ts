@@ -51,7 +51,12 @@ export function* saidIps(
 ): Steps<ReadonlySet<string>> {
   // Nodes that set nothing themselves have the very same settings as others of their groups.
   const settings = new Set(yield* mapInSteps(nodes, (node) => effectiveSettings(node, directory)));
-  return new Set([...settings].flatMap((each) => saidAddresses(each).map(({ ip }) => ip)));
+  return new Set(
+    [...settings].flatMap((each) => [
+      ...saidAddresses(each).map(({ ip }) => ip),
+      ...(each.bmc?.address === undefined ? [] : [each.bmc.address]),
+    ]),
+  );
 }
 
 /** In order, without the network's and the broadcast address. */

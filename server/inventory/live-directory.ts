@@ -6,6 +6,7 @@ import { type Lineage, lineagesOf } from "../model/lineage.ts";
 import type { Identifier } from "../model/machine-identity.ts";
 import { naturalOrder } from "../../common/natural-order.ts";
 import type { ClusterNode, Group } from "../model/node.ts";
+import { bmcReservation } from "../model/settings/bmc.ts";
 
 /** A larger change builds a new index instead. */
 const appliedAtOnce = 2000;
@@ -16,6 +17,7 @@ export class LiveDirectory implements Directory {
   #byMac = new Map<Mac, ClusterNode>();
   #byIdentifier = new Map<Identifier, ClusterNode>();
   #byIp = new Map<Ipv4, ClusterNode>();
+  #byBmc = new Map<Mac | Ipv4, ClusterNode>();
   #byName = new Map<string, ClusterNode>();
   readonly #groups = new Map<string, Group>();
   #sorted: readonly ClusterNode[] = [];
@@ -24,6 +26,7 @@ export class LiveDirectory implements Directory {
   byMac = (mac: Mac): ClusterNode | undefined => this.#byMac.get(mac);
   byIdentifier = (identifier: Identifier): ClusterNode | undefined => this.#byIdentifier.get(identifier);
   byIp = (ip: Ipv4): ClusterNode | undefined => this.#byIp.get(ip);
+  byBmc = (key: Mac | Ipv4): ClusterNode | undefined => this.#byBmc.get(key);
   byName = (name: string): ClusterNode | undefined => this.#byName.get(name);
   byId = (id: number): ClusterNode | undefined => this.#byId.get(id);
   count = (): number => this.#byId.size;
@@ -59,6 +62,7 @@ export class LiveDirectory implements Directory {
     this.#byId = next.#byId;
     this.#byName = next.#byName;
     this.#byIp = next.#byIp;
+    this.#byBmc = next.#byBmc;
     this.#byMac = next.#byMac;
     this.#byIdentifier = next.#byIdentifier;
     this.#revision += 1;
@@ -76,6 +80,7 @@ export class LiveDirectory implements Directory {
     this.#byName.set(node.name, node);
     this.#byIp.set(node.ip, node);
     for (const mac of node.macs) this.#byMac.set(mac, node);
+    for (const key of bmcKeysOf(node)) this.#byBmc.set(key, node);
     for (const identifier of identifiersOf(node)) this.#byIdentifier.set(identifier, node);
   }
 
@@ -86,6 +91,7 @@ export class LiveDirectory implements Directory {
     this.#byName.delete(node.name);
     this.#byIp.delete(node.ip);
     for (const mac of node.macs) this.#byMac.delete(mac);
+    for (const key of bmcKeysOf(node)) this.#byBmc.delete(key);
     for (const identifier of identifiersOf(node)) this.#byIdentifier.delete(identifier);
   }
 }
@@ -119,6 +125,11 @@ function placeOf(node: ClusterNode, sorted: readonly ClusterNode[], from: number
     else high = middle;
   }
   return low;
+}
+
+function bmcKeysOf(node: ClusterNode): (Mac | Ipv4)[] {
+  const reservation = bmcReservation(node);
+  return reservation === undefined ? [] : [reservation.mac, reservation.ip];
 }
 
 function identifiersOf({ uuid, clientIds = [], relayPort }: ClusterNode): Identifier[] {

@@ -87,7 +87,9 @@ function bootValues(node: ClusterNode, directory: Directory, secret: ReadonlySet
         ...node.kernelArguments,
       ],
     ],
-    ...settingValues(effectiveSettings(node, directory), secret),
+    ...settingValues(effectiveSettings(node, directory), secret).filter(
+      ([path]) => !path.startsWith("settings.bmc"),
+    ),
   ];
   return new Map(values);
 }

@@ -64,6 +64,12 @@ export function labPaths(name: string): LabPaths {
   };
 }
 
+/** Returns the name of the lab whose head has this configuration file, or undefined for any other file. */
+export function labOfConfig(file: string): string | undefined {
+  const match = new RegExp(`^/run/${base}(?:-([a-z0-9-]+))?/provision\\.yaml$`).exec(file);
+  return match === null ? undefined : (match[1] ?? "");
+}
+
 /** Files of one machine. */
 export type MachinePaths = {
   /** Everything the machine wrote to its serial port. */

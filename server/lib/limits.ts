@@ -62,6 +62,13 @@ export const limits = {
   workbookBytes: 128 * mebibyte,
   /** Cells of a workbook, including the empty ones between values. */
   workbookCells: 10_000_000,
+  /** Nodes in one power request to the API. The command line sends one request per node. */
+  powerNodes: 1024,
+  /** BMCs that the head talks to at once. */
+  powerConnections: 64,
+  /** Serial consoles that are connected at once. */
+  consoles: 256,
+  consoleLogBytes: mebibyte,
 } as const;
 
 /** Returns "exceeds the limit of 200,000 nodes", for the end of an error message. `unit` is a plural. */

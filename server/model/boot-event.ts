@@ -67,6 +67,8 @@ export type BootEvent = Subject & { atMs: number } & (
     | { kind: "root"; uptimeSeconds?: number }
     | { kind: "up"; uptimeSeconds?: number }
     | { kind: "stopping" }
+    /** `by`: the user who switched the machine through its BMC. */
+    | { kind: "powered-on" | "powered-off"; by: string }
     | { kind: "failed"; message: string }
     /** What the node says of its disks, or is ordered to do with them. */
     | ({ kind: "storage" } & StorageChange)

@@ -10,9 +10,13 @@ export type Directory = {
   byMac: (mac: Mac) => ClusterNode | undefined;
   byIdentifier: (identifier: Identifier) => ClusterNode | undefined;
   byIp: (ip: Ipv4) => ClusterNode | undefined;
+  /** Finds a node by its own `bmc.mac`, or by the `bmc.address` that is set with it. */
+  byBmc: (key: Mac | Ipv4) => ClusterNode | undefined;
   byName: (name: string) => ClusterNode | undefined;
   /** Sorted by name, numbers in numerical order. */
   nodes: () => readonly ClusterNode[];
+  /** Changes with every change of a node or group. */
+  revision: () => number;
   group: (name: string) => Group | undefined;
   groups: () => readonly Group[];
   /** What nodes of these groups inherit from; the very same for as long as no group changes. */

@@ -42,7 +42,8 @@ export function nextPhase(phase: Phase, kind: BootEventKind): Phase {
     case "local": {
       return "local";
     }
-    case "stopping": {
+    case "stopping":
+    case "powered-off": {
       return "down";
     }
     case "lost": {
@@ -58,6 +59,7 @@ export function nextPhase(phase: Phase, kind: BootEventKind): Phase {
     case "image":
     case "refused":
     case "bond":
+    case "powered-on":
     case "waiting": {
       return phase;
     }

@@ -212,6 +212,7 @@ export type PartStatus = {
     | "database"
     | "accounts"
     | "schedules"
+    | "consoles"
     | "image-builds";
   state: "running" | "degraded" | "starting" | "backing-off" | "failed" | "stopped";
   detail: string;
@@ -230,6 +231,8 @@ export type WhyResponse = {
   findings: readonly string[];
   /** What to do, command lines where there are some. */
   tryNext: readonly string[];
+  /** What the BMC reports. It is asked only if the node is not up. */
+  power?: "on" | "off" | "unknown";
 };
 
 export type WhyStep = {

@@ -7,8 +7,8 @@ import type { NodeView } from "./view.ts";
 
 /** What an administrator's template may say; nothing of it is a secret. */
 type OwnView = Pick<NodeView, "node" | "head" | "domain" | "dns" | "shared" | "nodes"> & {
-  /** All that holds for the node but its files. */
-  settings: Omit<EffectiveSettings, "files">;
+  /** The node's effective settings, except its files and its BMC. */
+  settings: Omit<EffectiveSettings, "files" | "bmc">;
 };
 
 /** Renders the custom files configured for a node. @throws AppError "invalid" with the template's file and line */
@@ -53,7 +53,10 @@ export function ownFileFaults(
 }
 
 /** Returns the variables of an administrator's template. */
-export function ownView({ files: _files, ...settings }: EffectiveSettings, view: NodeView): OwnView {
+export function ownView(
+  { files: _files, bmc: _bmc, ...settings }: EffectiveSettings,
+  view: NodeView,
+): OwnView {
   const { node, head, domain, dns, shared } = view;
   return {
     node,

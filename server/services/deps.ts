@@ -8,6 +8,7 @@ import type { Directory } from "../model/directory.ts";
 import type { HeadFault } from "../model/head-fault.ts";
 import type { ImageCatalog } from "../model/image.ts";
 import type { ClusterNode, Lease } from "../model/node.ts";
+import type { PowerDriver } from "../model/power.ts";
 import type { OverlayFile } from "../nodeconfig/overlay-file.ts";
 import type { BootStore } from "../store/boot-store.ts";
 import type { Database } from "../store/database.ts";
@@ -55,6 +56,8 @@ export type ServiceDeps = {
   loaderFor: (node: ClusterNode | undefined) => LoaderKind;
   /** Renders a node's overlay. Without a boot token the result is a preview that cannot be booted. */
   overlay: (node: ClusterNode, token?: string) => Promise<readonly OverlayFile[]>;
+  /** Loads the power driver for the machines of a lab. Undefined unless this is the head of a lab. */
+  labDriver: (() => Promise<PowerDriver>) | undefined;
   /** Returns undefined when a command has opened the store because no head is running. */
   running: () => RunningHead | undefined;
 };

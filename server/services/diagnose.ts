@@ -18,6 +18,7 @@ import { diagnose } from "../tracker/diagnosis.ts";
 import { withNodeFindings } from "../tracker/node-findings.ts";
 import { withUpdateFindings } from "../tracker/update-findings.ts";
 import type { ServiceDeps } from "./deps.ts";
+import type { PowerService } from "./power.ts";
 
 type Deps = Pick<
   ServiceDeps,
@@ -36,9 +37,11 @@ type Deps = Pick<
 /** Explains how far a boot got and why it stopped. */
 export class DiagnoseService {
   readonly #deps: Deps;
+  readonly #power: PowerService;
 
-  constructor(deps: Deps) {
+  constructor(deps: Deps, power: PowerService) {
     this.#deps = deps;
+    this.#power = power;
   }
 
   /**
@@ -86,7 +89,8 @@ export class DiagnoseService {
     const storage = deps.storage.stateOf(node.id);
     const findings = [...answer.findings, ...(storage === undefined ? [] : storageFindings(storage))];
     const updates = await deps.liveUpdates.stateOf(node, deps.desk.planOf(node));
-    return withNodeFindings(withUpdateFindings({ ...answer, findings }, updates), {
+    const withPower = await this.#power.withPowerState({ ...answer, findings }, node);
+    return withNodeFindings(withUpdateFindings(withPower, updates), {
       ip: node.ip,
       problems: tracker.problemsOf(node),
       wait: tracker.waitOf(node),

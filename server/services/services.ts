@@ -1,5 +1,6 @@
 import { BackupService } from "./backups.ts";
 import { ClusterService } from "./cluster.ts";
+import { ConsoleService } from "./consoles.ts";
 import type { ServiceDeps } from "./deps.ts";
 import { DiagnoseService } from "./diagnose.ts";
 import { DiscoveryService } from "./discovery.ts";
@@ -12,6 +13,8 @@ import { JobRuleService } from "./job-rules.ts";
 import { LeaseService } from "./leases.ts";
 import { MetricsService } from "./metrics/metrics.ts";
 import { NodeService } from "./nodes.ts";
+import { PowerTargets } from "./power-targets.ts";
+import { PowerService } from "./power.ts";
 import { RenderService } from "./render.ts";
 import { SnapshotService } from "./snapshots.ts";
 import { StatusService } from "./status.ts";
@@ -29,6 +32,8 @@ export type Services = {
   render: RenderService;
   images: ImageService;
   jobRules: JobRuleService;
+  power: PowerService;
+  consoles: ConsoleService;
   diskWipes: DiskWipeService;
   leases: LeaseService;
   discovery: DiscoveryService;
@@ -42,16 +47,20 @@ export type Services = {
 
 export function createServices(deps: ServiceDeps): Services {
   const leases = new LeaseService(deps);
+  const powerTargets = new PowerTargets(deps);
+  const power = new PowerService(deps, powerTargets);
   return {
     nodes: new NodeService(deps),
     groups: new GroupService(deps),
     cluster: new ClusterService(deps),
     queries: new InventoryQueryService(deps),
     status: new StatusService(deps, leases),
-    diagnose: new DiagnoseService(deps),
+    diagnose: new DiagnoseService(deps, power),
     render: new RenderService(deps),
     images: new ImageService(deps),
     jobRules: new JobRuleService(deps),
+    power,
+    consoles: new ConsoleService(deps, powerTargets),
     diskWipes: new DiskWipeService(deps),
     leases,
     discovery: new DiscoveryService(deps),

@@ -117,12 +117,7 @@ function verdictOn(given: Case): Verdict {
       return isLost(given);
     }
     case "down": {
-      return {
-        summary: `${given.subject} shut down cleanly ${ago(given.phaseSinceMs, given)}`,
-        findings: [],
-        tryNext: ["power on the node; it boots automatically"],
-        stuck: false,
-      };
+      return isDown(given);
     }
     case "failed": {
       return hasFailed(given);
@@ -279,6 +274,17 @@ function isLost(given: Case): Verdict {
       "power the node on again; it boots automatically",
     ],
     stuck: true,
+  };
+}
+
+function isDown(given: Case): Verdict {
+  const switched = given.events.findLast(({ kind }) => kind === "powered-off" || kind === "powered-on");
+  const what = switched === undefined ? "shut down cleanly" : textOf(switched);
+  return {
+    summary: `${given.subject} ${what} ${ago(switched?.atMs ?? given.phaseSinceMs, given)}`,
+    findings: [],
+    tryNext: switched?.kind === "powered-on" ? [] : ["power on the node; it boots automatically"],
+    stuck: false,
   };
 }
 

@@ -56,6 +56,10 @@ export function textOf(event: BootEvent): string {
     case "stopping": {
       return "is shutting down";
     }
+    case "powered-on":
+    case "powered-off": {
+      return `was ${event.kind.replace("-", " ")} by ${event.by}`;
+    }
     case "failed": {
       return `failed: ${event.message}`;
     }

@@ -376,7 +376,7 @@ export class Tracker {
       bootState.problems = [];
       bootState.wait = undefined;
     }
-    if (event.kind === "stopping") this.#held.take(node.id);
+    if (event.kind === "stopping" || event.kind === "powered-off") this.#held.take(node.id);
     if (bootState.phase !== "up") this.#heard.forget(node.id);
     else if (!this.#heard.has(node.id)) this.#heard.hear(node.id, this.#deps.clock.nowMs());
     this.#journal.state(node.id);

@@ -3,11 +3,15 @@ import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
+import { machinePaths } from "../../server/lab/paths.ts";
 import type { StatusResponse } from "../../server/model/responses.ts";
+import { provisionCommand } from "../../server/paths.ts";
 import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
 import { readFromHead } from "../support/head-socket.ts";
+import { startIpmiSimulator } from "../support/ipmi-simulator.ts";
 import { labBuild, writeProgram } from "../support/lab-build.ts";
 import { longTest } from "../support/long-test.ts";
+import { until } from "../support/until.ts";
 
 /** The image without systemd: n001 has its root by NFS, n002 in its memory. Booted once, side by side. */
 const cluster = bootLab(`busybox-${process.pid}`);
@@ -219,3 +223,34 @@ test(
     await waitForPhase("n001", 120, "kernel", "initrd", "overlay", "starting", "root");
   },
 );
+
+test("a simulated IPMI BMC powers a machine and carries its console", { timeout: 300_000 }, async (t) => {
+  const { namespace, name } = cluster.paths;
+  const labPower = (state: string): string =>
+    `setsid ${provisionCommand} lab power --name ${name} n002 ${state} >/dev/null 2>&1 &`;
+  const chassis = `case "$*" in
+  "get power") pgrep -f '^qemu.* -name ${namespace}-n002 ' >/dev/null && echo power:1 || echo power:0 ;;
+  "set power 1") ${labPower("on")} ;;
+  "set power 0") ${labPower("off")} ;;
+esac`;
+  // Without a BMC of its own, a lab machine is switched by the lab's driver.
+  expectSuccess(await provision("power", "off", "all"), ["power off"]);
+  assert.match((await cluster.why("n001")).summary, /was powered off by/);
+  const serialSocket = machinePaths(cluster.paths, "n002").console;
+  const bmc = await startIpmiSimulator(t, { namespace, chassis, serialSocket });
+  expectSuccess(await provision("set-node", "n002", ...bmc), ["set-node"]);
+  const attached = execa(provisionCommand, ["--config", cluster.paths.config, "console", "n002"], {
+    all: true,
+  });
+  let shown = "";
+  attached.all.on("data", (chunk) => (shown += chunk));
+  await until("the console", () => shown.includes("attached"));
+  assert.match((await provision("power", "on", "n002")).stdout, /n002 +powered on/);
+  await eventually("the loader's output", 120, async () =>
+    /n002 is booting/.test(shown) ? true : undefined,
+  );
+  attached.stdin.end();
+  await attached;
+  assert.match((await provision("power", "off", "n002")).stdout, /n002 +powered off/);
+  assert.equal((await cluster.status()).nodes.find((node) => node.name === "n002")?.state, "off");
+});

@@ -15,6 +15,7 @@ import type { MessageType } from "../../server/dhcp/option-values.ts";
 import { type DhcpPacket, bootRequest, noAddress } from "../../server/dhcp/packet.ts";
 import { UuidSightings } from "../../server/model/uuid-sightings.ts";
 import type { DhcpSite, DhcpView } from "../../server/dhcp/site.ts";
+import { bmcReservation } from "../../server/model/settings/bmc.ts";
 
 export function ip(text: string): Ipv4 {
   const parsed = parseIpv4(text);
@@ -103,6 +104,8 @@ export function directoryOf(nodes: readonly ClusterNode[]): Directory {
       ),
     byIp: (address) => nodes.find((node) => node.ip === address),
     byName: (name) => nodes.find((node) => node.name === name),
+    byBmc: (key) => nodes.find((node) => Object.values(bmcReservation(node) ?? {}).includes(key)),
+    revision: () => 0,
     nodes: () => nodes,
     group: () => undefined,
     groups: () => [],

@@ -54,6 +54,7 @@ const dhcpOptionText = "dhcp/option-text.ts";
 
 const protocols = ["dhcp", "dhcp6", "tftp", "nfs", "boot", "image", "nodeconfig", "tracker", "trust"];
 const belowServices = [
+  "power",
   "model",
   "config",
   "template",
@@ -94,6 +95,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "server/tracker": server("model"),
   "server/trust": server("model"),
   "server/accounts": server("model", "config", "system"),
+  "server/power": server("model", "config", "system"),
 
   "server/services": [...server(...belowServices), "agent/membership/head-role.ts"],
   "server/http": server("model", "net", "store", "boot", "tracker", "trust", "services"),
@@ -105,7 +107,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "server/vagrant": server("model", "config", "system", "image", "lab"),
   "server/simulate": server("model", "config", "net", "system", "dhcp", "tftp"),
 
-  "server/core.ts": server(...belowApp),
+  "server/core.ts": server("lab/paths.ts", "lab/power-driver.ts", ...belowApp),
   "server/app.ts": server(...belowApp, "core.ts"),
   "server/main.ts": server("config", "app.ts"),
   "server/cli": ["server"],

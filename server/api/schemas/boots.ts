@@ -88,6 +88,7 @@ export const eventSchema = schemaFor<answers.EventResponse>("Event")(
     event.extend({ kind: z.literal("starting"), uptimeSeconds: optionalNumber, message: optionalText }),
     event.extend({ kind: z.enum(["root", "up"]), uptimeSeconds: optionalNumber }),
     event.extend({ kind: z.enum(["stopping", "returned", "local"]) }),
+    event.extend({ kind: z.enum(["powered-on", "powered-off"]), by: text }),
     event.extend({ kind: z.literal("failed"), message: text }),
     event.extend({
       kind: z.literal("storage"),
@@ -142,6 +143,7 @@ export const whySchema = schemaFor<answers.WhyResponse>("Diagnosis")(
     ),
     findings: texts,
     tryNext: texts,
+    power: z.enum(["on", "off", "unknown"]).exactOptional(),
   }),
 );
 

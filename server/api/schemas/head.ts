@@ -29,6 +29,7 @@ export const statusSchema = schemaFor<answers.StatusResponse>("Status")(
           "database",
           "accounts",
           "schedules",
+          "consoles",
           "image-builds",
         ]),
         state: z.enum(["running", "degraded", "starting", "backing-off", "failed", "stopped"]),

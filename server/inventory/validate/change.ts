@@ -1,5 +1,6 @@
 import type { FieldPath, ValidationError } from "../../lib/errors.ts";
 import { formatIpv4Range, type Ipv4 } from "../../lib/ipv4.ts";
+import type { Mac } from "../../lib/mac.ts";
 import { filterInSteps, mapInSteps, type Steps } from "../../lib/steps.ts";
 import type { Directory } from "../../model/directory.ts";
 import { type Lineage, lineagesOf } from "../../model/lineage.ts";
@@ -7,6 +8,7 @@ import { clientIdText, relayPortText } from "../../model/machine-identity.ts";
 import { namesText } from "../../model/names-text.ts";
 import { networkOf, poolOf, subnetsText } from "../../model/network.ts";
 import type { ClusterNode, Group } from "../../model/node.ts";
+import { bmcReservation } from "../../model/settings/bmc.ts";
 import { effectiveSettings } from "../../model/settings/effective.ts";
 import type { NewNode } from "../../store/node-store.ts";
 import type { Change, InventoryView, NodeUpdate, Site } from "../change.ts";
@@ -38,13 +40,17 @@ export function* validateChange(
       : { groups: result.groups(), nodes: result.nodes(), lineage: result.lineage };
   const tooLarge = yield* sizeErrors(proposed, view.directory);
   if (tooLarge.length > 0) return tooLarge;
-  for (const { before, after } of change.savedGroups)
-    validateChangedValues(before, after, view, below(report, ["group", after.name]));
+  for (const { before, after } of change.savedGroups) {
+    const own = below(report, ["group", after.name]);
+    if (after.settings?.bmc?.mac !== undefined) own(["settings", "bmc", "mac"], "can be set only on a node");
+    validateChangedValues(before, after, view, own);
+  }
   const nodes = [...change.added.map((after) => ({ before: undefined, after })), ...change.updated];
   yield* mapInSteps(nodes, ({ before, after }) => {
     const own = below(report, ["node", after.name]);
     const message = after.ip === before?.ip ? undefined : addressError(after.ip, view.site);
     if (message !== undefined) own(["ip"], message);
+    validateBmcAddress(after, view.site, own);
     validateChangedValues(before, after, view, own);
   });
   if (!restores) yield* validateText(change, view, proposed.lineage, report);
@@ -79,6 +85,14 @@ export function addressError(ip: Ipv4, site: Site): string | undefined {
   return ip === network.router ? `${ip} is the router's address` : undefined;
 }
 
+/** A BMC may be on a network that the head does not serve. */
+function validateBmcAddress(node: Claimant, site: Site, report: Report): void {
+  const ip = bmcReservation(node)?.ip;
+  const message =
+    ip === undefined || networkOf(ip, site.networks) === undefined ? undefined : addressError(ip, site);
+  if (message !== undefined) report(["settings", "bmc", "address"], message);
+}
+
 /** Validates the values that both nodes and groups have. */
 export function validateValues(
   { image, kernelArguments = [] }: { image?: string | null | undefined; kernelArguments?: readonly string[] },
@@ -102,8 +116,9 @@ function validateChangedValues(
   validateValues({ image }, view, report);
 }
 
-function identityKey({ name, ip, macs, uuid, clientIds = [], relayPort }: ClusterNode): string {
-  return JSON.stringify([name, ip, macs, uuid, clientIds, relayPort]);
+function identityKey(node: ClusterNode): string {
+  const { name, ip, macs, uuid, clientIds = [], relayPort } = node;
+  return JSON.stringify([name, ip, macs, uuid, clientIds, relayPort, bmcReservation(node)]);
 }
 
 type Claimant = ClusterNode | NewNode;
@@ -111,9 +126,17 @@ type Claimant = ClusterNode | NewNode;
 /** A value that only one node may have. `find` looks up the stored node that has it. */
 type Claim = { path: FieldPath; label: string; find?: (directory: Directory) => ClusterNode | undefined };
 
-function* claims({ macs, uuid, clientIds = [], relayPort, ip, machineId }: Claimant): Generator<Claim> {
-  for (const [index, mac] of macs.entries())
-    yield { path: ["macs", String(index)], label: `MAC ${mac}`, find: (all) => all.byMac(mac) };
+function macClaim(path: FieldPath, mac: Mac): Claim {
+  return { path, label: `MAC ${mac}`, find: (all) => all.byMac(mac) ?? all.byBmc(mac) };
+}
+
+function addressClaim(path: FieldPath, ip: Ipv4): Claim {
+  return { path, label: `address ${ip}`, find: (all) => all.byIp(ip) ?? all.byBmc(ip) };
+}
+
+function* claims(node: Claimant): Generator<Claim> {
+  const { macs, uuid, clientIds = [], relayPort, ip, machineId } = node;
+  for (const [index, mac] of macs.entries()) yield macClaim(["macs", String(index)], mac);
   if (uuid !== undefined)
     yield { path: ["uuid"], label: `UUID ${uuid}`, find: (all) => all.byIdentifier(uuid) };
   for (const [index, id] of clientIds.entries()) {
@@ -124,7 +147,12 @@ function* claims({ macs, uuid, clientIds = [], relayPort, ip, machineId }: Claim
     const label = `relay port ${relayPortText(relayPort)}`;
     yield { path: ["relayPort"], label, find: (all) => all.byIdentifier(relayPort) };
   }
-  if (ip !== "") yield { path: ["ip"], label: `address ${ip}`, find: (all) => all.byIp(ip) };
+  if (ip !== "") yield addressClaim(["ip"], ip);
+  const bmc = bmcReservation(node);
+  if (bmc !== undefined) {
+    yield macClaim(["settings", "bmc", "mac"], bmc.mac);
+    yield addressClaim(["settings", "bmc", "address"], bmc.ip);
+  }
   yield { path: ["machineId"], label: `machine id ${machineId}` };
 }
 

@@ -15,8 +15,10 @@ export function secretFiles(own: Settings | undefined, lineage: Lineage): Readon
   );
 }
 
-/** Settings to be shown: the text of secret files is not in them. */
-export function withoutSecrets(settings: Settings, secret: ReadonlySet<string>): Settings {
+/** Returns settings for display, without the content of secret files and the BMC password. */
+export function withoutSecrets(all: Settings, secret: ReadonlySet<string>): Settings {
+  const settings =
+    all.bmc?.password === undefined ? all : { ...all, bmc: { ...all.bmc, password: hiddenText } };
   if (secret.size === 0 || settings.files === undefined) return settings;
   const files = Object.entries(settings.files).map(([path, file]) => [
     path,
@@ -31,5 +33,6 @@ export function isSecret(
   secret: Pick<ReadonlySet<string>, "has">,
 ): boolean {
   const [section, name = "", field] = path;
+  if (section === "bmc") return name === "password";
   return section === "files" && field === "content" && secret.has(name);
 }

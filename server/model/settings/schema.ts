@@ -280,6 +280,39 @@ const file = thing({
   reload: unit.exactOptional(),
 }).register(settingHints, { alternatives: [["template"], ["content"]] });
 
+const bmc = thing({
+  /** How the head switches the power: `ipmi`, `redfish`, `wol` (Wake-on-LAN) or `command`. Default: `ipmi`. */
+  driver: choice(["ipmi", "redfish", "wol", "command"]).exactOptional(),
+  /**
+   * The address or host name of the BMC. `{name}` stands for the node's name, and `{ip3}` and `{ip4}` for the third and fourth
+   * number of the node's address.
+   */
+  address: read(
+    (text) => /^[a-z\d:][\w.:-]{0,252}$/i.test(text.replaceAll(/\{(?:name|ip3|ip4)\}/g, "1")) || undefined,
+    "an address or a host name, such as 10.0.9.11, 10.0.9.{ip4} or {name}-bmc",
+  ).exactOptional(),
+  /** The port. Default: 623 for IPMI, 443 for Redfish, 9 for Wake-on-LAN. */
+  port: whole(1, 65_535, "a port").exactOptional(),
+  /** The MAC address of the BMC. If the node itself also sets an IPv4 `address`, DHCP gives the BMC that address. */
+  mac: read((text) => readMac(text).value, "a MAC address such as 52:54:00:12:34:56")
+    .overwrite((text) => readMac(text).value ?? text)
+    .exactOptional(),
+  /** The user name. */
+  user: oneLine.exactOptional(),
+  /** The password. It is never shown, and is exported only on request. On the command line, give it as `@FILE`. */
+  password: words(/^(?!\(secret\)$)[^\p{Cc}]{1,256}$/u, "a password on one line").exactOptional(),
+  /** For Redfish: the ID of the system, if the BMC manages several. For a command: any text, such as the outlet of a PDU. */
+  system: oneLine.exactOptional(),
+  /** For IPMI: the cipher suite. By default, 17 is tried and then 3. */
+  cipher: whole(1, 17, "a cipher suite").exactOptional(),
+  /** For the driver `command`: the name of a program in the directory `power` beside the configuration file. */
+  command: words(/^\w[\w.-]{0,63}$/, "the name of a program, without a directory").exactOptional(),
+  /** The firmware type to request for a one-time network boot. Default: that of the node's last boot, otherwise `uefi`. */
+  firmware: choice(["bios", "uefi"]).exactOptional(),
+  /** Keeps the serial console connected, so that its log is complete. Default: false. */
+  recordConsole: flag.exactOptional(),
+});
+
 const cleanPath = read(
   (text) => isCleanPath(text) || undefined,
   "a normalized absolute path (no `.`, `..`, `//`, control characters or trailing slash)",
@@ -335,6 +368,8 @@ export const settingsSchema = z.strictObject(
     files: named(cleanPath, file, "files"),
     /** systemd units to enable (`on`) or mask (`off`), keyed by unit name, such as `ssh.service`. */
     services: named(unit, choice(["on", "off"]), "services"),
+    /** The management controller through which `provision power` and `provision console` reach the machine. */
+    bmc: bmc.exactOptional(),
   },
   "expected a map of settings",
 );

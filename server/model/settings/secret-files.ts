@@ -2,18 +2,29 @@ import type { Settings } from "./settings.ts";
 
 type Owner = { settings?: Settings };
 
-/** The paths of files that anyone calls secret: what a group says of a file holds for its nodes' text of it too. */
+/** Stands for BMC passwords among the paths of secret files. */
+const bmcPassword = "bmc.password";
+
+/** Returns the paths of the files that any node or group marks as secret, and `bmc.password` if any has a password. */
 export function secretPathsOf(owners: Iterable<Owner>): ReadonlySet<string> {
   const paths = new Set<string>();
   for (const { settings } of owners) {
+    if (settings?.bmc?.password !== undefined) paths.add(bmcPassword);
     for (const [path, file] of Object.entries(settings?.files ?? {}))
       if (file?.secret === true) paths.add(path);
   }
   return paths;
 }
 
-/** The settings without the text of secret files. */
+/** Returns the settings without the secrets in `secretPaths`. */
 export function withoutSecrets(settings: Settings, secretPaths: ReadonlySet<string>): Settings {
+  const shown = withoutSecretFiles(settings, secretPaths);
+  if (shown.bmc?.password === undefined || !secretPaths.has(bmcPassword)) return shown;
+  const { password: _password, ...bmc } = shown.bmc;
+  return { ...shown, bmc };
+}
+
+function withoutSecretFiles(settings: Settings, secretPaths: ReadonlySet<string>): Settings {
   const { files } = settings;
   if (files === undefined) return settings;
   const shown = Object.entries(files).map(([path, file]) => {
@@ -24,8 +35,19 @@ export function withoutSecrets(settings: Settings, secretPaths: ReadonlySet<stri
   return { ...settings, files: Object.fromEntries(shown) };
 }
 
-/** The settings with the texts of secret files that they leave out, as they were before. */
+/** Returns the settings with the secrets that they omit filled in from `before`. */
 export function withKeptSecrets(
+  settings: Settings | undefined,
+  before: Settings | undefined,
+  secretPaths: ReadonlySet<string>,
+): Settings | undefined {
+  const kept = withKeptFiles(settings, before, secretPaths);
+  const password = secretPaths.has(bmcPassword) ? before?.bmc?.password : undefined;
+  if (password === undefined || kept?.bmc === undefined || kept.bmc.password !== undefined) return kept;
+  return { ...kept, bmc: { ...kept.bmc, password } };
+}
+
+function withKeptFiles(
   settings: Settings | undefined,
   before: Settings | undefined,
   secretPaths: ReadonlySet<string>,

@@ -175,6 +175,16 @@ test("a BMC that is registered by its MAC address gets its own address on the no
   assert.equal(brief(scene.send(ask("DISCOVER", { ...booting, mac: controller.mac }))), "ignore conflict");
 });
 
+test("a BMC in its node's settings gets its reserved address, and is not taken for the node or a new machine", () => {
+  const scene = new Scene();
+  scene.nodes.push(known({ relayPort, settings: { bmc: { mac: controller.mac, address: "10.77.0.111" } } }));
+  assert.deepEqual(scene.send(ask("DISCOVER", controller)).events, []);
+  assert.equal(scene.join(controller), "10.77.0.111");
+  assert.match(brief(scene.at(1800).send(renew(controller, "10.77.0.111"))), /^ACK/);
+  assert.equal(brief(scene.send(select(stranger, "10.77.0.111"))), "NAK");
+  assert.equal(scene.join(booting), "10.77.0.11");
+});
+
 test("a machine that was taken off a node is not taken for it, whatever it holds", () => {
   const other = "52:54:00:00:00:98" as never;
   const macs = [stranger.mac as never];

@@ -7,13 +7,14 @@ import { reportChange } from "../../output/changes.ts";
 import type { HeadClient } from "../../client.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { addDrainOptions, type DrainOptions, followJobStatus, type JobStatus } from "../jobs/drain-wait.ts";
+import { withPowerCycles } from "../power/reboot-fallback.ts";
 import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "drain nodes, reboot them, and wait until they are up",
   description: `Stops placing remote jobs on the given nodes. Each node reboots as soon as all jobs that run on it or were submitted from it have finished. It boots with its current image and settings and then accepts jobs again, unless it was drained before. Only jobs started with mexec delay the reboot; all other processes are stopped by it.
 
-Ctrl-C and --timeout only stop the wait; the reboot stays pending. --cancel cancels it on nodes that have not started to reboot. Only nodes that are up can be rebooted.`,
+Ctrl-C and --timeout only stop the wait; the reboot stays pending. --cancel cancels it on nodes that have not started to reboot. A node that is not up cannot receive the request; --power-cycle restarts such nodes through their BMCs.`,
   examples: [
     ["provision reboot n003", "reboot n003 when its jobs have finished, and wait until it is up"],
     [
@@ -22,6 +23,7 @@ Ctrl-C and --timeout only stop the wait; the reboot stays pending. --cancel canc
     ],
     ["provision reboot n003 --now", "terminate its jobs and reboot; their submitters see the reason"],
     ["provision reboot all --no-wait", "return immediately; check progress with provision list-nodes"],
+    ["provision reboot @rack1 --power-cycle", "also restart the nodes that are off or do not respond"],
     ["provision reboot all --cancel", "cancel all pending reboots"],
   ],
   exitStatus: [
@@ -39,34 +41,39 @@ export function addReboot(program: Command, context: CliContext): void {
   );
   addDrainOptions(command);
   command.addOption(new Option("--cancel", "cancel a pending reboot").conflicts(["now", "timeout"]));
-  act<DrainOptions & { cancel?: boolean }>(command, text, "changes", context, async (run, range = "") => {
-    const { now = false, dryRun = false, wait } = run.options;
-    return await run.head(async (head) => {
-      if (run.options.cancel === true) {
-        const answer = await head.call("POST /api/job-rules", {
-          range,
-          change: { kind: "cancel-reboot" },
-          dryRun,
-        });
-        return reportChange(run, { done: "cancelled", wouldBe: "would cancel" }, answer);
-      }
-      const { running, nodes: before } = await head.call("GET /api/job-rules", { range });
-      if (!running) {
-        throw new AppError("unavailable", "no head is running, and nodes cannot boot without it", {
-          hint: "provision serve",
-        });
-      }
-      const answer = await head.call("POST /api/job-rules", {
-        range,
-        change: { kind: "reboot", now },
-        dryRun,
+  command.addOption(new Option("--power-cycle", "power-cycle the nodes that are not up").conflicts("cancel"));
+  act<DrainOptions & { cancel?: boolean; powerCycle?: boolean }>(
+    command,
+    text,
+    "changes",
+    context,
+    async (run, range = "") => {
+      const { now = false, dryRun = false, wait } = run.options;
+      return await run.head(async (head) => {
+        if (run.options.cancel === true) {
+          const answer = await head.call("POST /api/job-rules", {
+            range,
+            change: { kind: "cancel-reboot" },
+            dryRun,
+          });
+          return reportChange(run, { done: "cancelled", wouldBe: "would cancel" }, answer);
+        }
+        const { running, nodes: before } = await head.call("GET /api/job-rules", { range });
+        if (!running) {
+          throw new AppError("unavailable", "no head is running, and nodes cannot boot without it", {
+            hint: "provision serve",
+          });
+        }
+        const change = { kind: "reboot", now } as const;
+        const ordered = await head.call("POST /api/job-rules", { range, change, dryRun });
+        const answer = run.options.powerCycle === true ? await withPowerCycles(run, head, ordered) : ordered;
+        const verb = { done: "rebooting", wouldBe: "would reboot" };
+        if (dryRun || !wait) return reportChange(run, verb, answer);
+        if (run.options.json !== true) reportChange(run, verb, answer);
+        return await waitUntilUp(run, head, { range, answer, before });
       });
-      const verb = { done: "rebooting", wouldBe: "would reboot" };
-      if (dryRun || !wait) return reportChange(run, verb, answer);
-      if (run.options.json !== true) reportChange(run, verb, answer);
-      return await waitUntilUp(run, head, { range, answer, before });
-    });
-  });
+    },
+  );
 }
 
 async function waitUntilUp(

@@ -1,5 +1,6 @@
 import { closeSync, openSync, readSync } from "node:fs";
 import type { Command } from "commander";
+import { decodeText } from "../../../lib/decode-text.ts";
 import { AppError, messageOf } from "../../../lib/errors.ts";
 import { maxContentLength } from "../../../model/settings/file-content.ts";
 import { collect } from "../../define.ts";
@@ -30,7 +31,19 @@ export function settingValues({ setting, unset }: SettingFlags): {
   };
 }
 
+/** Other users of the machine can read a command line, and shells save it. */
+function withPassword(setting: string): string {
+  const file = /^bmc\.password=@(.+)$/s.exec(setting)?.[1];
+  if (file === undefined) {
+    throw new AppError("invalid", "a BMC password must not be on the command line", {
+      hint: "--setting bmc.password=@FILE, or --setting bmc.password=@/dev/stdin",
+    });
+  }
+  return `bmc.password=${decodeText(readContent(file), file, { exact: true }).replace(/\r?\n$/, "")}`;
+}
+
 function withFile(setting: string): string {
+  if (/^bmc(?:\.password=|=.*"password")/s.test(setting)) return withPassword(setting);
   const { place, value = "" } =
     /^(?<place>files\.(?:"(?:[^"\\]|\\.)*"|[^"]*?)\.content)=(?<value>.*)$/s.exec(setting)?.groups ?? {};
   if (place === undefined) return setting;

@@ -1,9 +1,10 @@
 import type { DescribedNode, Description } from "../../../model/description.ts";
 import type { Group } from "../../../model/node.ts";
+import { readSettings } from "../../../model/settings/settings.ts";
 import { type Draft, itemOf, type Machine, newMachine, type SharedValues } from "./draft.ts";
 import { mergeMachines } from "./merge-machines.ts";
 import { assignNames } from "./node-names.ts";
-import { changed, irrelevant, lost, reasons } from "./report.ts";
+import { changed, irrelevant, lost } from "./report.ts";
 
 const unresolved = lost(
   "the address is a host name that the files do not define; import a hosts file together with them",
@@ -12,6 +13,7 @@ const withoutAddress = changed(
   "has no address in the files, so apply assigns a free one to a new node; if it is in a hosts file, import that file too",
 );
 const unusedHost = lost("no machine in the other files has this name or address");
+const invalidBmc = lost("not a valid address, MAC address or user name of a BMC");
 const fromLease = changed("a dynamic lease became a node with a fixed address");
 const unusedLease = irrelevant("dynamic leases are not imported when the files also define hosts");
 
@@ -24,7 +26,10 @@ export function finish(draft: Draft): Description {
   // A second pass finds the conflicts among addresses that were just resolved.
   const nodes = draft.hosts.records.length === 0 ? machines : mergeMachines(machines, draft.report);
   assignNames(nodes, draft.report);
-  for (const node of nodes) reportGaps(node, draft);
+  for (const node of nodes) {
+    reportGaps(node, draft);
+    keepBmc(node, draft);
+  }
   const used = new Set(nodes.map(({ ip }) => ip));
   for (const { place, ip, names } of draft.hosts.records)
     if (!used.has(ip)) draft.note(place, `${names[0]} ${ip}`, unusedHost);
@@ -61,12 +66,18 @@ function resolveByOwnName(machine: Machine, { hosts }: Draft): void {
 }
 
 function reportGaps(machine: Machine, draft: Draft): void {
-  const { place, name, ip, unreadAddress, bmc } = machine;
+  const { place, name, ip, unreadAddress } = machine;
   if (ip === undefined && unreadAddress === undefined) draft.note(place, name, withoutAddress);
-  const values = [bmc.address, bmc.mac, bmc.user === undefined ? undefined : `user ${bmc.user}`].filter(
-    Boolean,
-  );
-  if (values.length > 0) draft.note(place, `${name} BMC ${values.join(" ")}`, reasons.bmc);
+}
+
+/** Moves the valid values of a machine's BMC into its settings. */
+function keepBmc(machine: Machine, draft: Draft): void {
+  for (const [field, value = ""] of Object.entries(machine.bmc)) {
+    if (value === "") continue;
+    const read = readSettings({ bmc: { [field]: value } });
+    if ("faults" in read) draft.note(machine.place, `${machine.name} BMC ${field} ${value}`, invalidBmc);
+    else machine.settings = { ...machine.settings, bmc: { ...read.settings.bmc, ...machine.settings?.bmc } };
+  }
 }
 
 function sharedOf({

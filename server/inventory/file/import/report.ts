@@ -26,7 +26,9 @@ export const reasons = {
   ipv6: lost("a node's IPv6 address is derived from the network prefix and its MAC address"),
   secondAddress: lost("a node has one inventory address; add others under settings.interfaces"),
   ignoredHost: irrelevant("the old server refuses this machine, so it is not imported"),
-  bmc: lost("Provision does not manage BMCs"),
+  bmc: lost(
+    "of a BMC, only the address, MAC address and user are imported; set bmc.password and bmc.driver yourself",
+  ),
   comment: lost("Provision has no comment field"),
   circuit: lost(
     "a switch port also needs the relay's remote ID or address; set the node's relayPort to REMOTE/CIRCUIT",

@@ -164,6 +164,7 @@ describe("an import", () => {
       }),
     );
     check(imported, `n1: macs: [${a}] ip: 10.0.1.11`);
-    assert.deepEqual(lostItems(imported), [`n1 BMC 10.9.0.1 ${b}`]);
+    check(imported, `bmc: {mac: ${b}, address: 10.9.0.1}`);
+    assert.deepEqual(lostItems(imported), []);
   });
 });

@@ -46,7 +46,7 @@ const imports: readonly (readonly [string, ...string[]])[] = [
   ["csv-node-number.csv", birchAndCedar],
   ["csv-one-bad-mac.csv", n001, "lost: n001 ~0: "],
   ["csv-placeholder.csv --strict", `version: 1 nodes: ${two} nodes: 2`],
-  ["csv-prefixed-columns.csv", n001, "lost: n001 BMC 10.0.9.11"],
+  ["csv-prefixed-columns.csv", n001, "bmc: {address: 10.0.9.11}"],
   ["csv-prefixed-columns.csv --column ip=bmc_ip", "ip: 10.0.9.11"],
   ["csv-range-row.csv --strict", "n[001-004]: macs: [~01+] ip: 10.0.1.11+"],
   ["csv-row-per-port-merged.csv --strict", "n001: macs: [~01, ~02] ip: 10.0.1.11", "a further NIC"],

@@ -1,0 +1,82 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import pLimit from "p-limit";
+import { foldNames } from "../../../../common/fold-names.ts";
+import { messageOf } from "../../../lib/errors.ts";
+import type { PowerChange, PowerResponse, PowerResult } from "../../../model/power.ts";
+import { renderTable } from "../../output/table.ts";
+import type { Run } from "../../run.ts";
+
+export type Pace = { parallel?: number; stagger?: number };
+
+/** Sends one request per node, so that there is progress to show and Ctrl-C spares the nodes that have not had their turn. */
+export async function askEach(
+  run: Run<Pace>,
+  names: readonly string[],
+  ask: (name: string) => Promise<PowerResponse>,
+): Promise<PowerResult[]> {
+  const { parallel = 32, stagger = 0, dryRun = false } = run.options;
+  const { progress, err } = run.terminal;
+  const signal = run.context.interrupt();
+  const limit = pLimit(parallel);
+  const started: string[] = [];
+  let done = 0;
+  let startAtMs = 0;
+  const askOne = async (name: string): Promise<readonly PowerResult[]> => {
+    const nowMs = performance.now();
+    const waitMs = Math.max(0, startAtMs - nowMs);
+    startAtMs = nowMs + waitMs + (dryRun ? 0 : stagger * 1000);
+    await sleep(waitMs, undefined, { signal });
+    started.push(name);
+    try {
+      return (await ask(name)).nodes;
+    } catch (error) {
+      if (signal.aborted) throw error;
+      return [{ name, state: "unknown", changed: false, error: messageOf(error) }];
+    } finally {
+      progress?.show(`${(done += 1)} of ${names.length} nodes done`);
+    }
+  };
+  const outcomes = await Promise.allSettled(names.map((name) => limit(askOne, name)));
+  progress?.show("");
+  if (signal.aborted && started.length > 0) err(`requests were sent for ${foldNames(started)}`);
+  signal.throwIfAborted();
+  return outcomes.flatMap((outcome) => (outcome.status === "fulfilled" ? outcome.value : []));
+}
+
+/** Prints the results, with nodes that have the same one in a single row. Returns the exit status. */
+export function reportPower(run: Run, results: readonly PowerResult[], action?: PowerChange): number {
+  const { json = false, dryRun = false } = run.options;
+  const { terminal } = run;
+  const failed = results.filter(({ error }) => error !== undefined);
+  const succeeded = results.filter(({ error }) => error === undefined);
+  if (json) run.json({ ...(action === undefined ? {} : { dryRun }), nodes: results });
+  else if (succeeded.length > 0) {
+    const rows = [...Map.groupBy(succeeded, (result) => resultText(result, action, dryRun))];
+    const columns = [
+      { title: "NODES", value: ([, same]: (typeof rows)[number]) => namesOf(same) },
+      { title: "POWER", value: ([text]: (typeof rows)[number]) => text },
+    ];
+    terminal.out(renderTable(columns, rows, terminal));
+  }
+  for (const [error, same] of Map.groupBy(json ? [] : failed, (result) => result.error)) {
+    terminal.err(`provision: ${namesOf(same)}: ${error}`);
+    if (same[0]?.hint !== undefined) terminal.err(`try: ${same[0].hint}`);
+  }
+  return failed.length === 0 ? 0 : 1;
+}
+
+function resultText(
+  { state, changed }: PowerResult,
+  action: PowerChange | undefined,
+  dryRun: boolean,
+): string {
+  if (action === undefined) return state;
+  if (!changed) return `already ${state}`;
+  if (dryRun) return `${state}; would power ${action}`;
+  if (state === "unknown") return `power ${action} requested; the state cannot be read`;
+  return action === "cycle" ? "power-cycled" : `powered ${state}`;
+}
+
+function namesOf(results: readonly PowerResult[]): string {
+  return foldNames(results.map(({ name }) => name));
+}

@@ -1,0 +1,80 @@
+import type { ClusterNode } from "./node.ts";
+import type { Bmc } from "./settings/bmc.ts";
+
+export const powerStates = ["on", "off", "unknown"] as const;
+export type PowerState = (typeof powerStates)[number];
+
+export const powerChanges = ["on", "off", "cycle"] as const;
+export type PowerChange = (typeof powerChanges)[number];
+
+export type PowerRequest = {
+  range: string;
+  action: PowerChange;
+  /** Makes the next boot, and only that one, a network boot. */
+  networkBoot?: boolean;
+  dryRun?: boolean;
+};
+
+export type PowerResult = {
+  name: string;
+  /** Absent if the node has no BMC. */
+  driver?: string;
+  /** The state after the request. */
+  state: PowerState;
+  /** Whether the power was switched, or in a dry run would be. */
+  changed: boolean;
+  error?: string;
+  hint?: string;
+};
+
+export type PowerResponse = { nodes: readonly PowerResult[] };
+
+/** The machine that a driver acts on. */
+export type PowerTarget = {
+  node: ClusterNode;
+  bmc: Bmc;
+  isUefi: boolean;
+  /** Accepts a Redfish certificate that differs from the remembered one. */
+  acceptCertificate: boolean;
+  /** Aborted when the time is up. Drivers then stop their programs and requests. */
+  signal: AbortSignal;
+};
+
+/** One conversation with a BMC. Methods throw AppError, and are called one at a time. */
+export type PowerControl = {
+  state: () => Promise<PowerState>;
+  /** Requests a state. It may take effect later. */
+  set: (state: "on" | "off") => Promise<void>;
+  /** Absent if the driver cannot choose the boot device. */
+  bootFromNetwork?: () => Promise<void>;
+  close?: () => Promise<void>;
+};
+
+/** An open serial console. */
+export type ConsoleLink = {
+  write: (bytes: Uint8Array) => void;
+  close: () => Promise<void>;
+  /** Resolves with the reason when the connection has ended. */
+  ended: Promise<string>;
+};
+
+export type ConsoleOptions = {
+  onData: (bytes: Buffer) => void;
+  /** Disconnects another client of the BMC's console first. */
+  force: boolean;
+};
+
+export type PowerDriver = {
+  control: (target: PowerTarget) => PowerControl;
+  /** Absent if the driver has no console. `target.signal` limits only the time to connect. */
+  console?: (target: PowerTarget, options: ConsoleOptions) => Promise<ConsoleLink>;
+};
+
+export type ConsoleOutput = {
+  /** The bytes, in base64. */
+  data: string;
+  /** The value of `after` for the next request. */
+  next: number;
+  /** Why the connection has ended, if it has. */
+  ended?: string;
+};

@@ -1,0 +1,69 @@
+import { execa } from "execa";
+import { AppError } from "../lib/errors.ts";
+import { clipped } from "../lib/limits.ts";
+import type { ConsoleLink } from "../model/power.ts";
+
+/** A command line. Passwords go in `env`, because every user of the head can read the arguments of a process. */
+export type Program = { file: string; args: readonly string[]; env: Readonly<Record<string, string>> };
+
+export type ProgramResult = { ok: boolean; output: string; error: string };
+
+const maxOutputBytes = 64 * 1024;
+
+/** Runs a program to its end. When `signal` aborts, kills it with all its children. */
+export async function runProgram({ file, args, env }: Program, signal: AbortSignal): Promise<ProgramResult> {
+  signal.throwIfAborted();
+  const child = execa(file, args, {
+    env,
+    stdin: "ignore",
+    reject: false,
+    detached: true,
+    maxBuffer: maxOutputBytes,
+  });
+  const kill = (): void => killGroup(child.pid);
+  signal.addEventListener("abort", kill);
+  const result = await child;
+  signal.removeEventListener("abort", kill);
+  signal.throwIfAborted();
+  if (child.pid === undefined)
+    throw new AppError("environment", `cannot start ${file}: ${result.code ?? "unknown error"}`);
+  const error = lastLine(result.stderr) || `exit status ${result.exitCode ?? result.signal}`;
+  return { ok: !result.failed, output: result.stdout, error };
+}
+
+/** Starts a program whose standard input and output are a serial console. */
+export function consoleProgram({ file, args, env }: Program, onData: (bytes: Buffer) => void): ConsoleLink {
+  const child = execa(file, args, { env, reject: false, buffer: false, detached: true });
+  let errors = "";
+  child.stdout.on("data", onData);
+  child.stderr.on("data", (chunk: Buffer) => (errors = (errors + chunk.toString()).slice(-2000)));
+  child.stdin.on("error", () => undefined);
+  const ended = child.then(({ code }) =>
+    child.pid === undefined
+      ? `cannot start ${file}: ${code}`
+      : lastLine(errors) || "the connection was closed",
+  );
+  return {
+    ended,
+    write: (bytes) => {
+      // Like a serial line, it loses input that nothing reads.
+      if (child.stdin.writableLength < maxOutputBytes) child.stdin.write(bytes);
+    },
+    close: async () => {
+      killGroup(child.pid);
+      await ended;
+    },
+  };
+}
+
+function lastLine(text: string): string {
+  return clipped(text.trim().split("\n").at(-1)?.trim() ?? "", 300);
+}
+
+function killGroup(pid: number | undefined): void {
+  try {
+    if (pid !== undefined) process.kill(-pid, "SIGKILL");
+  } catch {
+    // It has already ended.
+  }
+}

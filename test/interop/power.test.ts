@@ -1,0 +1,115 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { join } from "node:path";
+import { test } from "node:test";
+import { execa } from "execa";
+import { provisionCommand } from "../../server/paths.ts";
+import { createHeadProcess } from "../support/head-process.ts";
+import { startIpmiSimulator } from "../support/ipmi-simulator.ts";
+import { createRack } from "../support/netns.ts";
+import { RedfishMock } from "../support/redfish-mock.ts";
+import { temporaryDirectory } from "../support/temporary.ts";
+import { until } from "../support/until.ts";
+
+test("DMTF's redfishtool can use the Redfish mock", async (t) => {
+  const mock = await new RedfishMock().listen(t);
+  const login = [
+    "-r",
+    `127.0.0.1:${mock.port}`,
+    "-S",
+    "Always",
+    "-u",
+    "admin",
+    "-p",
+    RedfishMock.password,
+    "-T",
+    "60",
+  ];
+  const tool = (line: string) =>
+    execa("redfishtool", [...login, "-A", "Session", "Systems", "-1", ...line.split(" ")], {
+      env: { no_proxy: "*" },
+    });
+  assert.equal(JSON.parse((await tool("get")).stdout).PowerState, "On");
+  for (const line of ["reset ForceOff", "setBootOverride Once Pxe", "reset On"]) await tool(line);
+  assert.deepEqual(mock.switches, ["off", "on from Pxe"]);
+  assert.equal(mock.tokens.size, 0);
+});
+
+test("a head controls machines by IPMI and Wake-on-LAN", { timeout: 300_000 }, async (t) => {
+  const directory = temporaryDirectory(t);
+  const rack = await createRack({ clients: [{ name: "sleeper", mac: "52:54:00:00:00:02" }] });
+  t.after(rack.dispose);
+  const head = createHeadProcess(rack, directory, { nfsBackend: "none" });
+  t.after(() => head.stop("SIGKILL"));
+  await head.start();
+  const provision = async (...words: string[]): Promise<string> => {
+    const { stdout, stderr, exitCode } = await head.provision(...words);
+    assert.equal(exitCode, 0, stderr);
+    return stdout;
+  };
+  const serialSocket = join(directory, "serial");
+  const serial = createServer((socket) =>
+    socket.on("error", () => {}).on("data", (typed) => socket.write(typed.toString().toUpperCase())),
+  ).listen(serialSocket);
+  t.after(() => serial.close().unref());
+  const chassis = `cd ${directory}
+case "$1 $2" in
+  "get power") echo "power:$(cat power 2>/dev/null || echo 0)" ;;
+  "get boot") echo boot:default ;;
+  "set power") echo "$3" >power; echo "$*" >>calls ;;
+  *) echo "$*" >>calls ;;
+esac`;
+  const bmc = await startIpmiSimulator(t, { namespace: rack.head.namespace, chassis, serialSocket });
+  await provision("add-node", "n1", "--mac", "52:54:00:00:00:01", ...bmc);
+
+  await t.test("on, cycle with a network boot, and status", async () => {
+    assert.match(await provision("power", "on", "n1"), /n1 +powered on/);
+    assert.match(await provision("power", "cycle", "n1", "--network-boot"), /n1 +power-cycled/);
+    assert.match(await provision("power", "status", "n1"), /n1 +on/);
+    const calls = readFileSync(join(directory, "calls"), "utf8");
+    assert.equal(calls, "set power 1\nset boot pxe\nset power 0\nset power 1\n");
+  });
+
+  await t.test("the console carries bytes both ways, and Ctrl-] detaches", async () => {
+    const attached = execa(provisionCommand, ["--config", head.config, "console", "n1"]);
+    let shown = "";
+    attached.stdout.on("data", (chunk) => (shown += chunk));
+    await until("an echo", () => attached.stdin.write("x") && shown.includes("X"));
+    attached.stdin.write("\r~.hello\r");
+    await until("the typed line", () => shown.includes("~.HELLO"));
+    const { stdout: processes } = await execa("ps", ["-eo", "args"]);
+    assert.match(processes, /ipmitool .*sol activate/);
+    assert.doesNotMatch(processes, /s3cret-pw/);
+    attached.stdin.write("\u001D");
+    await attached;
+    assert.match(await provision("console", "n1", "--log"), /^X+~\.HELLO/);
+  });
+
+  await t.test("a wrong password is explained", async () => {
+    writeFileSync(join(directory, "wrong"), "wrong");
+    await provision("set-node", "n1", "--setting", `bmc.password=@${join(directory, "wrong")}`);
+    const { stderr, exitCode } = await head.provision("power", "off", "n1");
+    assert.match(stderr, /n1: cannot log in to 127\.0\.0\.1 by IPMI/);
+    assert.equal(exitCode, 1);
+    assert.doesNotMatch(head.said(), /s3cret-pw/);
+  });
+
+  await t.test("Wake-on-LAN reaches a machine without an address", async () => {
+    const sleeper = rack.client("sleeper");
+    const capture = rack.spawn(
+      sleeper,
+      ["tcpdump", "-i", sleeper.device, "-c", "1", "-U", "-w", "-", "udp port 9"],
+      {
+        encoding: "latin1",
+      },
+    );
+    await once(capture.stderr ?? assert.fail(), "data");
+    await provision("add-node", "n2", "--mac", "52:54:00:00:00:02", "--setting", "bmc.driver=wol");
+    assert.match(await provision("power", "on", "n2"), /power on requested/);
+    const packet = Buffer.from(String((await capture).stdout), "latin1").toString("hex");
+    assert.match(packet, /f{12}(?:525400000002){16}$/);
+    assert.match((await head.provision("power", "off", "n2")).stderr, /can only power a machine on/);
+  });
+});
