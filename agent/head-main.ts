@@ -1,6 +1,7 @@
 import { startCluster } from "./membership/cluster.ts";
 import { followHead } from "./membership/head-role.ts";
 import { Members } from "./membership/members.ts";
+import { releaseUnusedCode } from "./memory.ts";
 
 // head.mjs SOCKET PROGRAM: the head's own part in its cluster, started by the head, which says by standard input who it is and who the others are.
 const [socket = "/run/provision/agent.sock", program = ""] = process.argv.slice(2);
@@ -11,6 +12,7 @@ function say(line: string): void {
 }
 
 async function run(): Promise<void> {
+  releaseUnusedCode();
   const members = new Members();
   // The head may have it elsewhere: what nodes call /shared is what jobs find there.
   const cluster = startCluster({ members, program, socket, shared: ["/shared"], say });

@@ -6,6 +6,7 @@ import { startCluster } from "./membership/cluster.ts";
 import { loadConfig } from "./config.ts";
 import type { JobsReport, NodeProblem, StorageReport } from "../common/contract.ts";
 import { connectHead } from "./session/head-client.ts";
+import { releaseUnusedCode } from "./memory.ts";
 import { Joining } from "./membership/joining.ts";
 import { Members } from "./membership/members.ts";
 import { missingMounts, notMounted } from "./probes/mounts.ts";
@@ -51,6 +52,7 @@ async function run(): Promise<void> {
   const config = loadConfig(configFile);
   say(`agent started on ${config.node}, reporting to ${config.url}`);
 
+  releaseUnusedCode();
   const head = connectHead(config.url);
   const members = new Members();
   const joining = new Joining({ head, members, keyFile: join(stateDirectory, "member-key"), say });

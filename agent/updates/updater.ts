@@ -44,10 +44,11 @@ export class Updater {
   constructor(deps: UpdaterDeps) {
     this.#deps = deps;
     this.#units = new UnitActions(deps.root, deps.run, deps.say);
+    const text = readText(join(deps.root, installedFile));
     try {
-      this.#installed = JSON.parse(readText(join(deps.root, installedFile)) ?? "") as InstalledFiles;
+      if (text !== undefined) this.#installed = JSON.parse(text) as InstalledFiles;
     } catch {
-      deps.say(`live updates are unavailable: ${installedFile} is missing or damaged`);
+      deps.say(`live updates are unavailable: ${installedFile} is damaged`);
     }
   }
 

@@ -1,4 +1,5 @@
 import { readFile } from "node:fs/promises";
+import type { Plugin } from "esbuild";
 import { AppError, messageOf } from "../lib/errors.ts";
 import { agentEntryPoints, prebuiltAgentProgram } from "../paths.ts";
 
@@ -19,6 +20,20 @@ export async function bundlePrograms(): Promise<Bundles> {
   return agent && storage && mon && head ? { agent, storage, mon, head } : buildPrograms();
 }
 
+/**
+ * An `import` of a built-in module evaluates all its exports, which for node:tls loads the public root certificates. With this plugin,
+ * a program loads only what it uses, and needs several megabytes less.
+ */
+const lazyBuiltins: Plugin = {
+  name: "lazy-builtins",
+  setup(build) {
+    build.onResolve({ filter: /^node:/ }, ({ path }) => ({ path, namespace: "builtin" }));
+    build.onLoad({ filter: /^/, namespace: "builtin" }, ({ path }) => ({
+      contents: `module.exports = process.getBuiltinModule(${JSON.stringify(path)});`,
+    }));
+  },
+};
+
 async function buildPrograms(): Promise<Bundles> {
   const { build, stop } = await import("esbuild");
   try {
@@ -32,6 +47,7 @@ async function buildPrograms(): Promise<Bundles> {
       target: "node26",
       charset: "utf8",
       logLevel: "silent",
+      plugins: [lazyBuiltins],
       // Ignores any tsconfig.json in a parent directory.
       tsconfigRaw: {},
     });

@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { startCluster } from "../../agent/membership/cluster.ts";
 import { Members, type OwnIdentity } from "../../agent/membership/members.ts";
+import { releaseUnusedCode } from "../../agent/memory.ts";
 import type { Membership } from "../../common/membership.ts";
 
 /** One member, as `cluster-driver.ts FILE` reads it: what a head would have told it. */
@@ -16,6 +17,7 @@ export type ClusterFile = {
 const file = process.argv[2] ?? "";
 const read = (): ClusterFile => JSON.parse(readFileSync(file, "utf8")) as ClusterFile;
 const { own, membership, program, socket, shared } = read();
+releaseUnusedCode();
 const members = new Members();
 const cluster = startCluster({
   members,

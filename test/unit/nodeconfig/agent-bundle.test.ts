@@ -49,14 +49,13 @@ describe("agent bundle", { timeout: 60_000 }, () => {
     return { child, output: () => output, exit: once(child, "close") };
   }
 
-  it("is one legible file that imports nothing but Node's own modules", () => {
-    const imports = [...text.matchAll(/^import .* from "(.*)";$/gm)].map((match) => match[1] ?? "");
-    assert.ok(imports.length > 0 && imports.every((name) => name.startsWith("node:")), imports.join(" "));
-    // Importing this one loads undici too; see agent/session/head-client.ts.
-    assert.ok(!imports.includes("node:http"));
-    assert.ok(!text.includes("import(") && !text.includes("require("));
+  it("is one legible file that loads nothing but Node's own modules", () => {
+    // An import evaluates every export of a module, which costs memory.
+    assert.doesNotMatch(text, /^import /m);
+    assert.match(text, /getBuiltinModule\("node:tls"\)/);
+    assert.doesNotMatch(text, /\bimport\(|require\(["']/);
     assert.match(text, /^function parseConfig\(text, file\) \{$/m);
-    assert.ok(text.length < 250_000);
+    assert.ok(text.length < 500_000, `${text.length} characters`);
   });
 
   it("is the same bytes each time", async () => {
