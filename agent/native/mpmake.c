@@ -79,20 +79,37 @@ static void adjust_tokens(struct driver *driver) {
 /* --- What is shown -------------------------------------------------------------------------------------------------- */
 
 /* False: it says nothing that we know. It sends at once, and is ours. */
-static bool read_question(int connection, struct running *line) {
-  static struct recipe_question question;
+static bool read_question(int connection, struct running *line, struct recipe_question *question) {
   struct pollfd ready = {.fd = connection, .events = POLLIN};
   if (poll(&ready, 1, 1000) != 1) return false;
-  const ssize_t got = recv(connection, &question, sizeof question, MSG_DONTWAIT), fixed = offsetof(struct recipe_question, touched);
-  if (got < fixed || question.place > RECIPE_ANYWHERE || (got > fixed && question.touched[got - fixed - 1] != '\0')) return false;
-  line->place = question.place;
-  line->held = question.held != 0;
-  snprintf(line->command, sizeof line->command, "%.31s", question.command);
+  const ssize_t got = recv(connection, question, sizeof *question, MSG_DONTWAIT), fixed = offsetof(struct recipe_question, touched);
+  if (got < fixed || question->place > RECIPE_ANYWHERE || (got > fixed && question->touched[got - fixed - 1] != '\0')) return false;
+  line->place = question->place;
+  line->held = question->held != 0;
+  snprintf(line->command, sizeof line->command, "%.31s", question->command);
   line->touched_length = (size_t)(got - fixed);
   line->touched = malloc(line->touched_length + 1);
   if (line->touched == NULL) abort();
-  memcpy(line->touched, question.touched, line->touched_length);
+  memcpy(line->touched, question->touched, line->touched_length);
   return true;
+}
+
+static void count_line(struct driver *driver, const struct running *line, int by) {
+  if (line->choice == CHOICE_HERE) driver->slots.here_busy = (unsigned)((int)driver->slots.here_busy + by);
+  if (line->choice == CHOICE_AWAY) driver->slots.away_busy = (unsigned)((int)driver->slots.away_busy + by);
+}
+
+/* Frees the remote slot of a line that a node could not run. Its first entry remains, uncounted, until the process ends. */
+static void line_returned(struct driver *driver, pid_t pid, const struct recipe_question *question) {
+  for (struct running *line = driver->running; line < driver->running + driver->running_count; line++) {
+    if (line->pid != pid || line->choice != CHOICE_AWAY) continue;
+    count_line(driver, line, -1);
+    line->place = RECIPE_AT_ONCE;
+    line->choice = CHOICE_HERE_FREE;
+  }
+  if (driver->warned_of_program) return;
+  driver->warned_of_program = true;
+  fprintf(stderr, "mpmake: warning: a node lacks a program that the recipe for %.127s needs (%.31s); such recipes run on this machine\n", question->target, question->command);
 }
 
 /* A line of a recipe has come and asks, or tells. */
@@ -103,7 +120,10 @@ static void line_accept(struct driver *driver) {
   if (connection < 0) return;
   struct running line = {.connection = connection, .process = -1};
   const bool known = getsockopt(connection, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 && (peer.uid == geteuid() || peer.uid == 0);
-  if (known && read_question(connection, &line)) {
+  static struct recipe_question question;
+  if (known && read_question(connection, &line, &question)) {
+    if (question.again) line_returned(driver, peer.pid, &question);
+    line.pid = peer.pid;
     line.process = (int)syscall(SYS_pidfd_open, peer.pid, 0);
     if (line.process >= 0 && driver->running_count + 1 < RUNNING_MOST) {
       driver->running[driver->running_count++] = line;
@@ -116,11 +136,6 @@ static void line_accept(struct driver *driver) {
   close(connection);
   if (line.process >= 0) close(line.process);
   free(line.touched);
-}
-
-static void count_line(struct driver *driver, const struct running *line, int by) {
-  if (line->choice == CHOICE_HERE) driver->slots.here_busy = (unsigned)((int)driver->slots.here_busy + by);
-  if (line->choice == CHOICE_AWAY) driver->slots.away_busy = (unsigned)((int)driver->slots.away_busy + by);
 }
 
 /* Answers those for which there is a place, the longest waiting first. */

@@ -19,6 +19,7 @@ struct running {
   int process;    /* pidfd */
   enum recipe_place place;
   bool held;
+  pid_t pid;
   char command[32];
   enum slots_choice choice;
   double since;
@@ -37,7 +38,7 @@ struct driver {
   unsigned done_here, done_away;
   struct news news;
   double began, busy_seconds, shown;
-  bool progress;
+  bool progress, warned_of_program;
   struct rlimit files_before;
 };
 

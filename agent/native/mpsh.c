@@ -38,6 +38,9 @@
 
 #define TRIES_AWAY 3
 
+/* The exit status of a shell that cannot find a program. */
+#define STATUS_NOT_FOUND 127
+
 extern char **environ;
 
 struct line {
@@ -127,9 +130,11 @@ static int connect_driver(const char *name) {
 }
 
 /* mpmake's answer, with the news behind it; here where it has gone, as make would. */
-static const char *ask(const char *name, const struct recipe *recipe, const struct line *line) {
+static const char *ask(const char *name, const struct recipe *recipe, const struct line *line, bool again) {
   static struct recipe_question question;
-  static char answer[NEWS_BYTES + 1] = {ANSWER_HERE};
+  static char answer[NEWS_BYTES + 1];
+  answer[0] = ANSWER_HERE;
+  question.again = again;
   question.place = (uint8_t)recipe->place;
   question.held = getenv(RECIPE_HELD) != NULL;
   snprintf(question.command, sizeof question.command, "%s", recipe->command);
@@ -189,6 +194,35 @@ static int run_and_wait(char **words, const struct run_options *options) {
   return status;
 }
 
+/* Whether a program is installed on this machine. A relative path is part of the build, which may not have made it yet. */
+static bool is_installed(const char *program) {
+  if (strchr(program, '/') != NULL) return program[0] == '/' && access(program, X_OK) == 0;
+  char file[PATH_MAX];
+  for (const char *at = getenv("PATH"); at != NULL && *at != '\0'; at += strcspn(at, ":"), at += *at == ':') {
+    snprintf(file, sizeof file, "%.*s/%s", (int)strcspn(at, ":"), at, program);
+    if (access(file, X_OK) == 0) return true;
+  }
+  return false;
+}
+
+/* Tells the node which of the line's programs exist here. Other words may be builtins or functions of the shell. */
+static void name_programs(const struct recipe *recipe) {
+  char all[sizeof recipe->programs], installed[sizeof recipe->programs] = "";
+  strcpy(all, recipe->programs);
+  for (const char *program = strtok(all, "\n"); program != NULL; program = strtok(NULL, "\n"))
+    if (is_installed(program)) strcat(strcat(installed, program), "\n");
+  setenv(RECIPE_PROGRAMS, installed, 1);
+}
+
+/* Checked before the line runs, because a pipeline or `||` would hide the failure. */
+static bool lacks_program(void) {
+  char *programs = getenv(RECIPE_PROGRAMS);
+  for (const char *program = programs == NULL ? NULL : strtok(programs, "\n"); program != NULL; program = strtok(NULL, "\n"))
+    if (!is_installed(program)) return true;
+  unsetenv(RECIPE_PROGRAMS);
+  return false;
+}
+
 /* --- On the other node: sh --mpmake-node TARGET NEWS FLAGS… --mpmake-shell SHELL… -- SCRIPT -------------------------- */
 
 static int run_on_node(int argc, char **argv) {
@@ -198,6 +232,7 @@ static int run_on_node(int argc, char **argv) {
     return 2;
   }
   coherence_before(argv[2], line.script, argv[3]);
+  if (lacks_program()) return STATUS_NOT_FOUND;
   const int status = run_and_wait(words_of(&line), NULL);
   coherence_after_there(argv[2], line.script);
   end_as(status);
@@ -239,7 +274,8 @@ static bool undo(const char *target, bool was_there, const struct stat *before) 
   return same || unlink(target) == 0;
 }
 
-static _Noreturn void run_away(const struct line *line, const struct recipe *recipe, const char *news) {
+/* Returns only if the node lacks a program that the line needs. */
+static void run_away(const struct line *line, const struct recipe *recipe, const char *news) {
   const char *there = getenv(RECIPE_NODE_SHELL);
   char *before[8];
   int count = 0, status = 0;
@@ -260,6 +296,7 @@ static _Noreturn void run_away(const struct line *line, const struct recipe *rec
   struct stat seen;
   const bool was_there = stat(line->target, &seen) == 0;
   clean_environment();
+  name_programs(recipe);
   /* The child tells of it. */
   struct run_loss *loss = mmap(NULL, sizeof *loss, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   if (loss == MAP_FAILED) abort();
@@ -268,8 +305,9 @@ static _Noreturn void run_away(const struct line *line, const struct recipe *rec
   for (int tries = 0; tries < TRIES_AWAY; tries++) {
     status = run_and_wait(NULL, &options);
     coherence_after_here(line->target, line->script);
-    if (!loss->lost) end_as(status);
+    if (!loss->lost && !(WIFEXITED(status) && WEXITSTATUS(status) == STATUS_NOT_FOUND)) end_as(status);
     if (!undo(line->target, was_there, &seen)) end_as(status);
+    if (!loss->lost) return;
     fprintf(stderr, "mpmake: retrying %s because its remote job was lost\n", line->target);
   }
   run_here(line);
@@ -291,8 +329,16 @@ int mpsh_main(int argc, char **argv) {
   if (is_read_by_parent()) run_here(&line);
   struct recipe recipe = recipe_judge(line.script, line.target, getenv(RECIPE_HOME), getenv(RECIPE_TOP));
   if (has_jobserver(strtoul(inode == NULL ? "0" : inode + 1, NULL, 10))) recipe.place = RECIPE_AT_ONCE;
-  const char *answer = ask(name, &recipe, &line);
-  if (answer[0] == ANSWER_AWAY) run_away(&line, &recipe, answer + 1);
+  const char *answer = ask(name, &recipe, &line, false);
+  if (answer[0] == ANSWER_AWAY) {
+    /* run_away removes it from the environment. */
+    name = strdup(name);
+    if (name == NULL) abort();
+    run_away(&line, &recipe, answer + 1);
+    unsetenv(RECIPE_PROGRAMS);
+    recipe.place = RECIPE_HERE;
+    answer = ask(name, &recipe, &line, true);
+  }
   if (recipe.place != RECIPE_AT_ONCE) setenv(RECIPE_HELD, "1", 1);
   coherence_before(line.target, line.script, answer + 1);
   run_here(&line);

@@ -138,6 +138,7 @@ struct recipe recipe_judge(const char *script, const char *target, const char *h
     else {
       judged.place = RECIPE_ANYWHERE;
       if (judged.command[0] == '\0') snprintf(judged.command, sizeof judged.command, "%.31s", last_part(word));
+      if (strlen(judged.programs) + strlen(word) + 1 < sizeof judged.programs) strcat(strcat(judged.programs, word), "\n");
     }
   }
   if (judged.place == RECIPE_ANYWHERE) {

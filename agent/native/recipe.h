@@ -17,6 +17,7 @@ struct recipe {
   enum recipe_place place;
   const char *reason; /* of a line that stays */
   char command[32];   /* the first program that costs something, for what mpmake learns about it */
+  char programs[512]; /* all such programs, as far as they fit, each followed by a newline */
 };
 
 /* By the words of the line and the name of its target alone: pure. `top`: where mpmake was started, or NULL. */
@@ -47,6 +48,7 @@ size_t coherence_touched(char *bytes, size_t size, const char *target, const cha
 struct recipe_question {
   uint8_t place;
   uint8_t held; /* asked from within a recipe that has a slot: not to wait */
+  uint8_t again; /* the line has come back from a node that lacks a program */
   char command[32];
   char target[128];
   char touched[NEWS_BYTES];
@@ -58,6 +60,7 @@ enum recipe_answer { ANSWER_HERE = 'H', ANSWER_AWAY = 'A' };
 #define RECIPE_HELD "MPMAKE_HELD"
 #define RECIPE_HOME "MPMAKE_HOME"         /* the user's: patterns of targets that stay */
 #define RECIPE_NODE_SHELL "MPMAKE_NODE_SHELL" /* our shell on the other nodes, where it is not in its usual place */
+#define RECIPE_PROGRAMS "MPMAKE_PROGRAMS"     /* programs of the line that the home node has, one per line */
 #define RECIPE_TOP "MPMAKE_TOP"               /* where mpmake was started */
 #define RECIPE_MAKEFILES "MPMAKE_FILES"   /* what MAKEFILES was */
 
