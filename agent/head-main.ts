@@ -1,3 +1,4 @@
+import type { BackendLoads, RequestRates } from "../common/request-rates.ts";
 import { startCluster } from "./membership/cluster.ts";
 import { followHead } from "./membership/head-role.ts";
 import { Members } from "./membership/members.ts";
@@ -21,7 +22,11 @@ async function run(): Promise<void> {
   const terminated = new Promise((resolve) => {
     process.once("SIGTERM", resolve);
   });
-  await Promise.race([followHead(process.stdin, members, say), terminated]);
+  const onRates = (rates: RequestRates): void => {
+    const response: BackendLoads = { backendLoads: cluster.exchangeRates(rates) };
+    say(JSON.stringify(response));
+  };
+  await Promise.race([followHead(process.stdin, members, say, onRates), terminated]);
   await cluster.stop({ leaving: true });
 }
 

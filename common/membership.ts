@@ -18,6 +18,8 @@ export type Member = {
   evicts?: boolean;
   /** The owner's limit of guest jobs. */
   jobLimit?: number;
+  /** It is a backend of an HTTP service. */
+  serves?: boolean;
   rootJobs: boolean;
 };
 
@@ -45,3 +47,6 @@ export type CertificateRequest = { publicKey: string };
 
 /** PEM. */
 export type CertificateResponse = { certificate: string; authority: string };
+
+/** The TCP port of agents. */
+export const peerPort = 7946;

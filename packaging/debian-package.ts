@@ -79,6 +79,6 @@ function relations(
   return {
     Depends: [...of("head"), of("nfs").join(" | ")].join(", "),
     Recommends: of("images").join(", "),
-    Suggests: of("lab").join(", "),
+    Suggests: [...of("frontend"), ...of("lab")].join(", "),
   };
 }

@@ -67,7 +67,7 @@ export async function createHead(
 ): Promise<Lifecycle> {
   const link = new InterfaceMonitor(config, log);
   if (interfaceTimeoutMs === 0) checkMachine(config, link.network);
-  const core = await openCore(config, { log, purpose: "serve" });
+  const core = await openCore(config, { log, purpose: "serve", searchPath });
   const nfs = createNfsServer({
     config,
     nodes: core.nfsNodes,
@@ -99,6 +99,7 @@ export async function createHead(
       { name: "metrics", start: () => core.services.metrics.start(), stop: async () => {} },
       { name: "listener", start: listener.start, stop: listener.stop },
       reachedByInterface(nfsPart(config, nfs), link),
+      frontendPart(core),
       { name: "loaders", start: () => makeGrubImages(builtLoaders(config), log), stop: async () => {} },
       { name: "tracker", start: async () => core.tracker.start(), stop: () => core.tracker.stop() },
       ...[
@@ -159,6 +160,16 @@ function consolesPart({ services: { consoles } }: Core): Part {
     start: () => consoles.start(),
     stop: () => consoles.stop(),
     status: () => consoles.status(),
+  };
+}
+
+function frontendPart({ frontend, directory }: Core): Part {
+  return {
+    name: "frontend",
+    start: async () => frontend.start(),
+    stop: () => frontend.stop(),
+    status: () => frontend.status(),
+    isShown: () => directory.services().length > 0,
   };
 }
 
@@ -379,8 +390,17 @@ function dhcpPart(config: Config, server: DhcpServer, log: Log): Part {
   return watchingRivals(part, { device: config.interface, port: config.ports.dhcp }, log);
 }
 
-function agentPart({ config, registry, programs }: Core, searchPath: string, log: Log): Part {
-  const agent = new HeadAgent({ config, registry, programs, name: headName(), searchPath, clock, log });
+function agentPart({ config, registry, programs, frontend }: Core, searchPath: string, log: Log): Part {
+  const agent = new HeadAgent({
+    config,
+    registry,
+    programs,
+    loadLink: frontend.loadLink,
+    name: headName(),
+    searchPath,
+    clock,
+    log,
+  });
   return {
     name: "agent",
     start: () => agent.start(),

@@ -10,6 +10,7 @@ import { type BootUrls, bootUrls } from "./boot/boot-urls.ts";
 import { Credentials } from "./boot/credentials.ts";
 import type { Config } from "./config/config.ts";
 import { initializedMarker } from "./config/load.ts";
+import { Frontend } from "./frontend/frontend.ts";
 import { createImageCatalog } from "./image/versions.ts";
 import { Inventory } from "./inventory/inventory.ts";
 import { LiveDirectory } from "./inventory/live-directory.ts";
@@ -75,14 +76,14 @@ export type Core = ServiceDeps & {
  */
 export async function openCore(
   config: Config,
-  { log, purpose }: { log: Log; purpose?: "init" | "serve" },
+  { log, purpose, searchPath = "" }: { log: Log; purpose?: "init" | "serve"; searchPath?: string },
 ): Promise<Core> {
   const isKnown = config.salvaged === true || existsSync(initializedMarker(config.file));
   const creation = purpose === "init" ? "explicitly" : isKnown ? "never" : "if-unused";
   const database = await openDatabase(config.stateDirectory, creation);
   try {
     database.checkKeys();
-    const core = await compose(config, database, log);
+    const core = await compose(config, database, log, searchPath);
     if (purpose === "serve") core.inventory.checkServable();
     return core;
   } catch (error) {
@@ -91,11 +92,11 @@ export async function openCore(
   }
 }
 
-async function compose(config: Config, database: Database, log: Log): Promise<Core> {
+async function compose(config: Config, database: Database, log: Log, searchPath: string): Promise<Core> {
   const state = createState(config, database, log);
   const { directory, tracker, credentials, storage, wipeOrders, jobRules, leaseLog } = state;
   const inventory = createInventory(state);
-  const registry = createRegistry(state);
+  const registry: Registry = createRegistry(state, () => frontend.backendIds());
   for (const each of [
     inventory,
     credentials,
@@ -122,11 +123,14 @@ async function compose(config: Config, database: Database, log: Log): Promise<Co
     authority: () => registry.authorityCertificate(),
   });
   const overlay = createOverlayRenderer(state);
+  const frontend = new Frontend({ ...state, addressOf: (node) => registry.addressOf(node), searchPath, log });
+  inventory.onCommit(() => void frontend.sync());
 
   let running: RunningHead | undefined;
   const deps: ServiceDeps = {
     ...state,
     inventory,
+    frontend,
     desk: createBootScriptService(state),
     loaderFor: (node) => inherited("loader", node, directory, config).value,
     liveUpdates,
@@ -163,7 +167,7 @@ async function compose(config: Config, database: Database, log: Log): Promise<Co
 /** The stores and their in-memory views, not yet loaded. */
 type State = Omit<
   ServiceDeps,
-  "inventory" | "desk" | "loaderFor" | "overlay" | "running" | "liveUpdates" | "labDriver"
+  "inventory" | "frontend" | "desk" | "loaderFor" | "overlay" | "running" | "liveUpdates" | "labDriver"
 > &
   Pick<Core, "credentials" | "access" | "addresses" | "refusals" | "urls6"> & {
     directory: LiveDirectory;
@@ -295,13 +299,17 @@ function createInventory({
   });
 }
 
-function createRegistry({ config, database, directory, jobRules }: State): Registry {
+function createRegistry(
+  { config, database, directory, jobRules }: State,
+  backends: () => ReadonlySet<number>,
+): Registry {
   return new Registry({
     store: new TrustStore(database),
     nodes: directory.nodes,
     jobRules: jobRules.of,
     revision: () => directory.revision() + jobRules.revision(),
     groupsOf: ({ groups }) => directory.lineage(groups).map(({ group }) => group.name),
+    backends,
     head: { name: headName(), address: config.address },
     ...config.cluster,
   });

@@ -16,8 +16,13 @@ export type SamplerDeps = {
   groups?: { serving: string; batch: readonly string[] };
 };
 
-/** The services of the system; the agent, and so jobs that run below it, are none that anybody waits for. */
-const systemGroups = { serving: "system.slice", batch: ["system.slice/provision-agent.service"] };
+/** System services count as serving, except those that run batch jobs: the agent and Slurm. */
+const systemGroups = {
+  serving: "system.slice",
+  batch: ["provision-agent.service", "slurmd.service", "slurmstepd.scope"].map(
+    (unit) => `system.slice/${unit}`,
+  ),
+};
 
 /** What costs more to read, or means nothing for shorter times, is read this often. */
 const slowMs = 990;

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Asks } from "./asks.ts";
-import type { JobsReport } from "../../common/contract.ts";
+import type { JobsReport, KnownLoad } from "../../common/contract.ts";
+import type { RequestRates } from "../../common/request-rates.ts";
 import { bootClockMs } from "../gossip/clock.ts";
 import { type Roster, rosterOf } from "../gossip/membership.ts";
 import { LoadSampler } from "../gossip/sample.ts";
@@ -11,11 +12,13 @@ import type { HeldPlace, JobHost } from "../jobs/host.ts";
 import type { Place } from "../jobs/sending.ts";
 import { ProcessWatch, UserNames } from "../jobs/machine.ts";
 import { serveJobs } from "../jobs/service.ts";
-import { followLoad, loadView } from "../local/load-view.ts";
+import { followLoad, type LoadView, loadView } from "../local/load-view.ts";
+import type { LocalConnection } from "../local/native.ts";
 import type { LocalServer } from "../local/server.ts";
 import type { Member, Membership } from "../../common/membership.ts";
 import type { Members, OwnIdentity } from "./members.ts";
 import { OpenFiles } from "./open-files.ts";
+import { RequestRateTable, withRequestRates } from "./request-rates.ts";
 import type { Peers } from "../peers/channel.ts";
 import { Placement } from "../placement/placement.ts";
 import type { RunningJob } from "../placement/reserve.ts";
@@ -27,6 +30,8 @@ export type MemberDeps = {
   peers: Peers;
   /** Directories that are the same on every node, with all below them. */
   shared: readonly string[];
+  /** Reads a file of the kernel by its path below `/`. Default: the real one. A node in a network namespace needs its own figures. */
+  readKernelFile?: (path: string) => string | undefined;
   say: (line: string) => void;
 };
 
@@ -42,12 +47,16 @@ const meetMost = 48;
 /** Others get the processor between the turns of the speed's measurement. */
 const speedPauseMs = 20;
 
+/** How long the first view of the load waits for the request rates of the head. */
+const ratesWaitMs = 1000;
+
 /** Connects gossip, placement and job execution for one member ID. */
 export class ClusterMember {
   readonly #deps: MemberDeps;
   readonly #asks: Asks;
   readonly #placement: Placement;
   readonly #sampler: LoadSampler;
+  readonly #rates: RequestRateTable;
   readonly #host: JobHost;
   /** Jobs that run at home. */
   readonly #watch = new ProcessWatch();
@@ -87,7 +96,7 @@ export class ClusterMember {
     this.#placement.beforeLoadReport = () => this.#askUsage();
     const files = new OpenFiles(bootClockMs);
     this.#sampler = new LoadSampler({
-      read: (path) => files.read(`/${path}`),
+      read: deps.readKernelFile ?? ((path) => files.read(`/${path}`)),
       jobs: () => this.#placement.ownJobs(),
     });
     const users = new UserNames();
@@ -111,21 +120,9 @@ export class ClusterMember {
       nowMs: Date.now,
       say,
     });
-    local.handle("load", (connection) =>
-      followLoad(
-        connection,
-        () =>
-          loadView(
-            Date.now(),
-            own.name,
-            members.current?.members ?? [],
-            this.#gossip?.server.table().entries(bootClockMs()) ?? [],
-          ),
-        (ms, step) => {
-          const timer = setInterval(step, ms);
-          return () => clearInterval(timer);
-        },
-      ),
+    this.#rates = new RequestRateTable(peers, bootClockMs);
+    local.handle("load", (connection, request) =>
+      this.#followLoad(connection, request["requestRates"] === true),
     );
     this.#startGossip();
     this.#unsubscribe = members.onChange(() => {
@@ -144,11 +141,45 @@ export class ClusterMember {
     return this.#placement.inFlight.running;
   }
 
+  exchangeRates(rates: RequestRates): KnownLoad[] {
+    this.#rates.set(rates);
+    const [table, nowMs] = [this.#gossip?.server.table(), bootClockMs()];
+    return rates.requestRates.flatMap(([id]) => table?.get(id, nowMs) ?? []);
+  }
+
   stop({ leaving }: { leaving: boolean }): void {
     this.#stopped = true;
     this.#unsubscribe();
     this.#placement.leave();
     this.#gossip?.server.stop({ leaving });
+  }
+
+  async #followLoad(connection: LocalConnection, withRates: boolean): Promise<void> {
+    const { own, members } = this.#deps;
+    const needsRates = (): boolean =>
+      withRates &&
+      members.byId(own.id)?.role === "node" &&
+      members.current?.members.some(({ serves }) => serves === true) === true;
+    if (needsRates()) {
+      const closed = new AbortController();
+      connection.onClose = () => closed.abort();
+      await Promise.race([this.#rates.refresh(), sleep(ratesWaitMs)]);
+      if (closed.signal.aborted) return;
+    }
+    const view = (): LoadView<Member> => {
+      if (needsRates()) void this.#rates.refresh();
+      const loads = this.#gossip?.server.table().entries(bootClockMs()) ?? [];
+      return loadView(
+        Date.now(),
+        own.name,
+        withRequestRates(members.current?.members ?? [], this.#rates.current()),
+        loads,
+      );
+    };
+    followLoad(connection, view, (ms, step) => {
+      const timer = setInterval(step, ms);
+      return () => clearInterval(timer);
+    });
   }
 
   async #keepMeasuring(): Promise<void> {

@@ -1,12 +1,13 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { JobsReport } from "../../common/contract.ts";
+import type { JobsReport, KnownLoad } from "../../common/contract.ts";
+import type { RequestRates } from "../../common/request-rates.ts";
 import { bootClockMs } from "../gossip/clock.ts";
 import { ClusterMember, type MemberDeps } from "./cluster-member.ts";
 import { LocalServer } from "../local/server.ts";
 import type { Members } from "./members.ts";
 import { Mesh } from "../peers/mesh.ts";
 
-export type ClusterDeps = Pick<MemberDeps, "shared" | "say"> & {
+export type ClusterDeps = Pick<MemberDeps, "shared" | "readKernelFile" | "say"> & {
   members: Members;
   /** The native program, which is mexecd by another name. */
   program: string;
@@ -19,6 +20,8 @@ export type Cluster = {
   jobs: () => JobsReport | undefined;
   /** How many jobs of this machine's users run, here or elsewhere. */
   ownJobs: () => number;
+  /** On the head: stores the request rates of the backend nodes, and returns their load. */
+  exchangeRates: (rates: RequestRates) => readonly KnownLoad[];
   /** `leaving`: the machine goes down, and the others are notified. Every job ends. */
   stop: (options: { leaving: boolean }) => Promise<void>;
 };
@@ -28,7 +31,8 @@ export type Cluster = {
  * member list and this member's certificate are available. A failure in one service is logged and does not stop
  * the others.
  */
-export function startCluster({ members, program, socket, shared, say }: ClusterDeps): Cluster {
+export function startCluster(deps: ClusterDeps): Cluster {
+  const { members, program, socket, say } = deps;
   const mesh = new Mesh({ members, say, nowMs: bootClockMs });
   const stop = new AbortController();
   const local = new LocalServer({
@@ -41,7 +45,7 @@ export function startCluster({ members, program, socket, shared, say }: ClusterD
   let localEnded = Promise.resolve();
   const begin = (): void => {
     if (member !== undefined || members.own === undefined || members.current === undefined) return;
-    member = new ClusterMember({ members, own: members.own, local, peers: mesh, shared, say });
+    member = new ClusterMember({ ...deps, own: members.own, local, peers: mesh });
     mesh.start();
     localEnded = local.run(stop.signal);
   };
@@ -50,6 +54,7 @@ export function startCluster({ members, program, socket, shared, say }: ClusterD
   return {
     jobs: () => member?.jobs(),
     ownJobs: () => member?.ownJobs() ?? 0,
+    exchangeRates: (rates) => member?.exchangeRates(rates) ?? [],
     stop: async ({ leaving }) => {
       unsubscribe();
       member?.stop({ leaving });

@@ -3,12 +3,14 @@ import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import type { OwnIdentity } from "./members.ts";
 import type { Membership } from "../../common/membership.ts";
+import type { RequestRates } from "../../common/request-rates.ts";
 import { readIdentity } from "../peers/verify.ts";
 
 /** What a head writes to its own agent's standard input, one a line; the end of the input ends the agent. PEM. */
 export type HeadLine =
   | { identity: Pick<OwnIdentity, "certificate" | "key" | "authority"> }
-  | { membership: Membership };
+  | { membership: Membership }
+  | RequestRates;
 
 type Listener = { identify: (own: OwnIdentity) => void; update: (membership: Membership) => void };
 
@@ -20,11 +22,13 @@ export async function followHead(
   input: Readable,
   members: Listener,
   say: (line: string) => void,
+  onRates: (rates: RequestRates) => void = () => undefined,
 ): Promise<void> {
   for await (const line of createInterface({ input })) {
     try {
       const message = parse(line);
       if ("identity" in message) members.identify(identityOf(message.identity));
+      else if ("requestRates" in message) onRates(message);
       else members.update(message.membership);
     } catch (error) {
       say(

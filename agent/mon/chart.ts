@@ -112,6 +112,7 @@ const solidLooks: Readonly<Record<PictureName, Look>> = {
   memory: "m",
   utilisation: "o",
   speed: "s",
+  requests: "o",
 };
 
 /** In charts lower than this, whole rows would make all bars alike. */

@@ -7,6 +7,7 @@ export const helpLines: readonly string[] = [
   "  m  memory in GiB: solid is used, + is free; the full bar is the total",
   "  u  utilisation: percentage of CPU time in use",
   "  s  speed of one core (1 is a 2.3 GHz Xeon from 2017); x4 means four cores",
+  "  r  requests per second from the HTTP front end (provision list-services)",
   "",
   "Bars",
   "  # or full blocks    local work",

@@ -23,6 +23,7 @@ const pictures: Readonly<Record<string, PictureName>> = {
   m: "memory",
   u: "utilisation",
   s: "speed",
+  r: "requests",
 };
 const ways: Readonly<Record<string, Numbering>> = { w: "wide", v: "vertical", V: "tight", a: "auto" };
 
@@ -112,14 +113,15 @@ export const longOptions = ["--once", "--json", "--interval", "--from", "--socke
 
 export const helpText = `mon - show the load of every cluster node as a bar chart
 
-Usage: mon [-lmus] [-dt] [-wvVa] [+NUMBER] [OPTIONS]
+Usage: mon [-lmusr] [-dt] [-wvVa] [+NUMBER] [OPTIONS]
 
-Draws one bar per node for load, memory, CPU utilisation or CPU speed. The data is the latest that
-the local agent has received from each node, and is shown with its age. The single-letter options
-are those of MOSIX mon, and also work as keys while mon is running.
+Draws one bar per node for load, memory, CPU utilisation, CPU speed or HTTP requests. The data is
+the latest that the local agent has received from each node, and is shown with its age. The
+single-letter options follow MOSIX mon, and also work as keys while mon is running.
 
 Options:
   -l -m -u -s         start with the load (default), memory, utilisation or speed chart
+  -r                  start with the chart of HTTP requests per second
   -d                  also show dead nodes
   -t                  show cluster totals
   -w -v -V -a         layout of node numbers: horizontal, vertical, vertical without gaps, or
@@ -143,7 +145,8 @@ a terminal, mon prints one chart as with --once, sized by COLUMNS and LINES (def
 
 JSON: {"atMs", "members", "totals"}. A member has "id", "name", "role", "guests", "drained",
 "state", "ageMs", "runnable" and "speed" in hundredths, "cores", "memoryTotalMiB",
-"memoryAvailableMiB", "swapping", "jobsGuest", "jobsOwn", "freeSlots", "cpuBusy" in percent.
+"memoryAvailableMiB", "swapping", "jobsGuest", "jobsOwn", "freeSlots", "cpuBusy" in percent, and
+"requestsPerSecond" if it is a backend of an HTTP service.
 Unknown values are omitted. Timestamps are milliseconds since 1970.
 
 Environment:
@@ -174,7 +177,7 @@ _mon() {
     --from|--socket) mapfile -t COMPREPLY < <(compgen -f -- "$current"); compopt -o filenames; return ;;
     --interval) mapfile -t COMPREPLY < <(compgen -W "0.5 1 2 5 10" -- "$current"); return ;;
   esac
-  mapfile -t COMPREPLY < <(compgen -W "${longOptions.join(" ")} -l -m -u -s -d -t -w -v -V -a" -- "$current")
+  mapfile -t COMPREPLY < <(compgen -W "${longOptions.join(" ")} -l -m -u -s -r -d -t -w -v -V -a" -- "$current")
 }
 complete -F _mon mon
 `;

@@ -131,6 +131,7 @@ function drawHeading(
     `${totals.up} of ${totals.known} up`,
     ...(nodes.length < shown.length ? [`shown ${first + 1}-${first + nodes.length}`] : []),
     ...headline(view, totals),
+    ...(totals.requestsPerSecond === undefined ? [] : [`${totals.requestsPerSecond} req/s`]),
     `age ${ageText(totals.medianAgeMs)}, oldest ${ageText(totals.oldestMs)}`,
   ];
   // The unit goes before a fact does, the last facts before the first.
@@ -156,6 +157,8 @@ function headline({ picture }: View, totals: Totals): readonly string[] {
       return [`${percent(totals.busy)} in use`];
     case "speed":
       return [`${totals.cores} cores`];
+    case "requests":
+      return totals.requestsPerSecond === undefined ? ["no HTTP service"] : [];
   }
 }
 
@@ -202,6 +205,7 @@ function describe(node: NodeSample): string {
   return [
     `${who}: load ${loadOf(node).toFixed(2)}, ${node.cores} cores x${node.speed.toFixed(2)}`,
     `${node.jobsGuest} remote, ${node.jobsOwn} local`,
+    ...(node.requestsPerSecond === undefined ? [] : [`${node.requestsPerSecond} req/s`]),
     `${gib(node.memoryTotalMiB - node.memoryAvailableMiB)} of ${gib(node.memoryTotalMiB)} GiB`,
     ...(node.drained ? ["drained"] : node.takesGuests ? [] : ["blocked"]),
     ...(node.swapping ? ["swapping"] : []),

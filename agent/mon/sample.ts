@@ -35,6 +35,8 @@ export type NodeSample = {
   freeSlots: number;
   /** Share of processor time in use, 0 to 1. */
   busy: number;
+  /** Requests that the HTTP front end sends it. Absent: it is not a backend. */
+  requestsPerSecond?: number;
 };
 
 /** A sample that is none; `message` says where. */
@@ -86,6 +88,7 @@ function decodeNode(value: unknown, index: number): NodeSample {
     jobsOwn: amount(value["jobsOwn"]),
     freeSlots: amount(value["freeSlots"]),
     busy: Math.min(1, amount(value["cpuBusy"]) / 100),
+    ...("requestsPerSecond" in value ? { requestsPerSecond: amount(value["requestsPerSecond"]) } : {}),
   };
 }
 

@@ -1,6 +1,6 @@
 import { guestShare, loadOf, type NodeSample } from "./sample.ts";
 
-export const pictureNames = ["load", "memory", "utilisation", "speed"] as const;
+export const pictureNames = ["load", "memory", "utilisation", "speed", "requests"] as const;
 export type PictureName = (typeof pictureNames)[number];
 
 /** The height of a node's bar, from the bottom: `solid`, then `light`, in the picture's unit. */
@@ -19,6 +19,8 @@ export function barOf(picture: PictureName, node: NodeSample): Bar {
     }
     case "speed":
       return { solid: node.speed, light: 0 };
+    case "requests":
+      return { solid: node.requestsPerSecond ?? 0, light: 0 };
   }
 }
 
@@ -57,4 +59,5 @@ export const unitOf: Readonly<Record<PictureName, string>> = {
   memory: "GiB, + is free",
   utilisation: "% of CPU time",
   speed: "per core; 1 is the reference",
+  requests: "HTTP requests per second",
 };

@@ -49,7 +49,7 @@ export class AgentSource implements Source {
     let heard = false;
     this.#socket = ask(
       this.#path,
-      { kind: "load" },
+      { kind: "load", requestRates: true },
       {
         text: (text) => {
           heard = true;

@@ -23,6 +23,8 @@ export type Totals = {
   jobsGuest: number;
   jobsOwn: number;
   freeSlots: number;
+  /** Absent: no node is a backend of an HTTP service. */
+  requestsPerSecond?: number;
   medianAgeMs: number;
   oldestMs: number;
 };
@@ -36,6 +38,7 @@ export function totalsOf({ nodes }: Sample): Totals {
   );
   const ages = up.map(({ ageMs }) => ageMs).sort((a, b) => a - b);
   const cores = sum(up.map((node) => node.cores));
+  const rates = nodes.flatMap(({ requestsPerSecond }) => requestsPerSecond ?? []);
   return {
     known: nodes.length,
     up: up.length,
@@ -52,6 +55,7 @@ export function totalsOf({ nodes }: Sample): Totals {
     jobsGuest: sum(up.map(({ jobsGuest }) => jobsGuest)),
     jobsOwn: sum(up.map(({ jobsOwn }) => jobsOwn)),
     freeSlots: sum(up.map(({ freeSlots }) => freeSlots)),
+    ...(rates.length === 0 ? {} : { requestsPerSecond: sum(rates) }),
     medianAgeMs: ages[Math.floor(ages.length / 2)] ?? 0,
     oldestMs: ages.at(-1) ?? 0,
   };

@@ -78,6 +78,7 @@ const pictureKeys: Readonly<Record<string, PictureName>> = {
   m: "memory",
   u: "utilisation",
   s: "speed",
+  r: "requests",
 };
 const numberingKeys: Readonly<Record<string, Numbering>> = {
   w: "wide",

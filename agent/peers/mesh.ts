@@ -1,15 +1,12 @@
 import { connect, createServer, type Server, type TLSSocket } from "node:tls";
 import type { Socket } from "node:net";
-import type { Member } from "../../common/membership.ts";
+import { type Member, peerPort } from "../../common/membership.ts";
 import { type Channel, type ChannelHandler, helloBytes, type Peers } from "./channel.ts";
 import { frameHeader, frameType } from "./frames.ts";
 import { checkIntervalMs } from "./keep-alive.ts";
 import { Link } from "./link.ts";
 import { Refusals } from "./refusals.ts";
 import { admission, type KnownMembers, readIdentity } from "./verify.ts";
-
-/** The TCP port of agents. */
-export const peerPort = 7946;
 
 /** Version of the frames (frames.ts) as TLS negotiates it. */
 const protocol = "provision-peer-1";

@@ -14,6 +14,8 @@ export type NodeView = {
   /** Its owner's limit of jobs of others. */
   jobLimit?: number;
   rootJobs: boolean;
+  /** It is a backend of an HTTP service. */
+  serves?: boolean;
   state: MemberState;
   /** Absent: not heard yet. */
   load?: NodeLoad;
@@ -25,6 +27,7 @@ export type Candidate = {
   id: number;
   name: string;
   home: boolean;
+  serves?: boolean;
   ageMs: number;
   /** One's own jobs that run there. */
   inFlight: number;
@@ -150,11 +153,12 @@ function candidateOf(
   if (!home && strained(load)) return "swapping";
   // At home a job of which nothing is known may start, as it would without a cluster.
   if (!fits(estimate, needs) && !(home && request.memoryMiB === undefined)) return "memory";
-  const cost = costOf(estimate, needs);
+  const cost = costOf(estimate, needs, node.serves);
   return {
     id: node.id,
     name: node.name,
     home,
+    ...(node.serves === true ? { serves: true } : {}),
     ageMs: load.ageMs,
     inFlight: mine.filter(({ endedAtMs }) => endedAtMs === undefined).length,
     estimate,

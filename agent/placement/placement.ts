@@ -300,7 +300,10 @@ export class Placement {
       .map((one) => ({ ...one, now: this.#estimateOf(one) }))
       // Home's memory may have been promised to others while answers were waited for.
       .filter(({ candidate, now }) => !candidate.home || request.memoryMiB === undefined || fits(now, ask))
-      .map((one) => ({ ...one, score: scoreOf(costOf(one.now, ask), one.candidate.home, request) }))
+      .map((one) => ({
+        ...one,
+        score: scoreOf(costOf(one.now, ask, one.candidate.serves), one.candidate.home, request),
+      }))
       .toSorted((left, right) => left.score - right.score);
     const [best, ...rest] = willing;
     for (const { candidate, answer } of rest) this.#letGo(candidate.id, answer.reservation);

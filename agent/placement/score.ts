@@ -19,14 +19,19 @@ const memoryBase = 1000;
 const memoryWeight = 4;
 /** A node half busy with requests is passed over for one that is idle, not for one that has a job on every processor. */
 const servingWeight = 1.5;
+/**
+ * A backend of an HTTP service costs this much even while it gets no requests, because a job would slow down those that come. It is
+ * passed over for an idle node that is a third slower, and preferred to one that has a job on every processor.
+ */
+const backendCost = 0.6;
 /** Idle nodes are alike in time; among them the one with most room is taken. */
 const utilisationWeight = 0.05;
 
 /** The marginal cost (Amir et al., An Opportunity Cost Approach for Job Assignment, 2000) of a job on a node. */
-export function costOf(node: Estimate, job: JobNeeds): Cost {
+export function costOf(node: Estimate, job: JobNeeds, isBackend = false): Cost {
   const cpu = cpuCost(node, job.cores);
   const memory = memoryCost(node, job.memoryMiB);
-  const serving = (servingWeight * node.serving) / node.cores;
+  const serving = (servingWeight * node.serving) / node.cores + (isBackend ? backendCost : 0);
   return { total: cpu + memory + serving, cpu, memory, serving };
 }
 

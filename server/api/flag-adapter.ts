@@ -60,8 +60,9 @@ export function withFlagWording<T>(result: Promise<T>): Promise<T> {
   return mapErrors(result, (errors) =>
     errors.map((error) => {
       const [kind, name = "", ...field] = error.path;
-      const isOwned = error.source === undefined && (kind === "node" || kind === "group");
-      const path = isOwned ? [kind === "node" ? name : `group ${name}`, ...field] : error.path;
+      const isOwned =
+        error.source === undefined && (kind === "node" || kind === "group" || kind === "service");
+      const path = isOwned ? [kind === "node" ? name : `${kind} ${name}`, ...field] : error.path;
       return { ...error, path, message: flagMessage(error) };
     }),
   );

@@ -8,6 +8,7 @@ import { imageRoutes } from "./routes/images.ts";
 import { jobRoutes } from "./routes/jobs.ts";
 import { nodeRoutes } from "./routes/nodes.ts";
 import { powerRoutes } from "./routes/power.ts";
+import { serviceRoutes } from "./routes/services.ts";
 import { tokenRoutes } from "./routes/tokens.ts";
 import { unversionedRoutes } from "./routes/unversioned.ts";
 
@@ -19,6 +20,7 @@ export const routes = {
   ...headRoutes,
   ...nodeRoutes,
   ...groupRoutes,
+  ...serviceRoutes,
   ...clusterRoutes,
   ...imageRoutes,
   ...jobRoutes,

@@ -40,6 +40,12 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
     unblock: async () => (await import("./commands/jobs/unblock.ts")).addUnblock,
     limit: async () => (await import("./commands/jobs/limit.ts")).addLimit,
   },
+  "HTTP services:": {
+    "add-service": async () => (await import("./commands/services/add-service.ts")).addAddService,
+    "set-service": async () => (await import("./commands/services/set-service.ts")).addSetService,
+    "remove-service": async () => (await import("./commands/services/remove-service.ts")).addRemoveService,
+    "list-services": async () => (await import("./commands/services/list-services.ts")).addListServices,
+  },
   "Cluster file and history:": {
     export: async () => (await import("./commands/cluster/export.ts")).addExport,
     plan: async () => (await import("./commands/cluster/plan.ts")).addPlan,

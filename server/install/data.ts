@@ -33,6 +33,7 @@ const stateFiles = /^(?:provision\.db|leases\.log|accounts\.json|snapshot-[0-9a-
 /** Subdirectories of the state directory that hold only generated files, each with names that identify it. */
 const generatedDirectories: Readonly<Record<string, RegExp>> = {
   nfs: /^(?:ganesha\.conf|mountd\.log|child\.json)$/,
+  frontend: /^haproxy\.(?:cfg|log)$/,
   native: /^(?:mexec-[0-9a-f]{16}|head\.mjs)$/,
   consoles: /\.log$/,
   "bmc-certificates": /\.sha256$/,

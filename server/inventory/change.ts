@@ -1,6 +1,7 @@
 import type { Ipv4 } from "../lib/ipv4.ts";
 import { mapInSteps, type Steps } from "../lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
+import type { HttpService } from "../model/http-service.ts";
 import { namesText } from "../model/names-text.ts";
 import type { Network } from "../model/network.ts";
 import type { ClusterNode, DiscoveredMachine, Group, SshHostKey } from "../model/node.ts";
@@ -39,12 +40,22 @@ export type Change = {
   /** `before` is undefined for a new group. */
   savedGroups: readonly { before: Group | undefined; after: Group }[];
   removedGroups: readonly Group[];
+  savedServices: readonly { before: HttpService | undefined; after: HttpService }[];
+  removedServices: readonly HttpService[];
 };
 
 /** Lines of one change that the history keeps. */
 export const linesKept = 50;
 
-export const noChange: Change = { added: [], updated: [], removed: [], savedGroups: [], removedGroups: [] };
+export const noChange: Change = {
+  added: [],
+  updated: [],
+  removed: [],
+  savedGroups: [],
+  removedGroups: [],
+  savedServices: [],
+  removedServices: [],
+};
 
 /** Returns a new node as it would be stored, with a negative placeholder id. */
 export function asNode({ sshHostKey, ...node }: NewNode, at: number): ClusterNode {
@@ -52,7 +63,8 @@ export function asNode({ sshHostKey, ...node }: NewNode, at: number): ClusterNod
 }
 
 /** What was there before a change. */
-export function* beforeOf({ added, updated, removed, savedGroups, removedGroups }: Change): Steps<Before> {
+export function* beforeOf(change: Change): Steps<Before> {
+  const { added, updated, removed, savedGroups, removedGroups, savedServices, removedServices } = change;
   const former = [...updated.map(({ before }) => before), ...removed];
   return {
     nodes: [
@@ -63,6 +75,10 @@ export function* beforeOf({ added, updated, removed, savedGroups, removedGroups 
       ...savedGroups.map(({ before, after }) => [after.name, before] as const),
       ...removedGroups.map((group) => [group.name, group] as const),
     ],
+    services: [
+      ...savedServices.map(({ before, after }) => [after.name, before] as const),
+      ...removedServices.map((service) => [service.name, service] as const),
+    ],
   };
 }
 
@@ -71,7 +87,8 @@ function formerNode({ id: _id, sshPublicKey: _key, ...node }: ClusterNode): Form
 }
 
 /** `added n[1-3], removed n9, changed n4; groups changed: compute` */
-export function summaryOf({ added, updated, removed, savedGroups, removedGroups }: Change): string {
+export function summaryOf(change: Change): string {
+  const { added, updated, removed, savedGroups, removedGroups, savedServices, removedServices } = change;
   const part = (word: string, names: readonly string[]): string[] =>
     names.length === 0 ? [] : [`${word} ${namesText(names)}`];
   const [fresh, other] = [
@@ -102,6 +119,18 @@ export function summaryOf({ added, updated, removed, savedGroups, removedGroups 
     ...part(
       "removed group",
       removedGroups.map(({ name }) => name),
+    ),
+    ...part(
+      "added service",
+      savedServices.flatMap(({ before, after }) => (before === undefined ? [after.name] : [])),
+    ),
+    ...part(
+      "changed service",
+      savedServices.flatMap(({ before }) => before?.name ?? []),
+    ),
+    ...part(
+      "removed service",
+      removedServices.map(({ name }) => name),
     ),
   ].join(", ");
 }

@@ -1,4 +1,5 @@
 import { optionNameAndText } from "../dhcp/option-text.ts";
+import type { HttpService } from "../model/http-service.ts";
 import { clientIdText, relayPortText } from "../model/machine-identity.ts";
 import type { DhcpOption, Group } from "../model/node.ts";
 import type { PlannedChange, ValueChange } from "../model/plan-responses.ts";
@@ -34,6 +35,10 @@ export function diffGroup(
   secret: SecretFiles,
 ): PlannedChange {
   return diff(before, after, (group) => groupValues(group, secret));
+}
+
+export function diffService(before: HttpService | undefined, after: HttpService | undefined): PlannedChange {
+  return diff(before, after, ({ name: _name, ...fields }) => new Map(Object.entries(fields)));
 }
 
 export function isEmptyDiff({ change, renamedFrom, values }: PlannedChange): boolean {

@@ -2,7 +2,6 @@ import { AppError, limitErrors, type ValidationError } from "../lib/errors.ts";
 import { inSlices, mapInSteps, pacer } from "../lib/steps.ts";
 import type { DescribedNode, Description } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
-import type { Group } from "../model/node.ts";
 import type { FormerNode, HistoryStore } from "../store/history-store.ts";
 import { describeNode } from "./merge.ts";
 
@@ -35,7 +34,8 @@ export async function describeFormer(
   }
   const former = await history.before(to);
   const description: Description = {
-    groups: groupsOf(directory.groups(), former.groups),
+    groups: restored(directory.groups(), former.groups),
+    services: restored(directory.services(), former.services),
     nodes: await nodesOf(directory, former.nodes, history),
     hasSecrets: true,
     isFormer: true,
@@ -46,9 +46,12 @@ export async function describeFormer(
   };
 }
 
-function groupsOf(now: readonly Group[], former: ReadonlyMap<string, Group | undefined>): Group[] {
+function restored<T extends { name: string }>(
+  now: readonly T[],
+  former: ReadonlyMap<string, T | undefined>,
+): T[] {
   const kept = now.filter(({ name }) => !former.has(name));
-  return [...kept, ...[...former.values()].filter((group) => group !== undefined)];
+  return [...kept, ...[...former.values()].filter((each) => each !== undefined)];
 }
 
 async function nodesOf(

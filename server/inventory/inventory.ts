@@ -35,7 +35,7 @@ export type InventoryDeps = {
 };
 
 /**
- * The only writer of nodes and groups. Services plan and commit a change inside `exclusive`, so two requests cannot take the same
+ * The only writer of nodes, groups and HTTP services. Services plan and commit a change inside `exclusive`, so two requests cannot take the same
  * address. A change is on disk before the directory shows it.
  */
 export class Inventory {
@@ -60,6 +60,7 @@ export class Inventory {
     const { nodes, groups } = await this.#deps.store.load();
     this.#deps.directory.apply(nodes);
     this.#deps.directory.applyGroups(groups);
+    this.#deps.directory.applyServices(await this.#deps.store.loadServices());
     this.#number = await this.#deps.history.newest();
   }
 
@@ -93,7 +94,8 @@ export class Inventory {
         return sshHostKey === undefined ? node : { ...node, sshHostKey };
       }),
     );
-    return { groups, nodes };
+    const services = directory.services();
+    return { groups, nodes, ...(services.length === 0 ? {} : { services }) };
   }
 
   /** Returns the errors in stored addresses and settings that a later change of the configuration or of a template has caused. */
@@ -188,12 +190,24 @@ export class Inventory {
       removedIds,
     });
     const removedGroups = change.removedGroups.map(({ name }) => name);
+    const savedServices = change.savedServices.map(({ after }) => after);
+    const removedServices = change.removedServices.map(({ name }) => name);
     const { added, updated } = change;
-    const numbered = await store.apply({ added, updated, removedIds, savedGroups, removedGroups, record });
+    const numbered = await store.apply({
+      added,
+      updated,
+      removedIds,
+      savedGroups,
+      removedGroups,
+      savedServices,
+      removedServices,
+      record,
+    });
     this.#number = number;
     await inSlices(directory.applyInSteps([...updated.map(({ after }) => after), ...numbered], removedIds));
     directory.applyGroups(savedGroups);
     for (const name of removedGroups) directory.applyGroups([], name);
+    directory.applyServices(savedServices, removedServices);
     for (const listener of this.#listeners) listener();
   }
 }

@@ -2,6 +2,7 @@ import type { Ipv4 } from "../lib/ipv4.ts";
 import type { Mac } from "../lib/mac.ts";
 import { eachInSteps, sortInSteps, type Steps } from "../lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
+import type { HttpService } from "../model/http-service.ts";
 import { type Lineage, lineagesOf } from "../model/lineage.ts";
 import type { Identifier } from "../model/machine-identity.ts";
 import { naturalOrder } from "../../common/natural-order.ts";
@@ -21,6 +22,7 @@ export class LiveDirectory implements Directory {
   #byName = new Map<string, ClusterNode>();
   readonly #groups = new Map<string, Group>();
   #sorted: readonly ClusterNode[] = [];
+  #services: readonly HttpService[] = [];
   #revision = 0;
 
   byMac = (mac: Mac): ClusterNode | undefined => this.#byMac.get(mac);
@@ -34,6 +36,9 @@ export class LiveDirectory implements Directory {
   #lineage: (groups: readonly string[]) => Lineage = lineagesOf(this.group);
   groups = (): readonly Group[] => [...this.#groups.values()].sort((a, b) => naturalOrder(a.name, b.name));
   lineage = (groups: readonly string[]): Lineage => this.#lineage(groups);
+
+  service = (name: string): HttpService | undefined => this.#services.find((each) => each.name === name);
+  services = (): readonly HttpService[] => this.#services;
 
   nodes = (): readonly ClusterNode[] => this.#sorted;
   /** Another number after every change of anything. */
@@ -73,6 +78,14 @@ export class LiveDirectory implements Directory {
     for (const group of saved) this.#groups.set(group.name, group);
     if (removed !== undefined) this.#groups.delete(removed);
     this.#lineage = lineagesOf(this.group);
+  }
+
+  applyServices(saved: readonly HttpService[], removed: readonly string[] = []): void {
+    if (saved.length + removed.length === 0) return;
+    this.#revision += 1;
+    const replaced = new Set([...removed, ...saved.map(({ name }) => name)]);
+    const kept = this.#services.filter(({ name }) => !replaced.has(name));
+    this.#services = [...kept, ...saved].sort((a, b) => naturalOrder(a.name, b.name));
   }
 
   #index(node: ClusterNode): void {

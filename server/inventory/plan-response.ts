@@ -10,7 +10,7 @@ import { naturalOrder } from "../../common/natural-order.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { linesKept } from "./change.ts";
 import type { Target } from "./target.ts";
-import { diffGroup, diffNode, settingValues, valueChanges, type Values } from "./diff.ts";
+import { diffGroup, diffNode, diffService, settingValues, valueChanges, type Values } from "./diff.ts";
 
 /** Returns a hash that changes with the file's text and with `newest`, the number of the latest inventory change. */
 export function planHash(newest: number, text: string): string {
@@ -33,12 +33,17 @@ export function* planResponse(
     ...(yield* mapInSteps(updated, ({ before, after }) => diffNode(before, after, secret))),
     ...(yield* mapInSteps(removed, (node) => diffNode(node, undefined, secret))),
   ];
+  const services = [
+    ...target.savedServices.map(({ before, after }) => diffService(before, after)),
+    ...target.removedServices.map((service) => diffService(service, undefined)),
+  ];
   const byName = (one: { name: string }, other: { name: string }): number =>
     naturalOrder(one.name, other.name);
   return {
     hash,
     groups: groups.sort(byName),
     nodes: yield* sortInSteps(nodes, byName),
+    ...(services.length === 0 ? {} : { services: services.sort(byName) }),
     reboots: yield* rebootsOf(target, directory, isUp),
     protected: removed.filter(isUp).map((node) => node.name),
     applied: false,
@@ -117,8 +122,8 @@ export function withLiveUpdates(answer: PlanResponse): PlanResponse {
 }
 
 /** True where carrying it out would change nothing. */
-export function isEmptyPlan({ groups, nodes }: PlanResponse): boolean {
-  return groups.length === 0 && nodes.length === 0;
+export function isEmptyPlan({ groups, nodes, services }: PlanResponse): boolean {
+  return groups.length === 0 && nodes.length === 0 && services === undefined;
 }
 
 /** @throws AppError("conflict") if the plan differs from the reviewed one, or would remove nodes that are up */
@@ -143,7 +148,11 @@ export function checkPlan(
 }
 
 /** Describes the first changes of a plan for the history, one line per value: `n001: settings.bonds.bond0.mode "active-backup" -> "802.3ad"`. */
-export function linesOf({ groups, nodes }: Pick<PlanResponse, "groups" | "nodes">): string[] {
+export function linesOf({
+  groups,
+  nodes,
+  services = [],
+}: Pick<PlanResponse, "groups" | "nodes" | "services">): string[] {
   const linesFor =
     (kind: string) =>
     (each: PlannedChange): string[] => {
@@ -155,7 +164,11 @@ export function linesOf({ groups, nodes }: Pick<PlanResponse, "groups" | "nodes"
       );
       return [...head, ...values];
     };
-  return [...groups.flatMap(linesFor("group ")), ...nodes.slice(0, linesKept).flatMap(linesFor(""))];
+  return [
+    ...groups.flatMap(linesFor("group ")),
+    ...services.flatMap(linesFor("service ")),
+    ...nodes.slice(0, linesKept).flatMap(linesFor("")),
+  ];
 }
 
 function shown(value: unknown): string {

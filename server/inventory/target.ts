@@ -5,24 +5,26 @@ import type { DescribedNode, Description } from "../model/description.ts";
 import { lineagesOf } from "../model/lineage.ts";
 import type { ClusterNode, Group } from "../model/node.ts";
 import { secretPathsOf, withKeptSecrets } from "../model/settings/secret-files.ts";
-import { asNode, type Change, type InventoryView } from "./change.ts";
+import { asNode, type Change, type InventoryView, noChange } from "./change.ts";
 import { freeIps, saidIps } from "./free-addresses.ts";
 import { LiveDirectory } from "./live-directory.ts";
 import { describeNode, mergeGroup, mergeNode } from "./merge.ts";
 import type { NewNode } from "../store/node-store.ts";
 import { diffGroup, diffNode, isEmptyDiff } from "./diff.ts";
+import { planServices, type ServiceChange } from "./service-change.ts";
 import { validateChange } from "./validate/change.ts";
 import { below, ErrorList, type Report } from "./validate/report.ts";
 
 /** The change that leads to a desired state, and the resulting inventory. */
-export type Target = Change & {
-  /** Nodes that are new have made-up numbers below zero in it. */
-  directory: LiveDirectory;
-  /** Files whose text is never shown. */
-  secret: ReadonlySet<string>;
-  /** Names of the new nodes whose address was chosen by the plan. */
-  chosenAddresses: ReadonlySet<string>;
-};
+export type Target = Change &
+  ServiceChange & {
+    /** Nodes that are new have made-up numbers below zero in it. */
+    directory: LiveDirectory;
+    /** Files whose text is never shown. */
+    secret: ReadonlySet<string>;
+    /** Names of the new nodes whose address was chosen by the plan. */
+    chosenAddresses: ReadonlySet<string>;
+  };
 
 /** A desired node and the stored node that it matches. `before` is undefined for a new node. */
 type Match = { desired: DescribedNode; before: ClusterNode | undefined };
@@ -56,7 +58,8 @@ export function* planTarget(
   const target = yield* targetOf({ groups, nodes, matches, secret, view });
   const found = yield* validateChange(target, view, target.directory, described.isFormer);
   for (const { desired, before } of matches) checkIdentity(desired, before, errors.report);
-  return { target, faults: [...errors.list(), ...found] };
+  const services = planServices(described, { stored: directory, proposed: target.directory }, errors.report);
+  return { target: { ...target, ...services }, faults: [...errors.list(), ...found] };
 }
 
 type Entries = { groups: readonly Group[]; matches: readonly Match[] };
@@ -199,6 +202,8 @@ function* targetOf({ groups, nodes, matches, secret, view: { directory } }: Targ
   const kept = new Set(matches.map(({ before }) => before));
   const names = new Set(groups.map((group) => group.name));
   return {
+    ...noChange,
+    checkedServices: [],
     added: nodes.filter((node) => !("id" in node)) as NewNode[],
     updated: updated.flat(),
     removed: directory.nodes().filter((node) => !kept.has(node)),

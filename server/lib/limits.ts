@@ -11,6 +11,8 @@ export const limits = {
   /** Nodes in the inventory, and names that all ranges of one file expand to. */
   nodes: 200_000,
   groups: 10_000,
+  /** HTTP services of the front end. */
+  services: 100,
   /** MAC addresses that one file or request expands to. */
   macAddresses: 1_000_000,
   /** Bytes of the settings, options, kernel arguments and group lists of all nodes and groups, as they are stored. */

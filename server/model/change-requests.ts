@@ -104,6 +104,23 @@ export const groupSchema = z.strictObject({ name: text, ...commonFields });
 
 export const removeGroupSchema = z.strictObject({ name: text, dryRun: flag });
 
+/** An absent field keeps its value, and `null` unsets it. A new service needs `nodes`, `port` and `listen`. */
+export const serviceSchema = z.strictObject({
+  name: text,
+  nodes: text.exactOptional(),
+  port: z.number().exactOptional(),
+  listen: text.exactOptional(),
+  check: text.nullable().exactOptional(),
+  certificate: text.nullable().exactOptional(),
+  key: text.nullable().exactOptional(),
+  timeoutSeconds: z.number().nullable().exactOptional(),
+  dryRun: flag,
+});
+
+export const removeServiceSchema = z.strictObject({ name: text, dryRun: flag });
+
+export type ServiceRequest = z.output<typeof serviceSchema>;
+export type RemoveServiceRequest = z.output<typeof removeServiceSchema>;
 export type AddNodesRequest = z.output<typeof addNodesSchema>;
 export type UpdateNodesRequest = z.output<typeof updateNodesSchema>;
 export type RemoveNodesRequest = z.output<typeof removeNodesSchema>;

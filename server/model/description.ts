@@ -1,10 +1,12 @@
 import type { Ipv4 } from "../lib/ipv4.ts";
+import type { DescribedService } from "./http-service.ts";
 import type { ClusterNode, Group, SshHostKey } from "./node.ts";
 
-/** The desired state of the inventory: every group and node. Values that the head generates may be absent. */
+/** The desired state of the inventory: every group, node and service. Values that the head generates may be absent. */
 export type Description = {
   groups: readonly Group[];
   nodes: readonly DescribedNode[];
+  services?: readonly DescribedService[];
   /** True: a secret file without a text has none. Absent: it keeps the one that it has, since an export leaves them out. */
   hasSecrets?: true;
   /** True: it is an earlier state of this inventory. */

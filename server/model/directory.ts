@@ -1,5 +1,6 @@
 import type { Ipv4 } from "../lib/ipv4.ts";
 import type { Mac } from "../lib/mac.ts";
+import type { HttpService } from "./http-service.ts";
 import type { Lineage } from "./lineage.ts";
 import type { Identifier } from "./machine-identity.ts";
 import type { ClusterNode, Group } from "./node.ts";
@@ -19,6 +20,9 @@ export type Directory = {
   revision: () => number;
   group: (name: string) => Group | undefined;
   groups: () => readonly Group[];
+  service: (name: string) => HttpService | undefined;
+  /** Sorted by name. */
+  services: () => readonly HttpService[];
   /** What nodes of these groups inherit from; the very same for as long as no group changes. */
   lineage: (groups: readonly string[]) => Lineage;
 };

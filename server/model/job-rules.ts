@@ -39,6 +39,8 @@ export type HeardJobs = { jobs?: JobsReport };
 export type NodeJobsResponse = JobRules & {
   /** Jobs of others that run there, as it said last. Absent: it has not said. */
   guests?: number;
+  /** Of a node that drains or is to reboot: its open connections of HTTP services. Absent: the front end has finished with it. */
+  connections?: number;
   /** Of a drained node: no job of others runs there, and none can come. */
   settled?: boolean;
   /** Of one that is to reboot, once it has said that it knows. */
@@ -135,6 +137,12 @@ export function nodeJobs(rules: JobRules, phase: Phase, heard: HeardJobs | undef
   return { ...rules, ...guests, ...reboot, settled: !isUp || (heard !== undefined && isEmpty) };
 }
 
+/** Adds the front end's open connections to a node that drains or is to reboot. They keep it from being settled. */
+export function withConnections(jobs: NodeJobsResponse, connections: number | undefined): NodeJobsResponse {
+  if (connections === undefined || (jobs.drained ?? jobs.rebooting) === undefined) return jobs;
+  return { ...jobs, connections, ...(jobs.drained === undefined ? {} : { settled: false }) };
+}
+
 /** Returns a short job status for tables, or undefined if the node has no rules. */
 export function jobsWord({
   drained,
@@ -143,8 +151,11 @@ export function jobsWord({
   blocked,
   limit,
   guests = 0,
+  connections = 0,
   settled,
 }: NodeJobsResponse): string | undefined {
+  if (connections > 0)
+    return `${rebooting === undefined ? "draining" : "rebooting"}, ${connectionsText(connections)} left`;
   if (rebooting !== undefined) return reboot === undefined ? "rebooting" : `rebooting, ${rebootText(reboot)}`;
   if (drained !== undefined) return settled === true ? "drained" : `draining, ${jobsOf(guests)} left`;
   if (blocked === true) return "blocked";
@@ -158,4 +169,8 @@ export function rebootText({ jobsLeft, fault }: RebootReport): string {
 
 export function jobsOf(count: number): string {
   return `${count} job${count === 1 ? "" : "s"}`;
+}
+
+export function connectionsText(count: number): string {
+  return `${count} HTTP connection${count === 1 ? "" : "s"}`;
 }

@@ -5,12 +5,21 @@ import type { ClusterNode } from "./node.ts";
 
 /** Returns the nodes in a range, in the range's order. A group includes the nodes of its child groups. @throws AppError "invalid" or "not-found" */
 export function nodesOfRange(range: string, directory: Directory): ClusterNode[] {
+  return selectNodes(range, directory, true);
+}
+
+/** Like `nodesOfRange`, for a stored range: nodes and groups that no longer exist are skipped. */
+export function existingNodesOfRange(range: string, directory: Directory): ClusterNode[] {
+  return selectNodes(range, directory, false);
+}
+
+function selectNodes(range: string, directory: Directory, strict: boolean): ClusterNode[] {
   if (range === "all") return [...directory.nodes()];
   let members: ReadonlyMap<string, readonly string[]> | undefined;
   const names = expandRange(range, {
-    hasNode: (name) => directory.byName(name) !== undefined,
+    hasNode: (name) => !strict || directory.byName(name) !== undefined,
     group: (name) => {
-      if (directory.group(name) === undefined) return undefined;
+      if (strict && directory.group(name) === undefined) return undefined;
       members ??= membersByGroup(directory);
       return members.get(name) ?? [];
     },

@@ -85,8 +85,8 @@ export type Lease = {
   expiresAtMs: number;
 };
 
-/** Returns why a name cannot be used for a node or a group, or undefined if it can. */
-export function nameError(kind: "node" | "group", name: string): string | undefined {
+/** Returns why a name cannot be used for a node, a group or a service, or undefined if it can. */
+export function nameError(kind: "node" | "group" | "service", name: string): string | undefined {
   if (isNodeName(name) && name !== "all") return undefined;
   return `${JSON.stringify(name)} is not a valid ${kind} name: use up to 63 lower-case letters, digits and hyphens, with no hyphen at either end; "all" is reserved`;
 }

@@ -42,6 +42,8 @@ export type PlanResponse = {
   hash: string;
   groups: readonly PlannedChange[];
   nodes: readonly PlannedChange[];
+  /** Absent if no service changes. */
+  services?: readonly PlannedChange[];
   /** Nodes of which something is another that is applied only when they boot, through their groups too. */
   reboots: readonly { node: string; up: boolean; because: readonly string[] }[];
   /** Nodes that are up and would be removed, which is refused without force. */

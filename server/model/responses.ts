@@ -208,6 +208,7 @@ export type PartStatus = {
     | "tftp"
     | "http"
     | "nfs"
+    | "frontend"
     | "agent"
     | "database"
     | "accounts"

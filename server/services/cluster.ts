@@ -1,3 +1,4 @@
+import type { Frontend } from "../frontend/frontend.ts";
 import type { InventoryView } from "../inventory/change.ts";
 import { readClusterAside } from "../inventory/file/read-aside.ts";
 import { writeClusterInSteps } from "../inventory/file/write-cluster.ts";
@@ -30,6 +31,13 @@ import { historyWithoutFileContents } from "./redaction.ts";
 /** `plan` is the hash of the plan to apply. Without it, the current plan is applied. */
 type ApplyOptions = Omit<RollbackRequest, "to">;
 
+type Deps = {
+  inventory: Inventory;
+  history: HistoryStore;
+  frontend: Pick<Frontend, "check" | "sync">;
+  config?: Config;
+};
+
 type Plan = { target: Target; answer: PlanResponse };
 
 /** Returns the desired state that a cluster file describes. The file is parsed when it is needed, in a worker thread. */
@@ -50,18 +58,12 @@ export class ClusterService {
   readonly #inventory: Inventory;
   readonly #history: HistoryStore;
   readonly #liveUpdates: boolean;
+  readonly #frontend: Deps["frontend"];
   /** The latest plan, until the inventory changes. */
   #cached: Plan | undefined;
 
-  constructor({
-    inventory,
-    history,
-    config,
-  }: {
-    inventory: Inventory;
-    history: HistoryStore;
-    config?: Config;
-  }) {
+  constructor({ inventory, history, frontend, config }: Deps) {
+    this.#frontend = frontend;
     this.#inventory = inventory;
     this.#history = history;
     this.#liveUpdates = config?.liveUpdates ?? false;
@@ -118,13 +120,15 @@ export class ClusterService {
     const tooLarge = await inSlices(sizeErrors(description, view.directory));
     if (tooLarge.length > 0) await check(tooLarge);
     const { target, faults } = await inSlices(planTarget(description, view));
-    await check(faults);
+    await check([...faults, ...(await this.#frontend.check(target.checkedServices))]);
     const answer = await inSlices(
       planResponse(target, view.directory, { hash: planHash(changeNumber, text), isUp }),
     );
     await check(await newTemplateErrors(touchedNodes(target, answer), target.directory));
-    this.#cached = { target, answer: this.#liveUpdates ? withLiveUpdates(answer) : answer };
-    return this.#cached;
+    const plan = { target, answer: this.#liveUpdates ? withLiveUpdates(answer) : answer };
+    // Ports and certificates can change without a change to the inventory, so they are checked again.
+    this.#cached = target.savedServices.length === 0 ? plan : undefined;
+    return plan;
   }
 
   /** Returns the cached plan if it is for this text. Nodes may have come up or gone down since it was made. */
@@ -146,6 +150,7 @@ export class ClusterService {
     checkPlan(answer, options);
     if (options.dryRun === true || isEmptyPlan(answer)) return answer;
     await this.#inventory.commit(target, linesOf(answer), author);
+    if (answer.services !== undefined) await this.#frontend.sync();
     return { ...answer, applied: true, number: this.#inventory.changeNumber };
   }
 }

@@ -1,6 +1,7 @@
 import type { BootScriptService } from "../boot/script-service.ts";
 import type { BootUrls } from "../boot/boot-urls.ts";
 import type { Config } from "../config/config.ts";
+import type { Frontend } from "../frontend/frontend.ts";
 import type { Inventory } from "../inventory/inventory.ts";
 import type { ListenerStatus, PartStatus } from "../model/responses.ts";
 import type { LoaderKind } from "../model/arch.ts";
@@ -52,6 +53,7 @@ export type ServiceDeps = {
   wipeOrders: WipeOrders;
   jobRules: JobRulesTable;
   liveUpdates: LiveUpdates;
+  frontend: Frontend;
   /** Returns the loader of a node, or the one for unknown machines. */
   loaderFor: (node: ClusterNode | undefined) => LoaderKind;
   /** Renders a node's overlay. Without a boot token the result is a preview that cannot be booted. */

@@ -9,6 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
 import type { HeadLine } from "../../agent/membership/head-role.ts";
 import type { Config } from "../config/config.ts";
+import type { LoadLink } from "../frontend/load-link.ts";
 import type { Clock } from "../lib/clock.ts";
 import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
@@ -24,6 +25,7 @@ export type HeadAgentDeps = {
   /** The head's own name as a member. */
   name: string;
   programs: () => Promise<Programs>;
+  loadLink: LoadLink;
   searchPath: string;
   clock: Clock;
   log: Log;
@@ -123,7 +125,7 @@ export class HeadAgent {
 
   /** One life of the child, from its certificate to its end; in words, how it ended. */
   async #live(program: string, native: string): Promise<string> {
-    const { config, searchPath, log } = this.#deps;
+    const { config, searchPath, loadLink, log } = this.#deps;
     const identity = await this.#identity();
     const argv = ["--disable-warning=ExperimentalWarning", program, agentSocket(config), native];
     const child = execa(pinnedNode, argv, {
@@ -132,7 +134,9 @@ export class HeadAgent {
       extendEnv: false,
       env: { PATH: searchPath },
     });
-    hear(child.stdout, (line) => log.info({ part: "agent" }, line));
+    hear(child.stdout, (line) => {
+      if (!loadLink.receive(line)) log.info({ part: "agent" }, line);
+    });
     hear(child.stderr, (line) => log.warn({ part: "agent" }, line));
     child.stdin.on("error", () => undefined); // handled when the child exits
     const ended = child.then(({ exitCode, signal, shortMessage }) =>
@@ -141,6 +145,7 @@ export class HeadAgent {
     if (child.pid !== undefined) prefer(child.pid);
     const say = (line: HeadLine): void => void child.stdin.write(`${JSON.stringify(line)}\n`);
     say({ identity });
+    loadLink.connect(say);
     this.#tell("running", agentSocket(config));
     const over = new AbortController();
     const signal = AbortSignal.any([over.signal, this.#stopping.signal]);
@@ -148,6 +153,7 @@ export class HeadAgent {
     const stopped = signal.aborted ? Promise.resolve() : once(signal, "abort").then(() => undefined);
     const reason = await Promise.race([ended, stopped]);
     over.abort();
+    loadLink.connect(undefined);
     child.stdin.end();
     const limit = setTimeout(() => child.kill("SIGKILL"), farewellLimitMs);
     await ended;

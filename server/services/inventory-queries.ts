@@ -22,7 +22,15 @@ import { originsWithoutFileContents, withoutFileContents } from "./redaction.ts"
 
 type Deps = Pick<
   ServiceDeps,
-  "config" | "directory" | "tracker" | "catalog" | "storage" | "wipeOrders" | "jobRules" | "liveUpdates"
+  | "config"
+  | "directory"
+  | "tracker"
+  | "catalog"
+  | "storage"
+  | "wipeOrders"
+  | "jobRules"
+  | "frontend"
+  | "liveUpdates"
 >;
 
 /** Lists nodes and groups, without their secrets. A method that takes a range throws AppError if it is invalid. */

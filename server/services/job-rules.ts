@@ -9,12 +9,13 @@ import {
   type JobStatusResponse,
   nodeJobs,
   type NodeJobsResponse,
+  withConnections,
 } from "../model/job-rules.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { nodesOfRange } from "../model/node-lookup.ts";
 import type { ServiceDeps } from "./deps.ts";
 
-type Deps = Pick<ServiceDeps, "directory" | "tracker" | "jobRules" | "running">;
+type Deps = Pick<ServiceDeps, "directory" | "tracker" | "jobRules" | "frontend" | "running">;
 
 /** Controls which nodes accept remote jobs, and orders reboots. */
 export class JobRuleService {
@@ -80,8 +81,9 @@ export class JobRuleService {
 }
 
 export function jobsOfNode(
-  { tracker, jobRules }: Pick<Deps, "tracker" | "jobRules">,
+  { tracker, jobRules, frontend }: Pick<Deps, "tracker" | "jobRules" | "frontend">,
   node: ClusterNode,
 ): NodeJobsResponse {
-  return nodeJobs(jobRules.of(node.id), tracker.stateOf(node).phase, tracker.jobsOf(node));
+  const jobs = nodeJobs(jobRules.of(node.id), tracker.stateOf(node).phase, tracker.jobsOf(node));
+  return withConnections(jobs, frontend.connectionsOf(node.id));
 }

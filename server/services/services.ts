@@ -7,6 +7,7 @@ import { DiscoveryService } from "./discovery.ts";
 import { DiskWipeService } from "./disk-wipes.ts";
 import { EventService } from "./events.ts";
 import { GroupService } from "./groups.ts";
+import { FrontendService } from "./frontend.ts";
 import { ImageService } from "./images.ts";
 import { InventoryQueryService } from "./inventory-queries.ts";
 import { JobRuleService } from "./job-rules.ts";
@@ -25,6 +26,7 @@ import { TokenService } from "./tokens.ts";
 export type Services = {
   nodes: NodeService;
   groups: GroupService;
+  frontend: FrontendService;
   cluster: ClusterService;
   queries: InventoryQueryService;
   status: StatusService;
@@ -52,6 +54,7 @@ export function createServices(deps: ServiceDeps): Services {
   return {
     nodes: new NodeService(deps),
     groups: new GroupService(deps),
+    frontend: new FrontendService(deps),
     cluster: new ClusterService(deps),
     queries: new InventoryQueryService(deps),
     status: new StatusService(deps, leases),

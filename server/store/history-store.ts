@@ -1,4 +1,5 @@
 import { inBatches, inSlices, mapInSlices, pacer, type Steps } from "../lib/steps.ts";
+import type { HttpService } from "../model/http-service.ts";
 import type { HistoryEntryResponse } from "../model/plan-responses.ts";
 import type { ClusterNode, Group, SshHostKey } from "../model/node.ts";
 import type { Database } from "./database.ts";
@@ -14,6 +15,8 @@ export type FormerNode = Omit<ClusterNode, "id" | "sshPublicKey">;
 export type Before = {
   nodes: readonly (readonly [machineId: string, node: FormerNode | undefined])[];
   groups: readonly (readonly [name: string, group: Group | undefined])[];
+  /** Absent in the records of earlier releases. */
+  services?: readonly (readonly [name: string, service: HttpService | undefined])[];
 };
 
 export type HistoryRecord = Author & {
@@ -126,9 +129,11 @@ export class HistoryStore {
   }
 
   /** What leads back to the state after change `number`, all later changes taken together. */
-  async before(
-    number: number,
-  ): Promise<{ nodes: Map<string, FormerNode | undefined>; groups: Map<string, Group | undefined> }> {
+  async before(number: number): Promise<{
+    nodes: Map<string, FormerNode | undefined>;
+    groups: Map<string, Group | undefined>;
+    services: Map<string, HttpService | undefined>;
+  }> {
     const rows = await this.#database.db
       .selectFrom("history")
       .select("before")
@@ -138,6 +143,7 @@ export class HistoryStore {
     const pause = pacer();
     const nodes = new Map<string, FormerNode | undefined>();
     const groups = new Map<string, Group | undefined>();
+    const services = new Map<string, HttpService | undefined>();
     for (const row of rows) {
       const before = await inSlices(parseBefore(row.before)).catch((error: unknown) => {
         throw this.#database.health.damaged("a change in the history is invalid", error);
@@ -145,9 +151,10 @@ export class HistoryStore {
       // Of what was changed several times, the oldest of these is what it was.
       for (const [id, node] of before.nodes) nodes.set(id, node ?? undefined);
       for (const [name, group] of before.groups) groups.set(name, group ?? undefined);
+      for (const [name, service] of before.services ?? []) services.set(name, service ?? undefined);
       await pause();
     }
-    return { nodes, groups };
+    return { nodes, groups, services };
   }
 
   /** The keys of a node that was removed. */
@@ -162,11 +169,11 @@ export class HistoryStore {
 }
 
 /** Returns JSON with the nodes on lines of their own, a batch on each, so that it can be written and parsed in steps. */
-async function beforeText({ nodes, groups }: Before): Promise<string> {
+async function beforeText({ nodes, groups, services = [] }: Before): Promise<string> {
   const lines = await mapInSlices(inBatches(nodes, 50), (batch) =>
     JSON.stringify(batch, asJson).slice(1, -1),
   );
-  return `{"groups":${JSON.stringify(groups, asJson)},"nodes":[\n${lines.join(",\n")}\n]}`;
+  return `{"groups":${JSON.stringify(groups, asJson)},"services":${JSON.stringify(services)},"nodes":[\n${lines.join(",\n")}\n]}`;
 }
 
 /** Also reads the records of earlier releases, which are one line. */

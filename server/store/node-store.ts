@@ -2,6 +2,7 @@ import type { Ipv4 } from "../lib/ipv4.ts";
 import type { Mac } from "../lib/mac.ts";
 import { mapInSlices, pacer } from "../lib/steps.ts";
 import type { LoaderKind } from "../model/arch.ts";
+import type { HttpService } from "../model/http-service.ts";
 import type { ClientId, RelayPort, Uuid } from "../model/machine-identity.ts";
 import type { ClusterNode, DhcpOption, Group, SshHostKey } from "../model/node.ts";
 import type { Settings } from "../model/settings/settings.ts";
@@ -22,6 +23,8 @@ export type InventoryChange = {
   removedIds?: readonly number[];
   savedGroups?: readonly Group[];
   removedGroups?: readonly string[];
+  savedServices?: readonly HttpService[];
+  removedServices?: readonly string[];
   /** Written with it: the record of the change. */
   record?: readonly Write[];
 };
@@ -61,11 +64,13 @@ const removeNode = "delete from nodes where id = ?";
 const groupColumns = ["image", "loader", "kernel_arguments", "dhcp_options", "parents", "settings"] as const;
 const saveGroup = `${insertInto("groups", ["name", ...groupColumns])} ${onConflict("name", groupColumns)}`;
 const removeGroup = "delete from groups where name = ?";
+const saveService = `${insertInto("services", ["name", "value"])} ${onConflict("name", ["value"])}`;
+const removeService = "delete from services where name = ?";
 
 /** Rows read at once: all of 100,000 nodes' rows together would take more memory than the nodes do. */
 const rowsAtOnce = 5000;
 
-/** Stores nodes and groups. Writes are on disk when their promise resolves. */
+/** Stores nodes, groups and services. Writes are on disk when their promise resolves. */
 export class NodeStore {
   readonly #database: Database;
 
@@ -86,6 +91,11 @@ export class NodeStore {
     return { nodes, groups: groups.map(groupFromRow) };
   }
 
+  async loadServices(): Promise<HttpService[]> {
+    const rows = await this.#database.db.selectFrom("services").select("value").execute();
+    return rows.map(({ value }) => JSON.parse(value) as HttpService);
+  }
+
   /** @returns the added nodes with their numbers, in the order given. */
   async apply(change: InventoryChange): Promise<ClusterNode[]> {
     const {
@@ -94,6 +104,8 @@ export class NodeStore {
       removedIds = [],
       savedGroups = [],
       removedGroups = [],
+      savedServices = [],
+      removedServices = [],
       record = [],
     } = change;
     const after = updated.map((pair) => pair.after);
@@ -122,6 +134,8 @@ export class NodeStore {
         rows: (await mapInSlices([...regrouped.map((pair) => pair.after), ...added], groupRows)).flat(),
       },
       { sql: removeGroup, rows: removedGroups.map((name) => [name]) },
+      { sql: saveService, rows: savedServices.map((service) => [service.name, JSON.stringify(service)]) },
+      { sql: removeService, rows: removedServices.map((name) => [name]) },
     ]);
     const ids = returned.flat() as { id: number }[];
     return mapInSlices(added, ({ sshHostKey, ...node }, index) => ({

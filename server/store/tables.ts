@@ -35,6 +35,8 @@ export type Tables = {
     parents: string;
     settings: string;
   };
+  /** JSON: HttpService */
+  services: { name: string; value: string };
   discovered: {
     mac: string;
     first_seen_ms: number;

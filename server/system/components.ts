@@ -19,6 +19,8 @@ export type Part = Lifecycle & {
   leave?: () => Promise<void>;
   /** What `status` says of it besides its state; absent: it is not shown. `state`, where it knows better than whether it was started. */
   status?: () => Pick<PartStatus, "detail"> & Partial<Pick<PartStatus, "counters" | "state">>;
+  /** Absent: it is always shown. */
+  isShown?: () => boolean;
 };
 
 /** Starts components in order and stops them in reverse order. */
@@ -62,8 +64,8 @@ export class Components {
 
   /** Returns the status of each visible component in reverse start order, which lists the boot protocols first. */
   statuses(): PartStatus[] {
-    return this.#parts.toReversed().flatMap(({ name, status }) => {
-      if (status === undefined || isUnseen(name)) return [];
+    return this.#parts.toReversed().flatMap(({ name, status, isShown }) => {
+      if (status === undefined || isShown?.() === false || isUnseen(name)) return [];
       const state = this.#states.get(name) ?? "stopped";
       // A component knows its own state only after it has started.
       return [{ name, state, counters: {}, ...status(), ...(state === "running" ? {} : { state }) }];

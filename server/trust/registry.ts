@@ -23,6 +23,8 @@ export type RegistryDeps = {
   revision: () => number;
   /** All that a node belongs to, groups of its groups too. */
   groupsOf: (node: ClusterNode) => readonly string[];
+  /** Returns the IDs of the nodes that are backends of an HTTP service. */
+  backends?: () => ReadonlySet<number>;
   head: { name: string; address: Ipv4 };
   users: UserRule;
   rootJobs: boolean;
@@ -115,6 +117,11 @@ export class Registry {
     return binding?.credentialDigest === digest(credential) && createPublicKey(binding.publicKey).equals(key);
   }
 
+  /** Returns the address that a node runs with. It differs from the inventory's until the node takes over a change. */
+  addressOf(node: Holder): Ipv4 {
+    return this.#bindings.get(node.id)?.given?.ip ?? node.ip;
+  }
+
   /** A report came from there. Who asks for its address again while it runs gets the one that the inventory has by now. */
   heardFrom(node: Holder, address: string | undefined): void {
     const known = this.#bindings.get(node.id);
@@ -180,6 +187,7 @@ export class Registry {
 
   #members(): Member[] {
     const { head, nodes, groupsOf, jobRules, rootJobs } = this.#deps;
+    const backends = this.#deps.backends?.();
     const owners = new Map(nodes().map(({ id, name }) => [name, id]));
     return [
       { id: 0, ...head, groups: [], role: "head", guests: false, drained: false, rootJobs },
@@ -192,7 +200,8 @@ export class Registry {
           const name = (owners.get(given.name) ?? id) === id ? given.name : node.name;
           const address = given.ip;
           const jobs = jobsOfMember(jobRules(id));
-          return { id, name, address, groups: groupsOf(node), role: "node", ...jobs, rootJobs };
+          const serves = backends?.has(id) === true ? { serves: true } : {};
+          return { id, name, address, groups: groupsOf(node), role: "node", ...jobs, ...serves, rootJobs };
         }),
     ];
   }

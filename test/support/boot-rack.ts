@@ -186,6 +186,7 @@ export async function openBootRack(
     {
       registry,
       liveUpdates: { reported: async () => undefined },
+      frontend: { connectionsOf: () => undefined },
       storage,
       wipeOrders,
       jobRules,

@@ -114,7 +114,11 @@ export async function openInventory(
   const services = {
     nodes: new NodeService({ inventory }),
     groups: new GroupService({ inventory }),
-    cluster: new ClusterService({ inventory, history }),
+    cluster: new ClusterService({
+      inventory,
+      history,
+      frontend: { check: async () => [], sync: async () => {} },
+    }),
   };
   const commands = { ...inventoryCommands(services), describe: () => inventory.describe() };
   return { inventory: commands, services, directory, database };

@@ -63,6 +63,7 @@ const belowServices = [
   "store",
   "inventory",
   "accounts",
+  "frontend",
   ...protocols,
 ];
 const belowApp = [...belowServices, "services", "api", "http"];
@@ -89,6 +90,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "server/dhcp6": server("model", "net"),
   "server/tftp": server("net"),
   "server/nfs": server("config", "net"),
+  "server/frontend": server("model", "config", "net", "system", "nfs/restart-policy.ts"),
   "server/boot": server("model", "template"),
   "server/image": server("model"),
   "server/nodeconfig": server("model", "template"),

@@ -50,6 +50,7 @@ export const planSchema = schemaFor<PlanResponse>("Plan")(
     hash: text,
     groups: plannedChanges,
     nodes: plannedChanges,
+    services: plannedChanges.exactOptional(),
     reboots: z.array(z.strictObject({ node: text, up: flag, because: texts })),
     protected: texts,
     applied: flag,

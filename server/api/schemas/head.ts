@@ -25,6 +25,7 @@ export const statusSchema = schemaFor<answers.StatusResponse>("Status")(
           "tftp",
           "http",
           "nfs",
+          "frontend",
           "agent",
           "database",
           "accounts",

@@ -13,6 +13,7 @@ export const nodeJobs = z.strictObject({
   blocked: z.literal(true).exactOptional(),
   limit: optionalNumber,
   guests: optionalNumber,
+  connections: optionalNumber,
   settled: flag.exactOptional(),
   reboot: rebootReportSchema.exactOptional(),
 });

@@ -41,6 +41,8 @@ export type NodeRouteDeps = {
   jobRules: JobRulesTable;
   registry: Registry;
   liveUpdates: Pick<LiveUpdates, "reported">;
+  /** Returns a number for as long as the HTTP front end uses the node. */
+  frontend: { connectionsOf: (nodeId: number) => number | undefined };
   clock: Clock;
   log: Log;
 };
@@ -86,7 +88,8 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
     const filesVersion = await deps.liveUpdates.reported(node, report.updates);
     if (filesVersion !== undefined) response.set(updatesHeader, filesVersion);
     const { rebooting } = deps.jobRules.of(node.id);
-    if (rebooting !== undefined) response.set(rebootHeader, rebooting.evicts ? "now" : "drained");
+    if (rebooting !== undefined && (rebooting.evicts || deps.frontend.connectionsOf(node.id) === undefined))
+      response.set(rebootHeader, rebooting.evicts ? "now" : "drained");
     response.status(204).end();
   });
 

@@ -15,7 +15,10 @@ export type ReadRequest = {
 };
 
 /** `faults` has the errors to report, and `ownFaults` counts all errors of the text itself. */
-type Summary = Pick<Description, "groups"> & { faults: readonly ValidationError[]; ownFaults: number };
+type Summary = Pick<Description, "groups" | "services"> & {
+  faults: readonly ValidationError[];
+  ownFaults: number;
+};
 
 /** The thread sends one summary, and then the nodes in batches. */
 export type ReadMessage = Summary | Pick<Description, "nodes">;
@@ -31,9 +34,9 @@ export async function readClusterAside(
   text: string,
   file: string,
 ): Promise<{ description: Description; check: (found: readonly ValidationError[]) => Promise<void> }> {
-  const { groups, nodes, faults, ownFaults } = await readInThread({ text, file, found: [] });
+  const { groups, nodes, services = [], faults, ownFaults } = await readInThread({ text, file, found: [] });
   return {
-    description: { groups, nodes },
+    description: { groups, nodes, services },
     check: async (found) => {
       const placed =
         found.length === 0

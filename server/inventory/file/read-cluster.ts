@@ -6,6 +6,7 @@ import { type PlacedYaml, parsePlacedYaml } from "../../lib/placed-yaml.ts";
 import { protoKeyErrors } from "../../lib/reserved-keys.ts";
 import { loaderKinds, parseLoaderKind } from "../../model/arch.ts";
 import type { DescribedNode, Description } from "../../model/description.ts";
+import type { DescribedService } from "../../model/http-service.ts";
 import { naturalOrder } from "../../../common/natural-order.ts";
 import { nearestName } from "../../model/nearest-name.ts";
 import { countNames, expandNewNames } from "../../model/node-range.ts";
@@ -38,6 +39,7 @@ const fileSchema = z.strictObject({
   ),
   groups: entries.nullable().exactOptional(),
   nodes: entries.nullable().exactOptional(),
+  services: entries.nullable().exactOptional(),
 });
 
 /** Parses a cluster file. `file` is the name used in error locations. */
@@ -49,10 +51,19 @@ export function readCluster(text: string, file: string): ReadCluster {
   const entryOf = new Map<string, string>();
   const groups: Group[] = [];
   const nodes: DescribedNode[] = [];
+  const services: DescribedService[] = [];
   if (yaml.faults.length === 0) {
     const given = readFile(yaml.value, add);
     for (const [name, value] of Object.entries(given.groups)) {
       groups.push(readGroupEntry(name, value, (path, message) => add(["groups", name, ...path], message)));
+    }
+    for (const [name, value] of Object.entries(given.services)) {
+      const known = faults.length;
+      const entry = readEntry(serviceSchema, value, (path, message) =>
+        add(["services", name, ...path], message),
+      );
+      // The fields of an invalid entry would be reported again as missing.
+      if (faults.length === known) services.push({ name, ...entry });
     }
     for (const [range, value] of entriesWithinLimits(given.nodes, add)) {
       const report = (path: readonly string[], message: string): void =>
@@ -67,12 +78,13 @@ export function readCluster(text: string, file: string): ReadCluster {
     }
   }
   const placed = ({ path: [kind, name = "", ...path], message }: ValidationError): ValidationError => {
-    const entry = kind === "group" ? ["groups", name] : ["nodes", entryOf.get(name) ?? name];
+    const entry =
+      kind === "group" || kind === "service" ? [`${kind}s`, name] : ["nodes", entryOf.get(name) ?? name];
     // The node is not to be seen in the name of a range.
     const detail = entry[1] === name ? message : `${name}: ${message}`;
     return placedAt(yaml, file, [...entry, ...path], detail);
   };
-  return { description: { groups, nodes }, faults, placed };
+  return { description: { groups, nodes, ...(services.length === 0 ? {} : { services }) }, faults, placed };
 }
 
 /** Returns the errors that are reported: the first ones in the order of the text. */
@@ -117,21 +129,26 @@ function entriesWithinLimits(
 function readFile(
   value: unknown,
   add: (path: readonly string[], message: string) => void,
-): { groups: Record<string, unknown>; nodes: Record<string, unknown> } {
+): Record<"groups" | "nodes" | "services", Record<string, unknown>> {
   const result = fileSchema.safeParse(value);
-  const given = Object(value) as { groups?: unknown; nodes?: unknown };
+  const given = Object(value) as { groups?: unknown; nodes?: unknown; services?: unknown };
   for (const issue of result.error?.issues ?? []) {
     const path = issue.path.map(String);
     if (issue.code === "unrecognized_keys")
       for (const key of issue.keys)
-        add([...path, key], "unknown key; valid keys are version, groups and nodes");
+        add([...path, key], "unknown key; valid keys are version, groups, nodes and services");
     else
-      add(path, path.length === 0 ? "expected a map with the keys version, groups and nodes" : issue.message);
+      add(
+        path,
+        path.length === 0
+          ? "expected a map with the keys version, groups, nodes and services"
+          : issue.message,
+      );
   }
   // Use the raw input: zod drops a `__proto__` key, which must be reported too.
   const sound = (part: unknown): Record<string, unknown> =>
     entries.safeParse(part).success ? (part as Record<string, unknown>) : {};
-  return { groups: sound(given.groups), nodes: sound(given.nodes) };
+  return { groups: sound(given.groups), nodes: sound(given.nodes), services: sound(given.services) };
 }
 
 function namesOf(
@@ -219,6 +236,19 @@ const nodeSchema = z.strictObject(
     sshHostKey: sshHostKeySchema.exactOptional(),
   },
   "expected a map of node fields, such as macs or ip",
+);
+
+const serviceSchema = z.strictObject(
+  {
+    nodes: texts.transform((ranges) => ranges.join(",")).exactOptional(),
+    port: z.number("expected a port number").exactOptional(),
+    listen: word.exactOptional(),
+    check: text.exactOptional(),
+    certificate: text.exactOptional(),
+    key: text.exactOptional(),
+    timeoutSeconds: z.number("expected a number of seconds").exactOptional(),
+  },
+  "expected a map of service fields, such as nodes, port and listen",
 );
 
 type NodeEntry = Partial<z.output<typeof nodeSchema>>;

@@ -13,6 +13,7 @@ function answer({ text, file, found, port }: ReadRequest): void {
   const { description, faults, placed } = readCluster(text, file);
   post({
     groups: description.groups,
+    services: description.services ?? [],
     faults: firstFaults([...faults, ...found.map(placed)]),
     ownFaults: faults.length,
   });

@@ -31,7 +31,7 @@ export function writeCluster(description: Description, options: { secrets: boole
 
 /** Like `writeCluster`, for a head that keeps serving meanwhile. */
 export function* writeClusterInSteps(
-  { groups, nodes }: Description,
+  { groups, nodes, services = [] }: Description,
   { secrets }: { secrets: boolean },
 ): Steps<string> {
   const hidden = secrets ? new Set<string>() : secretPathsOf([...groups, ...nodes]);
@@ -41,6 +41,10 @@ export function* writeClusterInSteps(
     textOf(new Map([["version", clusterFileVersion]])),
     yield* sectionText("groups", sorted, (group) => [group.name, groupEntry(group, hidden)]),
     yield* sectionText("nodes", yield* foldNodes(shown), (run) => [run.range, nodeEntry(run)]),
+    yield* sectionText("services", services, ({ name, ...fields }) => [
+      name,
+      new Map(Object.entries(fields)),
+    ]),
   ].join("");
 }
 

@@ -19,6 +19,7 @@ import * as jobRules from "./0010-job-rules.ts";
 import { leasesApart } from "./0011-leases-apart.ts";
 import * as nodeAddresses from "./0012-node-addresses.ts";
 import * as apiTokens from "./0013-api-tokens.ts";
+import * as services from "./0014-services.ts";
 
 function migrationsOf(stateDirectory: string): Record<string, Migration> {
   return {
@@ -35,6 +36,7 @@ function migrationsOf(stateDirectory: string): Record<string, Migration> {
     "0011-leases-apart": leasesApart((leases) => keepFormerLeases(stateDirectory, leases as Lease[])),
     "0012-node-addresses": nodeAddresses,
     "0013-api-tokens": apiTokens,
+    "0014-services": services,
   };
 }
 

@@ -9,6 +9,7 @@ const rows: Record<keyof typeof limits, string> = {
   inputFileBytes: "Size of a cluster file",
   nodes: "Nodes in the inventory",
   groups: "Groups in the inventory",
+  services: "HTTP services in the inventory",
   macAddresses: "MAC addresses in one file",
   inventoryBytes: "Settings, options, kernel arguments and group lists",
   settingEntries: "Named entries",

@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import pino from "pino";
+import { LoadLink } from "../../../server/frontend/load-link.ts";
 import { HeadAgent } from "../../../server/services/head-agent.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
@@ -14,6 +15,7 @@ test("without a C compiler the head has no agent, says what to do, and stops as 
   const fault = "cannot compile mexec: cc: not found; run scripts/setup, which installs the compiler";
   const never = (): never => assert.fail("nobody is certified");
   const agent = new HeadAgent({
+    loadLink: new LoadLink(),
     config: { address: "10.0.1.254" as Ipv4, socket: join(directory, "api.sock"), stateDirectory: directory },
     registry: { certify: never, membership: never, version: never },
     name: "pc1",

@@ -8,7 +8,7 @@ const text: CommandText = {
   summary: "update the inventory to match a cluster file",
   description: `Shows the same differences as provision plan, then applies them. The change is atomic and is saved to disk before it is acknowledged: if the command is interrupted, the inventory is either unchanged or fully updated.
 
-The file describes the whole inventory, so nodes and groups that are not in it are removed. Removal needs confirmation or --yes, and removing nodes that are up also needs --force. A running head serves the new values immediately. Use provision rollback to undo the change.
+The file describes the whole inventory, so nodes, groups and services that are not in it are removed. Removal needs confirmation or --yes, and removing nodes that are up also needs --force. A running head serves the new values immediately. Use provision rollback to undo the change.
 
 With --merge, the file may describe a part of the inventory. Its nodes and groups are added or updated, and a field that it omits keeps its value.`,
   examples: [
@@ -32,7 +32,7 @@ export function addApply(program: Command, context: CliContext): void {
       "fail if the inventory or the file has changed since provision plan printed this hash",
     )
     .option("--merge", "add and update only: keep the nodes, groups and fields that are not in the file")
-    .option("--yes", "remove nodes and groups that are not in the file without asking")
+    .option("--yes", "remove nodes, groups and services that are not in the file without asking")
     .option("--force", "also remove nodes that are up");
   act<CarryOutFlags & { merge?: boolean }>(command, text, "changes", context, async (run, file = "") => {
     const request = {

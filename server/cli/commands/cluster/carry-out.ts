@@ -1,5 +1,5 @@
 import { createInterface } from "node:readline/promises";
-import type { PlanResponse } from "../../../model/plan-responses.ts";
+import type { PlannedChange, PlanResponse } from "../../../model/plan-responses.ts";
 import type { HeadClient } from "../../client.ts";
 import { reportPlan } from "./plan-report.ts";
 import { usageError } from "../../output/problem.ts";
@@ -31,16 +31,27 @@ export async function carryOut(
   });
 }
 
-async function confirm(run: Run<CarryOutFlags>, { nodes, groups }: PlanResponse): Promise<void> {
-  const going = [...nodes, ...groups].filter(({ change }) => change === "removed").length;
-  if (going === 0 || run.options.yes === true) return;
-  const what = `this change removes ${going} ${going === 1 ? "node or group" : "nodes or groups"}`;
+async function confirm(
+  run: Run<CarryOutFlags>,
+  { nodes, groups, services = [] }: PlanResponse,
+): Promise<void> {
+  const removed = [
+    ...removedText([...nodes, ...groups], "node or group", "nodes or groups"),
+    ...removedText(services, "service", "services"),
+  ];
+  if (removed.length === 0 || run.options.yes === true) return;
+  const what = `this change removes ${removed.join(" and ")}`;
   // After `apply -` has read the file from the terminal, no answer can be read from it.
   if (run.terminal.interactive && run.options.json !== true && !process.stdin.readableEnded) {
     if (await isYes(`Warning: ${what}. Continue? [y/N] `, run.context.interrupt())) return;
     throw usageError("", "cancelled; nothing was changed");
   }
   throw usageError("--yes", `required because ${what}`);
+}
+
+function removedText(changes: readonly PlannedChange[], singular: string, plural: string): string[] {
+  const count = changes.filter(({ change }) => change === "removed").length;
+  return count === 0 ? [] : [`${count} ${count === 1 ? singular : plural}`];
 }
 
 async function isYes(text: string, signal: AbortSignal): Promise<boolean> {

@@ -12,7 +12,7 @@ const signs: Readonly<Record<PlannedChange["change"], { sign: string; style: Sty
 
 /** Prints a plan. Nodes whose values are equal or count up are printed once, as a range. */
 export function reportPlan({ terminal }: Run, answer: PlanResponse): void {
-  const { groups, nodes, reboots } = answer;
+  const { groups, nodes, services = [], reboots } = answer;
   for (const group of groups) {
     for (const line of changeLines(`group ${group.name}`, group, [group]))
       terminal.out(terminal.paint(signs[group.change].style, line));
@@ -24,8 +24,12 @@ export function reportPlan({ terminal }: Run, answer: PlanResponse): void {
     for (const line of changeLines(names, first, alike))
       terminal.out(terminal.paint(signs[first.change].style, line));
   }
-  if (groups.length + nodes.length === 0) terminal.out("no changes");
-  else terminal.out(countsText(nodes, groups));
+  for (const service of services) {
+    for (const line of changeLines(`service ${service.name}`, service, [service]))
+      terminal.out(terminal.paint(signs[service.change].style, line));
+  }
+  if (groups.length + nodes.length + services.length === 0) terminal.out("no changes");
+  else terminal.out(countsText(answer));
   for (const line of rebootLines(reboots)) terminal.out(line);
   if (answer.protected.length > 0 && !answer.applied)
     terminal.out(
@@ -74,12 +78,16 @@ function shown(value: unknown): string {
   return /\p{Cc}/u.test(text) ? JSON.stringify(text) : text;
 }
 
-function countsText(nodes: readonly PlannedChange[], groups: readonly PlannedChange[]): string {
+function countsText({ nodes, groups, services = [] }: PlanResponse): string {
   const count = (list: readonly PlannedChange[], change: PlannedChange["change"]): number =>
     list.filter((each) => each.change === change).length;
   const part = (list: readonly PlannedChange[], what: string): string =>
     `${what}: ${count(list, "added")} added, ${count(list, "changed")} changed, ${count(list, "removed")} removed`;
-  return [part(nodes, "nodes"), ...(groups.length === 0 ? [] : [part(groups, "groups")])].join("; ");
+  return [
+    part(nodes, "nodes"),
+    ...(groups.length === 0 ? [] : [part(groups, "groups")]),
+    ...(services.length === 0 ? [] : [part(services, "services")]),
+  ].join("; ");
 }
 
 /** Only what runs now has to be booted; the others take it with their next boot. */

@@ -8,7 +8,7 @@ const text: CommandText = {
   summary: "show what a cluster file would change",
   description: `Compares a cluster file with the inventory and shows what would be added, removed and changed, with old and new values. Also lists the nodes that need a reboot to apply the changes. Nothing is changed.
 
-The file describes the whole inventory, so nodes and groups that are not in it would be removed, unless you add --merge. All errors in the file are reported together, with line and column. The files of every affected node are rendered as a test, so template errors are reported too. A cluster file looks like this:
+The file describes the whole inventory, so nodes, groups and services that are not in it would be removed, unless you add --merge. All errors in the file are reported together, with line and column. The files of every affected node are rendered as a test, so template errors are reported too. A cluster file looks like this:
 
     version: 1
     groups:
@@ -17,8 +17,10 @@ The file describes the whole inventory, so nodes and groups that are not in it w
     nodes:
       n[001-014]: {macs: [52:54:00:12:34:01+], ip: 10.0.1.11+, groups: [compute]}
       login1: {macs: [52:54:00:12:35:01], ip: 10.0.1.9, loader: grub}
+    services:
+      web: {nodes: "@compute", port: 8080, listen: ":80", check: /healthz}
 
-Values use the same syntax as add-node and add-group; a trailing + increments the value for each node in the range. A node without ip keeps its current address, or gets the lowest free one, which the plan marks as chosen automatically. If a new node has the MAC address of a removed node, the change is treated as a rename.`,
+Values use the same syntax as add-node, add-group and add-service; a trailing + increments the value for each node in the range. A node without ip keeps its current address, or gets the lowest free one, which the plan marks as chosen automatically. If a new node has the MAC address of a removed node, the change is treated as a rename.`,
   examples: [
     [
       "provision plan cluster.yaml",

@@ -92,7 +92,7 @@ ${places}
   esac
   case "$kind" in
     range) words=$(provision completion words 2>/dev/null | sed -n 's/^node //p; s/^group /@/p') words+=" all" ;;
-    node|group|image) words=$(provision completion words 2>/dev/null | sed -n "s/^$kind //p") ;;
+    node|group|image|service) words=$(provision completion words 2>/dev/null | sed -n "s/^$kind //p") ;;
     file) mapfile -t COMPREPLY < <(compgen -f -- "$current"); compopt -o filenames; return ;;
     directory) mapfile -t COMPREPLY < <(compgen -d -- "$current"); compopt -o filenames; return ;;
     "") ;;

@@ -10,6 +10,7 @@ const valueKinds: Readonly<Record<string, string>> = {
   groups: "group",
   group: "group",
   image: "image",
+  service: "service",
   loader: loaderKinds.join(" "),
   file: "file",
   path: "file",

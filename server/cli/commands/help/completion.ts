@@ -7,7 +7,7 @@ import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "print a completion script for bash or zsh",
-  description: `Prints a script that completes commands and options. While the head is running, it also completes the names of nodes, groups and images. The Debian package and \`provision install\` already install these scripts.`,
+  description: `Prints a script that completes commands and options. While the head is running, it also completes the names of nodes, groups, images and services. The Debian package and \`provision install\` already install these scripts.`,
   examples: [
     ["source <(provision completion bash)", "enable completion in the current shell"],
     [
@@ -39,14 +39,17 @@ async function printWords(run: Run): Promise<void> {
   try {
     const head = await run.runningHead();
     if (head === undefined) return;
-    const [{ nodes }, { groups }, { images }] = await Promise.all([
+    const [{ nodes }, { groups }, { images }, { items: services }] = await Promise.all([
       head.call("GET /api/nodes?brief=1"),
       head.call("GET /api/groups"),
       head.call("GET /api/images"),
+      // During an upgrade, the running head may be a release without this route.
+      head.call("GET /api/v1/services").catch(() => ({ items: [] })),
     ]);
     const words = [
       ...nodes.map(({ name }) => `node ${name}`),
       ...groups.map(({ name }) => `group ${name}`),
+      ...services.map(({ name }) => `service ${name}`),
       ...images.flatMap(({ name, version, tags }) => [
         `image ${name}`,
         `image ${name}@${version}`,

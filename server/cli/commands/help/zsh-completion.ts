@@ -64,7 +64,7 @@ function action(values: string | undefined): string {
   if (values === undefined) return " ";
   if (values === "file") return "_files";
   if (values === "directory") return "_files -/";
-  return ["range", "node", "group", "image"].includes(values)
+  return ["range", "node", "group", "image", "service"].includes(values)
     ? `{__provision_names ${values}}`
     : `(${values})`;
 }

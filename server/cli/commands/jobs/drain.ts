@@ -2,7 +2,12 @@ import type { Command } from "commander";
 import { foldNames } from "../../../../common/fold-names.ts";
 import { AppError } from "../../../lib/errors.ts";
 import type { ChangeResponse } from "../../../model/change-requests.ts";
-import { jobsOf, type JobStatusResponse, type NodeJobsResponse } from "../../../model/job-rules.ts";
+import {
+  connectionsText,
+  jobsOf,
+  type JobStatusResponse,
+  type NodeJobsResponse,
+} from "../../../model/job-rules.ts";
 import { reportChange } from "../../output/changes.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { addDrainOptions, type DrainOptions, followJobStatus } from "./drain-wait.ts";
@@ -11,6 +16,8 @@ import type { Run, CliContext } from "../../run.ts";
 const text: CommandText = {
   summary: "stop placing remote jobs on nodes and wait for running ones to finish",
   description: `Stops placing remote jobs (jobs submitted on other nodes) on the given nodes, then waits for the running ones to finish and shows how many are left. Drain a node before you repair or remove it, so that no work is lost. provision reboot drains automatically. Jobs submitted on a drained node stay on that node.
+
+A drained node also receives no new requests of HTTP services, and the command waits for its open connections. --now closes them.
 
 A node stays drained, even across reboots, until you run provision undrain. Ctrl-C and --timeout only stop the wait; the nodes continue to drain. A node that is not up counts as drained immediately.`,
   examples: [
@@ -86,5 +93,9 @@ function finish(run: Run<DrainOptions>, statuses: JobStatusResponse, answer: Cha
 function leftText(left: JobStatusResponse["nodes"]): string {
   const jobs = left.reduce((sum, { guests = 0 }) => sum + guests, 0);
   const names = foldNames(left.map(({ name }) => name));
-  return jobs === 0 ? `waiting for a status report from ${names}` : `${jobsOf(jobs)} left on ${names}`;
+  const open = left.reduce((sum, { connections = 0 }) => sum + connections, 0);
+  const work = [...(jobs === 0 ? [] : [jobsOf(jobs)]), ...(open === 0 ? [] : [connectionsText(open)])];
+  return work.length === 0
+    ? `waiting for a status report from ${names}`
+    : `${work.join(" and ")} left on ${names}`;
 }

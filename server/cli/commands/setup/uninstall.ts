@@ -1,6 +1,7 @@
-import { resolve } from "node:path";
+import { basename, resolve } from "node:path";
 import { type Command, Option } from "commander";
 import { defaultConfigFile } from "../../../config/load.ts";
+import { stopHaproxy } from "../../../frontend/haproxy-process.ts";
 import { installedFeatures, undoFeature } from "../../../install/changes.ts";
 import { type Data, findData } from "../../../install/data.ts";
 import { headFeature } from "../../../install/head-layout.ts";
@@ -100,6 +101,9 @@ async function uninstallAndPurge(run: Run<Options>, session: Session): Promise<s
       hint: "stop that provision serve, then run this again",
     });
   }
+  // HAProxy outlives a head that was not started by systemd, and could not be found without its directory.
+  const frontend = data.trees.find((path) => basename(path) === "frontend");
+  if (frontend !== undefined && !session.dryRun) await stopHaproxy(root.locate(frontend));
   await uninstallHead(session, { purge: true });
   // The head has removed and created files while it stopped.
   await purgeData(session, findData(root, configFile(run)));

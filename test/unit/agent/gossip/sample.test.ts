@@ -64,6 +64,15 @@ test("processor time is counted between samples a second apart, that of services
   assert.deepEqual([cpuBusy, servingLoad], [50, 50]);
 });
 
+test("the CPU time of Slurm's jobs does not count as serving", () => {
+  const machine = files();
+  const sampler = new LoadSampler({ read: (path) => machine[path], jobs: () => jobs });
+  sampler.sample(1000);
+  machine["sys/fs/cgroup/system.slice/cpu.stat"] = "usage_usec 7250000";
+  machine["sys/fs/cgroup/system.slice/slurmstepd.scope/cpu.stat"] = "usage_usec 2000000";
+  assert.equal(sampler.sample(2000).servingLoad, 25);
+});
+
 test("it swaps when more is out than before", () => {
   const machine = files();
   const sampler = new LoadSampler({ read: (path) => machine[path], jobs: () => jobs });

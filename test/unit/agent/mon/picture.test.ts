@@ -72,12 +72,17 @@ describe("pictures of mon", () => {
     for (const size of sizes) {
       const place = `${count}-${size.width}x${size.height}`;
       const sample = sampleOf(count);
-      for (const picture of pictureNames)
+      for (const picture of pictureNames.filter((name) => name !== "requests"))
         golden(`${picture}-${place}`, sceneOf(sample, size, { picture }, unicode));
       golden(`vt100-${place}`, sceneOf(sample, size, { totals: true, dead: true, chosen: 3 }, vt100));
     }
   }
   const small = { width: 80, height: 24 };
+  const backends = membersOf(6).map((member, at) =>
+    at < 2 ? member : { ...member, requestsPerSecond: 150 * (at - 2) },
+  );
+  const serving = decodeSample({ atMs: sampleAtMs, members: backends });
+  golden("requests", sceneOf(serving, small, { picture: "requests", chosen: 4 }, vt100));
   golden("memory-vt100", sceneOf(sampleOf(14), small, { picture: "memory" }, vt100));
   golden("vertical-200", sceneOf(sampleOf(200), small, { numbering: "vertical", first: 50 }, unicode));
   golden("tight-200", sceneOf(sampleOf(200), small, { numbering: "tight" }, unicode));

@@ -60,7 +60,7 @@ describe("samples from the agent", { timeout: 60_000 }, () => {
   it("come one after the other, however the stream is cut", async () => {
     open.push(
       await listen((request, socket) => {
-        assert.deepEqual(request, { kind: "load" });
+        assert.deepEqual(request, { kind: "load", requestRates: true });
         const bytes = Buffer.concat([frame(25, view(3)), frame(26, "a note"), frame(25, `${view(14)}\n`)]);
         for (let at = 0; at < bytes.length; at += 1000) socket.write(bytes.subarray(at, at + 1000));
       }),

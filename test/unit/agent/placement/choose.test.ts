@@ -125,6 +125,18 @@ test("nodes that serve requests are passed over for idle ones", () => {
   assert.equal(chosen(view).ranked[0]?.id, 3);
 });
 
+test("an idle backend of an HTTP service is used after other idle nodes, and before busy ones", () => {
+  const view = [
+    nodeView(2, {}, { serves: true }),
+    nodeView(3, { speed: 70 }),
+    nodeView(4, { runnable: 100 }),
+  ];
+  assert.deepEqual(
+    chosen(view).ranked.map(({ id }) => id),
+    [3, 2, 4],
+  );
+});
+
 test("memory becomes dear before it is short", () => {
   const view = [nodeView(2, { memoryAvailableMiB: 250 }), nodeView(3, { runnable: 30 })];
   assert.equal(chosen(view, { memoryMiB: 150 }).ranked[0]?.id, 3);

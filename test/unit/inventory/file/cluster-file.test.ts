@@ -87,7 +87,7 @@ nodes:
 
 const told = [
   "c.yaml:1:1: version: expected version: 1 (the version of the cluster file format)",
-  "c.yaml:2:1: colour: unknown key; valid keys are version, groups and nodes",
+  "c.yaml:2:1: colour: unknown key; valid keys are version, groups, nodes and services",
   `c.yaml:4:3: groups.Compute: "Compute" is not a valid group name: use up to 63 lower-case letters, digits and hyphens, with no hyphen at either end; "all" is reserved`,
   "c.yaml:4:13: groups.Compute.image: expected text; put it in quotes if it looks like a number",
   "c.yaml:6:5: groups.gpu.loader: expected one of ipxe, grub, shim, pxelinux",
@@ -111,8 +111,11 @@ describe("a faulty cluster file", () => {
   });
 
   for (const { text, faults } of [
-    { text: "", faults: ["c.yaml:1:1: expected a map with the keys version, groups and nodes"] },
-    { text: "- a\n", faults: ["c.yaml:1:1: expected a map with the keys version, groups and nodes"] },
+    { text: "", faults: ["c.yaml:1:1: expected a map with the keys version, groups, nodes and services"] },
+    {
+      text: "- a\n",
+      faults: ["c.yaml:1:1: expected a map with the keys version, groups, nodes and services"],
+    },
     { text: "version: 1\nnodes: [a]\n", faults: ["c.yaml:2:1: nodes: expected a map keyed by name"] },
     { text: "version: 1\nnodes:\n  n1: {}\n  n1: {}\n", faults: ["c.yaml:4: Map keys must be unique"] },
     {

@@ -1,0 +1,76 @@
+import type { Command } from "commander";
+import { escapeControls } from "../../../../common/escape-controls.ts";
+import { limits } from "../../../lib/limits.ts";
+import type { BackendResponse, BackendState, ServiceResponse } from "../../../model/http-service.ts";
+import { act, type CommandText, define } from "../../define.ts";
+import { type Column, renderTable } from "../../output/table.ts";
+import type { Style, Terminal } from "../../output/terminal.ts";
+import type { CliContext } from "../../run.ts";
+
+const text: CommandText = {
+  summary: "list HTTP services with the state of their backends",
+  description: `Lists each service and its backends: their state, weight (0 to 100), requests per second, open connections and batch load. Batch load is the share of a node's spare CPU capacity that batch work takes. The states are:
+
+    up        passes its health check and receives requests
+    busy      healthy, but receives no requests because of batch load
+    starting  has not been checked yet
+    down      fails its health check
+    draining  receives no new requests and still has open connections
+    drained   receives no new requests and has no open connections
+    unknown   HAProxy does not serve it`,
+  examples: [
+    ["provision list-services", "list all services"],
+    ["provision list-services web --json", "print the service web and its backends as JSON"],
+  ],
+};
+
+const stateStyles: Partial<Record<BackendState, Style>> = {
+  up: "green",
+  busy: "yellow",
+  draining: "yellow",
+  down: "red",
+};
+
+const columns: readonly Column<BackendResponse>[] = [
+  { title: "NODE", value: ({ node }) => node },
+  { title: "ADDRESS", value: ({ address }) => address },
+  { title: "STATE", value: ({ state }) => state, style: ({ state }) => stateStyles[state] },
+  { title: "WEIGHT", value: ({ weight }) => String(weight), align: "right" },
+  { title: "REQ/S", value: ({ requestsPerSecond }) => String(requestsPerSecond), align: "right" },
+  { title: "CONNECTIONS", value: ({ connections }) => String(connections), align: "right" },
+  {
+    title: "BATCH",
+    value: ({ batchLoad }) => (batchLoad === undefined ? "-" : `${batchLoad} %`),
+    align: "right",
+  },
+  { title: "HEALTH CHECK", value: ({ detail }) => detail ?? "-", least: 12 },
+];
+
+/** `provision list-services` */
+export function addListServices(program: Command, context: CliContext): void {
+  const command = define(program, "list-services", text).argument("[service]", "list only this service");
+  act(command, text, "reads", context, async (run, name) => {
+    const services = await run.head(async (head) =>
+      name === undefined
+        ? (await head.call("GET /api/v1/services", { limit: limits.services })).items
+        : [await head.call("GET /api/v1/services/:name", { name })],
+    );
+    if (run.options.json === true) run.json({ services });
+    else if (services.length > 0)
+      run.terminal.out(services.map((each) => serviceText(each, run.terminal)).join("\n\n"));
+    else
+      run.terminal.err(
+        "no services yet; try: provision add-service web --nodes @web --port 8080 --listen :80",
+      );
+  });
+}
+
+function serviceText(service: ServiceResponse, terminal: Terminal): string {
+  const { name, state, listen, nodes, port, certificate, requestsPerSecond, problem, backends } = service;
+  const route = `${certificate === undefined ? "HTTP" : "HTTPS"} on ${listen} -> port ${port} of ${escapeControls(nodes)}`;
+  return [
+    `${name}: ${state}, ${route}, ${requestsPerSecond} requests/s`,
+    ...(problem === undefined ? [] : [terminal.paint("red", `problem: ${escapeControls(problem)}`)]),
+    backends.length === 0 ? "the range selects no node" : renderTable(columns, backends, terminal),
+  ].join("\n");
+}

@@ -1,0 +1,82 @@
+import { resolve } from "node:path";
+import { type Command, InvalidArgumentError } from "commander";
+import { renameFields } from "../../../lib/rename-fields.ts";
+import type { ChangeResponse, ServiceRequest } from "../../../model/change-requests.ts";
+import type { Run } from "../../run.ts";
+
+/** `false` comes from a `--no-` flag. */
+export type ServiceOptions = {
+  nodes?: string;
+  port?: number;
+  listen?: string;
+  check?: string | false;
+  certificate?: string | false;
+  key?: string | false;
+  timeout?: number;
+};
+
+type ServiceFields = Omit<ServiceRequest, "name" | "dryRun">;
+
+const flagOfField = {
+  nodes: "--nodes",
+  port: "--port",
+  listen: "--listen",
+  check: "--check",
+  certificate: "--certificate",
+  key: "--key",
+  timeoutSeconds: "--timeout",
+};
+
+export function addServiceFlags(command: Command): void {
+  command
+    .option("--nodes <range>", "nodes that run the web server (see provision help ranges)")
+    .option("--port <number>", "TCP port of the web server on each node", wholeNumber)
+    .option(
+      "--listen <address>",
+      "where the head accepts requests: :80 (all IPv4 addresses), 192.0.2.1:80 or [::]:80",
+    )
+    .option(
+      "--check <url-path>",
+      "health check, which must return 2xx or 3xx (default: / must return a status below 500)",
+    )
+    .option(
+      "--certificate <file>",
+      "serve HTTPS with this PEM certificate chain; the head loads it again when it changes",
+    )
+    .option("--key <file>", "PEM private key (default: in the certificate file)")
+    .option(
+      "--timeout <seconds>",
+      "how long a node or a client may stay silent during a request (default: 60)",
+      wholeNumber,
+    );
+}
+
+function wholeNumber(value: string): number {
+  if (/^\d{1,9}$/.test(value)) return Number(value);
+  throw new InvalidArgumentError("Expected a whole number.");
+}
+
+/** Returns the fields that the flags set or unset. */
+export function serviceFields(options: ServiceOptions): ServiceFields {
+  const { nodes, port, listen, check, certificate, key, timeout } = options;
+  const file = (path: string | false): string | null => (path === false ? null : path && resolve(path));
+  return {
+    ...(nodes === undefined ? {} : { nodes }),
+    ...(port === undefined ? {} : { port }),
+    ...(listen === undefined ? {} : { listen }),
+    ...(check === undefined ? {} : { check: check === false ? null : check }),
+    ...(certificate === undefined ? {} : { certificate: file(certificate) }),
+    ...(key === undefined ? {} : { key: file(key) }),
+    ...(timeout === undefined ? {} : { timeoutSeconds: timeout }),
+  };
+}
+
+/** Adds or updates a service, and reports errors at their flags. */
+export function saveService(
+  run: Run<ServiceOptions>,
+  route: "POST /api/v1/services" | "PATCH /api/v1/services/:name",
+  name: string,
+): Promise<ChangeResponse> {
+  const request = { name, ...serviceFields(run.options), dryRun: run.options.dryRun === true };
+  return run.head((head) => renameFields(flagOfField, () => head.call(route, request)));
+}
