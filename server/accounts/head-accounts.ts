@@ -8,7 +8,7 @@ import { errnoOf, messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import type { PartStatus } from "../model/responses.ts";
 import { fileVersion } from "../system/file-version.ts";
-import { localAccountFiles, nssService, nsswitchFile, servicesOf } from "./nss.ts";
+import { type Database, localAccountFiles, nssService, nsswitchFile, servicesOf } from "./nss.ts";
 import { emptyService, readService, type ServiceAccounts } from "./read-service.ts";
 import { type AccountRule, selectAccounts } from "./select.ts";
 
@@ -17,8 +17,9 @@ const tickMs = 250;
 /** How long the head's start waits for slow services. Until they respond, their cached accounts are used. */
 const startWaitMs = 3000;
 
-/** A service is left alone for at least this many times the duration of its last query. */
+/** A service is left alone for this many times the duration of its last query, up to a limit. */
 const restFactor = 2;
+const maxRestMs = 15_000;
 
 const dayMs = 86_400_000;
 
@@ -42,6 +43,7 @@ export class HeadAccounts {
   readonly #stopping = new AbortController();
   #services = new Map<string, Service>();
   #nsswitchVersion = "";
+  #databases = new Map<string, Database[]>();
   #selected = { accounts: noAccounts, json: "", day: 0 };
   #revision = 0;
   #timer: NodeJS.Timeout | undefined;
@@ -117,14 +119,14 @@ export class HeadAccounts {
     const version = fileVersion(nsswitchFile);
     if (version === this.#nsswitchVersion) return;
     this.#nsswitchVersion = version;
-    let names: string[] = [];
     try {
-      names = servicesOf(readFileSync(nsswitchFile, "latin1"));
+      this.#databases = servicesOf(readFileSync(nsswitchFile, "latin1"));
     } catch {
-      // Treated like a file without these databases.
+      this.#databases = new Map();
     }
     // An empty or missing file does not remove the accounts of a directory service.
-    if (names.length === 0) names = [...new Set(["files", ...this.#services.keys()])];
+    const names =
+      this.#databases.size > 0 ? [...this.#databases.keys()] : ["files", ...this.#services.keys()];
     this.#services = new Map(names.map((name) => [name, this.#services.get(name) ?? { dueMs: 0 }]));
     this.#revision += 1;
     this.#select();
@@ -135,14 +137,15 @@ export class HeadAccounts {
     const { signal } = this.#stopping;
     const wanted = { rule: this.#rule, members: this.#extraMembers() };
     const result = await readService(
-      nssService(name, signal),
+      nssService(name, this.#databases.get(name) ?? ["passwd", "group"], signal),
       service.accounts ?? emptyService,
       wanted,
     ).catch(messageOf);
     // Files that changed meanwhile may have been read half-written.
     if (signal.aborted || (name === "files" && version !== localVersion())) return;
     service.version = version;
-    service.dueMs = startedMs + Math.max(this.#pollMs, (performance.now() - startedMs) * (1 + restFactor));
+    const restMs = Math.min((performance.now() - startedMs) * restFactor, maxRestMs);
+    service.dueMs = Math.max(startedMs + this.#pollMs, performance.now() + restMs);
     this.#setError(name, service, typeof result === "string" ? result : undefined);
     if (typeof result === "string") return;
     const json = JSON.stringify(result);

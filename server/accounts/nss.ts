@@ -29,16 +29,17 @@ export const localAccountFiles = ["/etc/passwd", "/etc/group", "/etc/shadow"];
 /** A directory server that does not respond must not block its service for ever. */
 const limitSeconds = 30;
 
-/** Returns the services of the databases `passwd` and `group`, in order of precedence. */
-export function servicesOf(nsswitch: string): string[] {
-  const names = [...nsswitch.matchAll(/^\s*(?:passwd|group)\s*:([^#\n]*)/gm)].flatMap(
-    ([, list = ""]) => list.replaceAll(/\[[^\]]*\]/g, " ").match(/[\w-]+/g) ?? [],
-  );
-  return [...new Set(names)];
+/** Returns the services for users and groups in order of precedence, each with the databases that use it. */
+export function servicesOf(nsswitch: string): Map<string, Database[]> {
+  const services = new Map<string, Database[]>();
+  for (const [, database, list = ""] of nsswitch.matchAll(/^\s*(passwd|group)\s*:([^#\n]*)/gm))
+    for (const name of list.replaceAll(/\[[^\]]*\]/g, " ").match(/[\w-]+/g) ?? [])
+      services.set(name, [...(services.get(name) ?? []), database as Database]);
+  return services;
 }
 
 /** Queries one service with getent(1), so that a slow or crashing NSS module cannot affect the head. */
-export function nssService(name: string, signal: AbortSignal): NssService {
+export function nssService(name: string, databases: readonly Database[], signal: AbortSignal): NssService {
   const run = async (...argv: string[]): Promise<string> => {
     const result = await execa("timeout", [String(limitSeconds), ...argv], {
       reject: false,
@@ -54,7 +55,8 @@ export function nssService(name: string, signal: AbortSignal): NssService {
   };
   const lookUp = async (database: string, keys: readonly string[], service = name): Promise<string> => {
     const words = keys.map((key) => Buffer.from(key, "latin1").toString());
-    return keys.length === 0 ? "" : run("getent", "-s", service, "--", database, ...words);
+    const isUsed = databases.includes(database === "passwd" ? "passwd" : "group");
+    return keys.length === 0 || !isUsed ? "" : run("getent", "-s", service, "--", database, ...words);
   };
   return {
     name,
@@ -62,13 +64,17 @@ export function nssService(name: string, signal: AbortSignal): NssService {
       const [passwd = "", group = "", shadow = ""] = (await run("sh", "-c", listScript, "sh", name)).split(
         "\0",
       );
-      return { users: withExpiry(parseUsers(passwd), shadow), groups: parseGroups(group) };
+      return {
+        users: databases.includes("passwd") ? withExpiry(parseUsers(passwd), shadow) : [],
+        groups: databases.includes("group") ? parseGroups(group) : [],
+      };
     },
     users: async (keys) => parseUsers(await lookUp("passwd", keys)),
     groups: async (keys) => parseGroups(await lookUp("group", keys)),
     memberships: async (users) =>
       ((await lookUp("initgroups", users)).match(/(?<= )\d+\b/g) ?? []).map(Number),
     doubt: async (database, names) => {
+      if (!databases.includes(database)) return undefined;
       const hasRoot = (await lookUp(database, ["root"])) !== "";
       if (name === "files" || name === "compat") return fileDamage(`/etc/${database}`, names, hasRoot);
       // getent has one exit status for "not found" and "unavailable". Here only the latter falls through to root in `files`.

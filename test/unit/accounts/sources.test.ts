@@ -42,7 +42,12 @@ function directory(users: HeadUser[], groups: UserGroup[] = []) {
 test("the services of nsswitch.conf are found without actions and comments", () => {
   const text =
     "# passwd: nis\npasswd: files sss [NOTFOUND=return] systemd # ldap\ngroup:\tfiles [SUCCESS=merge] winbind\nhosts: dns\n";
-  assert.deepEqual(servicesOf(text), ["files", "sss", "systemd", "winbind"]);
+  assert.deepEqual([...servicesOf(text)].map(String), [
+    "files,passwd,group",
+    "sss,passwd",
+    "systemd,passwd",
+    "winbind,group",
+  ]);
 });
 
 test("a deleted user is removed, but an outage is an error", async () => {
