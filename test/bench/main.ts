@@ -19,6 +19,7 @@ import { startupSuite } from "./startup-suite.ts";
 import { stormSuite } from "./storm-suite.ts";
 import { type Machine, renderReport } from "./table.ts";
 import { tftpSuite } from "./tftp-suite.ts";
+import { updatesSuite } from "./updates-suite.ts";
 import { cacheDirectory, openWorkplace } from "./workplace.ts";
 
 const runners: Record<Suite, (bench: Bench) => Promise<Row[]>> = {
@@ -29,6 +30,7 @@ const runners: Record<Suite, (bench: Bench) => Promise<Row[]>> = {
   scale: scaleSuite,
   import: importSuite,
   gossip: gossipSuite,
+  updates: updatesSuite,
   placement: placementSuite,
   mpmake: mpmakeSuite,
   mexec: mexecSuite,

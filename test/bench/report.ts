@@ -8,6 +8,7 @@ export const suites = [
   "scale",
   "import",
   "gossip",
+  "updates",
   "placement",
   "mpmake",
   "mexec",
