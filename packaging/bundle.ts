@@ -1,8 +1,8 @@
-import { mkdir, readFile, writeFile } from "node:fs/promises";
+import { copyFile, mkdir, readFile, writeFile } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { build, type Plugin } from "esbuild";
 import { bundlePrograms } from "../server/nodeconfig/agent-bundle.ts";
-import { bundleName, installationRoot, workerEntryPoints } from "../server/paths.ts";
+import { bundleName, htmxScript, installationRoot, workerEntryPoints } from "../server/paths.ts";
 
 /** `import { z }` keeps all of zod, including every translation of its messages. A namespace import keeps only what is used. */
 const shakeZod: Plugin = {
@@ -45,7 +45,8 @@ export async function writeBundle(directory: string): Promise<readonly string[]>
   await mkdir(join(directory, "agent"));
   for (const [name, content] of Object.entries(await bundlePrograms()))
     await writeFile(join(directory, "agent", `${name}.mjs`), content);
-  const packages = Object.keys(metafile.inputs).flatMap(
+  await copyFile(htmxScript(), join(directory, "htmx.min.js"));
+  const packages = [...Object.keys(metafile.inputs), "node_modules/htmx.org"].flatMap(
     (file) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(file) ?? [],
   );
   return [...new Set(packages)].toSorted().map((path) => join(installationRoot, path));

@@ -45,6 +45,7 @@ import { fileInMemory } from "./tftp/served-file.ts";
 import { createTftpServer } from "./tftp/server.ts";
 import { shareOpens } from "./tftp/shared-open.ts";
 import type { Fetch } from "./tftp/transfers.ts";
+import { createDashboard } from "./web/dashboard.ts";
 
 /** Maximum number of invalid inventory values that are logged at the start. */
 const maxLoggedErrors = 20;
@@ -77,7 +78,8 @@ export async function createHead(
     searchPath,
   });
   const dhcp = config.dhcp.mode === "proxy" ? undefined : createAddressServer(core, log);
-  const listener = createApiListener(config.api, createNetworkApp(core.services, log), log, apiDescriptor);
+  const networkApp = createNetworkApp(core.services, log, { pages: createDashboard(core.services, log) });
+  const listener = createApiListener(config.api, networkApp, log, apiDescriptor);
   // In start order. The API is first, so that `status` works during the start. The tracker starts with HTTP, which
   // receives the heartbeats. DHCP is the last server, so that a client with an address finds the others running.
   const parts = new Components(
@@ -97,6 +99,9 @@ export async function createHead(
         stop: async () => link.stop(),
       },
       { name: "metrics", start: () => core.services.metrics.start(), stop: async () => {} },
+      ...(config.api.enabled
+        ? [{ name: "rack", start: core.services.rack.start, stop: core.services.rack.stop } as const]
+        : []),
       { name: "listener", start: listener.start, stop: listener.stop },
       reachedByInterface(nfsPart(config, nfs), link),
       frontendPart(core),

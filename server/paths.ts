@@ -1,5 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
 
 // Locations of the files that are installed with Provision. No other module derives a path from its own location.
 
@@ -93,6 +94,13 @@ export const workerEntryPoints = {
 /** Returns the directory of a set of templates, such as `ipxe` or `node`. */
 export function templateDirectory(name: string): string {
   return join(root, "templates", name);
+}
+
+/** Returns the htmx library that the dashboard serves. The bundle has a copy of it. */
+export function htmxScript(): string {
+  return isBundled
+    ? join(root, "bundle/htmx.min.js")
+    : fileURLToPath(import.meta.resolve("htmx.org/dist/htmx.min.js"));
 }
 
 /** The Vagrantfile, its support files, example cluster files and the definition of the head's box. */

@@ -55,7 +55,12 @@ function guard(identify: (request: Request) => Caller, rates: RequestRates): Req
   };
 }
 
-function limiter(limit: number, what: string, keyGenerator: (request: Request) => string): RequestHandler {
+/** Returns a handler that fails with AppError("rate-limited") after `limit` requests per minute with the same key. */
+export function limiter(
+  limit: number,
+  what: string,
+  keyGenerator: (request: Request) => string,
+): RequestHandler {
   return rateLimit({
     windowMs: 60_000,
     limit,

@@ -2,6 +2,7 @@ import type { z } from "zod";
 import type { RouteTable } from "./route.ts";
 import { bootRoutes } from "./routes/boots.ts";
 import { clusterRoutes } from "./routes/cluster.ts";
+import { dashboardRoutes } from "./routes/dashboard.ts";
 import { groupRoutes } from "./routes/groups.ts";
 import { headRoutes } from "./routes/head.ts";
 import { imageRoutes } from "./routes/images.ts";
@@ -27,6 +28,7 @@ export const routes = {
   ...powerRoutes,
   ...bootRoutes,
   ...tokenRoutes,
+  ...dashboardRoutes,
   ...unversionedRoutes,
 } satisfies RouteTable;
 

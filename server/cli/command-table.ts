@@ -70,6 +70,7 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
     "collect-images": async () => (await import("./commands/images/collect-images.ts")).addCollectImages,
   },
   "Monitoring and troubleshooting:": {
+    dashboard: async () => (await import("./commands/inspect/dashboard.ts")).addDashboard,
     why: async () => (await import("./commands/inspect/why.ts")).addWhy,
     events: async () => (await import("./commands/inspect/events.ts")).addEvents,
     mon: async () => (await import("./commands/inspect/mon.ts")).addMon,

@@ -46,6 +46,17 @@ export const limits = {
   tokenDays: 3650,
   /** Nodes that have series of their own in the metrics. */
   metricNodes: 10_000,
+  /** Lifetime of a login link for the dashboard. */
+  loginLinkMinutes: 15,
+  /** Login links that have not been used yet. */
+  loginLinks: 1000,
+  /** Failed logins to the dashboard from one address. */
+  failedLoginsPerMinute: 10,
+  sessionsPerUser: 100,
+  /** A session ends when no page has been open for this long. */
+  sessionIdleHours: 12,
+  sessionDays: 30,
+  formBytes: mebibyte,
   templateBytes: mebibyte,
   /** Braces, names, arguments and runs of text in one template. Compile time depends on their number. */
   templateTokens: 5000,

@@ -18,7 +18,7 @@ import { diagnose } from "../tracker/diagnosis.ts";
 import { withNodeFindings } from "../tracker/node-findings.ts";
 import { withUpdateFindings } from "../tracker/update-findings.ts";
 import type { ServiceDeps } from "./deps.ts";
-import type { PowerService } from "./power.ts";
+import type { PowerLookup, PowerService } from "./power.ts";
 
 type Deps = Pick<
   ServiceDeps,
@@ -46,9 +46,10 @@ export class DiagnoseService {
 
   /**
    * Diagnoses the last boot of a node or an unknown machine. `subject` is a node name or a MAC address.
+   * `powerOf` replaces the request to the BMC.
    * @throws AppError("not-found") if it is neither
    */
-  async why(subject: string): Promise<WhyResponse> {
+  async why(subject: string, powerOf?: PowerLookup): Promise<WhyResponse> {
     const deps = this.#deps;
     const running = deps.running();
     const { directory, tracker } = deps;
@@ -89,7 +90,7 @@ export class DiagnoseService {
     const storage = deps.storage.stateOf(node.id);
     const findings = [...answer.findings, ...(storage === undefined ? [] : storageFindings(storage))];
     const updates = await deps.liveUpdates.stateOf(node, deps.desk.planOf(node));
-    const withPower = await this.#power.withPowerState({ ...answer, findings }, node);
+    const withPower = await this.#power.withPowerState({ ...answer, findings }, node, powerOf);
     return withNodeFindings(withUpdateFindings(withPower, updates), {
       ip: node.ip,
       problems: tracker.problemsOf(node),

@@ -14,6 +14,9 @@ const changeLimitMs = 90_000;
 /** `why` waits this long for a BMC, and reuses its answer for as long. */
 const diagnosisMs = 5000;
 
+/** Returns the power state of a node, or undefined if it is not known yet. */
+export type PowerLookup = (node: ClusterNode) => Promise<PowerResult | undefined>;
+
 type Outcome = Pick<PowerResult, "state" | "changed">;
 type Limits = Parameters<PowerTargets["withDriver"]>[1];
 
@@ -57,9 +60,13 @@ export class PowerService {
   }
 
   /** Adds the power state to the diagnosis of a node that has a BMC and is not up. */
-  async withPowerState(why: WhyResponse, node: ClusterNode): Promise<WhyResponse> {
+  async withPowerState(
+    why: WhyResponse,
+    node: ClusterNode,
+    lookUp: PowerLookup = (each) => this.#recentStatus(each),
+  ): Promise<WhyResponse> {
     if (why.phase === "up" || this.driverOf(node) === undefined) return why;
-    const { state, error } = await this.#recentStatus(node);
+    const { state, error } = (await lookUp(node)) ?? { state: "unknown" as const };
     if (state === "unknown" && error === undefined) return why;
     const finding =
       error === undefined ? `The machine is powered ${state}.` : `The power state is unknown: ${error}.`;

@@ -12,11 +12,14 @@ import { ImageService } from "./images.ts";
 import { InventoryQueryService } from "./inventory-queries.ts";
 import { JobRuleService } from "./job-rules.ts";
 import { LeaseService } from "./leases.ts";
+import { LoginService } from "./logins.ts";
 import { MetricsService } from "./metrics/metrics.ts";
 import { NodeService } from "./nodes.ts";
 import { PowerTargets } from "./power-targets.ts";
 import { PowerService } from "./power.ts";
+import { RackService } from "./rack.ts";
 import { RenderService } from "./render.ts";
+import { RunningJobService } from "./running-jobs.ts";
 import { SnapshotService } from "./snapshots.ts";
 import { StatusService } from "./status.ts";
 import { StoredDataService } from "./stored-data.ts";
@@ -30,6 +33,9 @@ export type Services = {
   cluster: ClusterService;
   queries: InventoryQueryService;
   status: StatusService;
+  rack: RackService;
+  runningJobs: RunningJobService;
+  logins: LoginService;
   diagnose: DiagnoseService;
   render: RenderService;
   images: ImageService;
@@ -51,14 +57,19 @@ export function createServices(deps: ServiceDeps): Services {
   const leases = new LeaseService(deps);
   const powerTargets = new PowerTargets(deps);
   const power = new PowerService(deps, powerTargets);
+  const status = new StatusService(deps, leases);
+  const tokens = new TokenService(deps);
   return {
     nodes: new NodeService(deps),
     groups: new GroupService(deps),
     frontend: new FrontendService(deps),
     cluster: new ClusterService(deps),
     queries: new InventoryQueryService(deps),
-    status: new StatusService(deps, leases),
     diagnose: new DiagnoseService(deps, power),
+    status,
+    rack: new RackService(deps),
+    runningJobs: new RunningJobService(deps),
+    logins: new LoginService(status, tokens),
     render: new RenderService(deps),
     images: new ImageService(deps),
     jobRules: new JobRuleService(deps),
@@ -71,7 +82,7 @@ export function createServices(deps: ServiceDeps): Services {
     snapshots: new SnapshotService(deps),
     backups: new BackupService(deps),
     storedData: new StoredDataService(deps),
-    tokens: new TokenService(deps),
     metrics: new MetricsService(deps),
+    tokens,
   };
 }

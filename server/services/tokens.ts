@@ -72,7 +72,14 @@ export class TokenService {
     // A database that cannot be written must not lock callers out. `status` reports that failure.
     if (nowMs - (token.lastUsedAtMs ?? 0) >= lastUseStepMs)
       this.#store.markUsed(token, nowMs).catch(() => undefined);
-    return { name: `${token.name} (token)`, role: token.role };
+    return { name: callerName(token), role: token.role };
+  }
+
+  /** Returns a check that fails once the caller's token has expired or been removed. It always passes for a local user. */
+  validityOf(caller: Caller): () => boolean {
+    const digest = this.#store.all().find((token) => callerName(token) === caller.name)?.digest;
+    return () =>
+      digest === undefined || (this.#store.byDigest(digest)?.expiresAtMs ?? 0) > this.#clock.nowMs();
   }
 
   #validate(name: string, lifetimeSeconds: number): void {
@@ -113,6 +120,10 @@ export class TokenService {
     this.#pending = result.catch(() => undefined);
     return result;
   }
+}
+
+function callerName({ name }: StoredToken): string {
+  return `${name} (token)`;
 }
 
 /** A secret has 256 random bits, so a fast hash without a salt is enough. */

@@ -6,7 +6,7 @@ import type { InterfaceProperty } from "./interface-monitor.ts";
 /** `stop` also releases whatever a failed `start` left open. */
 export type Lifecycle = { start: () => Promise<void>; stop: () => Promise<void> };
 
-const unseen = ["api", "listener", "metrics", "interface", "tracker", "loaders"] as const;
+const unseen = ["api", "listener", "metrics", "rack", "interface", "tracker", "loaders"] as const;
 
 type Unseen = (typeof unseen)[number];
 

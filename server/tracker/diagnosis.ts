@@ -36,7 +36,7 @@ export type Case = {
 };
 
 /** Silence after a step that is longer than slow firmware or an emulated processor explains, in milliseconds. */
-const patienceMs: Readonly<Record<string, number>> = {
+export const patienceMs: Readonly<Record<string, number>> = {
   offered: 30_000,
   loader: 30_000,
   script: 30_000,

@@ -13,7 +13,7 @@ export type NodeCondition = {
 };
 
 /** A waiting node reports at least every 15 s, or later if it is overloaded. After this long it counts as silent. */
-const waitValidMs = 120_000;
+export const waitValidMs = 120_000;
 
 /** Adds what the node reports about itself to the diagnosis of its boot. */
 export function withNodeFindings(answer: WhyResponse, condition: NodeCondition): WhyResponse {

@@ -66,7 +66,7 @@ const belowServices = [
   "frontend",
   ...protocols,
 ];
-const belowApp = [...belowServices, "services", "api", "http"];
+const belowApp = [...belowServices, "services", "api", "http", "web"];
 const agentModules = ["probes", "gossip", "peers", "placement", "local", "jobs", "storage"];
 
 /**
@@ -99,9 +99,14 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "server/accounts": server("model", "config", "system"),
   "server/power": server("model", "config", "system"),
 
-  "server/services": [...server(...belowServices), "agent/membership/head-role.ts"],
+  "server/services": [
+    ...server(...belowServices),
+    "agent/membership/head-role.ts",
+    ...agent("mon/source.ts", "mon/jobs-page.ts"),
+  ],
   "server/http": server("model", "net", "store", "boot", "tracker", "trust", "services"),
   "server/api": server("model", "config", "net", "store", "inventory", "services", "http", dhcpOptionText),
+  "server/web": server("model", "store", "inventory", "services", "http", "api"),
 
   "server/doctor": server("model", "config", "net", "system"),
   "server/install": server("model", "system", "config", "image/workspace.ts", "nfs/kernel.ts"),

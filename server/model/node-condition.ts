@@ -1,0 +1,60 @@
+import { formatRoundedDuration } from "../../common/time.ts";
+import type { NodeUpdates } from "./node-updates.ts";
+import { type Phase, stepIndex } from "./phase.ts";
+
+/** The states that the dashboard tells apart by colour, the most urgent first. */
+export const rackStates = ["failed", "degraded", "booting", "drained", "up", "local", "off"] as const;
+
+export type RackState = (typeof rackStates)[number];
+
+/** A node at a glance. */
+export type Condition = {
+  state: RackState;
+  /** More exact than `state`, such as `lost` or `kernel`. */
+  label: string;
+  /** What needs an administrator. A node that is only waiting for a reboot or an update has issues, and is still `up`. */
+  issues: readonly string[];
+};
+
+export type ConditionFacts = {
+  phase: Phase;
+  /** Problems that a running node reports about its links, disks, mounts and units. */
+  problems: readonly string[];
+  updates: NodeUpdates | undefined;
+  /** Set if the node is drained or about to reboot. */
+  restriction: "drained" | "rebooting" | undefined;
+  /** The reason why the head refused a step of the current boot. */
+  refusal: string | undefined;
+  /** Set if the boot has been silent for longer than its step can take. Holds that limit. */
+  stalledAfterMs: number | undefined;
+};
+
+/** Summarizes a node. Equal issues have equal texts on all nodes, so that they can be grouped. */
+export function conditionOf(facts: ConditionFacts): Condition {
+  const { phase, problems, updates, restriction } = facts;
+  if (phase === "lost") return failed(phase, "no heartbeat: powered off, crashed or disconnected");
+  if (phase === "failed") return failed(phase, "failed to mount the root file system");
+  if (phase === "local") return { state: "local", label: "local disk", issues: [] };
+  if (stepIndex(phase) < 0) return { state: "off", label: phase, issues: [] };
+  if (phase !== "up") return bootCondition(facts);
+  const { errors = [], behind = false, rebootFor = [] } = updates ?? {};
+  const issues = [
+    ...problems,
+    ...errors,
+    ...(behind ? ["behind: the latest files and accounts are not applied"] : []),
+    ...(rebootFor.length === 0 ? [] : [`reboot needed to apply: ${rebootFor.join(", ")}`]),
+  ];
+  if (problems.length + errors.length > 0) return { state: "degraded", label: "degraded", issues };
+  return { state: restriction === undefined ? "up" : "drained", label: restriction ?? "up", issues };
+}
+
+function bootCondition({ phase, refusal, stalledAfterMs }: ConditionFacts): Condition {
+  if (refusal !== undefined) return failed("refused", `cannot boot: ${refusal}`);
+  if (stalledAfterMs === undefined) return { state: "booting", label: phase, issues: [] };
+  const limit = formatRoundedDuration(stalledAfterMs);
+  return failed("stalled", `no progress for more than ${limit} after boot step "${phase}"`);
+}
+
+function failed(label: string, issue: string): Condition {
+  return { state: "failed", label, issues: [issue] };
+}

@@ -1,0 +1,24 @@
+import type { RecordedEvent } from "../model/boot-record.ts";
+import { type Phase, stepIndex } from "../model/phase.ts";
+import { isAccessRefusal } from "./access-findings.ts";
+
+/** The latest activity in a boot, and the refusal that it has not got past. */
+export type Progress = {
+  bootId: number;
+  atMs: number;
+  refusal: { step: number; message: string } | undefined;
+};
+
+/** Returns the progress after an event. It follows the rules of `diagnose`, without reading the stored events. */
+export function progressAfter(
+  before: Progress | undefined,
+  { bootId, event }: RecordedEvent,
+): Progress | undefined {
+  if (isAccessRefusal(event)) return before;
+  const { atMs } = event;
+  if (event.kind === "refused" && event.step !== "credential")
+    return { bootId, atMs, refusal: { step: stepIndex(event.step as Phase), message: event.message } };
+  const refusal = before?.bootId === bootId ? before.refusal : undefined;
+  const isPast = refusal !== undefined && stepIndex(event.kind as Phase) >= refusal.step;
+  return { bootId, atMs, refusal: isPast ? undefined : refusal };
+}

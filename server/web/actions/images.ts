@@ -1,0 +1,32 @@
+import type { Action } from "./action.ts";
+
+export const imageActions: Readonly<Record<string, Action>> = {
+  "promote-image": {
+    route: "POST /api/v1/images/promote",
+    verb: "Promote",
+    subject: "reference",
+    run: async (values, { services, dryRun }) => {
+      const { lines } = services.images.promote({ reference: values("reference"), dryRun });
+      return { lines, failed: [], notes: ["Nodes load this version at their next boot."] };
+    },
+  },
+  "rollback-image": {
+    route: "POST /api/v1/images/rollback",
+    verb: "Roll back",
+    subject: "name",
+    run: async (values, { services, dryRun }) => {
+      const { lines } = services.images.rollback({ name: values("name"), dryRun });
+      return { lines, failed: [], notes: ["Nodes load this version at their next boot."] };
+    },
+  },
+  "remove-image": {
+    route: "DELETE /api/v1/images/:reference",
+    verb: "Remove",
+    subject: "reference",
+    isDestructive: true,
+    run: async (values, { services, dryRun }) => {
+      const { lines } = await services.images.remove({ reference: values("reference"), dryRun });
+      return { lines: lines.map((line) => `${line}: removed`), failed: [] };
+    },
+  },
+};

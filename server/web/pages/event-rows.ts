@@ -1,0 +1,34 @@
+import { clipped } from "../../lib/limits.ts";
+import type { RackState } from "../../model/node-condition.ts";
+import type { EventResponse } from "../../model/responses.ts";
+
+/** Returns events for display, newest first, with their texts shortened to `length` characters. */
+export function eventRows(events: readonly EventResponse[], length: number): object[] {
+  return events.toReversed().map((event) => ({
+    atMs: event.atMs,
+    subject: event.node ?? event.mac,
+    text: clipped(event.text, length),
+    state: stateOf(event),
+  }));
+}
+
+function stateOf(event: EventResponse): RackState {
+  switch (event.kind) {
+    case "up":
+    case "returned":
+      return "up";
+    case "lost":
+    case "failed":
+    case "refused":
+      return "failed";
+    case "bond":
+    case "storage":
+      return ["recovered", "rebuilt", "created"].includes(event.change) ? "up" : "degraded";
+    case "stopping":
+    case "powered-off":
+    case "local":
+      return "off";
+    default:
+      return "booting";
+  }
+}

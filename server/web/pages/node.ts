@@ -1,0 +1,126 @@
+import { formatClockDuration } from "../../../common/time.ts";
+import { clipped } from "../../lib/limits.ts";
+import { parseMac } from "../../lib/mac.ts";
+import { pollSockets } from "../../lib/steps.ts";
+import { jobsWord } from "../../model/job-rules.ts";
+import type { PowerResult } from "../../model/power.ts";
+import type { NodeResponse, OriginResponse, WhyResponse } from "../../model/responses.ts";
+import type { RunningJobs } from "../../services/running-jobs.ts";
+import type { Services } from "../../services/services.ts";
+import { shareOf } from "../charts.ts";
+import { SlowValues } from "../slow-value.ts";
+import { bootTimeline } from "./boot-timeline.ts";
+import { eventRows } from "./event-rows.ts";
+import { loadCharts } from "./load-charts.ts";
+import type { Page, PageRequest, PageView } from "./page.ts";
+
+const maxRows = 100;
+
+const powerStates = new SlowValues<PowerResult | undefined>(15_000);
+const runningJobs = new SlowValues<RunningJobs>(4000);
+
+export const nodePage: Page = {
+  path: "/nodes/:name",
+  role: "viewer",
+  section: "Nodes",
+  view: async (request) => {
+    const { services, values } = request;
+    const subject = values("name");
+    const isMac = parseMac(subject) !== undefined;
+    const why = await services.diagnose.why(subject, async ({ name }) => {
+      // An event, such as being powered on, makes the cached state out of date.
+      const [latest] = await services.events.recent(1, name);
+      return powerStates.get(
+        `${name} ${latest?.sequence}`,
+        async () => (await services.power.status(name)).nodes[0],
+      );
+    });
+    // A link to a discovered machine leads to its node once it is adopted.
+    return isMac && why.subject === parseMac(subject) ? machineView(why) : nodeView(why, request);
+  },
+};
+
+function machineView(why: WhyResponse): PageView {
+  const data = { mac: why.subject, why: whyView(why), boot: bootTimeline(why.steps, Date.now()) };
+  return { template: "machine", title: why.subject, data };
+}
+
+async function nodeView(why: WhyResponse, { services, caller }: PageRequest): Promise<PageView> {
+  const name = why.subject;
+  const nowMs = Date.now();
+  const condition = await services.rack.node(name);
+  const queries = services.queries.for(caller);
+  const node = await queries.node(name);
+  await pollSockets();
+  const events = await services.events.recent(30, name);
+  await pollSockets();
+  const memoryBytes = node.hardware?.memoryBytes ?? 0;
+  const data = {
+    name,
+    node,
+    condition,
+    isUp: why.phase === "up",
+    why: whyView(why),
+    boot: bootTimeline(why.steps, nowMs),
+    charts: loadCharts(services.rack.loadHistory(name), condition, { memoryBytes, nowMs }),
+    arrays: node.storage?.arrays.map((array) => ({
+      ...array,
+      tone: arrayTones.get(array.state) ?? "degraded",
+      share: shareOf(array.percent ?? 0, 100),
+    })),
+    jobs: await jobsView(node, services, nowMs),
+    events: eventRows(events, 1000),
+    settings: queries.originsOf(name).values.map(settingRow),
+  };
+  await pollSockets();
+  return { template: "node", title: name, data };
+}
+
+const arrayTones = new Map([
+  ["clean", "up"],
+  ["building", "booting"],
+  ["checking", "booting"],
+  ["failed", "failed"],
+  ["absent", "failed"],
+]);
+
+/** Separates the commands among the suggestions from the text around them. */
+function whyView({ summary, findings, tryNext }: WhyResponse): object {
+  const suggestions = tryNext.map((line) => {
+    const [, before = line, command = "", after = ""] =
+      /^(|.*?: )((?:sudo|provision|ssh|ping|systemctl|journalctl) .*?)(?: {2,}(.*))?$/.exec(line) ?? [];
+    return { before, command, after };
+  });
+  return { summary, findings, suggestions };
+}
+
+async function jobsView(
+  { name, phase, jobs }: NodeResponse,
+  services: Services,
+  nowMs: number,
+): Promise<object> {
+  const running =
+    phase === "up" ? await runningJobs.get(name, () => services.runningJobs.on(name)) : undefined;
+  const list = running?.jobs ?? [];
+  return {
+    ...jobs,
+    restriction: jobsWord(jobs),
+    request: jobs.rebooting ?? jobs.drained,
+    problem: running?.problem,
+    isEmpty: running !== undefined && running.problem === undefined && list.length === 0,
+    more: Math.max(0, list.length - maxRows),
+    rows: list.slice(0, maxRows).map(({ id, user, command, startedAtMs, cpuSeconds, memoryBytes }) => ({
+      id,
+      user,
+      command: clipped(command, 80),
+      memoryBytes,
+      age: formatClockDuration(Math.max(0, nowMs - startedAtMs) / 1000),
+      cpu: formatClockDuration(cpuSeconds),
+    })),
+  };
+}
+
+function settingRow({ place, text, from }: OriginResponse): object {
+  const group = /^group (?:.* > )?(\S+)$/.exec(from)?.[1];
+  return { place, text: clipped(text, 400), from, group, isOwn: from === "node" };
+}

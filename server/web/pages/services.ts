@@ -1,0 +1,57 @@
+import type { BackendResponse, BackendState, ServiceResponse } from "../../model/http-service.ts";
+import type { RackState } from "../../model/node-condition.ts";
+import type { PartStatus } from "../../model/responses.ts";
+import type { Page } from "./page.ts";
+
+const tones: Readonly<Record<PartStatus["state"] | ServiceResponse["state"] | BackendState, RackState>> = {
+  running: "up",
+  degraded: "degraded",
+  starting: "booting",
+  "backing-off": "failed",
+  failed: "failed",
+  stopped: "off",
+  up: "up",
+  busy: "degraded",
+  down: "failed",
+  draining: "drained",
+  drained: "drained",
+  unknown: "off",
+};
+
+const maxBackends = 50;
+
+export const servicesPage: Page = {
+  path: "/services",
+  role: "viewer",
+  section: "Services",
+  view: async ({ services }) => {
+    const status = await services.status.get();
+    const parts = status.parts.map(({ name, state, detail, counters }) => ({
+      name,
+      state,
+      detail,
+      tone: tones[state],
+      counters: Object.entries(counters).flatMap(([counter, value]) =>
+        value === 0 ? [] : { counter, value },
+      ),
+    }));
+    const httpServices = (await services.frontend.list()).map(httpServiceView);
+    return { template: "services", title: "Services", data: { status, parts, httpServices } };
+  },
+};
+
+function httpServiceView({ backends, ...service }: ServiceResponse): object {
+  const { down = [], other = [] } = Object.groupBy(backends, ({ state }) =>
+    state === "down" ? "down" : "other",
+  );
+  return {
+    ...service,
+    tone: tones[service.state],
+    backends: [...down, ...other].slice(0, maxBackends).map(backendRow),
+    more: Math.max(0, backends.length - maxBackends),
+  };
+}
+
+function backendRow(backend: BackendResponse): object {
+  return { ...backend, tone: tones[backend.state], share: backend.weight / 100 };
+}

@@ -1,0 +1,149 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type Answer, type Fields, hiddenFields, serveDashboard, type Visitor } from "./dashboard-fixture.ts";
+
+/** Opens the form of an action, changes some fields, and returns the plan. */
+async function planEdit(visitor: Visitor, name: string, subject: Fields, changes: Fields): Promise<Answer> {
+  const hidden = hiddenFields(await visitor.post(`/actions/${name}/open`, subject));
+  const shown = Object.entries(hidden).map(([field, value]) => [field.replace("was.", ""), value]);
+  return visitor.post(`/actions/${name}/plan`, {
+    ...hidden,
+    ...(Object.fromEntries(shown) as Fields),
+    ...changes,
+  });
+}
+
+test("an edit changes only what the plan showed, and the history records the user", async (t) => {
+  const { logIn, core, run } = await serveDashboard(t);
+  await run("set-node", "n1", "--kernel-argument", "quiet");
+  const admin = await logIn();
+  const plan = await planEdit(
+    admin,
+    "set-node",
+    { range: "n1" },
+    { kernelArguments: "", settings: "boot=local\r\n" },
+  );
+  assert.match(plan.text, /This is the plan[^]*boot/);
+  assert.equal(core.directory.byName("n1")?.settings, undefined);
+
+  assert.equal((await admin.post("/actions/set-node/apply", hiddenFields(plan))).status, 200);
+  const { groups, kernelArguments, settings } = core.directory.byName("n1") ?? {};
+  assert.deepEqual([groups, kernelArguments, settings], [["compute"], [], { boot: "local" }]);
+  const [change] = await core.services.cluster.history(1);
+  assert.deepEqual([change?.user, change?.command], ["anna", "dashboard set-node"]);
+});
+
+test("empty fields keep the values of several nodes, and a group's edit names the nodes that inherit it", async (t) => {
+  const { logIn, core } = await serveDashboard(t);
+  const admin = await logIn();
+  const plan = await planEdit(
+    admin,
+    "set-node",
+    { selection: "1", every: "on" },
+    { kernelArguments: "quiet" },
+  );
+  assert.match(plan.text, /<li>n\[1-3\]: /);
+  await admin.post("/actions/set-node/apply", hiddenFields(plan));
+  for (const { groups, kernelArguments } of core.directory.nodes())
+    assert.deepEqual([groups, kernelArguments], [["compute"], ["quiet"]]);
+
+  const ofGroup = await planEdit(admin, "set-group", { group: "compute" }, { settings: "boot=local" });
+  assert.match(ofGroup.text, /Inherited by n\[1-3\]/);
+  await admin.post("/actions/set-group/apply", hiddenFields(ofGroup));
+  assert.deepEqual(core.directory.group("compute")?.settings, { boot: "local" });
+});
+
+test("nothing is applied without a plan, or if the plan has changed since it was shown", async (t) => {
+  const { logIn, core, run } = await serveDashboard(t);
+  const admin = await logIn();
+  assert.equal((await admin.post("/actions/remove-node/apply", { range: "@compute" })).status, 409);
+  const plan = await admin.post("/actions/remove-node/open", { range: "@compute" });
+  await run("add-node", "n4", "--group", "compute");
+  const changed = await admin.post("/actions/remove-node/apply", hiddenFields(plan));
+  assert.match(changed.text, /the plan has changed[^]*n4: removed/);
+  assert.equal(core.directory.nodes().length, 4);
+  await admin.post("/actions/remove-node/apply", hiddenFields(changed));
+  assert.equal(core.directory.nodes().length, 0);
+});
+
+test("a form with invalid values comes back with all errors and with what was typed", async (t) => {
+  const { logIn, core } = await serveDashboard(t);
+  const admin = await logIn();
+  const refused = await admin.post("/actions/add-node/plan", { names: "m[1-2]", macs: "<nope>", ip: "10.9" });
+  assert.equal(refused.status, 400);
+  assert.match(refused.text, /<li>macs[^]*<li>ip|<li>ip[^]*<li>macs/);
+  assert.match(refused.text, /name="macs" value="&lt;nope&gt;"/);
+  const plan = await admin.post("/actions/add-node/plan", { names: "m[1-2]", macs: "52:54:00:00:01:01+" });
+  await admin.post("/actions/add-node/apply", hiddenFields(plan));
+  assert.deepEqual(core.directory.byName("m2")?.macs, ["52:54:00:00:01:02"]);
+});
+
+test("a bulk action applies to the checked nodes, and reports those that it cannot change", async (t) => {
+  const { logIn, core } = await serveDashboard(t);
+  const operator = await logIn("operator");
+  const checked = [
+    ["selection", "1"],
+    ["range", "all"],
+    ["node", "n1"],
+    ["node", "n3"],
+  ];
+  await operator.post(
+    "/actions/drain/apply",
+    hiddenFields(await operator.post("/actions/drain/open", checked)),
+  );
+  assert.deepEqual(
+    core.services.jobRules.list().nodes.map(({ drained }) => drained?.by),
+    ["anna", undefined, "anna"],
+  );
+  assert.match(
+    (await operator.post("/actions/reboot/open", checked)).text,
+    /Nothing would change[^]*n\[1,3\]: is not up/,
+  );
+  assert.match(
+    (await operator.post("/actions/drain/open", { selection: "1", range: "all" })).text,
+    /no node is selected/,
+  );
+});
+
+test("a change in the history can be undone", async (t) => {
+  const { logIn, core, run } = await serveDashboard(t);
+  await run("remove-node", "n2");
+  const admin = await logIn();
+  const [, undo = ""] = /hx-post="(\/actions\/rollback[^"]*)"/.exec((await admin.get("/history")).text) ?? [];
+  const plan = await admin.post(undo);
+  assert.match(plan.text, /Undo change 2 [^]*n2: added/);
+  await admin.post("/actions/rollback/apply", hiddenFields(plan));
+  assert.ok(core.directory.byName("n2"));
+});
+
+test("a power action on a node without a BMC plans nothing and names the remedy", async (t) => {
+  const { logIn } = await serveDashboard(t);
+  const { text } = await (await logIn("operator")).post("/actions/power-cycle/open", { range: "n[1-2]" });
+  assert.match(text, /Nothing would change[^]*n\[1-2\]: no BMC is set; try: set bmc.address/);
+  assert.doesNotMatch(text, /class="button danger"/);
+});
+
+test("an HTTP service is added, edited and removed", async (t) => {
+  const { logIn, core } = await serveDashboard(t);
+  const admin = await logIn();
+  const fields = { name: "web", nodes: "@compute", port: "8000", listen: ":8088", check: "/health" };
+  assert.match((await admin.post("/actions/add-service/plan", { ...fields, port: "http" })).text, /<li>port/);
+  await admin.post(
+    "/actions/add-service/apply",
+    hiddenFields(await admin.post("/actions/add-service/plan", fields)),
+  );
+  assert.match((await admin.get("/services")).text, /id="service-web"[^]*href="\/nodes\/n3"/);
+
+  const edit = await planEdit(admin, "set-service", { name: "web" }, { port: "8001", check: "" });
+  await admin.post("/actions/set-service/apply", hiddenFields(edit));
+  assert.deepEqual(core.directory.service("web"), {
+    name: "web",
+    nodes: "@compute",
+    port: 8001,
+    listen: ":8088",
+  });
+
+  const removal = await admin.post("/actions/remove-service/open", { name: "web" });
+  await admin.post("/actions/remove-service/apply", hiddenFields(removal));
+  assert.equal(core.directory.service("web"), undefined);
+});
