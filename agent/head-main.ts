@@ -4,8 +4,8 @@ import { followHead } from "./membership/head-role.ts";
 import { Members } from "./membership/members.ts";
 import { releaseUnusedCode } from "./memory.ts";
 
-// head.mjs SOCKET PROGRAM: the head's own part in its cluster, started by the head, which says by standard input who it is and who the others are.
-const [socket = "/run/provision/agent.sock", program = ""] = process.argv.slice(2);
+// head.mjs SOCKET PROGRAM [ADDRESS:EXPORT...]: the head's own part in its cluster, started by the head, which says by standard input who it is and who the others are.
+const [socket = "/run/provision/agent.sock", program = "", ...exports] = process.argv.slice(2);
 
 /** One plain line per event, for the head's log. */
 function say(line: string): void {
@@ -15,8 +15,8 @@ function say(line: string): void {
 async function run(): Promise<void> {
   releaseUnusedCode();
   const members = new Members();
-  // The head may have it elsewhere: what nodes call /shared is what jobs find there.
-  const cluster = startCluster({ members, program, socket, shared: ["/shared"], say });
+  const shared = exports.map((location) => ({ path: location.slice(location.indexOf(":") + 1), location }));
+  const cluster = startCluster({ members, program, socket, shared, say });
   // The head says when it is over. A terminal's Ctrl-C comes to both of them.
   process.on("SIGINT", () => undefined);
   const terminated = new Promise((resolve) => {

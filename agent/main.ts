@@ -9,9 +9,18 @@ import { connectHead } from "./session/head-client.ts";
 import { releaseUnusedCode } from "./memory.ts";
 import { Joining } from "./membership/joining.ts";
 import { Members } from "./membership/members.ts";
-import { missingMounts, notMounted } from "./probes/mounts.ts";
+import {
+  isSupervised,
+  missingMounts,
+  type MountEntry,
+  notMounted,
+  supervisedMounts,
+} from "./probes/mounts.ts";
+import { DirectMounts } from "./problems/direct-mounts.ts";
 import { problemCheckMs, ProblemMonitor } from "./problems/monitor.ts";
+import { mountWait } from "./problems/mount-wait.ts";
 import { mountsAndUnits } from "./problems/mounts.ts";
+import { nfsHealth } from "./problems/nfs-health.ts";
 import { pendingOwners } from "./problems/owners.ts";
 import { recordedProblems } from "./problems/recorded.ts";
 import { FailedUnits, missingUnits } from "./problems/units.ts";
@@ -30,9 +39,6 @@ const [configFile = "/etc/provision/agent.json", stateDirectory = "/run/provisio
 
 /** Longer than a healthy head ever takes, shorter than anybody waits for a machine to go down. */
 const farewellLimitMs = 1000;
-
-/** How long `up` is delayed for network file systems. The node then comes up without them and reports the problem. */
-const mountWaitMs = 60_000;
 
 const diskCheckMs = 2000;
 
@@ -60,7 +66,7 @@ async function run(): Promise<void> {
     members,
     program: "/usr/lib/provision/mexec",
     socket: join(stateDirectory, "agent.sock"),
-    shared: ["/shared"],
+    shared: [],
     say,
   });
   const order = new RebootOrder({ members, jobs: cluster.jobs, ownJobs: cluster.ownJobs, reboot });
@@ -80,7 +86,8 @@ async function run(): Promise<void> {
       credentialFile: join(stateDirectory, "credential"),
       head,
       machine: new NodeMachine(config.ports ?? [], order.report, () => currentProblems(problems)),
-      waitingFor,
+      waitingFor: () => mountWait(missingNetworkMounts(), problems.current(), performance.now()),
+      waited: (answer) => void order.heard(answer.reboot),
       clock: {
         nowMs: () => performance.now(),
         uptimeSeconds: uptime,
@@ -165,7 +172,7 @@ async function watchDisks(signal: AbortSignal): Promise<void> {
   }
 }
 
-function missingNetworkMounts(): readonly string[] {
+function missingNetworkMounts(): readonly MountEntry[] {
   return missingMounts(readText("/etc/fstab") ?? "", readText("/proc/self/mounts") ?? "");
 }
 
@@ -177,15 +184,24 @@ function missingLocalMounts(): readonly string[] {
   return targets.length === 0 ? [] : notMounted(targets, readText("/proc/self/mounts") ?? "");
 }
 
-function waitingFor(): string | undefined {
-  const missing = performance.now() < mountWaitMs ? missingNetworkMounts() : [];
-  return missing.length === 0 ? undefined : `the NFS mount of ${missing.join(", ")}`;
-}
-
 function problemMonitor(updater: Updater): ProblemMonitor {
-  const missing = (): string[] => [...missingNetworkMounts(), ...missingLocalMounts()];
+  const missing = (): string[] => [
+    ...missingNetworkMounts().map(({ target }) => target),
+    ...missingLocalMounts(),
+  ];
+  const direct = new DirectMounts(runBriefly);
   const sources = [
-    mountsAndUnits({ missing, failed: new FailedUnits(runBriefly), run: runBriefly }),
+    () => {
+      if (!existsSync("/run/systemd/system")) direct.start(missingNetworkMounts().filter(isSupervised));
+      return [];
+    },
+    mountsAndUnits({
+      missing,
+      failed: new FailedUnits(runBriefly),
+      run: runBriefly,
+      errorOf: (target) => direct.errorOf(target),
+    }),
+    nfsHealth(() => supervisedMounts(readText("/etc/fstab") ?? "", readText("/proc/self/mounts") ?? "")),
     pendingOwners(join(stateDirectory, "pending-owners"), runBriefly),
     () => recordedProblems(join(stateDirectory, "problems")),
     missingUnits(),

@@ -24,7 +24,9 @@ const runtimeFiles = [
   "vagrant",
   "packaging/requirements.txt",
   "packaging/provision.service",
-  ...[...commands, "node.sh", "entry.sh", "install-packages"].map((name) => `scripts/${name}`),
+  ...[...commands, "node.sh", "entry.sh", "agent-socket.sh", "install-packages"].map(
+    (name) => `scripts/${name}`,
+  ),
 ];
 
 /** Writes the files that the Debian package installs below the directory `tree`. */

@@ -31,6 +31,7 @@ export async function runEverywhere(
 ): Promise<void> {
   const controller = new AbortController();
   const ports = new Set<JobPort>();
+  const directory = { path: job.spec.directory, required: false };
   const room = { left: totalLimit };
   connection.onClose = () => {
     controller.abort();
@@ -48,7 +49,7 @@ export async function runEverywhere(
       uid: job.owner.uid,
       home: "allow",
     } as const;
-    const where = await place(wanted, { signal: controller.signal });
+    const where = await place(wanted, { signal: controller.signal, directory });
     if (where.kind === "nowhere") {
       said.errors.push(Buffer.from(`mexec: ${where.message}\n`));
       return said;

@@ -20,7 +20,13 @@ import { parseRunRequest, type RunRequest } from "./run-request.ts";
 /** Rejects when the signal aborts. */
 export type Placer = (
   request: PlacementRequest,
-  options: { signal: AbortSignal; command?: string; waits?: (line: string) => void },
+  options: {
+    signal: AbortSignal;
+    command?: string;
+    waits?: (line: string) => void;
+    /** The job's working directory. `required`: never select a node that does not share it. */
+    directory?: { path: string; required: boolean };
+  },
 ) => Promise<Place>;
 
 export type HomeDeps = {
@@ -34,7 +40,7 @@ export type HomeDeps = {
   members: () => readonly Member[];
   /** Includes the members that are down. */
   allMembers: () => readonly Member[];
-  /** Whether a directory is the same one on every node. */
+  /** Returns true if other nodes may have this directory too. */
   isShared: (directory: string) => boolean;
   /** Keeps the place up to date with what the process has taken, and ends it when that is no more. */
   watchProcess: (pid: number, place: HeldPlace) => void;
@@ -174,6 +180,7 @@ export class JobHome {
       const options = {
         signal,
         command: name,
+        directory: { path: directory, required: request.nodes === undefined && !request.best },
         ...(request.verbose ? { waits } : {}),
       };
       const place = await orRefused(this.#deps.place(wanted, options), { connection, signal });

@@ -1,11 +1,13 @@
-import { normalize } from "node:path";
 import type { LocalServer } from "../local/server.ts";
 import type { Member } from "../../common/membership.ts";
 import type { Peers } from "../peers/channel.ts";
+import type { ExportedDirectory } from "../shared/mount-table.ts";
+import { SharedDirectories } from "../shared/shared-directories.ts";
 import { runEverywhere } from "./everywhere.ts";
 import { JobHome, type Placer } from "./home.ts";
 import { type HeldPlace, JobHost } from "./host.ts";
 import { JobListing } from "./listing.ts";
+import { inSharedDirectory } from "./shared-placement.ts";
 
 export type JobServiceDeps = {
   /** This machine's name. */
@@ -23,8 +25,8 @@ export type JobServiceDeps = {
   claim: (reservation: number, from: number) => HeldPlace | undefined;
   /** Why jobs of this user are not run here; undefined: they are. */
   refusal: (uid: number) => string | undefined;
-  /** Directories that are the same on every node, with all below them. */
-  shared: readonly string[];
+  /** The directories that this machine exports to others. */
+  shared: readonly ExportedDirectory[];
   userName: (uid: number) => string;
   watchProcess: (pid: number, place: HeldPlace) => void;
   sleep: (ms: number) => Promise<unknown>;
@@ -35,7 +37,9 @@ export type JobServiceDeps = {
 
 /** Serves mexec, mps and mkill: handles jobs submitted on this machine and jobs sent here by other nodes. */
 export function serveJobs(deps: JobServiceDeps): JobHost {
-  const { node, local, peers, members, allMembers, place, learn, shared, say, nowMs, sleep } = deps;
+  const { node, local, peers, members, allMembers, learn, say, nowMs, sleep } = deps;
+  const shared = new SharedDirectories({ peers, exported: deps.shared, say });
+  const place = inSharedDirectory(deps.place, { node, shared, allMembers });
   const host = new JobHost({
     node,
     native: () => local.native,
@@ -45,8 +49,6 @@ export function serveJobs(deps: JobServiceDeps): JobHost {
     nowMs,
     say,
   });
-  const isShared = (directory: string): boolean =>
-    shared.some((root) => `${normalize(directory)}/`.startsWith(`${root}/`));
   const home = new JobHome({
     node,
     host,
@@ -55,7 +57,7 @@ export function serveJobs(deps: JobServiceDeps): JobHost {
     learn,
     members,
     allMembers,
-    isShared,
+    isShared: (directory) => shared.isShared(directory),
     watchProcess: deps.watchProcess,
   });
   const listing = new JobListing({ node, host, peers, members, allMembers, sleep, nowMs });

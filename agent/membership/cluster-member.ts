@@ -22,16 +22,17 @@ import { RequestRateTable, withRequestRates } from "./request-rates.ts";
 import type { Peers } from "../peers/channel.ts";
 import { Placement } from "../placement/placement.ts";
 import type { RunningJob } from "../placement/reserve.ts";
+import type { ExportedDirectory } from "../shared/mount-table.ts";
 
 export type MemberDeps = {
   members: Members;
   own: OwnIdentity;
   local: LocalServer;
   peers: Peers;
-  /** Directories that are the same on every node, with all below them. */
-  shared: readonly string[];
   /** Reads a file of the kernel by its path below `/`. Default: the real one. A node in a network namespace needs its own figures. */
   readKernelFile?: (path: string) => string | undefined;
+  /** The directories that this machine exports to others. */
+  shared: readonly ExportedDirectory[];
   say: (line: string) => void;
 };
 

@@ -3,7 +3,7 @@
  *
  * Linux's NFS client flushes a file when it is closed and asks the server about it when it is opened (close-to-open), so contents are not the
  * trouble. Names are: a name that was not there is remembered (negative dentry) while the attributes of its directory are believed, up to
- * acdirmax seconds (of 60; nodes mount /shared with 1), and so are sizes and times that stat(2) tells. To open a directory asks the server for its
+ * acdirmax seconds (of 60; Provision mounts with 1), and so are sizes and times that stat(2) tells. To open a directory asks the server for its
  * attributes whatever is believed, and with its change attribute all remembered names below it are in doubt; statx(2) with AT_STATX_FORCE_SYNC does
  * the same for a file. What was written through a mapping is not flushed by close(2), but by fsync(2), through any descriptor.
  *
@@ -46,29 +46,46 @@ static void ask_directory(const char *path) {
   if (directory >= 0) close(directory);
 }
 
-/* How long this node believes what it knows of directories, by the options of the mount that holds the current one. */
-static long believed_ms(void) {
+#define NFS_MOUNTS_MOST 64
+
+/* The NFS mounts of this node, each with the time for which it caches the attributes of directories. */
+struct cache_times {
+  unsigned count;
+  struct { char path[256]; long ms; } mounts[NFS_MOUNTS_MOST];
+};
+
+/* Leaves the list empty if it would be incomplete, so that every directory gets the longest time. */
+static void read_cache_times(struct cache_times *times) {
   static char line[8192];
-  char here[PATH_MAX];
-  size_t best = 0;
-  long seconds = ACDIRMAX_SECONDS;
   FILE *mounts = fopen("/proc/self/mounts", "re");
-  if (mounts == NULL || getcwd(here, sizeof here) == NULL) {
-    if (mounts != NULL) fclose(mounts);
-    return seconds * 1000;
-  }
-  while (fgets(line, sizeof line, mounts) != NULL) {
+  times->count = 0;
+  while (mounts != NULL && fgets(line, sizeof line, mounts) != NULL) {
     strtok(line, " ");
-    const char *place = strtok(NULL, " "), *type = strtok(NULL, " "), *options = strtok(NULL, " ");
+    const char *path = strtok(NULL, " "), *type = strtok(NULL, " "), *options = strtok(NULL, " ");
     if (options == NULL || strncmp(type, "nfs", 3) != 0) continue;
-    const size_t length = strlen(place);
-    if (length < best || strncmp(place, here, length) != 0 || (here[length] != '/' && here[length] != '\0')) continue;
+    if (times->count == NFS_MOUNTS_MOST || strlen(path) >= sizeof times->mounts[0].path || strchr(path, '\\') != NULL) {
+      times->count = 0;
+      break;
+    }
     const char *option = strstr(options, "acdirmax=");
-    best = length;
-    seconds = option != NULL ? strtol(option + 9, NULL, 10) : strstr(options, ",noac") != NULL ? 0 : ACDIRMAX_SECONDS;
+    strcpy(times->mounts[times->count].path, path);
+    times->mounts[times->count++].ms = 1000 * (option != NULL ? strtol(option + 9, NULL, 10) : strstr(options, ",noac,") != NULL ? 0 : ACDIRMAX_SECONDS);
   }
-  fclose(mounts);
-  return seconds * 1000;
+  if (mounts != NULL) fclose(mounts);
+}
+
+/* Returns the cache time of the innermost mount that contains the directory. */
+static long cache_ms(const struct cache_times *times, const char *directory) {
+  size_t best = 0;
+  long ms = ACDIRMAX_SECONDS * 1000;
+  if (strstr(directory, "/..") != NULL) return ms;
+  for (unsigned i = 0; i < times->count; i++) {
+    const size_t length = strlen(times->mounts[i].path);
+    if (length < best || strncmp(times->mounts[i].path, directory, length) != 0 || (directory[length] != '/' && directory[length] != '\0')) continue;
+    best = length;
+    ms = times->mounts[i].ms;
+  }
+  return ms;
 }
 
 static void ask_file(const char *path) {
@@ -117,15 +134,16 @@ static const char *file_part(const char *word) {
 /* MS PATH, one a line, the outer directories first. */
 static void ask_news(struct asked *asked, const char *news) {
   char path[PATH_MAX];
-  const long believed = *news == '\0' ? 0 : believed_ms();
+  static struct cache_times times;
+  if (*news != '\0') read_cache_times(&times);
   for (const char *at = news; *at != '\0';) {
     char *name;
     const long age = strtol(at, &name, 10);
     const size_t length = strcspn(name, "\n");
-    if (age <= believed + MARGIN_MS && length > 1 && length <= sizeof path) {
+    if (length > 1 && length <= sizeof path) {
       memcpy(path, name + 1, length - 1);
       path[length - 1] = '\0';
-      ask_once(asked, path);
+      if (age <= cache_ms(&times, path) + MARGIN_MS) ask_once(asked, path);
     }
     at = name + length;
     if (*at == '\n') at++;

@@ -1,14 +1,29 @@
 import { realpathSync } from "node:fs";
+import { optionalMountOption, requiredMountOption } from "../../common/mount-options.ts";
 
-/** Returns the mount points of the NFS entries in fstab(5) that should be in /proc/self/mounts and are not. */
-export function missingMounts(fstab: string, mounts: string): readonly string[] {
+export type MountEntry = { source: string; target: string; type: string; options: readonly string[] };
+
+/** Returns true for an fstab entry that comes from the head's exports or from the `mounts` setting. */
+export function isSupervised({ options }: MountEntry): boolean {
+  return options.includes(requiredMountOption) || options.includes(optionalMountOption);
+}
+
+/** Returns the supervised entries and the NFS entries of fstab(5) that should be in /proc/self/mounts and are not. */
+export function missingMounts(fstab: string, mounts: string): readonly MountEntry[] {
   const wanted = entries(fstab).filter(
-    ({ type, options }) => /^nfs4?$/.test(type) && !options.includes("noauto"),
+    (entry) => isSupervised(entry) || (/^nfs4?$/.test(entry.type) && !entry.options.includes("noauto")),
   );
-  return notMounted(
+  const missing = notMounted(
     wanted.map(({ target }) => target),
     mounts,
   );
+  return wanted.filter(({ target }) => missing.includes(target));
+}
+
+/** Returns the entries of /proc/self/mounts for the supervised entries of fstab(5). */
+export function supervisedMounts(fstab: string, mounts: string): readonly MountEntry[] {
+  const targets = new Set(entries(fstab).flatMap((entry) => (isSupervised(entry) ? [entry.target] : [])));
+  return entries(mounts).filter(({ target }) => targets.has(target));
 }
 
 /** Returns those of the mount points that are not in /proc/self/mounts. */
@@ -26,11 +41,18 @@ function resolved(path: string): string {
   }
 }
 
-function entries(table: string): readonly { target: string; type: string; options: readonly string[] }[] {
+function entries(table: string): readonly MountEntry[] {
   return table.split("\n").flatMap((line) => {
     const [source = "", target, type, options = ""] = line.trim().split(/\s+/);
     if (source.startsWith("#") || target === undefined || type === undefined) return [];
-    return [{ target: octalUnescaped(target).replace(/(.)\/+$/, "$1"), type, options: options.split(",") }];
+    return [
+      {
+        source: octalUnescaped(source),
+        target: octalUnescaped(target).replace(/(.)\/+$/, "$1"),
+        type,
+        options: octalUnescaped(options).split(","),
+      },
+    ];
   });
 }
 

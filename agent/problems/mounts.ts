@@ -8,13 +8,15 @@ export type MountSourceDeps = {
   missing: () => readonly string[];
   failed: FailedUnits;
   run: Run;
+  /** Returns the error of a mount that systemd does not manage. */
+  errorOf?: (target: string) => string | undefined;
 };
 
 /**
  * Reports missing mounts and failed units, which overlap: a failed mount unit gives the reason for its mount.
  * Starts such a unit again, because systemd gives up when the server refuses a mount.
  */
-export function mountsAndUnits({ missing, failed, run }: MountSourceDeps): ProblemSource {
+export function mountsAndUnits({ missing, failed, run, errorOf }: MountSourceDeps): ProblemSource {
   // Kept while a retry is running and the unit is not failed.
   const reasons = new Map<string, string>();
   return async (recheck) => {
@@ -30,11 +32,14 @@ export function mountsAndUnits({ missing, failed, run }: MountSourceDeps): Probl
       if (unit.reason !== "") reasons.set(unit.where, unit.reason);
       if (recheck) await run(["systemctl", "start", "--no-block", "--", unit.name]);
     }
-    const mounts = targets.map((subject) => ({
-      kind: "mount",
-      subject,
-      message: reasons.has(subject) ? `not mounted: ${reasons.get(subject)}` : "not mounted",
-    }));
+    const mounts = targets.map((subject) => {
+      const reason = reasons.get(subject) ?? errorOf?.(subject);
+      return {
+        kind: "mount",
+        subject,
+        message: reason === undefined ? "not mounted" : `not mounted: ${reason}`,
+      };
+    });
     return [...mounts, ...units];
   };
 }

@@ -17,6 +17,8 @@ export type SessionDeps = {
   waitingFor?: () => string | undefined;
   /** Returns the state of the node's files, for each report. */
   updates?: () => UpdatesReport | undefined;
+  /** Called with the response to each report of what the node is waiting for. */
+  waited?: (answer: HeadResponse) => void;
   /** One plain line per event, for the journal. */
   say: (line: string) => void;
 };
@@ -51,6 +53,7 @@ export class Session {
   #credential: Credential;
   /** Refusals, of whatever request, since the last report that was taken. */
   #refusals = 0;
+  #wasUp = false;
   #silentSinceMs: number | undefined;
   /** Whether the last answer was the first of its connection. */
   #newConnection = true;
@@ -105,6 +108,7 @@ export class Session {
         return accepted;
       }
       case "announced": {
+        this.#wasUp = true;
         return await this.#report();
       }
     }
@@ -112,6 +116,8 @@ export class Session {
 
   /** Reports what the node is waiting for until it is ready. Returns false if the head refuses such a report. */
   async #awaitReady(): Promise<boolean> {
+    // A node that was up stays up when it repeats the token exchange. It reports a lost mount as a problem.
+    if (this.#wasUp) return true;
     const { waitingFor, clock } = this.#deps;
     let dueMs = 0;
     for (let message = waitingFor?.(); message !== undefined; message = waitingFor?.()) {
@@ -175,6 +181,7 @@ export class Session {
       this.#newConnection = newConnection;
       if (status >= 200 && status < 300) {
         if (path === "/report") this.#deps.reported?.(this.#secret, answer);
+        if ("phase" in body && body.phase === "waiting") this.#deps.waited?.(answer);
         return "accepted";
       }
       // 404: the node is not in the inventory any more. It may be added again.

@@ -74,6 +74,14 @@ export const settingDescriptions: Readonly<Record<string, string>> = {
   "filesystems.NAME.scratch":
     "Marks the contents as disposable: Provision recreates the file system if it cannot be mounted, and its array if that has lost too many disks. Default: `false`.",
 
+  mounts: "[Network and memory file systems](mounts.md), by mount point.",
+  "mounts.NAME.source":
+    "What to mount, as in `/etc/fstab`: `files.example.org:/data`. `head:/PATH` is a directory that the head exports. Required, except for `tmpfs`.",
+  "mounts.NAME.type": "The file system type. Default: `nfs` if the source has the form `HOST:/PATH`.",
+  "mounts.NAME.options": "Mount options. Each overrides the default with the same meaning.",
+  "mounts.NAME.required": "Whether the node is `up` only once this is mounted. Default: `true`.",
+  "mounts.NAME.enabled": "`false` leaves out the mount, also one of the head's `exports`. Default: `true`.",
+
   files: "Files to install on the node, by absolute path. Each needs either `template` or `content`.",
   "files.NAME.template": "The name of a template in the `templates` directory, without `.hbs`.",
   "files.NAME.content":

@@ -47,8 +47,8 @@ ${settableNames()}
 export const settingsHelp = `Settings of nodes and groups:
   Settings configure the network, disks, files and services of a node. Set one with --setting PATH=VALUE
   (add-node, set-node, add-group, set-group) and remove one with --unset PATH (set-node, set-group).
-  These are the paths. NAME is a name that you choose, or a path for filesystems and files, or a systemd
-  unit for services:
+  These are the paths. NAME is a name that you choose, or a path for filesystems, mounts and files, or a
+  systemd unit for services:
 
 ${settingPlaces()}
 
@@ -63,6 +63,7 @@ ${settingPlaces()}
     disks.data.bus=sata                                select all SATA disks and call them "data"
     arrays.scratch.disks=data                          build the RAID array "scratch" from those disks
     filesystems./scratch.on=array:scratch              mount the array at /scratch; disk:NAME uses one disk
+    mounts./data.source=files.example.org:/data        mount an NFS export; head:/PATH is one of the head
     files./etc/motd.content=@motd.txt                  read the content from a local file, text or binary
     bonds.bond0=null                                   remove an entry inherited from a group
     interfaces.eth0={"card":"znyx","port":1}           set a whole entry as JSON

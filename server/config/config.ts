@@ -2,6 +2,7 @@ import type { UserRule } from "../../common/membership.ts";
 import type { Ipv4, Subnet } from "../lib/ipv4.ts";
 import type { Ipv6 } from "../lib/ipv6.ts";
 import type { LoaderKind } from "../model/arch.ts";
+import type { HeadExport } from "../model/mounts.ts";
 import type { Network } from "../model/network.ts";
 import type { DhcpOption } from "../model/node.ts";
 
@@ -64,6 +65,8 @@ export type Config = {
   api: ApiConfig;
   /** Directory that nodes mount read-write as /shared. */
   sharedDirectory: string;
+  /** More directories that the head exports over NFS. */
+  exports: readonly HeadExport[];
   /** The loader that machines are given. */
   loader: LoaderKind;
   /** Where undionly.kpxe and its like lie. */

@@ -13,6 +13,7 @@ import type { UserRule } from "../../common/membership.ts";
 import { apiSchema } from "./api-schema.ts";
 import type { Config } from "./config.ts";
 import { cronPatterns } from "./cron.ts";
+import { exportClashes, exportsSchema } from "./exports.ts";
 import { networkClashes, type NetworkFields, networksOf } from "./networks.ts";
 
 /** A zod type that reads text by one of our parsers. */
@@ -192,6 +193,7 @@ export const configSchema = z.strictObject({
   socket: absolutePath.default("/run/provision/api.sock"),
   api: apiSchema(port, absolutePath),
   sharedDirectory: absolutePath.default("/srv/provision/shared"),
+  exports: exportsSchema,
   loader: z.enum(loaderKinds).default("ipxe"),
   loaderDirectory: absolutePath.default("/usr/lib/ipxe"),
   raspberryPiDirectory: absolutePath.exactOptional(),
@@ -264,6 +266,7 @@ type Sound = Partial<Omit<Fields, "networks"> & Pick<NetworkFields, "networks">>
 /** What holds between fields; each is reported at the field that a person would change. */
 function* clashes(config: Sound): Generator<ValidationError> {
   yield* networkClashes(config);
+  yield* exportClashes(config);
   for (const key of ["imageStore", "stateDirectory"] as const) {
     if (`${config[key]}/`.startsWith(`${config.sharedDirectory}/`)) {
       yield {

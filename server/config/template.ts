@@ -18,6 +18,7 @@ export type ConfigValues = {
   stateDirectory?: string;
   socket?: string;
   sharedDirectory?: string;
+  exports?: Readonly<Record<string, { access?: string; mountPoint?: string }>>;
   loader?: string;
   loaderDirectory?: string;
   raspberryPiDirectory?: string;
@@ -210,6 +211,18 @@ function entriesOf(values: ConfigValues): Entry[] {
       value: values.sharedDirectory,
       fallback: "/srv/provision/shared",
       comment: "The directory on the head that every node mounts read-write at /shared.",
+    },
+    {
+      key: "exports",
+      value: values.exports,
+      fallback: { "/home": {}, "/opt": { access: "ro" } },
+      comment:
+        "More directories of the head to export over NFS. Every node mounts them when it boots.\n" +
+        "access: `rw` or `ro`.\n" +
+        "mountPoint: where nodes mount the directory. The default is its path on the head. With `none`, only nodes that name it in\n" +
+        "  their `mounts` setting mount it.\n" +
+        "required: whether a node is `up` only once it has mounted the directory.\n" +
+        "rootSquash: whether root on a node is mapped to `nobody`.",
     },
     {
       key: "loader",

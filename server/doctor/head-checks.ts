@@ -8,7 +8,7 @@ import { rivalAmong } from "../net/port-rivals.ts";
 import type { UdpListener } from "../net/udp-listeners.ts";
 import { type Check, fail, ok, warn } from "./check.ts";
 import { kernelArgumentChecks } from "./kernel-argument-checks.ts";
-import { nfsAccessChecks } from "./nfs-checks.ts";
+import { exportChecks, nfsAccessChecks } from "./nfs-checks.ts";
 import type { DhcpSearch } from "./other-servers.ts";
 
 /** A TCP or UDP port that the head listens on. `problem` is set if it could not be bound. */
@@ -52,6 +52,7 @@ export function headChecks(config: Config, facts: HeadFacts): readonly Check[] {
     ...loaderChecks(config, facts),
     ...kernelArgumentChecks(config, "images" in facts.store ? facts.store.images : []),
     nfsCheck(facts),
+    ...exportChecks(config),
     ...nfsAccessChecks(config, nfsPartOf(facts)),
     ...portChecks(config, facts),
     ...otherServersCheck(config, facts),

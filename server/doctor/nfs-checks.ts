@@ -1,6 +1,7 @@
 import type { Config } from "../config/config.ts";
+import { exportObstacle } from "../config/export-directory.ts";
 import type { PartStatus } from "../model/responses.ts";
-import { type Check, warn } from "./check.ts";
+import { type Check, fail, ok, warn } from "./check.ts";
 
 /** Warns if NFS gives access to more than the nodes need. `part` is the NFS server's status, if the head is running. */
 export function nfsAccessChecks({ nfs, file }: Config, part: PartStatus | undefined): Check[] {
@@ -24,4 +25,15 @@ export function nfsAccessChecks({ nfs, file }: Config, part: PartStatus | undefi
     );
   }
   return checks;
+}
+
+/** Checks that each directory under `exports` can be exported. */
+export function exportChecks({ exports }: Config): Check[] {
+  return exports.map((each) => {
+    const name = `export ${each.path}`;
+    const obstacle = exportObstacle(each);
+    if (obstacle !== undefined) return fail(name, obstacle.message, `${obstacle.fix}, then restart the head`);
+    const access = each.access === "rw" ? "read-write" : "read-only";
+    return ok(name, each.mountPoint === undefined ? access : `${access}, mounted at ${each.mountPoint}`);
+  });
 }

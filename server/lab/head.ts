@@ -1,4 +1,4 @@
-import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { renderConfigFile } from "../config/template.ts";
 import { AppError } from "../lib/errors.ts";
 import type { EventResponse, NodeResponse, StatusResponse } from "../model/responses.ts";
@@ -31,9 +31,14 @@ export async function prepareHead(
   paths: LabPaths,
   options: { image: string; imageStore: string; accelerator: Accelerator; addresses: LabAddresses },
 ): Promise<void> {
-  mkdirSync(paths.headState, { mode: 0o700 });
+  // Users on the host run the head's mexec, which cannot be in /run: that is usually mounted noexec.
+  mkdirSync(paths.headState, { mode: 0o711 });
+  mkdirSync(`${paths.exported}/native`, { recursive: true });
+  symlinkSync(`${paths.exported}/native`, `${paths.headState}/native`);
   mkdirSync(paths.shared, { recursive: true });
   chmodSync(paths.shared, 0o1777); // nodes' root is nobody there, and mkdir's mode is masked
+  mkdirSync(paths.home, { recursive: true });
+  chmodSync(paths.home, 0o755);
   await run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", paths.namespace, "-f", paths.key]);
   prepareAccounts(paths);
   writeFileSync(
@@ -49,6 +54,7 @@ export async function prepareHead(
       stateDirectory: paths.headState,
       socket: paths.socket,
       sharedDirectory: paths.shared,
+      exports: { [paths.home]: { mountPoint: "/home" } },
       authorizedKeys: [readFileSync(`${paths.key}.pub`, "utf8").trim()],
       kernelArguments: labKernelArguments(options.accelerator),
       nfsBackend: "ganesha",
@@ -57,6 +63,9 @@ export async function prepareHead(
     }),
   );
 }
+
+/** `ip netns exec` hides the cgroup file system, which the head's agent needs. The head also runs without it. */
+const withCgroups = ["sh", "-c", 'mount -t cgroup2 none /sys/fs/cgroup; exec "$@"', "sh"];
 
 /** Starts `provision serve` inside the namespace and waits until it serves. It outlives this process. */
 export async function bringUpHead(
@@ -67,7 +76,7 @@ export async function bringUpHead(
   const place = {
     name: "the lab's head",
     // A lab of an earlier release has no /etc of its own.
-    prefix: existsSync(paths.etc) ? withMount(paths.etc, "/etc") : [],
+    prefix: [...(existsSync(paths.etc) ? withMount(paths.etc, "/etc") : []), ...withCgroups],
     namespace: paths.namespace,
     config: paths.config,
     log: paths.headLog,

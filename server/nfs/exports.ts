@@ -1,3 +1,4 @@
+import { isWithin as contains } from "../../common/paths.ts";
 import { AppError, type ValidationError } from "../lib/errors.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import type { Config } from "../config/config.ts";
@@ -11,7 +12,7 @@ export type NfsExports = {
   /** The head's address on the served network: what the server listens on. */
   address: Ipv4;
   port: number;
-  /** Every export. Append new ones: Ganesha's file handles contain the position in this list. */
+  /** Every export: the image store, the shared directory, then those under `exports` in the configuration. */
   directories: readonly ExportedDirectory[];
   /** The image store as a whole: a new image version needs no reload of the server. */
   images: ExportedDirectory;
@@ -41,7 +42,8 @@ const standardPort = 2049;
 export type ExportConfig = Pick<
   Config,
   "address" | "imageStore" | "sharedDirectory" | "stateDirectory" | "ports"
->;
+> &
+  Partial<Pick<Config, "exports">>;
 
 /** Returns the exports for a configuration. Throws if a directory is unsafe to export or its path is invalid. */
 export function exportsOf(config: ExportConfig): NfsExports {
@@ -58,7 +60,15 @@ export function exportsOf(config: ExportConfig): NfsExports {
   return {
     address: config.address,
     port: config.ports.nfs,
-    directories: [images, shared],
+    directories: [
+      images,
+      shared,
+      ...(config.exports ?? []).map(({ path, access, rootSquash }) => ({
+        path,
+        access,
+        trustRoot: !rootSquash,
+      })),
+    ],
     images,
     shared,
   };
@@ -133,7 +143,7 @@ function overlap(left: string, right: string): boolean {
 
 /** True when `path` is `directory` or below it. */
 function isWithin(directory: string, path: string): boolean {
-  return `${withoutSlash(path)}/`.startsWith(`${withoutSlash(directory)}/`);
+  return contains(withoutSlash(directory), withoutSlash(path));
 }
 
 function withoutSlash(path: string): string {

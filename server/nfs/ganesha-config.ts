@@ -1,3 +1,4 @@
+import { crc32 } from "node:zlib";
 import { formatSubnet, type Subnet } from "../lib/ipv4.ts";
 import { type ExportedDirectory, type NfsExports, nobodyId } from "./exports.ts";
 
@@ -55,14 +56,36 @@ LOG {
   # Otherwise TIRPC logs every closed connection.
   Components { TIRPC = CRIT; DBUS = FATAL; }
 }
-${exports.directories.map((directory, index) => exportBlock(index + 1, directory, clients)).join("\n")}
+${[...exportIds(exports)].map(([id, directory]) => exportBlock(id, directory, clients)).join("\n")}
 `;
+}
+
+const imagesId = 1;
+const sharedId = 2;
+const maxExportId = 65_535;
+
+/**
+ * Numbers the exports. File handles contain the number, so it depends on the path: adding or removing one export must
+ * not invalidate the mounts of the others.
+ */
+function exportIds({ directories, images, shared }: NfsExports): Map<number, ExportedDirectory> {
+  const ids = new Map([
+    [imagesId, images],
+    [sharedId, shared],
+  ]);
+  const others = directories.filter((each) => each !== images && each !== shared);
+  for (const directory of others.toSorted((left, right) => (left.path < right.path ? -1 : 1))) {
+    let id = (crc32(directory.path) % maxExportId) + 1;
+    while (ids.has(id)) id = (id % maxExportId) + 1;
+    ids.set(id, directory);
+  }
+  return ids;
 }
 
 // PrivilegedPort: only root on a node may state which user a request is from.
 function exportBlock(id: number, directory: ExportedDirectory, clients: readonly Subnet[]): string {
   // The head changes the directories without going through Ganesha, and a build needs its files on the nodes at once.
-  const attributeCacheSeconds = directory.access === "ro" ? 1 : 0;
+  const attributeCacheSeconds = id === imagesId ? 1 : 0;
   const squash = directory.trustRoot ? "No_Root_Squash" : "Root_Squash";
   return `EXPORT {
   Export_Id = ${id};

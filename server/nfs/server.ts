@@ -3,6 +3,7 @@ import path from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { execa } from "execa";
 import type { Config } from "../config/config.ts";
+import { exportObstacle } from "../config/export-directory.ts";
 import type { Clock } from "../lib/clock.ts";
 import { AppError, messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
@@ -60,7 +61,7 @@ export type NfsServerOptions = {
 /** Creates the head's NFS component. Throws if the configured directories cannot be exported. */
 export function createNfsServer(options: NfsServerOptions): NfsServer {
   const { config, nodes, log, clock, exportsFile: listed = exportsFile } = options;
-  const exports = exportsOf(config);
+  const { exports, problem: omitted } = availableExports(config);
   const searchPath = withSystemDirectories(options.searchPath);
   const direct = createProbe(exports);
   const alive = async (): Promise<ProbeResult> => {
@@ -84,6 +85,7 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
         if (children.left() === "kernel") rmSync(listed, { force: true });
         return;
       }
+      if (omitted !== undefined) log.error({ problem: omitted }, "some directories are not exported");
       prepareDirectories(exports);
       const found = await findServers(searchPath, run);
       // File handles work only with the server that issued them, so running nodes keep Ganesha and its kind of handles.
@@ -119,7 +121,7 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
     },
     status: () => {
       const status = running?.supervisor.status() ?? notStarted(config.nfs.backend);
-      const message = status.message ?? updates?.problem();
+      const message = status.message ?? updates?.problem() ?? omitted;
       return {
         ...status,
         ...(running === undefined ? {} : { backend: running.backend }),
@@ -130,6 +132,17 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
     },
     checkExports: () =>
       Promise.all(exports.directories.map(async ({ path }) => ({ path, ...(await probe.serves(path)) }))),
+  };
+}
+
+/** Leaves out the configured directories that cannot be exported: either server would fail, and no node could boot. */
+function availableExports(config: ExportConfig): { exports: NfsExports; problem: string | undefined } {
+  const checked = (config.exports ?? []).map((entry) => ({ entry, obstacle: exportObstacle(entry) }));
+  const available = checked.flatMap(({ entry, obstacle }) => (obstacle === undefined ? [entry] : []));
+  const reasons = checked.flatMap(({ obstacle }) => obstacle?.message ?? []);
+  return {
+    exports: exportsOf({ ...config, exports: available }),
+    problem: reasons.length === 0 ? undefined : `not exported: ${reasons.join("; ")}`,
   };
 }
 

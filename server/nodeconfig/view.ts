@@ -2,11 +2,13 @@ import type { StorageConfig } from "../../common/contract.ts";
 import { AppError, type ValidationError } from "../lib/errors.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import { atOnce, eachInSteps, type Steps } from "../lib/steps.ts";
+import type { HeadExport } from "../model/mounts.ts";
 import { type ClusterNode, isNodeName, nameClash, type SshHostKey } from "../model/node.ts";
 import type { EffectiveSettings } from "../model/settings/settings.ts";
 import type { NodePrograms } from "./agent-bundle.ts";
 import type { Templates } from "../template/engine.ts";
 import type { OverlayFile } from "./overlay-file.ts";
+import { type FstabEntry, fstabEntries } from "./mounts.ts";
 import { portNames } from "./network/resolve.ts";
 
 /** All that the files of one node depend on. */
@@ -35,6 +37,8 @@ export type OverlayInput = {
   storage?: StorageConfig | undefined;
   /** What /shared is mounted from (`10.0.1.1:/shared`), and the options that the NFS server needs (`vers=4.1`). */
   sharedMount: { source: string; options: string };
+  /** The other directories that the head exports. */
+  exports?: readonly HeadExport[];
   /** Empty: the node has no resolver. */
   dns: readonly Ipv4[];
   /** Domains in which the node's resolver looks for short names. */
@@ -61,6 +65,7 @@ export type NodeView = {
   search: readonly string[];
   authorizedKeys: readonly string[];
   shared: { source: string; target: string; options: string };
+  mounts: readonly FstabEntry[];
   nodes: readonly { name: string; ip: string; hostKey: string }[];
 };
 
@@ -88,6 +93,11 @@ export function nodeView(input: OverlayInput, clusterFaults: readonly Validation
     search: search.filter((name) => /^[\w.-]+$/.test(name)),
     authorizedKeys,
     shared: { ...sharedMount, target: sharedTarget },
+    mounts: fstabEntries(input.settings, {
+      address: head.address,
+      exports: input.exports ?? [],
+      options: sharedMount.options,
+    }),
     get nodes() {
       return atOnce(listedNodes(input.nodes, head.name));
     },

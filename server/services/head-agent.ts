@@ -20,7 +20,7 @@ import type { Programs } from "./node-files.ts";
 import type { Registry } from "../trust/registry.ts";
 
 export type HeadAgentDeps = {
-  config: Pick<Config, "address" | "socket" | "stateDirectory">;
+  config: Pick<Config, "address" | "socket" | "stateDirectory" | "sharedDirectory" | "exports">;
   registry: Pick<Registry, "certify" | "membership" | "version">;
   /** The head's own name as a member. */
   name: string;
@@ -127,7 +127,13 @@ export class HeadAgent {
   async #live(program: string, native: string): Promise<string> {
     const { config, searchPath, loadLink, log } = this.#deps;
     const identity = await this.#identity();
-    const argv = ["--disable-warning=ExperimentalWarning", program, agentSocket(config), native];
+    const argv = [
+      "--disable-warning=ExperimentalWarning",
+      program,
+      agentSocket(config),
+      native,
+      ...exportLocations(config),
+    ];
     const child = execa(pinnedNode, argv, {
       reject: false,
       buffer: false,
@@ -212,6 +218,11 @@ export class HeadAgent {
     );
     this.#tell("failed", reason);
   }
+}
+
+/** Returns the directories that nodes can mount, each as `ADDRESS:PATH`. */
+function exportLocations({ address, sharedDirectory, exports }: HeadAgentDeps["config"]): string[] {
+  return [sharedDirectory, ...exports.map(({ path }) => path)].map((path) => `${address}:${path}`);
 }
 
 function hear(output: Readable, each: (line: string) => void): void {

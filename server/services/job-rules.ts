@@ -13,6 +13,7 @@ import {
 } from "../model/job-rules.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { nodesOfRange } from "../model/node-lookup.ts";
+import { isMountWait } from "../tracker/node-findings.ts";
 import type { ServiceDeps } from "./deps.ts";
 
 type Deps = Pick<ServiceDeps, "directory" | "tracker" | "jobRules" | "frontend" | "running">;
@@ -38,7 +39,9 @@ export class JobRuleService {
     // An order for a node that is away would lie in wait for it.
     const { nodes = [], away = [] } = Object.groupBy(selected, (node) => {
       const isOrdered = jobRules.of(node.id).rebooting !== undefined;
-      return change.kind !== "reboot" || isOrdered || tracker.stateOf(node).phase === "up" ? "nodes" : "away";
+      const isReachable =
+        tracker.stateOf(node).phase === "up" || isMountWait(tracker.waitOf(node), systemClock.nowMs());
+      return change.kind !== "reboot" || isOrdered || isReachable ? "nodes" : "away";
     });
     const said = { atMs: systemClock.nowMs(), by };
     const ids = nodes.map(({ id }) => id);

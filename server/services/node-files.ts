@@ -255,6 +255,7 @@ export class NodeFiles {
       authorizedKeys: this.#inputs.authorizedKeys(),
       accounts: accounts.enabled,
       sharedMount: this.#sharedMount,
+      exports: this.#config.exports,
       ...resolverOf(node, this.#config, directory),
       ...(this.#own === undefined ? {} : { ownTemplates: this.#own }),
     };

@@ -32,9 +32,9 @@ export async function startHead(
   { namespace, prefix = [], config, log }: HeadPlace,
   { apiOnHost = false } = {},
 ): Promise<ProcessIdentity> {
-  const argv = [provisionCommand, "serve", "--config", config];
+  const argv = [...prefix, provisionCommand, "serve", "--config", config];
   const fd = apiOnHost ? loopbackListener() : undefined;
-  if (fd === undefined) return startDetached(inNamespace(namespace, [...prefix, ...argv]), log);
+  if (fd === undefined) return startDetached(inNamespace(namespace, argv), log);
   try {
     return await startDetached(inNamespace(namespace, ["env", "PROVISION_API_FD=3", ...argv]), log, [fd]);
   } finally {

@@ -1,4 +1,5 @@
 import { type NodeProblem, problemText } from "../../common/contract.ts";
+import { requiredMountWait } from "../../common/mount-options.ts";
 import { formatRoundedDuration } from "../../common/time.ts";
 import type { WhyResponse } from "../model/responses.ts";
 
@@ -14,6 +15,11 @@ export type NodeCondition = {
 
 /** A waiting node reports at least every 15 s, or later if it is overloaded. After this long it counts as silent. */
 export const waitValidMs = 120_000;
+
+/** Returns true if the agent is running and waits for a required mount, which it does without a time limit. */
+export function isMountWait(wait: BootWait | undefined, nowMs: number): boolean {
+  return wait?.waitingFor.startsWith(requiredMountWait) === true && nowMs - wait.atMs <= waitValidMs;
+}
 
 /** Adds what the node reports about itself to the diagnosis of its boot. */
 export function withNodeFindings(answer: WhyResponse, condition: NodeCondition): WhyResponse {
@@ -31,7 +37,13 @@ function withWait(answer: WhyResponse, { wait, nowMs }: NodeCondition): WhyRespo
     ...answer,
     summary: `${answer.subject} is booting: it is ${text} (reported ${age})`,
     steps: answer.steps.map((step) => (step.step === "up" ? { ...step, state: "waiting", text } : step)),
-    tryNext: ["wait, or check the node's console"],
+    tryNext: isMountWait(wait, nowMs)
+      ? [
+          "provision status    (shows the state of the head's NFS server; the node retries the mount)",
+          `provision show-node ${answer.subject} --origins    (shows the node's mounts and where they are set)`,
+          `provision reboot ${answer.subject}    (applies corrected settings)`,
+        ]
+      : ["wait, or check the node's console"],
   };
 }
 
@@ -50,6 +62,7 @@ function withProblems(answer: WhyResponse, { ip, problems }: NodeCondition): Why
 function hintFor(kind: string, node: string, ip: string): string | undefined {
   return new Map([
     ["mount", "provision status    (shows the state of the NFS server)"],
+    ["nfs", `ssh root@${ip} findmnt -t nfs,nfs4    (shows the server of each mount)`],
     ["unit", `ssh root@${ip} systemctl status --failed`],
     ["account", "change the ID or the name on the head (usermod, groupmod), or in the image"],
     ["file", `provision show-node ${node} --origins    (shows the node's files and where they are set)`],

@@ -91,7 +91,7 @@ test(
       "findmnt -n -o FSTYPE /; grep -c ' nfs4\\? ' /proc/mounts; losetup -n -O BACK-FILE; hostname; systemctl is-active provision-agent ssh",
     );
     assert.match(facts, /^overlay\n\d+\n\S*root\.squashfs\nn001\nactive\nactive$/);
-    assert.equal(await on("n001", "findmnt -rn -t nfs,nfs4 -o TARGET"), "/shared");
+    assert.equal(await on("n001", "findmnt -rn -t nfs,nfs4 -o TARGET | sort"), "/home\n/shared");
     assert.equal(
       await on("n001", "echo written >/etc/mine; cat /etc/mine; df --output=target /etc/mine | tail -1"),
       "written\n/",

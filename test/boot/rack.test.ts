@@ -18,9 +18,11 @@ import {
 import { longTest } from "../support/long-test.ts";
 import { compileNfsPairs } from "../support/nfs-guest.ts";
 import { type BrokenImages, brokenImages, removeOldStores } from "../support/broken-images.ts";
+import { testMounts } from "./rack/mounts.ts";
 
 /** One rack for all: two nodes are booted once, and everything is asked of them in the order of this file. */
-const { lab, name: labName, on, json, provision, status, paths, nodeOf, why, waitForPhase } = bootLab();
+const rack = bootLab();
+const { lab, name: labName, on, json, provision, status, paths, nodeOf, why, waitForPhase } = rack;
 const nodes = [
   { name: "n001", ip: "10.77.0.11", mac: "52:54:00:77:00:01", firmware: "bios" },
   { name: "n002", ip: "10.77.0.12", mac: "52:54:00:77:00:02", firmware: "uefi" },
@@ -283,6 +285,8 @@ longTest(
     assert.notEqual(await asUser("n002", `mexec -n n001 ${bootId}`), former);
   },
 );
+
+testMounts(rack);
 
 test("list-nodes shows processor, memory, ports and the last heartbeat", async () => {
   const askedAtMs = Date.now();

@@ -168,6 +168,25 @@ describe("NFS-Ganesha under the supervisor", { timeout: 180_000 }, () => {
     assert.equal(await head.ask(`parent ${images} ${shared}`), 0);
   });
 
+  it("serves more exports with their own access, and starts without one that is missing", async () => {
+    const exports = ["home", "software", "missing"].map((name) => ({
+      path: path.join(directory, name),
+      access: name === "software" ? "ro" : "rw",
+      rootSquash: true,
+    }));
+    const [home = "", software = "", missing] = exports.map((each) => each.path);
+    for (const each of [home, software]) await inNamespace("install", ["-d", "-m", "1777", each]);
+    await head.kill();
+    head = new Head({ exports });
+    status = await head.answer<NfsStatus>();
+    assert.deepEqual([status.state, status.message], ["running", `not exported: ${missing} does not exist`]);
+    const copy = (to: string): Promise<string> =>
+      client("nfs-cp", path.join(directory, "input"), url(`${to}/file`));
+    assert.match(await copy(home), /copied 8 bytes/);
+    assert.equal(statSync(path.join(home, "file")).uid, 65534);
+    assert.match(await copy(software), /NFS4ERR_ROFS/);
+  });
+
   it("leaves nothing behind when it is stopped in order", async () => {
     const pid = Number(status.pid);
     status = await head.ask<NfsStatus>("stop");

@@ -23,7 +23,7 @@ const cluster = startCluster({
   members,
   program,
   socket,
-  shared,
+  shared: shared.map((path) => ({ path, location: path })),
   say: (line) => process.stdout.write(`${line}\n`),
 });
 members.identify(own);

@@ -130,7 +130,7 @@ serveJobs({
   learn: () => undefined,
   claim: () => ({ usedMiB: 0, end: () => undefined }),
   refusal: (uid) => (uid === 0 && !me.rootJobs ? "jobs of root are not run here" : undefined),
-  shared: options.shared,
+  shared: options.shared.map((path) => ({ path, location: path })),
   userName: (uid) => users.name(uid),
   watchProcess: (pid, held) => watch.watch(pid, held),
   sleep: (ms) => sleep(ms, undefined, { ref: false }),

@@ -17,7 +17,16 @@ import { changeClientsDuringReads, forgedHandleStatus, heldConnections, lookUpSt
  */
 const base = "/run/provision-kernel-nfs";
 const [address = "127.0.0.1", subnet = "127.0.0.0/8"] = process.argv.slice(2);
-const { server, nodes, images, shared, served } = kernelNfsServer(base, address, subnet);
+// The root of a node is an overlay, which the kernel does not export.
+mkdirSync(base, { recursive: true });
+run("mount", "-t", "tmpfs", "-o", "mode=0755", "provision-kernel-nfs", base);
+const [home, software] = [path.join(base, "home"), path.join(base, "software")];
+for (const directory of [home, software]) run("install", "-d", "-m", "1777", directory);
+const common = { rootSquash: true, required: true, mountPoint: undefined };
+const { server, nodes, images, shared, served } = kernelNfsServer(base, address, subnet, [
+  { ...common, path: home, access: "rw" },
+  { ...common, path: software, access: "ro" },
+]);
 const root = path.join(images, "debian-13/20260101-00000000/rootfs");
 const mounts = { images: path.join(base, "mnt-images"), shared: path.join(base, "mnt-shared") };
 
@@ -54,9 +63,6 @@ const steps: readonly [name: string, act: () => void | Promise<void>][] = [
   [
     "prepare",
     () => {
-      // The root of a node is an overlay, which the kernel does not export.
-      mkdirSync(base, { recursive: true });
-      run("mount", "-t", "tmpfs", "-o", "mode=0755", "provision-kernel-nfs", base);
       mkdirSync(root, { recursive: true });
       mkdirSync(mounts.images);
       mkdirSync(mounts.shared);
@@ -108,6 +114,21 @@ const steps: readonly [name: string, act: () => void | Promise<void>][] = [
       const { uid, gid } = statSync(path.join(shared, "file"));
       expect(`nobody, but ${uid}:${gid}`, uid === 65534 && gid === 65534);
       expect("the file", readFileSync(path.join(shared, "file"), "utf8") === "written\n");
+    },
+  ],
+  [
+    "other exports are writable or read-only as configured",
+    () => {
+      const mount = path.join(base, "mnt-other");
+      mkdirSync(mount);
+      const errors = [home, software].map((directory) => {
+        run("mount", "-t", "nfs4", "-o", "rw,vers=4.1", `${address}:${directory}`, mount);
+        const errno = failure(() => writeFileSync(path.join(mount, "file"), ""));
+        run("umount", mount);
+        return errno ?? "written";
+      });
+      expect(`written,EROFS, but ${errors.join()}`, errors.join() === "written,EROFS");
+      expect("root is squashed", statSync(path.join(home, "file")).uid === 65534);
     },
   ],
   [

@@ -2,6 +2,7 @@ import path from "node:path";
 import { systemClock } from "../../server/lib/clock.ts";
 import { parseIpv4, parseSubnet } from "../../server/lib/ipv4.ts";
 import { silentLog } from "../../server/lib/log.ts";
+import type { HeadExport } from "../../server/model/mounts.ts";
 import { createNfsServer, type NfsServer } from "../../server/nfs/server.ts";
 import { FakeNodes } from "./nfs-nodes.ts";
 
@@ -16,7 +17,12 @@ export type KernelNfsServer = {
 };
 
 /** The kernel's NFS server as the head runs it, of which everything lies below `base`. Throws where address or subnet is none. */
-export function kernelNfsServer(base: string, on: string, clients: string): KernelNfsServer {
+export function kernelNfsServer(
+  base: string,
+  on: string,
+  clients: string,
+  exports: readonly HeadExport[] = [],
+): KernelNfsServer {
   const address = parseIpv4(on);
   const subnet = parseSubnet(clients);
   if (address === undefined || subnet === undefined)
@@ -30,6 +36,7 @@ export function kernelNfsServer(base: string, on: string, clients: string): Kern
       networks: [{ subnet }],
       imageStore: images,
       sharedDirectory: shared,
+      exports,
       stateDirectory: path.join(base, "state"),
       nfs: { backend: "kernel", clients: "nodes" },
       boot: { natAddresses: [] },

@@ -91,6 +91,16 @@ export const anySettings: fc.Arbitrary<Settings> = fields({
       label: fc.constant("scratch"),
     }),
   ),
+  mounts: named(
+    ["/data", "/data/set.1", "/scratch"],
+    fields({
+      source: fc.constantFrom("files:/data", "10.0.1.9@tcp:/lustre"),
+      type: fc.constantFrom("nfs", "lustre", "tmpfs"),
+      options: fc.subarray(["ro", "vers=3"]),
+      required: fc.boolean(),
+      enabled: fc.boolean(),
+    }),
+  ),
   files: named(
     ["/etc/motd", "/etc/motd.content"],
     fields({

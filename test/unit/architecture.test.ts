@@ -67,7 +67,7 @@ const belowServices = [
   ...protocols,
 ];
 const belowApp = [...belowServices, "services", "api", "http", "web"];
-const agentModules = ["probes", "gossip", "peers", "placement", "local", "jobs", "storage"];
+const agentModules = ["probes", "gossip", "peers", "placement", "local", "jobs", "storage", "shared"];
 
 /**
  * What each module may import, besides itself and `common`. Server modules may also import `server/lib` and
@@ -126,7 +126,8 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "agent/peers": [],
   "agent/placement": [],
   "agent/gossip": agent("probes"),
-  "agent/jobs": agent("local", "peers", "placement"),
+  "agent/jobs": agent("local", "peers", "placement", "shared"),
+  "agent/shared": agent("probes", "peers", "storage/command.ts"),
   "agent/mon": agent("local"),
   "agent/session": agent("probes"),
   "agent/storage": agent("config.ts", "probes", "session"),
@@ -146,7 +147,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
   common: [],
   "server/lib": [],
   "server/model": [],
-  "server/config": ["load.ts", "machine.ts"],
+  "server/config": ["export-directory.ts", "load.ts", "machine.ts"],
   "server/store": [
     "backups",
     "database.ts",

@@ -60,6 +60,9 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
     const subject = deps.tracker.subjectOf(node);
     if (report.phase === "waiting") deps.tracker.waiting(node, report.message ?? "an unknown cause");
     else if (subject !== undefined) deps.tracker.record(eventOf(report, subject, deps.clock.nowMs()));
+    // A node that waits for a mount can be rebooted with corrected settings.
+    if (report.phase === "waiting" && deps.jobRules.of(node.id).rebooting !== undefined)
+      response.set(rebootHeader, "now");
     response.status(204).end();
   });
 

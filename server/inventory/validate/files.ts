@@ -8,11 +8,15 @@ const agentUnit = "provision-agent.service";
 /** Over these every node mounts something, after its files are laid onto the root. */
 const alwaysMounted = ["/run", "/tmp", "/shared"];
 
-/** Validates files and services. */
-export function checkFiles(settings: EffectiveSettings, report: Report): void {
+/** Validates files and services. `mountPoints` are those of the exports and of the `mounts` setting. */
+export function checkFiles(
+  settings: EffectiveSettings,
+  mountPoints: readonly string[],
+  report: Report,
+): void {
   const files = settings.files ?? {};
-  const mounts = [...alwaysMounted, ...Object.keys(settings.filesystems ?? {})].filter((place) =>
-    place.startsWith("/"),
+  const mounts = [...alwaysMounted, ...mountPoints, ...Object.keys(settings.filesystems ?? {})].filter(
+    (place) => place.startsWith("/"),
   );
   for (const [name, { template, content, reload }] of entriesOf(files)) {
     const path = ["files", name];

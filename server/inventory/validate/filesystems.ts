@@ -1,6 +1,6 @@
+import { systemPlace } from "../../model/mount-points.ts";
 import type { EffectiveSettings, FileSystem } from "../../model/settings/settings.ts";
 import { entriesOf, entryOf, type Report } from "./report.ts";
-import { systemPlace } from "./system-places.ts";
 
 /** Characters of a label (mkfs.xfs(8), e2label(8), mkswap(8)). */
 const longestLabel: Readonly<Record<NonNullable<FileSystem["type"]>, number>> = {

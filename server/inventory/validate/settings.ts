@@ -1,5 +1,6 @@
 import type { ValidationError } from "../../lib/errors.ts";
 import { formatIpv4Range, formatSubnet, type Ipv4, isIpv4, subnetContains } from "../../lib/ipv4.ts";
+import { mountsOf } from "../../model/mounts.ts";
 import { type Network, poolOf } from "../../model/network.ts";
 import type { EffectiveSettings } from "../../model/settings/settings.ts";
 import { checkAddresses, contains, type SaidAddress, saidAddresses } from "./addresses.ts";
@@ -9,9 +10,10 @@ import { checkFiles } from "./files.ts";
 import { checkFileSystems } from "./filesystems.ts";
 import { entriesOf, type Report } from "./report.ts";
 import { checkLinks, portsOf } from "./links.ts";
+import { checkMounts, type ExportingSite } from "./mounts.ts";
 
 /** What settings must fit besides themselves. */
-export type CheckedSite = {
+export type CheckedSite = ExportingSite & {
   networks: readonly Pick<Network, "subnet" | "wire" | "pools" | "router">[];
   /** The head's own. */
   address: Ipv4;
@@ -39,7 +41,8 @@ function findingsOf(settings: EffectiveSettings, site: CheckedSite): ValidationE
   }
   checkDisks(settings, report);
   checkFileSystems(settings, report);
-  checkFiles(settings, report);
+  checkMounts(settings, site, report);
+  checkFiles(settings, [...mountsOf(settings, site.exports ?? []).keys()], report);
   return findings;
 }
 

@@ -250,6 +250,23 @@ const unit = words(
   "a systemd unit name with its suffix, such as ssh.service",
 );
 
+/** A file system that a node mounts at boot. */
+const mount = thing({
+  /** What to mount, as in fstab(5). `head:/PATH` is a directory that the head exports. Required, except for tmpfs. */
+  source: words(/^[^\p{Cc}]{1,1024}$/u, "a source such as files.example.org:/data").exactOptional(),
+  /** The file system type. Default: `nfs` if the source has the form `HOST:/PATH`. */
+  type: words(
+    /^[a-z0-9][a-z0-9_.-]{0,31}$/,
+    "a file system type such as nfs, lustre or tmpfs",
+  ).exactOptional(),
+  /** Mount options, one per list item. */
+  options: list(words(/^[^\s,\p{Cc}]{1,256}$/u, "a mount option"), "mount options").exactOptional(),
+  /** Whether the node is up only once this is mounted. Default: true. */
+  required: flag.exactOptional(),
+  /** False leaves out the mount, also one of the head's exports. Default: true. */
+  enabled: flag.exactOptional(),
+});
+
 const fileContent = z
   .union([z.string(), z.strictObject({ base64: z.string() })], "expected text, or {base64: DATA}")
   .superRefine((content, context) => {
@@ -364,6 +381,8 @@ export const settingsSchema = z.strictObject(
     arrays: named(name, array, "arrays"),
     /** File systems, keyed by mount point, and swap areas, keyed by name. */
     filesystems: named(place, filesystem, "file systems"),
+    /** Network and memory file systems, keyed by mount point. */
+    mounts: named(cleanPath, mount, "mounts"),
     /** Files to install on the node, keyed by absolute path. Each needs either `template` or `content`. */
     files: named(cleanPath, file, "files"),
     /** systemd units to enable (`on`) or mask (`off`), keyed by unit name, such as `ssh.service`. */

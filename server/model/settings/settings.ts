@@ -34,6 +34,7 @@ export type Vlan = Entry<EffectiveSettings["vlans"]>;
 export type Bridge = Entry<EffectiveSettings["bridges"]>;
 export type RaidArray = Entry<EffectiveSettings["arrays"]>;
 export type FileSystem = Entry<EffectiveSettings["filesystems"]>;
+export type NodeMount = Entry<EffectiveSettings["mounts"]>;
 export type NodeFile = Entry<EffectiveSettings["files"]>;
 
 /** Validates settings from outside. Error paths are relative to the settings: `["bonds", "bond0", "mode"]`. */

@@ -65,3 +65,13 @@ describe("Ganesha's configuration", () => {
     assert.match(ganeshaConfig(exports, clients, "/r", 6), option);
   });
 });
+
+it("gives an export the same ID whichever other exports there are", () => {
+  const idOfHome = (...paths: string[]): string | undefined => {
+    const more = paths.map((path) => ({ path, access: "rw", trustRoot: false }) as const);
+    const all = { ...exports, directories: [...exports.directories, ...more] };
+    return /Export_Id = (\d+);\s+Path = "\/home"/.exec(ganeshaConfig(all, clients, "/recovery"))?.[1];
+  };
+  assert.ok(Number(idOfHome("/home")) > 2);
+  assert.equal(idOfHome("/data", "/home", "/opt"), idOfHome("/home"));
+});

@@ -18,6 +18,7 @@ export type InitFlags = {
   imageStore?: string;
   stateDirectory?: string;
   sharedDirectory?: string;
+  export?: readonly string[];
   loaderDirectory?: string;
   socket?: string;
   authorizedKey?: readonly string[];
@@ -70,8 +71,15 @@ export function valuesOf(flags: InitFlags, proposal: Proposal | undefined): Conf
     accounts: true,
     liveUpdates: true,
     ...(authorizedKey === undefined ? {} : { authorizedKeys: authorizedKey }),
+    ...(flags.export === undefined ? {} : { exports: Object.fromEntries(flags.export.map(exportEntry)) }),
     ...(Object.keys(ports).length === 0 ? {} : { ports }),
   };
+}
+
+/** Parses `DIRECTORY`, `DIRECTORY:ro` or `DIRECTORY:rw`. */
+function exportEntry(text: string): [string, { access: string }] {
+  const [, directory = text, access = "rw"] = /^(.*):(r[ow])$/.exec(text) ?? [];
+  return [directory, { access }];
 }
 
 /** Derives the pool from --subnet when --pool is not given. */
@@ -109,6 +117,7 @@ export function flagOfKey(place: string): string {
     .trim()
     .split(".");
   if (key === "ports" && part !== undefined) return `--${hyphenated(part)}-port`;
+  if (key === "exports") return "--export";
   if (key === "dhcp") return "--proxy";
   if (key === "nfs") return "--nfs-backend";
   if (key === "tftp") return "--tftp-single-port";

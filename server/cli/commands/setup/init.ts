@@ -1,6 +1,7 @@
 import { chmodSync, existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
+import { checkExportedDirectories } from "../../../config/export-directory.ts";
 import { markInitialized, parseConfig } from "../../../config/load.ts";
 import { checkMachine, readMachineNetwork } from "../../../config/machine.ts";
 import { type ConfigValues, renderConfigFile } from "../../../config/template.ts";
@@ -29,6 +30,10 @@ Unless you give --pool or --proxy, init first probes the network for another DHC
     [
       "sudo provision init --interface eth1 --address 10.0.1.1 --subnet 10.0.1.0/24 --pool 10.0.1.200-10.0.1.250",
       "specify all network values",
+    ],
+    [
+      "sudo provision init --interface eth1 --export /home --export /opt:ro",
+      "share the home directories, and /opt read-only",
     ],
     ["sudo provision init", "propose an interface and ask for confirmation"],
     ["sudo provision init --interface eth1 --proxy", "run alongside an existing DHCP server"],
@@ -90,6 +95,11 @@ function addFlags(command: Command): void {
     .option(
       "--shared-directory <directory>",
       "directory that nodes mount as /shared (default: /srv/provision/shared)",
+    )
+    .option(
+      "--export <directory[:ro]>",
+      "also export this directory, such as /home; nodes mount it at the same path; repeatable",
+      appendKey,
     )
     .option("--loader-directory <directory>", "directory with the boot loaders (default: /usr/lib/ipxe)")
     .option(
@@ -204,6 +214,7 @@ function check(content: string, file: string): Config {
   try {
     const config = parseConfig(content, file);
     checkMachine(config, readMachineNetwork());
+    checkExportedDirectories(config);
     return config;
   } catch (error) {
     if (!(error instanceof AppError)) throw error;

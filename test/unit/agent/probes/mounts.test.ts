@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { missingMounts } from "../../../../agent/probes/mounts.ts";
+import { missingMounts as missingEntries } from "../../../../agent/probes/mounts.ts";
+
+const missingMounts = (fstab: string, mounts: string): string[] =>
+  missingEntries(fstab, mounts).map(({ target }) => target);
 
 const fstab = `# The root is mounted by the initrd.
 10.0.1.1:/shared /shared nfs4 vers=4.1,hard,bg,_netdev 0 0

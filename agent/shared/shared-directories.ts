@@ -1,0 +1,153 @@
+import { posix } from "node:path";
+import type { Member } from "../../common/membership.ts";
+import { isWithin } from "../../common/paths.ts";
+import type { Channel, Peers } from "../peers/channel.ts";
+import { readText } from "../probes/system.ts";
+import { bindHeadPath } from "./head-paths.ts";
+import {
+  type ExportedDirectory,
+  isSameDirectory,
+  locationOf,
+  type MountPoint,
+  type MountTable,
+  mountTable,
+  sharedPart,
+} from "./mount-table.ts";
+
+export type SharedDirectoriesDeps = {
+  peers: Peers;
+  /** The directories that this machine exports. Only the head has any. */
+  exported: readonly ExportedDirectory[];
+  say: (line: string) => void;
+  mountinfo?: () => string;
+  nowMs?: () => number;
+};
+
+/** The kind of channel on which a member requests another's mount table. Its opening lists the sender's exports. */
+const channelKind = "mounts";
+
+const ownTableValidMs = 500;
+const peerTableValidMs = 5000;
+
+/** The one directory that agents without the `mounts` channel share. */
+const legacyDirectory = "/shared";
+
+/** `table` is undefined until the member has responded, and null if it has no table to give. */
+type PeerTable = { atMs: number; table?: MountTable | null; received: Promise<MountTable | null> };
+
+/** Finds out which members have the same directory as this machine at a path, by comparing mount tables. */
+export class SharedDirectories {
+  readonly #deps: SharedDirectoriesDeps;
+  readonly #nowMs: () => number;
+  readonly #peerTables = new Map<number, PeerTable>();
+  readonly #logged = new Set<string>();
+  #own: { atMs: number; table: MountTable } | undefined;
+  #binding: Promise<void> = Promise.resolve();
+
+  constructor(deps: SharedDirectoriesDeps) {
+    this.#deps = deps;
+    this.#nowMs = deps.nowMs ?? (() => performance.now());
+    deps.peers.handle(channelKind, (channel, hello, from) => this.#respond(channel, hello, from));
+  }
+
+  /** Returns true if other machines may have this directory: it is on a network file system, or exported. */
+  isShared(directory: string): boolean {
+    return locationOf(this.#table(), posix.resolve("/", directory)) !== undefined;
+  }
+
+  /** Returns true if the member has the same directory at this path. Never rejects. */
+  async isSharedWith(member: number, directory: string): Promise<boolean> {
+    this.#dropExpired();
+    let entry = this.#peerTables.get(member);
+    if (entry === undefined) {
+      const created: PeerTable = {
+        atMs: Infinity,
+        received: this.#request(member).then(
+          (table) => Object.assign(created, { table, atMs: this.#nowMs() }).table,
+        ),
+      };
+      this.#peerTables.set(member, (entry = created));
+    }
+    return this.#matches(await entry.received, directory);
+  }
+
+  /** Returns the members that have recently been found not to have this directory. */
+  knownWithout(directory: string): Set<number> {
+    this.#dropExpired();
+    const members = new Set<number>();
+    for (const [member, { table }] of this.#peerTables)
+      if (table !== undefined && !this.#matches(table, directory)) members.add(member);
+    return members;
+  }
+
+  #matches(table: MountTable | null, directory: string): boolean {
+    const path = posix.resolve("/", directory);
+    return table === null ? isWithin(legacyDirectory, path) : isSameDirectory(this.#table(), table, path);
+  }
+
+  #dropExpired(): void {
+    const oldestMs = this.#nowMs() - peerTableValidMs;
+    for (const [member, { atMs }] of this.#peerTables) if (atMs < oldestMs) this.#peerTables.delete(member);
+  }
+
+  #table(): MountTable {
+    const own = this.#own;
+    return own !== undefined && this.#nowMs() - own.atMs < ownTableValidMs ? own.table : this.#readTable();
+  }
+
+  #readTable(): MountTable {
+    const mountinfo = this.#deps.mountinfo?.() ?? readText("/proc/self/mountinfo") ?? "";
+    this.#own = { atMs: this.#nowMs(), table: sharedPart(mountTable(mountinfo, this.#deps.exported)) };
+    return this.#own.table;
+  }
+
+  async #request(member: number): Promise<MountTable | null> {
+    try {
+      const channel = await this.#deps.peers.open(member, channelKind, this.#deps.exported);
+      const response = await new Promise<Uint8Array>((resolve, reject) => {
+        channel.onMessage = (_, bytes) => resolve(bytes);
+        channel.onClose = reject;
+        channel.end();
+      });
+      return parseMountPoints(response);
+    } catch {
+      return null;
+    }
+  }
+
+  #respond(channel: Channel, hello: Uint8Array, from: Member): void {
+    // Only the head may cause a mount: it controls the node anyway.
+    const exported = from.role === "head" ? parseMountPoints(hello) : [];
+    const send = (): void => {
+      channel.send(0, Buffer.from(JSON.stringify(this.#readTable())));
+      channel.end();
+    };
+    if (exported.length === 0) send();
+    else this.#binding = this.#binding.then(() => this.#bindAll(exported)).then(send);
+  }
+
+  async #bindAll(exported: MountTable): Promise<void> {
+    for (const { path, location } of exported) {
+      try {
+        if (location !== null) await bindHeadPath({ path, location }, this.#readTable());
+      } catch (error) {
+        const line = `cannot provide the head's path ${path} for its jobs: ${error instanceof Error ? error.message : String(error)}`;
+        if (!this.#logged.has(line)) this.#deps.say(line);
+        this.#logged.add(line);
+      }
+    }
+  }
+}
+
+function parseMountPoints(bytes: Uint8Array): MountTable {
+  const value: unknown = JSON.parse(Buffer.from(bytes).toString());
+  if (Array.isArray(value) && value.every(isMountPoint)) return value;
+  throw new Error("invalid list of mount points");
+}
+
+function isMountPoint(value: unknown): value is MountPoint {
+  const { path, location } = Object(value) as Record<string, unknown>;
+  return (
+    typeof path === "string" && path.startsWith("/") && (location === null || typeof location === "string")
+  );
+}

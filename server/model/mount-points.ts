@@ -1,0 +1,42 @@
+/** Directories that belong to the system or to Provision, with all that is in them. */
+const trees: Readonly<Record<string, string>> = {
+  "/proc": "the kernel manages this path",
+  "/sys": "the kernel manages this path",
+  "/dev": "the kernel manages this path",
+  "/run": "it is recreated at every boot",
+  "/var/run": "it is a link to /run",
+  "/var/lock": "it is a link into /run",
+  "/boot": "it holds the image's kernel",
+  "/etc": "it holds the image's configuration",
+  "/bin": "it holds the image's programs and libraries",
+  "/sbin": "it holds the image's programs and libraries",
+  "/lib": "it holds the image's programs and libraries",
+  "/lib32": "it holds the image's programs and libraries",
+  "/lib64": "it holds the image's programs and libraries",
+  "/libx32": "it holds the image's programs and libraries",
+  "/usr/bin": "it holds the image's programs and libraries",
+  "/usr/sbin": "it holds the image's programs and libraries",
+  "/usr/lib": "it holds the image's programs and libraries",
+  "/usr/local/bin": "it holds the image's programs and libraries",
+  "/provision": "it is reserved for Provision",
+  "/shared": "it is the cluster's shared directory",
+};
+
+/** Directories that hold what the system needs; further down is room for others. */
+const exact: Readonly<Record<string, string>> = {
+  "/": "it is the root file system",
+  "/usr": "it holds the image's programs and libraries",
+  "/usr/local": "it holds the image's programs and libraries",
+  "/usr/share": "it holds the data files of the image's programs",
+  "/var": "it holds system state",
+  "/var/lib": "it holds system state",
+  "/var/log": "the system is already writing logs there when disks are mounted",
+  "/root": "it holds the administrator's SSH keys",
+};
+
+/** Returns why a node cannot use a path as a mount point, or undefined if it can. */
+export function systemPlace(path: string): string | undefined {
+  if (Object.hasOwn(exact, path)) return exact[path];
+  const tree = Object.keys(trees).find((top) => path === top || path.startsWith(`${top}/`));
+  return tree === undefined ? undefined : trees[tree];
+}

@@ -1,0 +1,57 @@
+import { pathsOverlap } from "../../common/paths.ts";
+import type { EffectiveSettings, NodeMount } from "./settings/settings.ts";
+
+/** An entry of `exports` in the head's configuration. */
+export type HeadExport = {
+  path: string;
+  access: "ro" | "rw";
+  rootSquash: boolean;
+  /** Where every node mounts it. Undefined: only nodes that name it in their `mounts` setting do. */
+  mountPoint: string | undefined;
+  required: boolean;
+};
+
+/** The host name that stands for the head in the source of a mount. */
+export const headAlias = "head";
+
+/** Splits an NFS source such as `files:/data` or `[fd77::1]:/data`. Returns undefined for any other source. */
+export function parseNfsSource(source: string): { host: string; path: string } | undefined {
+  const [, host, path] = /^([A-Za-z0-9][\w.-]*|\[[0-9A-Fa-f:.]+\]):(\/.*)$/.exec(source) ?? [];
+  return host === undefined || path === undefined ? undefined : { host, path };
+}
+
+/** Returns the file system type of a mount. It is optional for an NFS source. */
+export function mountType({ type, source = "" }: NodeMount): string | undefined {
+  return type ?? (parseNfsSource(source) === undefined ? undefined : "nfs");
+}
+
+export function isNfsType(type: string | undefined): boolean {
+  return type === "nfs" || type === "nfs4";
+}
+
+/** Returns true for file systems that are in memory and need no source. */
+export function isMemoryType(type: string | undefined): boolean {
+  return type === "tmpfs" || type === "ramfs" || type === "hugetlbfs";
+}
+
+/**
+ * Returns the mounts of a node by mount point: the head's exports, and the `mounts` setting. A setting with a source or
+ * a type replaces the export at the same mount point; one without changes only its options.
+ */
+export function mountsOf(
+  { mounts = {}, filesystems = {} }: EffectiveSettings,
+  exports: readonly HeadExport[],
+): Map<string, NodeMount> {
+  const all = new Map<string, NodeMount>();
+  const local = Object.keys(filesystems);
+  for (const { path, mountPoint, required } of exports) {
+    if (mountPoint !== undefined && !local.some((each) => pathsOverlap(each, mountPoint)))
+      all.set(mountPoint, { source: `${headAlias}:${path}`, required });
+  }
+  for (const [target, mount] of Object.entries(mounts)) {
+    const replaces = mount.source !== undefined || mount.type !== undefined;
+    if (mount.enabled === false) all.delete(target);
+    else all.set(target, replaces ? mount : { ...all.get(target), ...mount });
+  }
+  return all;
+}

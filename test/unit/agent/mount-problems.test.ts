@@ -1,0 +1,50 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { test } from "node:test";
+import { missingMounts } from "../../../agent/probes/mounts.ts";
+import { mountWait } from "../../../agent/problems/mount-wait.ts";
+import { nfsHealth } from "../../../agent/problems/nfs-health.ts";
+import { until } from "../../support/until.ts";
+
+const fstab = `10.0.1.1:/srv/shared /shared nfs4 bg 0 0
+10.0.1.1:/home /home nfs nofail,x-provision.required 0 0
+10.2.0.9@o2ib:/work /work lustre nofail,x-provision.optional 0 0
+`;
+const missing = (...mounted: string[]) =>
+  missingMounts(fstab, mounted.map((path) => `x ${path} nfs4 rw`).join("\n"));
+
+test("a node waits for a required mount without a time limit, and reports its error", () => {
+  const problems = [{ kind: "mount", subject: "/home", message: "not mounted: access denied" }];
+  assert.equal(
+    mountWait(missing(), problems, 1e9),
+    "the required mount /home from 10.0.1.1:/home (access denied)",
+  );
+});
+
+test("a node waits a minute for /shared, and not at all for an optional mount", () => {
+  assert.equal(mountWait(missing("/home"), [], 1000), "the NFS mount of /shared");
+  assert.equal(mountWait(missing("/home"), [], 61_000), undefined);
+  assert.equal(mountWait(missing("/home", "/shared"), [], 1000), undefined);
+  assert.deepEqual(
+    missing("/home", "/shared").map(({ target }) => target),
+    ["/work"],
+  );
+});
+
+test("an NFS server that stops listening is reported until it is back", async (context) => {
+  // Any other address of the loopback network keeps parallel tests from taking the port.
+  const host = "127.20.49.1";
+  const server = createServer((socket) => socket.destroy()).listen(0, host);
+  context.after(() => server.close());
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  const options = [`addr=${host}`, "proto=tcp", `port=${port}`];
+  const source = nfsHealth(() => [{ source: "files:/data", target: tmpdir(), type: "nfs4", options }]);
+  server.close();
+  await until("the problem is reported", async () => (await source(true)).length > 0);
+  assert.match((await source(false))[0]?.message ?? "", /files:\/data is unreachable: .*ECONNREFUSED/);
+  server.listen(port, host);
+  await until("the problem clears", async () => (await source(true)).length === 0);
+});

@@ -1,0 +1,87 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Placer } from "../../../../agent/jobs/home.ts";
+import { inSharedDirectory } from "../../../../agent/jobs/shared-placement.ts";
+import type { Peers } from "../../../../agent/peers/channel.ts";
+import { SharedDirectories } from "../../../../agent/shared/shared-directories.ts";
+import { peerPair, testMember } from "../../../support/peer-pair.ts";
+
+/** n001 submits jobs. Each other node has the listed NFS mounts, or an agent that predates mount tables. */
+function cluster(others: (string[] | "old agent")[]) {
+  const clock = { ms: 0 };
+  const directoriesOf = (peers: Peers, mounts: readonly string[]): SharedDirectories =>
+    new SharedDirectories({
+      peers,
+      exported: [],
+      say: assert.fail,
+      nowMs: () => clock.ms,
+      mountinfo: () =>
+        mounts.map((path) => `9 1 0:5 / ${path} rw - nfs4 h:${path} rw,addr=10.0.0.1`).join("\n"),
+    });
+  const members = [1, ...others.map((_, index) => index + 2)].map((id) => testMember(id));
+  const links = others.map((mounts, index) => {
+    const { first, second } = peerPair(testMember(1), testMember(index + 2));
+    if (mounts !== "old agent") directoriesOf(second, mounts);
+    return first;
+  });
+  const peers: Peers = {
+    open: (id, kind, hello) => (links[id - 2] ?? assert.fail()).open(id, kind, hello),
+    handle: () => undefined,
+  };
+  // Selects the first permitted node, and the home node last.
+  const first: Placer = async ({ nodes }) => {
+    const chosen = members.slice(1).find(({ name }) => nodes?.includes(name) ?? true);
+    return chosen === undefined
+      ? { kind: "home", place: { usedMiB: 0, end: () => undefined }, why: () => [] }
+      : {
+          kind: "node",
+          member: chosen.id,
+          name: chosen.name,
+          reservation: 1,
+          end: () => undefined,
+          why: () => [],
+        };
+  };
+  const shared = directoriesOf(peers, ["/shared", "/home"]);
+  const place = inSharedDirectory(first, { node: "n001", shared, allMembers: () => members });
+  const nodeFor = async (path: string, nodes?: string[]): Promise<string> => {
+    const placed = await place(
+      { cores: 1, best: false, uid: 1000, home: "avoid", ...(nodes === undefined ? {} : { nodes }) },
+      { signal: new AbortController().signal, directory: { path, required: nodes === undefined } },
+    );
+    return placed.kind === "node" ? placed.name : placed.kind;
+  };
+  return { nodeFor, clock };
+}
+
+test("a job goes only to a node that mounts its directory", async () => {
+  const { nodeFor } = cluster([["/shared"], ["/shared", "/home"]]);
+  assert.equal(await nodeFor("/home/ada"), "n003");
+  assert.equal(await nodeFor("/shared/a"), "n002");
+  assert.equal(await nodeFor("/shared/../home/ada"), "n003");
+});
+
+test("a job stays at home until another node has mounted its directory", async () => {
+  const mounts = ["/shared"];
+  const { nodeFor, clock } = cluster([mounts]);
+  assert.equal(await nodeFor("/home/ada"), "home");
+  mounts.push("/home");
+  clock.ms += 6000;
+  assert.equal(await nodeFor("/home/ada"), "n002");
+});
+
+test("an agent without mount tables gets jobs in /shared only", async () => {
+  const { nodeFor } = cluster(["old agent"]);
+  assert.deepEqual([await nodeFor("/shared/a"), await nodeFor("/home/ada")], ["n002", "home"]);
+});
+
+test("among the nodes that the user selects, those with the directory come first", async () => {
+  const { nodeFor } = cluster([[], ["/home"]]);
+  assert.equal(await nodeFor("/home/ada", ["n002", "n003"]), "n003");
+  assert.equal(await nodeFor("/home/ada", ["n002"]), "n002");
+});
+
+test("the search ends in a large cluster in which no node has the directory", async () => {
+  const { nodeFor } = cluster(Array.from({ length: 100 }, () => []));
+  assert.equal(await nodeFor("/home/ada"), "home");
+});
