@@ -1,7 +1,7 @@
 function addressing(section: string): Record<string, string> {
   return {
     [`${section}.NAME.addresses`]:
-      "`dhcp`, `none`, or addresses with a prefix length, such as `10.2.0.1/24`. Default: `dhcp` on the link that carries the root, otherwise none.",
+      "`dhcp`, `none`, or addresses with a prefix length, such as `10.2.0.1/24`. Default: `dhcp` on the link that carries the root, otherwise none. On a range of nodes, `10.2.0.1/24+` counts up.",
     [`${section}.NAME.mtu`]: "The MTU in bytes.",
     [`${section}.NAME.routes`]:
       "Static routes, such as `10.9.0.0/16 via 10.2.0.254 metric 5`. In YAML, each has `to` (a network or `default`), `via` and `metric`.",
@@ -43,6 +43,14 @@ export const settingDescriptions: Readonly<Record<string, string>> = {
   "bridges.NAME.ports": "The interfaces, bonds or VLANs in the bridge.",
   "bridges.NAME.stp": "Enables the Spanning Tree Protocol. Default: `false`.",
   ...addressing("bridges"),
+
+  infiniband:
+    "[IP over InfiniBand](networking.md#ip-over-infiniband) interfaces, by interface name. `ib0.8001` is the partition with the key 0x8001 on `ib0`.",
+  "infiniband.NAME.pci":
+    "The card's PCI address. Without it, the name must be one that the system assigns, such as `ib0`.",
+  "infiniband.NAME.port": "The port of a card that has several at one PCI address. Default: 1.",
+  "infiniband.NAME.mode": "The IPoIB transport mode. Default: `datagram`.",
+  ...addressing("infiniband"),
 
   disks:
     "Disk selectors, by a name of your choice. A selector matches the disks that match all of its fields.",

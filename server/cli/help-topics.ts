@@ -60,6 +60,7 @@ ${settingPlaces()}
     vlans.bond0.100.id=100                             a name can contain dots (here: bond0.100)
     interfaces.eth0.routes=10.9.0.0/16 via 10.2.0.254 metric 5
                                                        a static route
+    infiniband.ib0.addresses=10.2.0.1/16+              + counts up over the range of nodes
     disks.data.bus=sata                                select all SATA disks and call them "data"
     arrays.scratch.disks=data                          build the RAID array "scratch" from those disks
     filesystems./scratch.on=array:scratch              mount the array at /scratch; disk:NAME uses one disk

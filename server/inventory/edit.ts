@@ -19,6 +19,7 @@ import { pathText, shapeAt } from "../model/settings/path.ts";
 import { readSettings, type Settings } from "../model/settings/settings.ts";
 import type { NewNode } from "../store/node-store.ts";
 import { type Change, type InventoryView, noChange, type NodeUpdate } from "./change.ts";
+import { rejectCountedAddresses, withCountedAddresses } from "./counted-addresses.ts";
 import { freeIps, saidIps } from "./free-addresses.ts";
 import { expandMacs, expandPerNodeFields } from "./per-node.ts";
 import { addressError, validateChange, validateValues } from "./validate/change.ts";
@@ -60,7 +61,7 @@ export async function newNodes(request: AddNodesRequest, view: InventoryView): P
       ...fields.identity(index),
       ip: ips?.[index] ?? ("" as Ipv4),
       groups,
-      ...common,
+      ...withCountedAddresses(common, index, report),
       machineId: view.makeMachineId(),
       sshHostKey: view.makeSshHostKey(),
       addedAtMs: view.nowMs,
@@ -115,7 +116,7 @@ export async function editNodes(
         ...fields.identity(index, before),
         ip: fields.ips?.[index] ?? before.ip,
         groups: groups ?? before.groups,
-        ...editCommon(before),
+        ...withCountedAddresses(editCommon(before), index, report),
         machineId,
         sshPublicKey,
         addedAtMs,
@@ -141,6 +142,7 @@ export async function editGroup(
     ...(groups.length === 0 ? {} : { groups }),
     ...commonEditor(request, view, errors.report)(before ?? { kernelArguments: [] }),
   };
+  rejectCountedAddresses(after.settings, errors.report);
   await validate({ savedGroups: [{ before, after }] }, view, errors);
   errors.throwIfAny(rejection.group(request.name));
   return after;

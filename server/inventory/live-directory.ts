@@ -78,6 +78,8 @@ export class LiveDirectory implements Directory {
     for (const group of saved) this.#groups.set(group.name, group);
     if (removed !== undefined) this.#groups.delete(removed);
     this.#lineage = lineagesOf(this.group);
+    // Files that list all nodes are cached by this array, and can depend on inherited settings.
+    this.#sorted = [...this.#sorted];
   }
 
   applyServices(saved: readonly HttpService[], removed: readonly string[] = []): void {

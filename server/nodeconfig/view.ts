@@ -2,6 +2,8 @@ import type { StorageConfig } from "../../common/contract.ts";
 import { AppError, type ValidationError } from "../lib/errors.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import { atOnce, eachInSteps, type Steps } from "../lib/steps.ts";
+import type { Directory } from "../model/directory.ts";
+import { type NamedAddress, namedAddresses } from "../model/node-names.ts";
 import type { HeadExport } from "../model/mounts.ts";
 import { type ClusterNode, isNodeName, nameClash, type SshHostKey } from "../model/node.ts";
 import type { EffectiveSettings } from "../model/settings/settings.ts";
@@ -19,6 +21,8 @@ export type OverlayInput = {
   sshHostKey: SshHostKey;
   /** The whole inventory, in the order in which files shall list it. */
   nodes: readonly ClusterNode[];
+  /** The inventory that `nodes` is from. Without it, nodes are listed with their inventory address only. */
+  directory?: Directory;
   head: {
     name: string;
     address: Ipv4;
@@ -66,7 +70,7 @@ export type NodeView = {
   authorizedKeys: readonly string[];
   shared: { source: string; target: string; options: string };
   mounts: readonly FstabEntry[];
-  nodes: readonly { name: string; ip: string; hostKey: string }[];
+  nodes: readonly { name: string; ip: string; hostKey: string; addresses: readonly NamedAddress[] }[];
 };
 
 /** Where nodes have the cluster's common work space. */
@@ -99,23 +103,33 @@ export function nodeView(input: OverlayInput, clusterFaults: readonly Validation
       options: sharedMount.options,
     }),
     get nodes() {
-      return atOnce(listedNodes(input.nodes, head.name));
+      return atOnce(listedNodes(input.nodes, head.name, input.directory));
     },
   };
 }
 
-const listed = new WeakMap<readonly ClusterNode[], { headName: string; nodes: NodeView["nodes"] }>();
+const listed = new WeakMap<
+  readonly ClusterNode[],
+  { headName: string; directory: Directory | undefined; nodes: NodeView["nodes"] }
+>();
 
 /** Returns the `nodes` of templates, memoized per inventory. Stored names that would shadow another host are omitted. */
-export function* listedNodes(all: readonly ClusterNode[], headName: string): Steps<NodeView["nodes"]> {
+export function* listedNodes(
+  all: readonly ClusterNode[],
+  headName: string,
+  directory: Directory | undefined,
+): Steps<NodeView["nodes"]> {
   const known = listed.get(all);
-  if (known?.headName === headName) return known.nodes;
+  if (known?.headName === headName && known.directory === directory) return known.nodes;
   const nodes: NodeView["nodes"][number][] = [];
-  yield* eachInSteps(all, ({ name, ip, sshPublicKey }) => {
-    if (nameClash(name, headName) === undefined)
-      nodes.push({ name, ip, hostKey: withoutComment(sshPublicKey) });
+  yield* eachInSteps(all, (node) => {
+    const { name, ip, sshPublicKey } = node;
+    if (nameClash(name, headName) !== undefined) return;
+    const others = directory === undefined ? [] : namedAddresses(node, directory).slice(1);
+    const addresses = others.filter((each) => each.name !== headName);
+    nodes.push({ name, ip, hostKey: withoutComment(sshPublicKey), addresses });
   });
-  listed.set(all, { headName, nodes });
+  listed.set(all, { headName, directory, nodes });
   return nodes;
 }
 

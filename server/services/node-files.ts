@@ -151,7 +151,7 @@ export class NodeFiles {
     const view = nodeView(input, this.#common.faults(input.nodes));
     if (input.nodes.length <= nodesAtOnce) return view;
     await pollSockets();
-    await inSlices(listedNodes(input.nodes, input.head.name));
+    await inSlices(listedNodes(input.nodes, input.head.name, input.directory));
     for (const template of commonTemplates(view, input))
       await this.#common.prepare(this.#templates, template, view, input.nodes);
     return view;
@@ -202,7 +202,7 @@ export class NodeFiles {
         else known.nodes.push(node.name);
       }
     };
-    if (nodes.length > 0) await inSlices(listedNodes(directory.nodes(), headName()));
+    if (nodes.length > 0) await inSlices(listedNodes(directory.nodes(), headName(), directory));
     await inSlices(mapInSteps(nodes, take));
     return [...found.values()].map(({ fault, nodes: names }) => ({
       ...fault,
@@ -251,6 +251,7 @@ export class NodeFiles {
       settings,
       storage: storageConfig(settings, storage),
       nodes: directory.nodes(),
+      directory,
       head: { name: headName(), address, domain, url: this.#url },
       authorizedKeys: this.#inputs.authorizedKeys(),
       accounts: accounts.enabled,

@@ -66,6 +66,7 @@ export const anySettings: fc.Arbitrary<Settings> = fields({
     links,
     fields({ ports: fc.array(link, { maxLength: 3 }), stp: fc.boolean(), ...addressing }),
   ),
+  infiniband: named(["ib0", "ib0.8001", "eth0"], fields({ mode: fc.constant("connected"), ...addressing })),
   disks: named(
     ["a", "b", "system"],
     fields({

@@ -5,6 +5,7 @@ import { nextMac } from "../../lib/mac.ts";
 import { sortInSteps, type Steps } from "../../lib/steps.ts";
 import type { DescribedNode } from "../../model/description.ts";
 import { nextRelayPort } from "../../model/machine-identity.ts";
+import { mapAddresses, nextLinkAddress } from "../../model/settings/link-addresses.ts";
 import { naturalOrder } from "../../../common/natural-order.ts";
 
 /** Nodes that are written as one: `range` is `n[001-016]`, the first is the one that the others count up from. */
@@ -16,11 +17,12 @@ export function* foldNodes(nodes: readonly DescribedNode[]): Steps<NodeRun[]> {
   const runs: NodeRun[] = [];
   for (let at = 0; at < sorted.length;) {
     const first = sorted[at] as DescribedNode;
-    const alike = likeness(first);
+    const alike = likeness(first, 0);
     let count = 1;
     for (let next = sorted[at + 1]; next !== undefined; next = sorted[at + count]) {
       yield;
-      if (count === limits.rangeNames || !follows(first, next, count) || likeness(next) !== alike) break;
+      if (count === limits.rangeNames || !follows(first, next, count) || likeness(next, count) !== alike)
+        break;
       count += 1;
     }
     runs.push({ range: count === 1 ? first.name : rangeOf(first.name, count), first, count });
@@ -35,8 +37,8 @@ function rangeOf(first: string, count: number): string {
   return `${before}[${digits}-${nextNumber(digits, count - 1)}]${after}`;
 }
 
-/** Everything of a node that all nodes of a range have alike. */
-function likeness(node: DescribedNode): string {
+/** Returns what all nodes of a range have in common. Static addresses are counted back by `step`, to those of the first node. */
+function likeness(node: DescribedNode, step: number): string {
   const { groups, image, loader, kernelArguments, options = [], settings, macs, ip, relayPort } = node;
   return JSON.stringify([
     groups,
@@ -44,7 +46,8 @@ function likeness(node: DescribedNode): string {
     loader,
     kernelArguments,
     options.map(optionText),
-    settings,
+    settings &&
+      mapAddresses(settings, (text) => (text.includes("/") ? (nextLinkAddress(text, -step) ?? "") : text)),
     macs.length,
     ip === undefined,
     node.unreadAddress,

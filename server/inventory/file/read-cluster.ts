@@ -12,6 +12,7 @@ import { nearestName } from "../../model/nearest-name.ts";
 import { countNames, expandNewNames } from "../../model/node-range.ts";
 import { type DhcpOption, type Group, nameError } from "../../model/node.ts";
 import { readSettings, type Settings } from "../../model/settings/settings.ts";
+import { rejectCountedAddresses, withCountedAddresses } from "../counted-addresses.ts";
 import {
   type ExpandedFields,
   expandPerNodeFields,
@@ -260,7 +261,9 @@ function readGroupEntry(name: string, value: unknown, report: Report): Group {
   if (message !== undefined) report([], message);
   const entry = readEntry(groupSchema, value, report);
   const { groups = [] } = entry;
-  return { name, ...(groups.length === 0 ? {} : { groups: unique(groups) }), ...sharedValues(entry, report) };
+  const values = sharedValues(entry, report);
+  rejectCountedAddresses(values.settings, report);
+  return { name, ...(groups.length === 0 ? {} : { groups: unique(groups) }), ...values };
 }
 
 /** The nodes of a range as their entry has them, less what is at fault. */
@@ -275,13 +278,15 @@ function nodesOfEntry(names: readonly string[], value: unknown, report: Report):
     report(["sshHostKey"], "can be set only for a single node, not for a range");
   const values = sharedValues(entry, report);
   const groups = unique(entry.groups ?? []);
+  // If any node runs out of addresses, the last one does.
+  withCountedAddresses(values, names.length - 1, report);
   return names.map((name, at) => ({
     name,
     macs: fields.macs(at),
     ...fields.identity(at),
     ...(fields.ips?.[at] === undefined ? {} : { ip: fields.ips[at] }),
     groups,
-    ...values,
+    ...withCountedAddresses(values, at, () => undefined),
     ...(machineId === undefined ? {} : { machineId }),
     ...(sshHostKey === undefined ? {} : { sshHostKey }),
   }));

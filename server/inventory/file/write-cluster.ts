@@ -6,6 +6,7 @@ import type { DescribedNode, Description } from "../../model/description.ts";
 import { clientIdText, relayPortText } from "../../model/machine-identity.ts";
 import { naturalOrder } from "../../../common/natural-order.ts";
 import type { DhcpOption, Group } from "../../model/node.ts";
+import { mapAddresses } from "../../model/settings/link-addresses.ts";
 import { secretPathsOf, withoutSecrets } from "../../model/settings/secret-files.ts";
 import type { Settings } from "../../model/settings/settings.ts";
 import { foldNodes, type NodeRun } from "./fold-nodes.ts";
@@ -91,7 +92,10 @@ function nodeEntry({ first, count }: NodeRun): Map<string, unknown> {
     ["relayPort", relayPort === undefined ? undefined : counted(relayPortText(relayPort), counting)],
     ["groups", listed(groups)],
     ...inheritedEntries(first),
-    ["settings", settings === undefined ? undefined : plain(settings)],
+    [
+      "settings",
+      settings && plain(mapAddresses(settings, (text) => (text.includes("/") ? text + counting : text))),
+    ],
     ["machineId", machineId],
     ["sshHostKey", sshHostKey],
   ]);

@@ -8,6 +8,7 @@ import {
   subnetContains,
 } from "../../lib/ipv4.ts";
 import { ipv6ToBytes } from "../../lib/ipv6.ts";
+import { linksIn } from "../../model/settings/link-addresses.ts";
 import type { EffectiveSettings, LinkAddressing } from "../../model/settings/settings.ts";
 import {
   type LinkAddress,
@@ -40,16 +41,8 @@ function saidOf(path: readonly string[], { addresses = [] }: LinkAddressing): Sa
 }
 
 /** The links that may have addresses, each with its place. */
-function addressedLinks({
-  interfaces,
-  bonds,
-  vlans,
-  bridges,
-}: EffectiveSettings): { path: readonly string[]; link: LinkAddressing }[] {
-  const sections = { interfaces, bonds, vlans, bridges };
-  return entriesOf(sections).flatMap(([kind, section]) =>
-    entriesOf<LinkAddressing>(section).map(([name, link]) => ({ path: [kind, name], link })),
-  );
+function addressedLinks(settings: EffectiveSettings): { path: readonly string[]; link: LinkAddressing }[] {
+  return linksIn(settings).map(({ section, name, link }) => ({ path: [section, name], link }));
 }
 
 /** Validates addresses, routes and MTUs, without regard to the head's networks. */

@@ -8,6 +8,7 @@ import { isDeafToFirmware } from "./bonds.ts";
 import { checkDisks } from "./disks.ts";
 import { checkFiles } from "./files.ts";
 import { checkFileSystems } from "./filesystems.ts";
+import { checkInfiniband } from "./infiniband.ts";
 import { entriesOf, type Report } from "./report.ts";
 import { checkLinks, portsOf } from "./links.ts";
 import { checkMounts, type ExportingSite } from "./mounts.ts";
@@ -34,6 +35,7 @@ function findingsOf(settings: EffectiveSettings, site: CheckedSite): ValidationE
   const findings: ValidationError[] = [];
   const report: Report = (path, message) => findings.push({ path, message });
   checkLinks(settings, report);
+  checkInfiniband(settings, report);
   checkAddresses(settings, report);
   for (const address of saidAddresses(settings)) {
     const fault = siteFault(address, site);

@@ -2,6 +2,7 @@ import { z } from "zod";
 import { readMac } from "../../lib/read-address.ts";
 import { contentError } from "./file-content.ts";
 import {
+  countedAddress,
   isCleanPath,
   isSize,
   isSizeRange,
@@ -71,15 +72,19 @@ const linkName = z.string("expected a name").superRefine((text, context) => {
 const list = <T>(item: z.ZodType<T>, what: string) => z.array(item, `expected a list of ${what}`).max(256);
 const octal = words(/^[0-7]{3,4}$/, "permissions in octal such as 0644");
 const oneLine = words(/^[^\p{Cc}]{1,256}$/u, "one line of text");
+const pciAddress = words(
+  /^[0-9a-f]{4}:[0-9a-f]{2}:[01][0-9a-f]\.[0-7]$/,
+  "a PCI address such as 0000:02:04.0",
+);
 
 const addressing = {
   /**
    * Addresses with a prefix length (`10.2.0.1/24`), `dhcp` or `none`. Default: `dhcp` on the interface that carries the
-   * root file system, otherwise `none`.
+   * root file system, otherwise `none`. An address with a `+` counts up over a range of nodes, and is never stored.
    */
   addresses: list(
     read(
-      (text) => (text === "dhcp" || text === "none" ? text : parseLinkAddress(text)),
+      (text) => (text === "dhcp" || text === "none" ? text : parseLinkAddress(countedAddress(text) ?? text)),
       "dhcp, none, or an address with a prefix length such as 10.2.0.1/24",
     ),
     "addresses",
@@ -120,10 +125,7 @@ const networkInterface = thing({
   /** The number of the NIC on `card`, counted from 1 in the order of PCI addresses. */
   port: whole(1, 64, "a NIC number on the card").exactOptional(),
   /** Selects the NIC by PCI address, such as `0000:02:04.0`. */
-  pci: words(
-    /^[0-9a-f]{4}:[0-9a-f]{2}:[01][0-9a-f]\.[0-7]$/,
-    "a PCI address such as 0000:02:04.0",
-  ).exactOptional(),
+  pci: pciAddress.exactOptional(),
   ...addressing,
 }).register(settingHints, { alternatives: [["mac"], ["card", "port"], ["pci"]] });
 
@@ -176,6 +178,16 @@ const bridge = thing({
   ports: list(linkName, "interfaces, bonds or VLANs").exactOptional(),
   /** Enables the Spanning Tree Protocol. Default: false. */
   stp: flag.exactOptional(),
+  ...addressing,
+});
+
+const infinibandInterface = thing({
+  /** Selects the card by PCI address. Without it, the name must be one that the system assigns, such as `ib0`. */
+  pci: pciAddress.exactOptional(),
+  /** The port of a card that has several at one PCI address, counted from 1. Default: 1. */
+  port: whole(1, 8, "a port number").exactOptional(),
+  /** The IPoIB transport mode. Default: `datagram`. */
+  mode: choice(["datagram", "connected"]).exactOptional(),
   ...addressing,
 });
 
@@ -372,6 +384,8 @@ export const settingsSchema = z.strictObject(
     vlans: named(linkName, vlan, "VLANs"),
     /** Bridges, keyed by interface name. */
     bridges: named(linkName, bridge, "bridges"),
+    /** IP over InfiniBand interfaces, keyed by interface name. `ib0.8001` is the partition with the key 0x8001 on `ib0`. */
+    infiniband: named(linkName, infinibandInterface, "InfiniBand interfaces"),
     /**
      * Disk selectors, keyed by a name that arrays and file systems refer to. A selector matches the disks that satisfy all
      * of its fields.

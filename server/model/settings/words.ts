@@ -15,6 +15,17 @@ export function parseLinkAddress(text: string): LinkAddress | undefined {
   return ip6 !== undefined && bits >= 1 && bits <= 128 ? { ip: ip6, bits } : undefined;
 }
 
+/** Returns the first address of one that counts up over a range, written `10.2.0.1/24+` or `10.2.0.1+/24`. */
+export function countedAddress(text: string): string | undefined {
+  return /^[^+]+\+(?:\/\d+)?$/.test(text) ? text.replace("+", "") : undefined;
+}
+
+/** Splits the name of an InfiniBand partition, such as `ib0.8001`. The kernel always sets the key's high bit. */
+export function parsePartitionName(name: string): { parent: string; key: string } | undefined {
+  const [, parent, key] = /^([^.]+)\.(?!8000)([89a-f][0-9a-f]{3})$/.exec(name) ?? [];
+  return parent === undefined || key === undefined ? undefined : { parent, key: `0x${key}` };
+}
+
 /** Reads where a route leads: `default`, or a network by its lowest address. */
 export function parseRouteTarget(text: string): LinkAddress | "default" | undefined {
   if (text === "default") return "default";

@@ -4,14 +4,12 @@ import type { Mac } from "../../lib/mac.ts";
 import type { EffectiveSettings } from "../../model/settings/settings.ts";
 import type { Templates } from "../../template/engine.ts";
 import { ifupdownFiles } from "./ifupdown.ts";
+import { infinibandFiles } from "./infiniband.ts";
 import { networkdFiles } from "./networkd.ts";
 import { networkManagerFiles } from "./networkmanager.ts";
 import { resolveNetwork } from "./resolve.ts";
-import type { Link, PortWhere, ResolvedNetwork } from "./resolved.ts";
+import type { Link, PlacedFile, PortWhere, ResolvedNetwork } from "./resolved.ts";
 import { rootStacks } from "./root-stack.ts";
-
-/** One file of a node's network. */
-export type PlacedFile = { place: "root" | "initrd"; path: string; mode: number; text: string };
 
 /** Where the initrd finds the description, before it is known which of it is needed there. */
 const plan = "/provision/network";
@@ -26,7 +24,8 @@ export function networkFiles(
   node: { macs: readonly Mac[]; head: Ipv4 },
 ): readonly PlacedFile[] {
   const network = resolveNetwork(settings, node);
-  if (network.links.length === 0) return [];
+  const infiniband = infinibandFiles(templates, settings);
+  if (network.links.length === 0) return infiniband;
   const initrd = networkdFiles(templates, network);
   const rules = driverOptions(network);
   return [
@@ -37,7 +36,7 @@ export function networkFiles(
       : [{ name: "60-provision-bond.rules", text: templates.render("bond.rules", { options: rules }) }]),
   ]
     .map(({ name, text }): PlacedFile => ({ place: "initrd", path: `${plan}/${name}`, mode: 0o644, text }))
-    .concat(systemFiles(templates, network));
+    .concat(systemFiles(templates, network), infiniband);
 }
 
 /** What the system's own program reads, where that is not systemd-networkd. */
@@ -125,7 +124,7 @@ function takesKnownMac(link: Link): boolean {
 /** The ports that a link is made of in the end. */
 function portsBelow(link: Link, byName: ReadonlyMap<string, Link>, above: readonly Link[] = []): string[] {
   if (link.kind === "port") return [link.name];
-  if (above.includes(link)) return [];
+  if (above.includes(link) || link.kind === "ipoib") return [];
   const below = link.kind === "vlan" ? [link.parent] : link.ports;
   return below.flatMap((name) => {
     const part = byName.get(name);

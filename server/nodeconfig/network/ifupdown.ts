@@ -1,4 +1,5 @@
 import type { BondSetting } from "../../model/settings/bond-options.ts";
+import { parsePartitionName } from "../../model/settings/words.ts";
 import type { Templates } from "../../template/engine.ts";
 import type { NetworkFile } from "./networkd.ts";
 import type { Link, ResolvedNetwork } from "./resolved.ts";
@@ -21,6 +22,12 @@ export function ifupdownFiles(templates: Templates, { links }: ResolvedNetwork):
         text: `auto ${name}\n`,
       })),
   ];
+}
+
+/** Renders a file for `interfaces.d` with interfaces whose drivers may load late. */
+export function ifupdownHotplugFile(templates: Templates, { links }: ResolvedNetwork): string {
+  const view = { links: links.map((link) => ({ name: link.name, stanzas: stanzasOf(link) })) };
+  return templates.render("ifupdown.hotplug", view);
 }
 
 type Stanza = {
@@ -80,6 +87,17 @@ function kindLines(link: Link): string[] {
         `bridge_ports ${ports}`,
         `bridge_stp ${link.stp ? "on" : "off"}`,
         ...(link.stp ? [] : ["bridge_fd 0"]),
+      ];
+    }
+    case "ipoib": {
+      const { name, mode, partitions } = link;
+      return [
+        ...(mode === "connected" ? [`pre-up echo connected > /sys/class/net/${name}/mode`] : []),
+        // Not `ip link add`: a partition that is created through netlink has no `mode` file.
+        ...partitions.map(
+          (each) =>
+            `up [ -e /sys/class/net/${each} ] || echo ${parsePartitionName(each)?.key} > /sys/class/net/${name}/create_child`,
+        ),
       ];
     }
     case "vlan": {

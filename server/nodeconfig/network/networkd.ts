@@ -27,7 +27,7 @@ export function networkdFiles(templates: Templates, network: ResolvedNetwork): N
 
 function filesOf(templates: Templates, link: Link, network: ResolvedNetwork): NetworkFile[] {
   const stem = `20-provision-${link.name}`;
-  const made = link.kind !== "port";
+  const made = link.kind === "ipoib" ? link.partition !== null : link.kind !== "port";
   return [
     ...(made
       ? [{ name: `${stem}.netdev`, text: templates.render("networkd.netdev", netdevView(link)) }]
@@ -47,6 +47,7 @@ function netdevView(link: Link): object {
     // Without STP the delay would only hold packets back (15 s).
     bridge: link.kind === "bridge" ? { stp: link.stp ? "yes" : "no", atOnce: !link.stp } : null,
     vlan: link.kind === "vlan" ? { id: link.id } : null,
+    ipoib: link.kind === "ipoib" ? { key: link.partition?.key ?? null, mode: link.mode } : null,
   };
 }
 
@@ -65,6 +66,8 @@ function networkView(link: Link, { links }: ResolvedNetwork): object {
             primary: isPrimary(link, links),
           },
     vlans: link.vlans.map((name) => ({ name })),
+    partitions: link.kind === "ipoib" ? link.partitions.map((name) => ({ name })) : [],
+    ipoibMode: link.kind === "ipoib" ? link.mode : null,
     addresses: link.addresses.map((address) => ({ address })),
     routes: link.routes.map(({ to, via, metric }) => ({
       to: to === "default" ? (via?.includes(":") === true ? "::/0" : "0.0.0.0/0") : to,

@@ -13,9 +13,18 @@ export function networkManagerFiles(templates: Templates, { links }: ResolvedNet
 function viewOf(link: Link): object {
   return {
     name: link.name,
-    type: link.kind === "port" ? "ethernet" : link.kind,
+    type: link.kind === "port" ? "ethernet" : link.kind === "ipoib" ? "infiniband" : link.kind,
     master: link.master,
-    mtu: link.mtu,
+    mtu: link.kind === "ipoib" ? null : link.mtu,
+    infiniband:
+      link.kind === "ipoib"
+        ? {
+            mode: link.mode,
+            mtu: link.mtu,
+            parent: link.partition?.parent ?? null,
+            key: Number(link.partition?.key ?? 0),
+          }
+        : null,
     bond:
       link.kind === "bond"
         ? {
@@ -42,7 +51,7 @@ function familyOf(link: Link, name: "ipv4" | "ipv6"): object {
   // `default` is of the gateway's family; without one it is IPv4's.
   const routes = link.routes.filter(({ to, via }) => mine(to === "default" ? (via ?? "") : to));
   const lines = [
-    ...(dhcp ? ["dhcp-client-id=mac"] : []),
+    ...(dhcp && link.kind !== "ipoib" ? ["dhcp-client-id=mac"] : []),
     ...addresses.map((address, index) => `address${index + 1}=${address}`),
     ...routes.map(({ to, via, metric }, index) => {
       const destination = to === "default" ? (name === "ipv6" ? "::/0" : "0.0.0.0/0") : to;

@@ -177,7 +177,11 @@ function withoutOrphans(links: readonly Made[]): readonly Made[] {
     );
 }
 
-function addressingOf({ addresses, mtu, routes = [] }: LinkAddressing) {
+export function addressingOf({
+  addresses,
+  mtu,
+  routes = [],
+}: LinkAddressing): Pick<Link, "addressing" | "dhcp" | "addresses" | "mtu" | "routes"> {
   const listed = addresses ?? [];
   const fixed = listed.filter(isPrefix);
   const dhcp = listed.includes("dhcp");
@@ -187,7 +191,7 @@ function addressingOf({ addresses, mtu, routes = [] }: LinkAddressing) {
     addresses: fixed,
     mtu: mtu !== undefined && isWhole(mtu, 68, 65_535) ? mtu : null,
     routes: routes.filter(isRoute),
-  } as const;
+  };
 }
 
 /** `10.2.0.1/24`, `fd00::1/64` */

@@ -29,6 +29,14 @@ export type Link = {
   | { kind: "bond"; mode: BondMode; ports: readonly string[]; settings: readonly BondSetting[] }
   | { kind: "bridge"; ports: readonly string[]; stp: boolean }
   | { kind: "vlan"; parent: string; id: number }
+  | {
+      kind: "ipoib";
+      mode: "datagram" | "connected";
+      /** Set if this is a partition of another interface. `key` is in hexadecimal, such as `0x8001`. */
+      partition: { parent: string; key: string } | null;
+      /** The names of its own partitions. */
+      partitions: readonly string[];
+    }
 );
 
 /** How a port is found among a node's: by its own address, by where it sits, or as the nth of a card. */
@@ -41,3 +49,6 @@ export type NetworkInput = {
   /** Whom ARP monitoring asks where the description does not say. */
   head: Ipv4;
 };
+
+/** One file of a node's network. */
+export type PlacedFile = { place: "root" | "initrd"; path: string; mode: number; text: string };

@@ -128,7 +128,11 @@ function usableLinks(
     }
   for (const link of links) {
     if (usable.has(link)) continue;
-    if (link.kind === "infiniband") dropped.push([link, "InfiniBand interfaces are not supported"]);
+    if (link.kind === "infiniband")
+      dropped.push([
+        link,
+        "needs a name such as ib0 and an address with a netmask; define it under settings.infiniband",
+      ]);
     else if (link.kind !== "ethernet")
       dropped.push([link, "has no member or parent with a MAC address; define it under settings"]);
     else if (link.addresses.length > 0 || link.master !== "")

@@ -1,5 +1,6 @@
 import type { Mac } from "../../../lib/mac.ts";
 import { type Draft, itemOf, type Machine } from "./draft.ts";
+import { infinibandSettings } from "./infiniband.ts";
 import { describeLinks, type Link } from "./link-settings.ts";
 import { changed, lost, reasons } from "./report.ts";
 
@@ -29,8 +30,11 @@ export function applyLinks(machine: Machine, links: readonly Link[], draft: Draf
   const [address] = boot.addresses;
   if (address !== undefined) draft.addAddress(machine, address, boot.place);
   if (boot.gateway !== "") draft.note(boot.place, `gateway ${boot.gateway}`, reasons.network);
-  const { settings, dropped, notes } = describeLinks(links, boot, macs);
-  machine.settings = settings;
+  const fabric = new Map(links.map((link) => [link, infinibandSettings(link)]));
+  const others = links.filter((link) => fabric.get(link) === undefined);
+  const { settings, dropped, notes } = describeLinks(others, boot, macs);
+  const infiniband = Object.fromEntries([...fabric.values()].flatMap((each) => Object.entries(each ?? {})));
+  machine.settings = others.length === links.length ? settings : { ...settings, infiniband };
   for (const [item, why] of notes) draft.note(machine.place, itemOf(machine, item), changed(why));
   for (const [link, why] of dropped) {
     const addresses = link === boot ? link.addresses.slice(1) : link.addresses;

@@ -102,7 +102,7 @@ export class RowReader {
       draft.note(
         machine.place,
         itemOf(machine, `${nic} ${address ?? ""}`),
-        lost("InfiniBand interfaces are not supported"),
+        lost("InfiniBand rows are not imported; define the interface under settings.infiniband"),
       );
     else readIdentity(machine, values, draft);
     draft.add(machine);

@@ -94,7 +94,7 @@ const imports: readonly (readonly [string, ...string[]])[] = [
   ["dnsmasq-zero-address.conf", "compute: {}", "0.0.0.0 means the dnsmasq server itself"],
   ["ww-first-device-bond.conf", n001, "lost: n001 bond0 10.0.2.11"],
   ["ww-image-names.conf", "image: rocky-9", "image: rocky9-gpu"],
-  ["ww-infiniband.conf", n001, "ib0 10.0.8.11", "eth1 10.0.9.11"],
+  ["ww-infiniband.conf", n001, "infiniband: {ib0: {addresses: [10.0.8.11/24]}}", "eth1 10.0.9.11"],
   ["ww-kernel-args-override.conf", "default: {}", 'kernelArguments: ["console=ttyS1,115200"]'],
   ["ww-negated-arg.conf", "default: {}", "kernelArguments: [quiet]"],
   ["ww-primary-bond.conf", "ip: 10.0.1.11", "bonds: {bond0: {ports: [en1, en2]}}"],
@@ -216,5 +216,30 @@ describe("planning and applying sample files", () => {
     await run("add-node n003-n006", 2, "n[003-006]");
     await run("add-node n003 --mac 11:22:33:44:55:66", 2, "group (multicast) address");
     assert.doesNotMatch(await run("add-node n003 --group Compute", 2, "compute"), /add-group Compute/);
+  });
+});
+
+describe("addresses that count up", () => {
+  const setting = "--setting infiniband.ib0.addresses";
+
+  it("are stored for each node, get names, and are folded again by export", async (t) => {
+    const { run, directory } = emptyHead(t);
+    await run(`add-node n[001-003] ${setting}=10.3.0.255/16+,fd00:3::ffff+/64`, 0);
+    await run("export", 0, "n[001-003]", "addresses: [10.3.0.255/16+, fd00:3::ffff/64+]");
+    const names = "10.3.1.1 n003-ib0.cluster.lan n003-ib0 fd00:3::1:1 n003-ib0.cluster.lan";
+    const rendered = await run("render n001 --json", 0, ",n003-ib0,n003-ib0.cluster.lan,10.3.1.1,");
+    includesAll(rendered.replaceAll(String.raw`\n`, " "), [names]);
+    await run(`set-node n[002-003] ${setting}=10.4.0.1/16+`, 0);
+    await run("export", 0, "n001: ", "n[002-003]", "addresses: [10.4.0.1/16+]");
+    const entry = "{ip: 10.0.1.2+, settings: {infiniband: {ib0: {addresses: [10.5.0.1/16+]}}}}";
+    writeFileSync(join(directory, "a.yaml"), `version: 1\nnodes:\n  n[001-003]: ${entry}\n`);
+    await run("apply %/a.yaml --yes", 0);
+    await run("show-node n003 --json", 0, "10.5.0.3/16");
+  });
+
+  it("are rejected in a group, and when they leave their network", async (t) => {
+    const { run } = emptyHead(t);
+    await run(`add-group rack ${setting}=10.3.0.1/16+`, 2, "cannot count up in a group");
+    await run(`add-node n[001-009] ${setting}=10.3.0.250/24+`, 2, "reaches the end of its network");
   });
 });

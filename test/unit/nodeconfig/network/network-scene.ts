@@ -2,7 +2,8 @@ import { join } from "node:path";
 import type { Ipv4 } from "../../../../server/lib/ipv4.ts";
 import type { Mac } from "../../../../server/lib/mac.ts";
 import type { EffectiveSettings } from "../../../../server/model/settings/settings.ts";
-import { networkFiles, type PlacedFile } from "../../../../server/nodeconfig/network/files.ts";
+import { networkFiles } from "../../../../server/nodeconfig/network/files.ts";
+import type { PlacedFile } from "../../../../server/nodeconfig/network/resolved.ts";
 import { createTemplates } from "../../../../server/template/engine.ts";
 
 const templates = createTemplates(join(import.meta.dirname, "../../../../templates/node"), "templates/node");

@@ -1,0 +1,36 @@
+import { mapAddresses, nextLinkAddress } from "../model/settings/link-addresses.ts";
+import type { Settings } from "../model/settings/settings.ts";
+import { countedAddress } from "../model/settings/words.ts";
+import type { Report } from "./validate/report.ts";
+
+/** Returns the values of the node at `index` of a range: each address with a `+` is counted up by that many places. */
+export function withCountedAddresses<T extends { settings?: Settings }>(
+  values: T,
+  index: number,
+  report: Report,
+): T {
+  if (values.settings === undefined) return values;
+  const settings = mapAddresses(values.settings, (text, path) => {
+    const first = countedAddress(text);
+    const address = first === undefined ? text : nextLinkAddress(first, index);
+    if (address === undefined)
+      report(
+        ["settings", ...path],
+        `${text} reaches the end of its network before the last node of the range`,
+      );
+    return address ?? "none";
+  });
+  return settings === values.settings ? values : { ...values, settings };
+}
+
+/** Reports each address with a `+` in a group's settings. The members of a group have no order. */
+export function rejectCountedAddresses(settings: Settings | undefined, report: Report): void {
+  mapAddresses(settings ?? {}, (text, path) => {
+    if (countedAddress(text) !== undefined)
+      report(
+        ["settings", ...path],
+        `${text} cannot count up in a group; set it on a range of nodes, such as @GROUP`,
+      );
+    return text;
+  });
+}

@@ -1,0 +1,34 @@
+import { type Ip, isLinkLocal, parseIpv6 } from "../lib/ipv6.ts";
+import type { Directory } from "./directory.ts";
+import { type ClusterNode, isNodeName, nameClash } from "./node.ts";
+import { effectiveSettings } from "./settings/effective.ts";
+import { linksIn } from "./settings/link-addresses.ts";
+import { parseLinkAddress } from "./settings/words.ts";
+
+/** A host name without a domain, and one of its addresses. */
+export type NamedAddress = { name: string; ip: Ip };
+
+/**
+ * Returns a node's names and addresses. The first is its own name with its inventory address. Each static address of an
+ * interface follows as `NODE-INTERFACE`, unless that name is invalid or belongs to a node.
+ */
+export function namedAddresses(
+  node: ClusterNode,
+  directory: Pick<Directory, "lineage" | "byName">,
+): NamedAddress[] {
+  const named: NamedAddress[] = [{ name: node.name, ip: node.ip }];
+  for (const {
+    name: link,
+    link: { addresses = [] },
+  } of linksIn(effectiveSettings(node, directory))) {
+    const name = `${node.name}-${link.toLowerCase().replaceAll(/[._]/g, "-")}`;
+    if (!isNodeName(name) || nameClash(name) !== undefined || directory.byName(name) !== undefined) continue;
+    for (const text of addresses) {
+      const ip = parseLinkAddress(text)?.ip;
+      const ipv6 = parseIpv6(ip ?? "");
+      if (ip !== undefined && ip !== node.ip && (ipv6 === undefined || !isLinkLocal(ipv6)))
+        named.push({ name, ip });
+    }
+  }
+  return named;
+}
