@@ -39,6 +39,8 @@ export type LabUpOptions = {
   timeoutMs: number;
   /** Leave a lab that failed as it is. */
   keep: boolean;
+  /** Sets `cluster.rootJobs` in the head's configuration. */
+  rootJobs?: boolean;
 };
 
 /** Dependencies that the CLI supplies to a lab. */

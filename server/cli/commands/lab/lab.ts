@@ -78,6 +78,7 @@ type UpOptions = LabOptions &
     atOnce?: number;
     wait: boolean;
     keep?: boolean;
+    rootJobs?: boolean;
   };
 
 function addUp(lab: Command, cli: CliContext): void {
@@ -114,6 +115,7 @@ function addUp(lab: Command, cli: CliContext): void {
       wholeNumber(1, maxMachines),
     )
     .option("--no-wait", "power on all machines at once and exit without waiting for them to boot")
+    .option("--root-jobs", "let root run jobs on other nodes with mexec and mpmake")
     .option("--keep", "keep the lab if it fails to come up; Ctrl-C still removes it")
     .addOption(labName());
   actOnLab<UpOptions>(command, upText, "other", cli, async (run, file) => {
