@@ -24,14 +24,16 @@ export function mountsAndUnits({ missing, failed, run, errorOf }: MountSourceDep
     const targets = missing();
     for (const target of reasons.keys()) if (!targets.includes(target)) reasons.delete(target);
     const units: NodeProblem[] = [];
+    const retried: string[] = [];
     for (const unit of failed.units) {
       if (unit.where === undefined || !targets.includes(unit.where)) {
         units.push(unitProblem(unit));
         continue;
       }
-      if (unit.reason !== "") reasons.set(unit.where, unit.reason);
-      if (recheck) await run(["systemctl", "start", "--no-block", "--", unit.name]);
+      if (unit.reason !== "") reasons.set(unit.where, withoutExitStatus(unit.reason));
+      retried.push(unit.name);
     }
+    if (recheck && retried.length > 0) await run(["systemctl", "start", "--no-block", "--", ...retried]);
     const mounts = targets.map((subject) => {
       const reason = reasons.get(subject) ?? errorOf?.(subject);
       return {
@@ -42,4 +44,15 @@ export function mountsAndUnits({ missing, failed, run, errorOf }: MountSourceDep
     });
     return [...mounts, ...units];
   };
+}
+
+/** Removes systemd's remarks about the mount process, if the reason has anything else. */
+function withoutExitStatus(reason: string): string {
+  const remark = /^(?:Mount process exited|Unit process |Failed with result 'exit-code')/;
+  return (
+    reason
+      .split("; ")
+      .filter((part) => !remark.test(part))
+      .join("; ") || reason
+  );
 }

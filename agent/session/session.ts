@@ -23,7 +23,8 @@ export type SessionDeps = {
   say: (line: string) => void;
 };
 
-const readyCheckMs = 250;
+/** A required mount can be missing for hours, so the checks slow down after the first few. */
+const readyChecks = { firstMs: 250, firstCount: 20, laterMs: 2000 };
 
 /** Time and chance, as arguments, so that tests decide them. */
 export type SessionClock = {
@@ -119,14 +120,15 @@ export class Session {
     // A node that was up stays up when it repeats the token exchange. It reports a lost mount as a problem.
     if (this.#wasUp) return true;
     const { waitingFor, clock } = this.#deps;
-    let dueMs = 0;
+    let [dueMs, checks] = [0, 0];
     for (let message = waitingFor?.(); message !== undefined; message = waitingFor?.()) {
       if (clock.nowMs() >= dueMs) {
         const report: PhaseReport = { phase: "waiting", message };
         if ((await this.#post("/phase", report)) === "refused") return false;
         dueMs = clock.nowMs() + reportIntervalMs;
       }
-      await this.#sleep(readyCheckMs);
+      checks += 1;
+      await this.#sleep(checks <= readyChecks.firstCount ? readyChecks.firstMs : readyChecks.laterMs);
     }
     return true;
   }

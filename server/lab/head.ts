@@ -29,7 +29,13 @@ export type ConnectHead = (socket: string) => LabHead;
 /** Key pair, directories and configuration of the lab's head. */
 export async function prepareHead(
   paths: LabPaths,
-  options: { image: string; imageStore: string; accelerator: Accelerator; addresses: LabAddresses; rootJobs?: boolean },
+  options: {
+    image: string;
+    imageStore: string;
+    accelerator: Accelerator;
+    addresses: LabAddresses;
+    rootJobs?: boolean;
+  },
 ): Promise<void> {
   // Users on the host run the head's mexec, which cannot be in /run: that is usually mounted noexec.
   mkdirSync(paths.headState, { mode: 0o711 });

@@ -27,7 +27,9 @@ const nfsDefaults = ["nosuid", "nodev", "acdirmin=1", "acdirmax=1"];
 
 /** The agent repeats a failed mount and reports its error, so each attempt gives up early. */
 const nfsRetries = ["hard", "retry=0"];
-const networkOptions = ["_netdev", "x-systemd.mount-timeout=45"];
+
+/** The timeout is long, because a slow attempt that is killed on an overloaded node would only start over. */
+const networkOptions = ["_netdev", "x-systemd.mount-timeout=300"];
 
 /** Options that override defaults with other names. */
 const overrides: Readonly<Record<string, readonly string[]>> = {

@@ -23,7 +23,7 @@ const lineOf = (settings: EffectiveSettings, target: string): string =>
 
 test("every node mounts the exports that have a mount point", () => {
   const options =
-    "nosuid,nodev,acdirmin=1,acdirmax=1,vers=4.1,port=2050,hard,retry=0,_netdev,x-systemd.mount-timeout=45,nofail";
+    "nosuid,nodev,acdirmin=1,acdirmax=1,vers=4.1,port=2050,hard,retry=0,_netdev,x-systemd.mount-timeout=300,nofail";
   assert.deepEqual(fstab({}), [
     `10.0.1.1:/home /home nfs rw,${options},x-provision.required`,
     `10.0.1.1:/srv/opt /opt nfs ro,${options},x-provision.optional`,
@@ -53,9 +53,9 @@ test("other servers and types get suitable options, and spaces are escaped", () 
   assert.deepEqual(
     fstab({ mounts: { ...mounts, "/home": { enabled: false }, "/opt": { enabled: false } } }),
     [
-      String.raw`files:/a\040b /my\040data nfs actimeo=30,soft,nosuid,nodev,retry=0,_netdev,x-systemd.mount-timeout=45,nofail,x-provision.required`,
+      String.raw`files:/a\040b /my\040data nfs actimeo=30,soft,nosuid,nodev,retry=0,_netdev,x-systemd.mount-timeout=300,nofail,x-provision.required`,
       "tmpfs /scratch tmpfs size=1G,nofail,x-provision.required",
-      "10.2.0.9@o2ib:/work /work lustre _netdev,x-systemd.mount-timeout=45,nofail,x-provision.optional",
+      "10.2.0.9@o2ib:/work /work lustre _netdev,x-systemd.mount-timeout=300,nofail,x-provision.optional",
     ],
   );
   assert.deepEqual(checkSettings({ mounts }, site), []);
