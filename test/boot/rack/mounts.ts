@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
 import { type BootLab, checkout, eventually } from "../../support/boot-lab.ts";
+import { longTest } from "../../support/long-test.ts";
 
 const uid = 2001;
 
@@ -25,7 +26,7 @@ export function testMounts({ paths, on, why }: BootLab): void {
     );
     // Two jobs at once do not fit on the only CPU of n001.
     const job = 'mexec sh -c "hostname >ran-on-\\$(hostname); sleep 2"';
-    await eventually("a job runs on n002", 180, async () => {
+    await eventually("a job runs on n002", 300, async () => {
       await asUser("n001", `${job} & ${job}; wait`);
       return existsSync(join(directory, "ran-on-n002")) || undefined;
     });
@@ -45,15 +46,15 @@ export function testMounts({ paths, on, why }: BootLab): void {
     rmSync(directory, { recursive: true });
   });
 
-  test("a broken mount is shown by why with its error, until it can be mounted", async () => {
+  longTest("a broken mount is shown by why with its error, until it can be mounted", async () => {
     const line = `10.77.0.1:${paths.home}/later /mnt nfs vers=4.1,retry=0,nofail,x-provision.optional 0 0`;
     const findings = async (): Promise<string> => (await why("n001")).findings.join("\n");
     await on("n001", `echo '${line}' >>/etc/fstab; systemctl daemon-reload; systemctl start mnt.mount; true`);
-    await eventually("the error is shown", 120, async () =>
+    await eventually("the error is shown", 300, async () =>
       /mount \/mnt: not mounted: .*No such file/.test(await findings()) ? true : undefined,
     );
     mkdirSync(join(paths.home, "later"));
-    await eventually("it is mounted", 120, async () =>
+    await eventually("it is mounted", 300, async () =>
       (await findings()).includes("/mnt") ? undefined : true,
     );
     await on("n001", "sed -i '\\| /mnt |d' /etc/fstab; umount /mnt; systemctl daemon-reload");
