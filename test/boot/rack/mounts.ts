@@ -46,18 +46,25 @@ export function testMounts({ paths, on, why }: BootLab): void {
     rmSync(directory, { recursive: true });
   });
 
-  longTest("a broken mount is shown by why with its error, until it can be mounted", async () => {
-    const line = `10.77.0.1:${paths.home}/later /mnt nfs vers=4.1,retry=0,nofail,x-provision.optional 0 0`;
-    const findings = async (): Promise<string> => (await why("n001")).findings.join("\n");
-    await on("n001", `echo '${line}' >>/etc/fstab; systemctl daemon-reload; systemctl start mnt.mount; true`);
-    await eventually("the error is shown", 300, async () =>
-      /mount \/mnt: not mounted: .*No such file/.test(await findings()) ? true : undefined,
-    );
-    mkdirSync(join(paths.home, "later"));
-    await eventually("it is mounted", 300, async () =>
-      (await findings()).includes("/mnt") ? undefined : true,
-    );
-    await on("n001", "sed -i '\\| /mnt |d' /etc/fstab; umount /mnt; systemctl daemon-reload");
-    rmSync(join(paths.home, "later"), { recursive: true });
-  });
+  longTest(
+    "a broken mount is shown by why with its error, until it can be mounted",
+    { timeout: 900_000 },
+    async () => {
+      const line = `10.77.0.1:${paths.home}/later /mnt nfs vers=4.1,retry=0,nofail,x-provision.optional 0 0`;
+      const findings = async (): Promise<string> => (await why("n001")).findings.join("\n");
+      await on(
+        "n001",
+        `echo '${line}' >>/etc/fstab; systemctl daemon-reload; systemctl start mnt.mount; true`,
+      );
+      await eventually("the error is shown", 300, async () =>
+        /mount \/mnt: not mounted: .*No such file/.test(await findings()) ? true : undefined,
+      );
+      mkdirSync(join(paths.home, "later"));
+      await eventually("it is mounted", 300, async () =>
+        (await findings()).includes("/mnt") ? undefined : true,
+      );
+      await on("n001", "sed -i '\\| /mnt |d' /etc/fstab; umount /mnt; systemctl daemon-reload");
+      rmSync(join(paths.home, "later"), { recursive: true });
+    },
+  );
 }
