@@ -24,17 +24,24 @@ export function infinibandFiles(templates: Templates, settings: EffectiveSetting
     vlans: [],
     ...addressingOf(link),
   }));
-  const names = {
-    byPci: interfaces.flatMap(([name, { pci, port = 1 }]) =>
-      pci === undefined ? [] : [{ name, pci, index: port - 1 }],
-    ),
-    byKernel: interfaces.flatMap(([name, { pci }]) =>
-      pci === undefined && /^ib\d+$/.test(name) ? [{ name }] : [],
+  // udev sets the mode of a port: systemd 257 ignores the section [IPoIB] in a .network file.
+  const ports = interfaces
+    .filter(([name]) => parsePartitionName(name) === undefined)
+    .map(([name, { pci = null, port = 1, mode }]) => ({
+      name,
+      pci,
+      index: port - 1,
+      connected: mode === "connected",
+    }));
+  const rules = {
+    ports: ports.filter(({ name, pci }) => pci !== null || isKernelName(name)),
+    namedBySystem: ports.filter(
+      ({ name, pci, connected }) => connected && pci === null && !isKernelName(name),
     ),
   };
   return [
     file("/etc/modules-load.d/provision-infiniband.conf", "ib_ipoib\n"),
-    file("/etc/udev/rules.d/70-provision-infiniband.rules", templates.render("infiniband.rules", names)),
+    file("/etc/udev/rules.d/81-provision-infiniband.rules", templates.render("infiniband.rules", rules)),
     ...rendererFiles(templates, { renderer: settings.network?.renderer ?? "networkd", links }),
   ];
 }
@@ -57,6 +64,10 @@ function rendererFiles(templates: Templates, network: ResolvedNetwork): PlacedFi
       );
     }
   }
+}
+
+function isKernelName(name: string): boolean {
+  return /^ib\d+$/.test(name);
 }
 
 function file(path: string, text: string, mode = 0o644): PlacedFile {

@@ -67,7 +67,6 @@ function networkView(link: Link, { links }: ResolvedNetwork): object {
           },
     vlans: link.vlans.map((name) => ({ name })),
     partitions: link.kind === "ipoib" ? link.partitions.map((name) => ({ name })) : [],
-    ipoibMode: link.kind === "ipoib" ? link.mode : null,
     addresses: link.addresses.map((address) => ({ address })),
     routes: link.routes.map(({ to, via, metric }) => ({
       to: to === "default" ? (via?.includes(":") === true ? "::/0" : "0.0.0.0/0") : to,

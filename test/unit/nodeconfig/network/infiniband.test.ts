@@ -16,18 +16,15 @@ test("IPoIB needs no Ethernet settings and nothing in the initrd", () => {
   const files = render({ infiniband });
   assert.deepEqual(checkSettings({ infiniband }, site), []);
   assert.deepEqual([...new Set(files.map(({ place }) => place))], ["root"]);
-  const rules = textOf(files, "/etc/udev/rules.d/70-provision-infiniband.rules");
-  assert.match(rules, /KERNEL=="ib0", NAME="ib0"/);
+  const rules = textOf(files, "/etc/udev/rules.d/81-provision-infiniband.rules");
+  assert.match(rules, /KERNEL=="ib0", NAME="ib0", ATTR\{mode\}="connected"\n/);
   assert.match(rules, /KERNELS=="0000:3b:00.0", ATTR\{dev_port\}=="1", NAME="fast"/);
 });
 
-test("systemd-networkd gets the mode and creates the partition", () => {
+test("systemd-networkd sets the MTU and creates the partition", () => {
   const text = (name: string): string =>
     textOf(render({ infiniband }), `/etc/systemd/network/20-provision-${name}`);
-  assert.match(
-    text("ib0.network"),
-    /MTUBytes=65520[^]*IPoIB=ib0.8001\nAddress=10.3.0.11\/16\n\n\[IPoIB\]\nMode=connected/,
-  );
+  assert.match(text("ib0.network"), /MTUBytes=65520[^]*IPoIB=ib0.8001\nAddress=10.3.0.11\/16\n$/);
   assert.match(text("ib0.8001.netdev"), /Kind=ipoib\n\n\[IPoIB\]\nPartitionKey=0x8001\nMode=datagram/);
   assert.throws(() => text("ib0.netdev"));
 });
