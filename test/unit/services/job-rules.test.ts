@@ -115,3 +115,17 @@ test("only nodes that are up are ordered to reboot; a drain outlasts the reboot,
   await core.services.jobRules.change({ range: "all", change: { kind: "cancel-reboot" } }, "anna");
   assert.deepEqual(rules(), ["drained", "", ""]);
 });
+
+test("a node that waits for a required mount can be rebooted, unlike other nodes that are not up", async (t) => {
+  const { core } = await openHead(t, temporaryDirectory(t));
+  await inventoryCommands(core.services).addNodes({ range: "n[1-2]", macs: ["52:54:00:00:00:01+"] });
+  const [first, second] = core.directory.nodes();
+  assert.ok(first && second);
+  core.tracker.waiting(first, "the required mount /home from 10.0.1.1:/home");
+  core.tracker.waiting(second, "storage setup");
+  const answer = await core.services.jobRules.change(
+    { range: "all", change: { kind: "reboot", now: false } },
+    "anna",
+  );
+  assert.deepEqual([answer.changed, answer.failed.map(({ name }) => name)], [["n1"], ["n2"]]);
+});

@@ -29,6 +29,7 @@ class TestAgent {
   jobs: JobsReport | undefined;
   problems: readonly NodeProblem[] = [];
   waitingFor: string | undefined;
+  waitResponses = 0;
   /** Called in every sleep, for what happens in the meantime. */
   meanwhile: (ms: number) => void | Promise<void> = () => undefined;
   session: Session;
@@ -55,6 +56,7 @@ class TestAgent {
           problems: () => this.problems,
         },
         waitingFor: () => this.waitingFor,
+        waited: () => (this.waitResponses += 1),
         clock: {
           nowMs: () => nowMs,
           uptimeSeconds: () => 60 + nowMs / 1000,
@@ -371,6 +373,7 @@ describe("session with the head", { timeout: 60_000 }, () => {
     await head.until(() => phases().length >= 2);
     assert.deepEqual(head.received[1]?.body, { phase: "waiting", message: "the NFS mount of /shared" });
     assert.deepEqual([new Set(phases()), reports(head.received)], [new Set(["waiting"]), []]);
+    assert.ok(agent.waitResponses > 0);
     agent.waitingFor = undefined;
     await head.until(reported(1));
     assert.equal(phases().at(-1), "up");

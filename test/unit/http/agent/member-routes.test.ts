@@ -117,3 +117,15 @@ test("an order to reboot is for the boot that runs: the next one never hears of 
   assert.deepEqual(await told("second"), null);
   assert.equal(rack.jobRules.revision(), 0, "the list of members is as it was");
 });
+
+test("a node that is waiting to come up receives a reboot request", async (t) => {
+  const rack = await rackFor(t);
+  const header = async (): Promise<string | null> =>
+    (
+      await ask(rack, "phase", "first", { phase: "waiting", message: "the required mount /home" })
+    ).headers.get("Provision-Reboot");
+  await boot(rack, "first");
+  assert.equal(await header(), null);
+  await rack.jobRules.change([rack.node.id], () => ({ rebooting: { atMs: 1, by: "anna", evicts: false } }));
+  assert.equal(await header(), "now");
+});
