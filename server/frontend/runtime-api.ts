@@ -69,7 +69,7 @@ export class RuntimeApi {
 }
 
 /** Parses the response to `show proc`. */
-export function parseProcesses(response: string): Processes {
+function parseProcesses(response: string): Processes {
   if (!/^\d+\s+master\b/m.test(response))
     throw new Error(`unexpected response to show proc: ${response.slice(0, 200)}`);
   const [current = "", old = ""] = response.split("# old workers");
@@ -83,7 +83,7 @@ export function parseProcesses(response: string): Processes {
 }
 
 /** Parses the CSV of `show stat`. Only columns before the first one with free text are read, so quoting does not matter. */
-export function parseServers(response: string): ServerStatus[] {
+function parseServers(response: string): ServerStatus[] {
   const [header = "", ...rows] = response.split("\n");
   if (!header.startsWith("# pxname,"))
     throw new Error(`unexpected response to show stat: ${header.slice(0, 200)}`);

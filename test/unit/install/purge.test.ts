@@ -24,6 +24,7 @@ function addData(system: System, state: string, store: string): void {
     "replaced-2030-01-01T03-17-00-000Z-a1B2c3/provision.db",
     ".restore-123-a1B2c3/provision.db",
     "nfs/ganesha.conf",
+    "frontend/haproxy.cfg",
     "native/head.mjs",
     "loaders/grub-first.cfg",
   ];
