@@ -85,9 +85,11 @@ export class FrontendService {
     await inventory.commit({ savedServices }, result.lines, author);
     await frontend.sync();
     const { problem } = await this.get(name);
-    return problem === undefined
-      ? result
-      : { ...result, failed: [{ name, message: `saved, but ${problem}` }] };
+    if (problem === undefined) return result;
+    return {
+      ...result,
+      failed: [{ name, message: `saved, but ${problem}`, reason: { code: "not-served" } }],
+    };
   }
 }
 

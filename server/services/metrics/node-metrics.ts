@@ -20,7 +20,7 @@ export type NodeSnapshot = {
 };
 
 export function nodeSnapshot(
-  deps: Pick<ServiceDeps, "tracker" | "storage" | "jobRules">,
+  deps: Pick<ServiceDeps, "tracker" | "storage" | "jobRules" | "frontend">,
   node: ClusterNode,
 ): NodeSnapshot {
   const { tracker, storage } = deps;
