@@ -2,12 +2,16 @@
 # inside.sh ROOT SHARED COMMAND…: runs COMMAND with ROOT as its whole world. Call it in mount and process namespaces of its own
 # (unshare --mount --pid --fork). SHARED appears read-only at /run/provision-shared. What is in a tree that somebody else has made can
 # neither reach this machine's files by its links nor its devices, and has no rights to make any.
+#
+# For a service, INSIDE_HOSTNAME is its host name and INSIDE_MOUNTS has pairs of lines: a directory of this machine, and its mount point
+# in the tree. The tree itself is then read-only.
 set -eu
 root=$1 shared=$2
 shift 2
 
 mount --make-rprivate /
 mount --bind "$root" "$root"
+[ -z "${INSIDE_MOUNTS:-}" ] || mount -o remount,bind,ro "$root"
 cd "$root"
 for directory in proc sys dev run tmp; do
     if [ -L "$directory" ] || [ ! -d "$directory" ]; then
@@ -36,6 +40,14 @@ mount -t tmpfs -o mode=1777,nosuid,nodev tmp tmp
 mkdir run/provision-shared
 mount --bind "$shared" run/provision-shared
 mount -o remount,bind,ro run/provision-shared
+if [ -n "${INSIDE_MOUNTS:-}" ]; then
+    hostname "$INSIDE_HOSTNAME"
+    printf '%s\n' "$INSIDE_MOUNTS" | while IFS= read -r source && IFS= read -r target; do
+        [ ! -L ".$target" ]
+        mkdir -p ".$target"
+        mount --bind "$source" ".$target"
+    done
+fi
 if [ -n "${RESOLV_CONF:-}" ]; then
     cat /etc/resolv.conf >run/resolv.conf
     [ ! -e /etc/hosts ] || cat /etc/hosts >run/hosts

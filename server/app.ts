@@ -32,6 +32,7 @@ import { overlayArchive } from "./nodeconfig/overlay.ts";
 import { HeadAgent } from "./services/head-agent.ts";
 import { buildByCommand, createImageSchedules } from "./services/image-schedule.ts";
 import { headName } from "./services/node-files.ts";
+import { slurmPart } from "./services/slurm-part.ts";
 import { backupPart, databasePart } from "./services/storage-parts.ts";
 import { flatCounters, type Lifecycle, type Part, Components, sumCounters } from "./system/components.ts";
 import { InterfaceMonitor } from "./system/interface-monitor.ts";
@@ -80,6 +81,7 @@ export async function createHead(
   const dhcp = config.dhcp.mode === "proxy" ? undefined : createAddressServer(core, log);
   const networkApp = createNetworkApp(core.services, log, { pages: createDashboard(core.services, log) });
   const listener = createApiListener(config.api, networkApp, log, apiDescriptor);
+  const slurm = slurmPart(core, searchPath, log);
   // In start order. The API is first, so that `status` works during the start. The tracker starts with HTTP, which
   // receives the heartbeats. DHCP is the last server, so that a client with an address finds the others running.
   const parts = new Components(
@@ -105,6 +107,7 @@ export async function createHead(
       { name: "listener", start: listener.start, stop: listener.stop },
       reachedByInterface(nfsPart(config, nfs), link),
       frontendPart(core),
+      slurm.part,
       { name: "loaders", start: () => makeGrubImages(builtLoaders(config), log), stop: async () => {} },
       { name: "tracker", start: async () => core.tracker.start(), stop: () => core.tracker.stop() },
       ...[
@@ -124,6 +127,7 @@ export async function createHead(
     listener: listener.status,
     hasStarted: () => parts.hasStarted,
     faults: () => [...interfaceFaults(link), ...nfsFaults(nfs), ...socketFaults(parts, link)],
+    slurm: slurm.supervisor,
     parts: () => parts.statuses(),
   });
   return {

@@ -29,6 +29,7 @@ import type { RunningHead, ServiceDeps } from "./services/deps.ts";
 import { LiveUpdates } from "./services/live-updates.ts";
 import { headName, NodeFiles, type Programs } from "./services/node-files.ts";
 import { createServices, type Services } from "./services/services.ts";
+import { SlurmCluster } from "./slurm/cluster.ts";
 import { BootStore } from "./store/boot-store.ts";
 import { type Database, openDatabase } from "./store/database.ts";
 import { HistoryStore } from "./store/history-store.ts";
@@ -37,6 +38,7 @@ import { LeaseLog } from "./store/leases/lease-log.ts";
 import { NodeStore } from "./store/node-store.ts";
 import { NodeValuesStore } from "./store/node-values-store.ts";
 import { SecretStore } from "./store/secret-store.ts";
+import { SlurmStore } from "./store/slurm-store.ts";
 import { StorageStore } from "./store/storage-store.ts";
 import { TokenStore } from "./store/token-store.ts";
 import { TrustStore } from "./store/trust-store.ts";
@@ -106,6 +108,7 @@ async function compose(config: Config, database: Database, log: Log, searchPath:
     storage,
     wipeOrders,
     jobRules,
+    state.slurm,
     registry,
   ])
     await each.load().catch((error: unknown) => {
@@ -117,6 +120,7 @@ async function compose(config: Config, database: Database, log: Log, searchPath:
 
   const accounts = config.accounts.enabled ? new HeadAccounts(config, log) : undefined;
   if (accounts !== undefined) state.nodeFiles.addSource(accountSource(accounts));
+  state.nodeFiles.addSource(state.slurm.fileSource);
   const liveUpdates = new LiveUpdates({
     ...state,
     phaseOf: (node) => tracker.stateOf(node).phase,
@@ -216,6 +220,13 @@ function createState(config: Config, database: Database, log: Log): State {
       log,
     }),
     jobRules: new JobRulesTable(new NodeValuesStore(database, "job_rules")),
+    slurm: new SlurmCluster({
+      config,
+      directory,
+      headName: headName(),
+      store: new SlurmStore(database),
+      hardwareOf: (nodeIds) => tracker.hardwareOf(nodeIds),
+    }),
   };
 }
 
@@ -300,14 +311,14 @@ function createInventory({
 }
 
 function createRegistry(
-  { config, database, directory, jobRules }: State,
+  { config, database, directory, jobRules, slurm }: State,
   backends: () => ReadonlySet<number>,
 ): Registry {
   return new Registry({
     store: new TrustStore(database),
     nodes: directory.nodes,
-    jobRules: jobRules.of,
-    revision: () => directory.revision() + jobRules.revision(),
+    jobRules: (nodeId) => slurm.mexecRules(nodeId, jobRules.of(nodeId)),
+    revision: () => directory.revision() + jobRules.revision() + slurm.setupRevision,
     groupsOf: ({ groups }) => directory.lineage(groups).map(({ group }) => group.name),
     backends,
     head: { name: headName(), address: config.address },

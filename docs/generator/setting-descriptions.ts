@@ -101,6 +101,12 @@ export const settingDescriptions: Readonly<Record<string, string>> = {
   "files.NAME.secret":
     "Hides the content in command output. See [Security](security.md) for who can still obtain it. Default: `false`.",
 
+  slurm: "The node's part in [Slurm](slurm.md). It takes effect after `provision slurm enable`.",
+  "slurm.enabled":
+    "Makes the node a Slurm node. Default: `true` after `provision slurm enable all`, otherwise `false`.",
+  "slurm.allowMexec": "Lets a Slurm node accept `mexec` jobs from other nodes. Default: `false`.",
+  "slurm.parameters": "More parameters for the node's line in `slurm.conf`, such as `Weight=10`.",
+
   services:
     "systemd units to start or to keep from starting, by full name, such as `services.ssh.service=off`.",
 

@@ -10,6 +10,7 @@ import { jobRoutes } from "./routes/jobs.ts";
 import { nodeRoutes } from "./routes/nodes.ts";
 import { powerRoutes } from "./routes/power.ts";
 import { serviceRoutes } from "./routes/services.ts";
+import { slurmRoutes } from "./routes/slurm.ts";
 import { tokenRoutes } from "./routes/tokens.ts";
 import { unversionedRoutes } from "./routes/unversioned.ts";
 
@@ -26,6 +27,7 @@ export const routes = {
   ...imageRoutes,
   ...jobRoutes,
   ...powerRoutes,
+  ...slurmRoutes,
   ...bootRoutes,
   ...tokenRoutes,
   ...dashboardRoutes,

@@ -39,6 +39,7 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
     block: async () => (await import("./commands/jobs/block.ts")).addBlock,
     unblock: async () => (await import("./commands/jobs/unblock.ts")).addUnblock,
     limit: async () => (await import("./commands/jobs/limit.ts")).addLimit,
+    slurm: async () => (await import("./commands/slurm/slurm.ts")).addSlurm,
   },
   "HTTP services:": {
     "add-service": async () => (await import("./commands/services/add-service.ts")).addAddService,

@@ -1,6 +1,7 @@
 import { constants, cpSync, copyFileSync, existsSync, mkdirSync } from "node:fs";
 import path from "node:path";
 import { execa, type Options } from "execa";
+import { shellQuoted } from "../lib/shell-quote.ts";
 import { insideImageScript } from "../paths.ts";
 
 /** Where a command inside finds what it was given. */
@@ -52,13 +53,15 @@ export type InsideRun = {
   /** On a terminal, which it gets one of its own of: Ctrl-C is the command's. */
   terminal: boolean;
   environment: Readonly<Record<string, string>>;
+  /** Makes the tree read-only. `mounts` has a writable directory of this machine for each mount point in the tree. */
+  service?: { hostname: string; mounts: Readonly<Record<string, string>> };
   /** This machine's PATH. */
   path: string | undefined;
 };
 
 /** Runs a command inside a tree, seeing nothing of this machine and with few rights (images/inside.sh). */
 export function runInside<Given extends Options>(run: InsideRun, options: Given) {
-  const { root, shared, command, network, terminal } = run;
+  const { root, shared, command, network, terminal, service } = run;
   const namespaces = ["--mount", "--pid", "--ipc", "--uts", ...(network ? [] : ["--net"])];
   const words = [
     "setpriv",
@@ -74,7 +77,7 @@ export function runInside<Given extends Options>(run: InsideRun, options: Given)
     shared,
     ...command,
   ];
-  const line = words.map((word) => `'${word.replaceAll("'", String.raw`'\''`)}'`).join(" ");
+  const line = words.map(shellQuoted).join(" ");
   const [file = "", ...args] = terminal
     ? ["script", "--quiet", "--return", "--command", line, "/dev/null"]
     : words;
@@ -88,6 +91,14 @@ export function runInside<Given extends Options>(run: InsideRun, options: Given)
       LC_ALL: "C.UTF-8",
       ...(network ? { RESOLV_CONF: "1" } : {}),
       ...(terminal ? { INSIDE_TERMINAL: "1" } : {}),
+      ...(service === undefined
+        ? {}
+        : {
+            INSIDE_HOSTNAME: service.hostname,
+            INSIDE_MOUNTS: Object.entries(service.mounts)
+              .map(([target, source]) => `${source}\n${target}`)
+              .join("\n"),
+          }),
     },
   });
 }

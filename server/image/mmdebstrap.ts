@@ -2,6 +2,7 @@ import { type WriteStream, createWriteStream } from "node:fs";
 import path from "node:path";
 import { execa } from "execa";
 import { AppError, errnoOf } from "../lib/errors.ts";
+import { shellQuoted } from "../lib/shell-quote.ts";
 import { type ImageArchitecture, type ImageDefinition, customizeScript } from "./definition.ts";
 import { failureHint, lastWords } from "./failure.ts";
 import { proxyVariables } from "./inside.ts";
@@ -173,8 +174,4 @@ function endGroup(pid: number | undefined, signal: "SIGTERM" | "SIGKILL"): void 
 
 function closed(log: WriteStream): Promise<void> {
   return new Promise((resolve) => log.end(() => resolve()));
-}
-
-function shellQuoted(text: string): string {
-  return `'${text.replaceAll("'", `'\\''`)}'`;
 }

@@ -37,6 +37,7 @@ const generatedDirectories: Readonly<Record<string, RegExp>> = {
   native: /^(?:mexec-[0-9a-f]{16}|head\.mjs)$/,
   consoles: /\.log$/,
   "bmc-certificates": /\.sha256$/,
+  slurm: /^(?:queue|etc|site\.conf)$/,
   loaders: /^grub-first\.cfg$/,
 };
 

@@ -43,6 +43,8 @@ export type NodeJobsResponse = JobRules & {
   connections?: number;
   /** Of a drained node: no job of others runs there, and none can come. */
   settled?: boolean;
+  /** The Slurm jobs that a drain or reboot waits for; `unknown` until Slurm has responded. Absent if there are none. */
+  slurmJobs?: number | "unknown";
   /** Of one that is to reboot, once it has said that it knows. */
   reboot?: RebootReport;
 };
@@ -153,13 +155,29 @@ export function jobsWord({
   guests = 0,
   connections = 0,
   settled,
+  slurmJobs,
 }: NodeJobsResponse): string | undefined {
   if (connections > 0)
     return `${rebooting === undefined ? "draining" : "rebooting"}, ${connectionsText(connections)} left`;
+  if (slurmJobs !== undefined)
+    return `${rebooting === undefined ? "draining" : "rebooting"}, ${slurmJobsText(slurmJobs)}`;
   if (rebooting !== undefined) return reboot === undefined ? "rebooting" : `rebooting, ${rebootText(reboot)}`;
   if (drained !== undefined) return settled === true ? "drained" : `draining, ${jobsOf(guests)} left`;
   if (blocked === true) return "blocked";
   return limit === undefined ? undefined : `at most ${limit}`;
+}
+
+/** Adds the Slurm jobs that a drain or reboot waits for. They keep the node from being settled. */
+export function withSlurmJobs(
+  jobs: NodeJobsResponse,
+  slurmJobs: NodeJobsResponse["slurmJobs"],
+): NodeJobsResponse {
+  if (slurmJobs === undefined) return jobs;
+  return { ...jobs, slurmJobs, ...(jobs.drained === undefined ? {} : { settled: false }) };
+}
+
+export function slurmJobsText(jobs: number | "unknown"): string {
+  return jobs === "unknown" ? "waiting for Slurm" : `${jobs} Slurm job${jobs === 1 ? "" : "s"} left`;
 }
 
 export function rebootText({ jobsLeft, fault }: RebootReport): string {

@@ -212,6 +212,7 @@ export type PartStatus = {
     | "agent"
     | "database"
     | "accounts"
+    | "slurm"
     | "schedules"
     | "consoles"
     | "image-builds";

@@ -11,6 +11,8 @@ import type { ImageCatalog } from "../model/image.ts";
 import type { ClusterNode, Lease } from "../model/node.ts";
 import type { PowerDriver } from "../model/power.ts";
 import type { OverlayFile } from "../nodeconfig/overlay-file.ts";
+import type { SlurmCluster } from "../slurm/cluster.ts";
+import type { SlurmSupervisor } from "../slurm/supervisor.ts";
 import type { BootStore } from "../store/boot-store.ts";
 import type { Database } from "../store/database.ts";
 import type { HistoryStore } from "../store/history-store.ts";
@@ -29,6 +31,7 @@ export type RunningHead = {
   hasStarted: () => boolean;
   /** Returns the state of the TCP listener of the REST API and the dashboard, if it is enabled. */
   listener?: () => ListenerStatus | undefined;
+  slurm?: SlurmSupervisor;
   parts: () => readonly PartStatus[];
   leases: () => readonly Lease[];
   /** Returns the problems of the head's servers that would stop a boot. */
@@ -52,6 +55,7 @@ export type ServiceDeps = {
   storage: StorageWatch;
   wipeOrders: WipeOrders;
   jobRules: JobRulesTable;
+  slurm: SlurmCluster;
   liveUpdates: LiveUpdates;
   frontend: Frontend;
   /** Returns the loader of a node, or the one for unknown machines. */

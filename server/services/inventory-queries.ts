@@ -30,6 +30,7 @@ type Deps = Pick<
   | "wipeOrders"
   | "jobRules"
   | "frontend"
+  | "slurm"
   | "liveUpdates"
 >;
 

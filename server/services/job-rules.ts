@@ -10,13 +10,14 @@ import {
   nodeJobs,
   type NodeJobsResponse,
   withConnections,
+  withSlurmJobs,
 } from "../model/job-rules.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { nodesOfRange } from "../model/node-lookup.ts";
 import { isMountWait } from "../tracker/node-findings.ts";
 import type { ServiceDeps } from "./deps.ts";
 
-type Deps = Pick<ServiceDeps, "directory" | "tracker" | "jobRules" | "frontend" | "running">;
+type Deps = Pick<ServiceDeps, "directory" | "tracker" | "jobRules" | "frontend" | "slurm" | "running">;
 
 /** Controls which nodes accept remote jobs, and orders reboots. */
 export class JobRuleService {
@@ -84,9 +85,11 @@ export class JobRuleService {
 }
 
 export function jobsOfNode(
-  { tracker, jobRules, frontend }: Pick<Deps, "tracker" | "jobRules" | "frontend">,
+  { tracker, jobRules, frontend, slurm }: Pick<Deps, "tracker" | "jobRules" | "frontend" | "slurm">,
   node: ClusterNode,
 ): NodeJobsResponse {
-  const jobs = nodeJobs(jobRules.of(node.id), tracker.stateOf(node).phase, tracker.jobsOf(node));
-  return withConnections(jobs, frontend.connectionsOf(node.id));
+  const rules = jobRules.of(node.id);
+  const { phase } = tracker.stateOf(node);
+  const jobs = withConnections(nodeJobs(rules, phase, tracker.jobsOf(node)), frontend.connectionsOf(node.id));
+  return withSlurmJobs(jobs, phase === "up" ? slurm.jobsOn(node, rules) : undefined);
 }

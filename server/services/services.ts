@@ -20,6 +20,7 @@ import { PowerService } from "./power.ts";
 import { RackService } from "./rack.ts";
 import { RenderService } from "./render.ts";
 import { RunningJobService } from "./running-jobs.ts";
+import { SlurmService } from "./slurm.ts";
 import { SnapshotService } from "./snapshots.ts";
 import { StatusService } from "./status.ts";
 import { StoredDataService } from "./stored-data.ts";
@@ -42,6 +43,7 @@ export type Services = {
   jobRules: JobRuleService;
   power: PowerService;
   consoles: ConsoleService;
+  slurm: SlurmService;
   diskWipes: DiskWipeService;
   leases: LeaseService;
   discovery: DiscoveryService;
@@ -75,6 +77,7 @@ export function createServices(deps: ServiceDeps): Services {
     jobRules: new JobRuleService(deps),
     power,
     consoles: new ConsoleService(deps, powerTargets),
+    slurm: new SlurmService(deps),
     diskWipes: new DiskWipeService(deps),
     leases,
     discovery: new DiscoveryService(deps),

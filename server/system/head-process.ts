@@ -71,7 +71,8 @@ export async function waitForHead(
     }
     try {
       const { parts } = await status();
-      if (parts.every((part) => part.state === "running")) return;
+      // Slurm's controller can stay unavailable in a head that serves.
+      if (parts.every((part) => part.state === "running" || part.name === "slurm")) return;
     } catch (error) {
       last = error; // it does not listen yet
     }

@@ -187,6 +187,7 @@ export async function openBootRack(
       registry,
       liveUpdates: { reported: async () => undefined },
       frontend: { connectionsOf: () => undefined },
+      slurm: { jobsOn: () => undefined },
       storage,
       wipeOrders,
       jobRules,

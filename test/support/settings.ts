@@ -111,5 +111,6 @@ export const anySettings: fc.Arbitrary<Settings> = fields({
       secret: fc.boolean(),
     }),
   ),
+  slurm: fields({ enabled: fc.boolean(), parameters: fc.constant(["Weight=10"]) }),
   services: named(["ssh.service", "cron.timer"], fc.constantFrom("on", "off")),
 });

@@ -55,6 +55,7 @@ const dhcpOptionText = "dhcp/option-text.ts";
 const protocols = ["dhcp", "dhcp6", "tftp", "nfs", "boot", "image", "nodeconfig", "tracker", "trust"];
 const belowServices = [
   "power",
+  "slurm",
   "model",
   "config",
   "template",
@@ -96,6 +97,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "server/nodeconfig": server("model", "template"),
   "server/tracker": server("model"),
   "server/trust": server("model"),
+  "server/slurm": server("model", "config", "image", "nodeconfig/file-sources.ts"),
   "server/accounts": server("model", "config", "system"),
   "server/power": server("model", "config", "system"),
 

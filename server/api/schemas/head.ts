@@ -29,6 +29,7 @@ export const statusSchema = schemaFor<answers.StatusResponse>("Status")(
           "agent",
           "database",
           "accounts",
+          "slurm",
           "schedules",
           "consoles",
           "image-builds",

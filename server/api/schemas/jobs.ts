@@ -15,6 +15,7 @@ export const nodeJobs = z.strictObject({
   guests: optionalNumber,
   connections: optionalNumber,
   settled: flag.exactOptional(),
+  slurmJobs: z.union([number, z.literal("unknown")]).exactOptional(),
   reboot: rebootReportSchema.exactOptional(),
 });
 

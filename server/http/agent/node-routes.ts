@@ -14,6 +14,7 @@ import { AppError } from "../../lib/errors.ts";
 import type { Log } from "../../lib/log.ts";
 import type { BootEvent, Subject } from "../../model/boot-event.ts";
 import type { Directory } from "../../model/directory.ts";
+import type { JobRules } from "../../model/job-rules.ts";
 import type { ClusterNode } from "../../model/node.ts";
 import type { RefusalLog } from "../../tracker/refusal-log.ts";
 import type { Tracker } from "../../tracker/tracker.ts";
@@ -40,6 +41,8 @@ export type NodeRouteDeps = {
   wipeOrders: WipeOrders;
   jobRules: JobRulesTable;
   registry: Registry;
+  /** Returns a value for as long as a reboot must wait for Slurm jobs. */
+  slurm: { jobsOn: (node: ClusterNode, rules: JobRules) => unknown };
   liveUpdates: Pick<LiveUpdates, "reported">;
   /** Returns a number for as long as the HTTP front end uses the node. */
   frontend: { connectionsOf: (nodeId: number) => number | undefined };
@@ -90,8 +93,11 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
     response.set(membersHeader, await deps.registry.version(deps.clock.nowMs()));
     const filesVersion = await deps.liveUpdates.reported(node, report.updates);
     if (filesVersion !== undefined) response.set(updatesHeader, filesVersion);
-    const { rebooting } = deps.jobRules.of(node.id);
-    if (rebooting !== undefined && (rebooting.evicts || deps.frontend.connectionsOf(node.id) === undefined))
+    const rules = deps.jobRules.of(node.id);
+    const { rebooting } = rules;
+    const isInUse = (): boolean =>
+      (deps.frontend.connectionsOf(node.id) ?? deps.slurm.jobsOn(node, rules)) !== undefined;
+    if (rebooting !== undefined && (rebooting.evicts || !isInUse()))
       response.set(rebootHeader, rebooting.evicts ? "now" : "drained");
     response.status(204).end();
   });

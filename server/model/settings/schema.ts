@@ -399,6 +399,24 @@ export const settingsSchema = z.strictObject(
     mounts: named(cleanPath, mount, "mounts"),
     /** Files to install on the node, keyed by absolute path. Each needs either `template` or `content`. */
     files: named(cleanPath, file, "files"),
+    /** The node's part in Slurm. It takes effect after `provision slurm enable`. */
+    slurm: thing({
+      /** Makes the node a Slurm node. Default: true after `provision slurm enable all`, otherwise false. */
+      enabled: flag.exactOptional(),
+      /** Lets a Slurm node accept mexec jobs from other nodes. Default: false. */
+      allowMexec: flag.exactOptional(),
+      /** More parameters for the node's line in slurm.conf, such as `Weight=10`. */
+      parameters: z
+        .array(
+          words(
+            /^(?!nodename=)[a-z]+=[\w.,:+@/()=-]{1,500}$/i,
+            "a node parameter of slurm.conf, such as Weight=10",
+          ),
+          "expected a list of node parameters",
+        )
+        .max(32)
+        .exactOptional(),
+    }).exactOptional(),
     /** systemd units to enable (`on`) or mask (`off`), keyed by unit name, such as `ssh.service`. */
     services: named(unit, choice(["on", "off"]), "services"),
     /** The management controller through which `provision power` and `provision console` reach the machine. */

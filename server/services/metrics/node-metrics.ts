@@ -20,7 +20,7 @@ export type NodeSnapshot = {
 };
 
 export function nodeSnapshot(
-  deps: Pick<ServiceDeps, "tracker" | "storage" | "jobRules" | "frontend">,
+  deps: Pick<ServiceDeps, "tracker" | "storage" | "jobRules" | "frontend" | "slurm">,
   node: ClusterNode,
 ): NodeSnapshot {
   const { tracker, storage } = deps;

@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
-import type { JobStatusResponse } from "../../../model/job-rules.ts";
+import { foldNames } from "../../../../common/fold-names.ts";
+import { type JobStatusResponse, slurmJobsText } from "../../../model/job-rules.ts";
 import type { HeadClient } from "../../client.ts";
 import type { Run } from "../../run.ts";
 
@@ -23,13 +24,21 @@ const lookEveryMs = 500;
 export function addDrainOptions(command: Command): void {
   command
     .option("--timeout <seconds>", "stop waiting after this many seconds (default: no limit)", secondsOf)
-    .option("--now", "terminate remote jobs instead of waiting for them to finish")
+    .option("--now", "terminate remote jobs and Slurm jobs instead of waiting for them to finish")
     .option("--no-wait", "return immediately; the operation continues in the background");
 }
 
 function secondsOf(value: string): number {
   if (/^\d{1,7}$/.test(value)) return Number(value);
   throw new InvalidArgumentError("Expected a whole number of seconds.");
+}
+
+/** Describes what the nodes wait for in Slurm, such as `n[001-002] (1 Slurm job left)`. Returns undefined if nothing. */
+export function slurmLeftText(left: readonly JobStatus[]): string | undefined {
+  const parts = [...Map.groupBy(left, ({ slurmJobs }) => slurmJobs)].flatMap(([jobs, nodes]) =>
+    jobs === undefined ? [] : [`${foldNames(nodes.map(({ name }) => name))} (${slurmJobsText(jobs)})`],
+  );
+  return parts.length === 0 ? undefined : parts.join(", ");
 }
 
 /** Polls and prints progress until no node is left, `--timeout` expires or no head is running. @returns the last status */

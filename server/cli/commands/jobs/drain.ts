@@ -10,12 +10,12 @@ import {
 } from "../../../model/job-rules.ts";
 import { reportChange } from "../../output/changes.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { addDrainOptions, type DrainOptions, followJobStatus } from "./drain-wait.ts";
+import { addDrainOptions, type DrainOptions, followJobStatus, slurmLeftText } from "./drain-wait.ts";
 import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "stop placing remote jobs on nodes and wait for running ones to finish",
-  description: `Stops placing remote jobs (jobs submitted on other nodes) on the given nodes, then waits for the running ones to finish and shows how many are left. Drain a node before you repair or remove it, so that no work is lost. provision reboot drains automatically. Jobs submitted on a drained node stay on that node.
+  description: `Stops placing remote jobs (jobs submitted on other nodes) on the given nodes, then waits for the running ones to finish and shows how many are left. Drain a node before you repair or remove it, so that no work is lost. provision reboot drains automatically. Jobs submitted on a drained node stay on that node. A Slurm node is also drained in Slurm, and its Slurm jobs are waited for.
 
 A drained node also receives no new requests of HTTP services, and the command waits for its open connections. --now closes them.
 
@@ -91,6 +91,8 @@ function finish(run: Run<DrainOptions>, statuses: JobStatusResponse, answer: Cha
 }
 
 function leftText(left: JobStatusResponse["nodes"]): string {
+  const inSlurm = slurmLeftText(left);
+  if (inSlurm !== undefined) return inSlurm;
   const jobs = left.reduce((sum, { guests = 0 }) => sum + guests, 0);
   const names = foldNames(left.map(({ name }) => name));
   const open = left.reduce((sum, { connections = 0 }) => sum + connections, 0);

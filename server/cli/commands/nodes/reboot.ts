@@ -2,7 +2,7 @@ import { type Command, Option } from "commander";
 import { foldNames } from "../../../../common/fold-names.ts";
 import { AppError } from "../../../lib/errors.ts";
 import type { ChangeResponse } from "../../../model/change-requests.ts";
-import { connectionsText, rebootText } from "../../../model/job-rules.ts";
+import { connectionsText, rebootText, slurmJobsText } from "../../../model/job-rules.ts";
 import { reportChange } from "../../output/changes.ts";
 import type { HeadClient } from "../../client.ts";
 import { act, type CommandText, define } from "../../define.ts";
@@ -12,7 +12,7 @@ import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "drain nodes, reboot them, and wait until they are up",
-  description: `Stops placing remote jobs on the given nodes. Each node reboots as soon as all jobs that run on it or were submitted from it have finished. It boots with its current image and settings and then accepts jobs again, unless it was drained before. Only jobs started with mexec and open connections of HTTP services delay the reboot; all other processes are stopped by it.
+  description: `Stops placing remote jobs on the given nodes. Each node reboots as soon as all jobs that run on it or were submitted from it have finished. It boots with its current image and settings and then accepts jobs again, unless it was drained before. Only jobs started with mexec or by Slurm and open connections of HTTP services delay the reboot; all other processes are stopped by it.
 
 Ctrl-C and --timeout only stop the wait; the reboot stays pending. --cancel cancels it on nodes that have not started to reboot. A node that is not up cannot receive the request; --power-cycle restarts such nodes through their BMCs.`,
   examples: [
@@ -108,9 +108,10 @@ const namesOf = (nodes: readonly JobStatus[]): string => foldNames(nodes.map(({ 
 
 /** `n001 (3 jobs left), n[002-003] (phase kernel)` */
 function leftText(left: readonly JobStatus[]): string {
-  const steps = Map.groupBy(left, ({ phase, reboot, connections = 0 }) => {
+  const steps = Map.groupBy(left, ({ phase, reboot, connections = 0, slurmJobs }) => {
     if (phase !== "up") return `phase ${phase}`;
     if (connections > 0) return `${connectionsText(connections)} left`;
+    if (slurmJobs !== undefined) return slurmJobsText(slurmJobs);
     return reboot === undefined ? "no report yet" : rebootText(reboot);
   });
   return [...steps].map(([step, nodes]) => `${namesOf(nodes)} (${step})`).join(", ");
@@ -118,7 +119,8 @@ function leftText(left: readonly JobStatus[]): string {
 
 function advice(left: readonly JobStatus[]): string {
   const working = left.filter(
-    ({ reboot, connections = 0 }) => connections > 0 || (reboot?.jobsLeft ?? 0) > 0,
+    ({ reboot, connections = 0, slurmJobs }) =>
+      connections > 0 || slurmJobs !== undefined || (reboot?.jobsLeft ?? 0) > 0,
   );
   return working.length > 0
     ? `provision reboot '${namesOf(working)}' --now`

@@ -25,11 +25,13 @@ export function canAsk({ terminal, options }: Run<InstallOptions>): boolean {
 
 /**
  * Runs `change`, prints each action, and asks about edited files. `change` returns the lines to print at the end.
+ * `otherChanges` describes what the command has changed besides the system's files; it is included in the JSON output.
  * @returns the exit status: 1 if an edited file was kept and the user could not be asked
  */
 export async function runSession(
   run: Run<InstallOptions>,
   change: (session: Session) => Promise<readonly string[]>,
+  otherChanges?: object,
 ): Promise<number> {
   const { options, terminal } = run;
   const dryRun = options.dryRun === true;
@@ -43,8 +45,9 @@ export async function runSession(
   const mayOverwrite = (conflict: Conflict): Promise<boolean> => decide(run, conflict);
   const notes = await withSession({ root, dryRun, report, mayOverwrite, signal }, change).catch(explain);
 
-  if (options.json === true) run.json({ dryRun, root: root.directory, changes: actions });
-  else if (actions.every(({ action }) => action === "keep")) terminal.out("Nothing was changed.");
+  if (options.json === true) run.json({ ...otherChanges, dryRun, root: root.directory, changes: actions });
+  else if (actions.every(({ action }) => action === "keep") && otherChanges === undefined)
+    terminal.out("Nothing was changed.");
   else if (dryRun) terminal.out("Dry run: nothing was changed.");
   if (options.json !== true && !dryRun && notes.length > 0) terminal.out(notes.join("\n"));
 

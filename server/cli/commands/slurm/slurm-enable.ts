@@ -1,0 +1,152 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Command, Option } from "commander";
+import { foldNames } from "../../../../common/fold-names.ts";
+import { applyFeature, undoFeature } from "../../../install/changes.ts";
+import type { Session } from "../../../install/session.ts";
+import { slurmCommandChanges, slurmFeature } from "../../../install/slurm-commands.ts";
+import { labPaths } from "../../../lab/paths.ts";
+import { AppError } from "../../../lib/errors.ts";
+import type { SlurmChangeResponse, SlurmStatusResponse } from "../../../model/slurm.ts";
+import { slurmLayout } from "../../../slurm/layout.ts";
+import { headListens } from "../../client.ts";
+import { act, type CommandText, define } from "../../define.ts";
+import { localCommandError } from "../../head-choice.ts";
+import { reportChange } from "../../output/changes.ts";
+import type { CliContext, Run } from "../../run.ts";
+import { addInstallOptions, type InstallOptions, runSession } from "../setup/install-session.ts";
+
+const enableText: CommandText = {
+  summary: "add nodes to Slurm, and start the controller",
+  description: `Adds Debian's Slurm and MUNGE packages to the images of the nodes, starts the controller on the head, and installs srun, sbatch, sinfo and the other commands in /usr/local/bin. The head runs them from the nodes' image, so the versions always match and no package or account is added to the head.
+
+With the range all or @GROUP, nodes that are added later join too. Running nodes need one reboot if their image lacked Slurm. Slurm nodes accept no mexec jobs from other nodes unless their setting slurm.allowMexec is true. Put your own Slurm settings, such as partitions, in /etc/provision/slurm.conf.
+
+In a lab, no commands are installed on this machine; use them on a node.`,
+  examples: [
+    ["sudo provision slurm enable all", "use every node, now and later"],
+    ["sudo provision slurm enable '@compute'", "use the nodes of one group"],
+    ["sudo provision slurm enable 'n[001-004]' --dry-run", "show what would change"],
+  ],
+};
+
+const disableText: CommandText = {
+  summary: "remove nodes from Slurm, or remove Slurm",
+  description: `With a range, removes those nodes from Slurm. Without one, undoes provision slurm enable: stops the controller, deletes its queue and the MUNGE key, removes the commands from the head, and rebuilds the images without Slurm's packages. /etc/provision/slurm.conf is kept.
+
+The command fails if jobs would be lost. No reboot is needed.`,
+  examples: [
+    ["sudo provision slurm disable n004", "remove one node from Slurm"],
+    ["sudo provision slurm disable", "remove Slurm from the head and all nodes"],
+  ],
+};
+
+/** How long `enable` waits for the controller to respond. */
+const startTimeoutMs = 120_000;
+
+/** `provision slurm enable` */
+export function addSlurmEnable(slurm: Command, context: CliContext): void {
+  const command = define(slurm, "enable", enableText).argument(
+    "<range>",
+    "nodes that run Slurm jobs (see provision help ranges)",
+  );
+  act<InstallOptions>(addInstallOptions(command), enableText, "changes", context, async (run, range = "") => {
+    const { dryRun = false, json = false } = run.options;
+    requireLocalRoot(run);
+    const plan = await run.head((head) => head.call("POST /api/v1/slurm/enable", { range, dryRun: true }));
+    const { additionBuilds, runBuilds } = await import("./slurm-images.ts");
+    const builds = additionBuilds(plan.images);
+    await runBuilds(run, builds);
+    const answer = dryRun
+      ? plan
+      : await run.head((head) => head.call("POST /api/v1/slurm/enable", { range }));
+    const changes = slurmCommandChanges(slurmLayout(run.config()).client);
+    const status = await finish(run, answer, "enable", (session) =>
+      applyFeature(session, slurmFeature, changes),
+    );
+    if (dryRun) return status;
+    const next = await nextSteps(run, builds.length > 0);
+    if (!json) for (const line of next) run.terminal.out(line);
+    return status;
+  });
+}
+
+type DisableOptions = InstallOptions & { discardJobs?: boolean; keepPackages?: boolean };
+
+/** `provision slurm disable` */
+export function addSlurmDisable(slurm: Command, context: CliContext): void {
+  const command = define(slurm, "disable", disableText)
+    .argument("[range]", "nodes to remove from Slurm (default: all)")
+    .addOption(
+      new Option(
+        "--discard-jobs",
+        "proceed even if jobs are running or queued, or the controller does not respond",
+      ),
+    )
+    .option("--keep-packages", "do not rebuild the images");
+  act<DisableOptions>(addInstallOptions(command), disableText, "changes", context, async (run, given) => {
+    const range = given ?? "all";
+    const { dryRun = false, discardJobs: force = false, keepPackages = false } = run.options;
+    requireLocalRoot(run);
+    const answer = await run
+      .head((head) => head.call("POST /api/v1/slurm/disable", { range, force, dryRun }))
+      .catch((error: unknown) => {
+        if (!(error instanceof AppError) || error.hint === undefined) throw error;
+        const hint = error.hint.replace("force the change", "add --discard-jobs");
+        throw new AppError(error.code, error.message, { hint, faults: error.faults, cause: error });
+      });
+    if (range !== "all") return await finish(run, answer, "disable", undefined);
+    const status = await finish(run, answer, "disable", (session) => undoFeature(session, slurmFeature));
+    const { removalBuilds, runBuilds } = await import("./slurm-images.ts");
+    if (!keepPackages) await runBuilds(run, removalBuilds(answer.images, run.config().imageStore));
+    return status;
+  });
+}
+
+function requireLocalRoot(run: Run): void {
+  if (run.remote() !== undefined) throw localCommandError("changing Slurm's set-up");
+  if (run.options.dryRun === true || process.geteuid?.() === 0) return;
+  throw new AppError("forbidden", "changing Slurm's set-up requires root", {
+    hint: "run the command with sudo",
+  });
+}
+
+/** Prints the changes to the inventory and makes those to the head's system. Returns the exit status. */
+async function finish(
+  run: Run<InstallOptions>,
+  answer: SlurmChangeResponse,
+  verb: "enable" | "disable",
+  change: ((session: Session) => Promise<void>) | undefined,
+): Promise<number> {
+  const isLab = run.config().socket.startsWith(labPaths("").directory) && run.options.root === undefined;
+  const words = { done: `${verb}d`, wouldBe: `would ${verb}` };
+  if (change === undefined || isLab) return reportChange(run, words, answer);
+  if (run.options.json !== true) reportChange(run, words, answer);
+  return await runSession(run, async (session) => (await change(session), []), answer);
+}
+
+/** Waits for the controller. @throws AppError if it does not start */
+async function nextSteps(run: Run, isRebuilt: boolean): Promise<string[]> {
+  if (!(await headListens(run.config().socket))) return ["The controller starts with the head."];
+  const signal = run.context.interrupt();
+  const endMs = performance.now() + startTimeoutMs;
+  const read = (): Promise<SlurmStatusResponse> => run.head((head) => head.call("GET /api/v1/slurm"));
+  let status = await read();
+  while (!status.controller.running && status.nodes.length > 0) {
+    if (performance.now() > endMs) {
+      throw new AppError(
+        "unavailable",
+        `Slurm is enabled, but its controller has not started: ${status.controller.detail}`,
+        {
+          hint: "provision slurm status",
+        },
+      );
+    }
+    await sleep(500, undefined, { signal });
+    status = await read();
+  }
+  for (const problem of status.problems) run.terminal.err(`provision: warning: ${problem}`);
+  if (status.nodes.length === 0) return ["The controller starts when the first node is added."];
+  const up = status.nodes.filter(({ phase }) => phase === "up").map(({ name }) => name);
+  const next = isRebuilt && up.length > 0 ? `provision reboot '${foldNames(up)}'` : "provision slurm status";
+  return [`The controller is running: ${status.controller.detail}`, `Next: ${next}`];
+}

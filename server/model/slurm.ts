@@ -1,0 +1,34 @@
+import { z } from "zod";
+import type { ChangeResponse } from "./change-requests.ts";
+
+/** What `slurm enable` stores. `allNodes` is the default of the setting `slurm.enabled`. `mungeKey` is in base64. */
+export type SlurmSetup = { allNodes: boolean; mungeKey: string };
+
+/** Debian packages that the image of a Slurm node needs. The head runs the controller from that image too. */
+export const slurmPackages: readonly string[] = ["munge", "slurm-client", "slurmctld", "slurmd"];
+
+const range = z.string().max(100_000);
+const flag = z.boolean().exactOptional();
+
+export const enableSlurmSchema = z.strictObject({ range, dryRun: flag });
+
+/** Without `range`, Slurm is removed altogether. `force` proceeds although jobs exist. */
+export const disableSlurmSchema = z.strictObject({ range: range.exactOptional(), force: flag, dryRun: flag });
+
+export type EnableSlurmRequest = z.output<typeof enableSlurmSchema>;
+export type DisableSlurmRequest = z.output<typeof disableSlurmSchema>;
+
+/** An image that Slurm nodes boot. `version` is absent if the store lacks the image. */
+export type SlurmImage = { reference: string; version?: string; missingPackages: readonly string[] };
+
+/** `images`: those of the nodes that the request is about. */
+export type SlurmChangeResponse = ChangeResponse & { images: readonly SlurmImage[] };
+
+export type SlurmStatusResponse = {
+  enabled: boolean;
+  /** `detail` is the version of a running controller, and otherwise the reason. */
+  controller: { running: boolean; detail: string };
+  /** `state` and `reason` are Slurm's, and absent while the controller does not respond. */
+  nodes: readonly { name: string; phase: string; state?: string; reason?: string }[];
+  problems: readonly string[];
+};

@@ -1,0 +1,51 @@
+import type { Accounts } from "../../common/accounts.ts";
+import type { Log } from "../lib/log.ts";
+import { SlurmSupervisor } from "../slurm/supervisor.ts";
+import type { Part } from "../system/components.ts";
+import type { ServiceDeps } from "./deps.ts";
+
+type Deps = Pick<ServiceDeps, "slurm" | "catalog" | "jobRules" | "tracker"> & {
+  accounts: { current: () => Accounts | undefined } | undefined;
+};
+
+/** Returns the component of the head that runs Slurm's controller, and its supervisor. */
+export function slurmPart(
+  deps: Deps,
+  searchPath: string,
+  log: Log,
+): { part: Part; supervisor: SlurmSupervisor } {
+  const { slurm, catalog, jobRules, tracker } = deps;
+  // A node sends its hardware with the first report of each boot.
+  let boots = 0;
+  let unsubscribe: (() => void) | undefined;
+  const supervisor = new SlurmSupervisor({
+    cluster: slurm,
+    catalog,
+    hardwareRevision: () => boots,
+    accounts: () => deps.accounts?.current(),
+    rulesOf: jobRules.of,
+    isUp: (node) => tracker.stateOf(node).phase === "up",
+    searchPath,
+    log,
+  });
+  const part: Part = {
+    name: "slurm",
+    start: async () => {
+      unsubscribe = tracker.subscribe(({ event }) => {
+        if (event.kind === "up") boots += 1;
+      });
+      supervisor.start();
+    },
+    stop: async () => {
+      unsubscribe?.();
+      await supervisor.stop();
+    },
+    status: () => {
+      if (slurm.setup === undefined) return { detail: "disabled" };
+      const { running, detail } = supervisor.status();
+      if (!running) return { state: "degraded", detail };
+      return slurm.confError === undefined ? { detail } : { state: "degraded", detail: slurm.confError };
+    },
+  };
+  return { part, supervisor };
+}

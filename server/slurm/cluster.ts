@@ -1,0 +1,151 @@
+import type { Hardware } from "../../common/contract.ts";
+import type { Config } from "../config/config.ts";
+import { mapInSlices } from "../lib/steps.ts";
+import type { Directory } from "../model/directory.ts";
+import { inherited } from "../model/inherited.ts";
+import type { JobRules } from "../model/job-rules.ts";
+import type { ClusterNode } from "../model/node.ts";
+import { effectiveSettings } from "../model/settings/effective.ts";
+import type { SlurmSetup } from "../model/slurm.ts";
+import type { Contribution, FileSource } from "../nodeconfig/file-sources.ts";
+import { SlurmDrains } from "./drains.ts";
+import { textOrEmpty } from "./files.ts";
+import { type SlurmLayout, slurmLayout } from "./layout.ts";
+import { slurmNodeFiles } from "./node-files.ts";
+import { slurmConf, type SlurmNode } from "./slurm-conf.ts";
+
+export type SlurmClusterDeps = {
+  config: Config;
+  headName: string;
+  directory: Directory & { revision: () => number };
+  store: {
+    load: () => Promise<SlurmSetup | undefined>;
+    save: (setup: SlurmSetup | undefined) => Promise<void>;
+  };
+  hardwareOf: (nodeIds: readonly number[]) => Promise<Map<number, Hardware>>;
+};
+
+/** Which nodes belong to Slurm, and the configuration that they get. `SlurmSupervisor` keeps that configuration current. */
+export class SlurmCluster {
+  readonly layout: SlurmLayout;
+  readonly head: { name: string; address: string };
+  readonly drains = new SlurmDrains();
+  /** Why the configuration is not current. */
+  confError: string | undefined;
+  readonly #deps: SlurmClusterDeps;
+  #setup: SlurmSetup | undefined;
+  #published: { conf: string; files: Contribution } | undefined;
+  #setupRevision = 0;
+  #confRevision = 0;
+
+  constructor(deps: SlurmClusterDeps) {
+    this.#deps = deps;
+    this.layout = slurmLayout(deps.config);
+    this.head = { name: deps.headName, address: deps.config.address };
+  }
+
+  async load(): Promise<void> {
+    this.#setup = await this.#deps.store.load();
+  }
+
+  /** Undefined while Slurm is disabled. */
+  get setup(): SlurmSetup | undefined {
+    return this.#setup;
+  }
+
+  /** Increases when `setup` changes. */
+  get setupRevision(): number {
+    return this.#setupRevision;
+  }
+
+  /** Increases when the members or their settings may have changed. */
+  get membersRevision(): number {
+    return this.#setupRevision + this.#deps.directory.revision();
+  }
+
+  /** The slurm.conf in effect. */
+  get conf(): string | undefined {
+    return this.#published?.conf;
+  }
+
+  async save(setup: SlurmSetup | undefined): Promise<void> {
+    await this.#deps.store.save(setup);
+    if (setup?.mungeKey !== this.#setup?.mungeKey) this.#published = undefined;
+    this.#setup = setup;
+    this.confError = undefined;
+    this.#setupRevision += 1;
+  }
+
+  isMember(node: ClusterNode): boolean {
+    if (this.#setup === undefined) return false;
+    const { slurm, boot } = effectiveSettings(node, this.#deps.directory);
+    return boot !== "local" && (slurm?.enabled ?? this.#setup.allNodes);
+  }
+
+  members(): ClusterNode[] {
+    return this.#setup === undefined
+      ? []
+      : this.#deps.directory.nodes().filter((node) => this.isMember(node));
+  }
+
+  /** Returns the reference of the image that a node boots. */
+  imageOf(node: ClusterNode): string {
+    return inherited("image", node, this.#deps.directory, this.#deps.config).value;
+  }
+
+  /** Returns a node's rules for mexec. Slurm assumes that it has the node to itself, so the node is blocked unless it allows remote jobs. */
+  mexecRules(nodeId: number, rules: JobRules): JobRules {
+    const { directory } = this.#deps;
+    const node = this.#setup === undefined ? undefined : directory.byId(nodeId);
+    if (node === undefined || !this.isMember(node)) return rules;
+    return effectiveSettings(node, directory).slurm?.allowMexec === true
+      ? rules
+      : { ...rules, blocked: true };
+  }
+
+  /** Returns the Slurm jobs that a drain or reboot of the node waits for. Undefined if there are none; `unknown` until Slurm has responded. */
+  jobsOn(node: ClusterNode, rules: JobRules): number | "unknown" | undefined {
+    if ((rules.drained ?? rules.rebooting) === undefined || !this.isMember(node)) return undefined;
+    const jobs = this.drains.jobsOn(node.name, rules) ?? "unknown";
+    return jobs === 0 ? undefined : jobs;
+  }
+
+  /** Renders slurm.conf for `members`. The site's part defaults to the last valid one. */
+  async render(
+    members: readonly ClusterNode[],
+    site = textOrEmpty(this.layout.validSiteConf),
+  ): Promise<string> {
+    const { directory, hardwareOf } = this.#deps;
+    const hardware = await hardwareOf(members.map(({ id }) => id));
+    const nodes = await mapInSlices(members, (node): SlurmNode => ({
+      name: node.name,
+      address: node.ip,
+      groups: directory.lineage(node.groups).map(({ group }) => group.name),
+      hardware: hardware.get(node.id),
+      parameters: effectiveSettings(node, directory).slurm?.parameters ?? [],
+    }));
+    return slurmConf({ head: this.head, nodes, site });
+  }
+
+  /** Makes `conf` the configuration of the nodes and the controller. */
+  publish(conf: string): void {
+    if (this.#setup === undefined || conf === this.conf) return;
+    this.#published = {
+      conf,
+      files: slurmNodeFiles(Buffer.from(conf), Buffer.from(this.#setup.mungeKey, "base64")),
+    };
+    this.#confRevision += 1;
+  }
+
+  readonly fileSource: FileSource = {
+    name: "slurm",
+    revision: () => `${this.#setupRevision}.${this.#confRevision}`,
+    of: (node) => {
+      if (!this.isMember(node)) return undefined;
+      // A running node then keeps the files that it has.
+      if (this.#published === undefined)
+        throw new Error(this.confError ?? "the controller has not started yet");
+      return this.#published.files;
+    },
+  };
+}

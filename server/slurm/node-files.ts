@@ -1,0 +1,47 @@
+import type { Contribution } from "../nodeconfig/file-sources.ts";
+
+const unit = "provision-slurm.service";
+const keyFile = "/etc/provision/munge.key";
+
+/**
+ * A node can receive these files while it still runs an image without Slurm, so none of them needs the packages. The unit copies the
+ * key to the image's own munge user, whatever its UID is.
+ */
+const unitText = `[Unit]
+Description=Provision Slurm node
+ConditionPathExists=/usr/sbin/slurmd
+Wants=munge.service slurmd.service
+Before=munge.service slurmd.service
+PropagatesStopTo=munge.service slurmd.service
+
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=/usr/bin/install -o munge -g munge -m 0400 ${keyFile} /etc/munge/munge.key
+ExecStop=/bin/rm -f /etc/munge/munge.key
+`;
+
+const slurmdDropIn = `[Unit]
+After=munge.service
+# The head lets Slurm use a rebooted node as soon as its agent reports.
+Before=provision-agent.service
+StartLimitIntervalSec=0
+
+[Service]
+Restart=on-failure
+RestartSec=5
+`;
+
+/** Returns the files and services of a Slurm node. */
+export function slurmNodeFiles(conf: Uint8Array, mungeKey: Uint8Array): Contribution {
+  return {
+    files: [
+      { path: "/etc/slurm/slurm.conf", content: conf, reload: "slurmd.service" },
+      { path: "/etc/slurm/cgroup.conf", content: "ConstrainCores=yes\n", reload: "slurmd.service" },
+      { path: keyFile, content: mungeKey, secret: true, reload: unit },
+      { path: `/usr/lib/systemd/system/${unit}`, content: unitText },
+      { path: "/etc/systemd/system/slurmd.service.d/provision.conf", content: slurmdDropIn },
+    ],
+    services: [unit],
+  };
+}
