@@ -1,19 +1,19 @@
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import type { RequestListener, Server } from "node:http";
 import { type AddressInfo, isIPv6, type ListenOptions, type Socket } from "node:net";
-import { createSecureContext } from "node:tls";
 import type { ApiConfig } from "../config/config.ts";
 import { createBoundedServer, defaultConnectionLimits } from "../http/server.ts";
 import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
 import { limits } from "../lib/limits.ts";
 import type { Log } from "../lib/log.ts";
 import type { ListenerStatus } from "../model/responses.ts";
+import { type KeyPair, readKeyPair } from "../system/api-certificate.ts";
 
 const defaultPort = 8470;
 
-type KeyPair = { cert: Buffer; key: Buffer };
+/** A connection that transfers nothing for this long is closed, so that a client that stops reading frees its slot. */
+const stalledMs = 300_000;
 
 export type ApiListener = {
   start: () => Promise<void>;
@@ -40,6 +40,7 @@ export function createApiListener(
     const keyPair = config.tls === undefined ? undefined : readKeyPair(config.tls);
     const created = createBoundedServer(app, defaultConnectionLimits, keyPair);
     created.maxConnections = limits.apiConnections;
+    created.timeout = stalledMs;
     // closeAllConnections() misses connections that have not finished their TLS handshake.
     created.on("connection", (socket: Socket) => {
       sockets.add(socket);
@@ -94,23 +95,6 @@ async function bind(server: Server, { address: host, port }: ApiConfig, log: Log
 
 async function listen(server: Server, place: ListenOptions | { fd: number }): Promise<void> {
   await once(server.listen(place), "listening");
-}
-
-function readKeyPair({ certificate, key }: NonNullable<ApiConfig["tls"]>): KeyPair {
-  try {
-    const keyPair = { cert: readFileSync(certificate), key: readFileSync(key) };
-    createSecureContext(keyPair);
-    return keyPair;
-  } catch (error) {
-    throw new AppError(
-      "environment",
-      `cannot use the certificate ${certificate} with the key ${key}: ${messageOf(error)}`,
-      {
-        hint: "set api.tls to a PEM certificate and its unencrypted private key",
-        cause: error,
-      },
-    );
-  }
 }
 
 /** With TLS, the host is a name that the certificate is valid for, if it has one. */

@@ -72,7 +72,7 @@ async function handle(
   const closed = new AbortController();
   response.once("close", () => closed.abort());
   const caller = transport.kind === "socket" ? await localCaller(request) : transport.identify(request);
-  if (transport.kind === "tcp" && key.method !== "GET") logWhenDone(log, caller, request, response);
+  if (key.method !== "GET" && route.unlogged !== true) logWhenDone(log, caller, request, response);
   requireRole(caller, route.role, `${key.method} ${key.path}`);
   if (route.localOnly === true && transport.kind !== "socket")
     throw new AppError("forbidden", `${key.method} ${key.path} is available only on the head's local socket`);
@@ -113,7 +113,7 @@ async function handle(
   }
 }
 
-/** Logs a remote request that can change something, whether or not it succeeds. */
+/** Logs a request that can change something, whether or not it succeeds. */
 function logWhenDone(log: Log, caller: Caller, request: Request, response: Response): void {
   const facts = {
     caller: caller.name,

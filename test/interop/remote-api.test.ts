@@ -3,6 +3,7 @@ import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
+import { apiChecks } from "../../server/doctor/api-checks.ts";
 import type { StatusResponse } from "../../server/model/responses.ts";
 import { provisionCommand } from "../../server/paths.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
@@ -10,6 +11,17 @@ import { createRack } from "../support/netns.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
 import { leaseByUdhcpc } from "../support/udhcpc.ts";
 import { until } from "../support/until.ts";
+
+async function createCertificate(
+  directory: string,
+  name: string,
+  type = "ec -pkeyopt ec_paramgen_curve:P-256",
+): Promise<{ certificate: string; key: string }> {
+  const [certificate, key] = [join(directory, `${name}.crt`), join(directory, `${name}.key`)];
+  const request = `req -x509 -newkey ${type} -nodes -days 30 -subj /CN=head -addext subjectAltName=IP:10.77.0.1`;
+  await execa("openssl", [...request.split(" "), "-keyout", key, "-out", certificate]);
+  return { certificate, key };
+}
 
 async function apiOf(head: HeadProcess): Promise<StatusResponse["api"]> {
   return (JSON.parse((await head.provision("status", "--json")).stdout) as StatusResponse).api;
@@ -19,10 +31,7 @@ test("the command line on another host manages the head over TLS", async (t) => 
   const rack = await createRack({ clients: [{ name: "desk", address: "10.77.0.5/24" }, "node"] });
   t.after(rack.dispose);
   const directory = temporaryDirectory(t);
-  const [certificate, key] = [join(directory, "api.crt"), join(directory, "api.key")];
-  const request =
-    "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=head -addext subjectAltName=IP:10.77.0.1";
-  await execa("openssl", [...request.split(" "), "-keyout", key, "-out", certificate]);
+  const { certificate, key } = await createCertificate(directory, "api");
   const head = createHeadProcess(rack, directory, { nfsBackend: "none" });
   appendFileSync(
     head.config,
@@ -85,4 +94,24 @@ test("a head whose default port is taken uses a free one, on loopback only", asy
     /"unauthenticated"/,
   );
   await head.stop();
+});
+
+test("doctor reports a certificate that expires soon, or whose key is missing or belongs to another", async (t) => {
+  const directory = temporaryDirectory(t);
+  const tls = await createCertificate(directory, "api");
+  const result = (key: string, days = 0): string => {
+    const api = { enabled: true, address: "0.0.0.0", tls: { ...tls, key } };
+    return apiChecks(api, undefined, Date.now() + days * 86_400_000)
+      .map(({ state, detail }) => `${state}: ${detail}`)
+      .join();
+  };
+  assert.match(result(tls.key), /^ok: valid until/);
+  assert.match(result(tls.key, 20), /^warn: .* expires at/);
+  assert.match(result(tls.key, 31), /^warn: .* expired at/);
+  const others = [
+    await createCertificate(directory, "other"),
+    await createCertificate(directory, "edwards", "ed25519"),
+  ];
+  for (const key of [...others.map((other) => other.key), tls.certificate, `${tls.key}.missing`])
+    assert.match(result(key), /^fail: cannot use the certificate/, key);
 });

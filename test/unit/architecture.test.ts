@@ -107,7 +107,17 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
     ...agent("mon/source.ts", "mon/jobs-page.ts"),
   ],
   "server/http": server("model", "net", "store", "boot", "tracker", "trust", "services"),
-  "server/api": server("model", "config", "net", "store", "inventory", "services", "http", dhcpOptionText),
+  "server/api": server(
+    "model",
+    "config",
+    "system",
+    "net",
+    "store",
+    "inventory",
+    "services",
+    "http",
+    dhcpOptionText,
+  ),
   "server/web": server("model", "store", "inventory", "services", "http", "api"),
 
   "server/doctor": server("model", "config", "net", "system"),

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import type { Config } from "../../../config/config.ts";
+import { apiChecks } from "../../../doctor/api-checks.ts";
 import { type Check, fail } from "../../../doctor/check.ts";
 import { readHeadFacts, readMachineFacts } from "../../../doctor/facts.ts";
 import { type HeadFacts, headChecks } from "../../../doctor/head-checks.ts";
@@ -62,7 +63,10 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
   // A head that runs would take our question for a machine's.
   const others =
     run.options.probe === true && !isRunning ? { otherServers: await dhcpServersOn(config.interface) } : {};
-  return headChecks(config, await readHeadFacts(config, { nfs, store, ...others }));
+  return [
+    ...headChecks(config, await readHeadFacts(config, { nfs, store, ...others })),
+    ...apiChecks(config.api, "status" in store ? store.status.api : undefined, Date.now()),
+  ];
 }
 
 async function nfsOf(config: Config, searchPath: string): Promise<HeadFacts["nfs"]> {
