@@ -37,6 +37,15 @@ groups:
           summary: "The head's {{ $labels.component }} service keeps restarting"
           description: Read the head's log with journalctl -u provision.
 
+      - alert: ProvisionServiceDown
+        expr: provision_service_state{state=~"down|stopped"}
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The HTTP service {{ $labels.service }} is {{ $labels.state }}"
+          description: Run provision list-services.
+
       - alert: ProvisionNodeLost
         expr: provision_node_phase{phase="lost"} unless on (job, instance, node) provision_node_drained
         for: 2m

@@ -30,7 +30,12 @@ export function createNetworkApp(
   { pages, rates = defaultRates }: NetworkAppOptions = {},
 ): RequestListener {
   const identify = (request: Request): Caller => tokenCaller(request, services.tokens);
-  const api = createApi(services, log, { kind: "tcp", identify, guards: [guard(identify, rates)] });
+  const api = createApi(services, log, {
+    kind: "tcp",
+    identify,
+    guard: guard(identify, rates),
+    throttle: limiter(rates.perToken, "requests", (request) => identify(request).name),
+  });
   return (request, response) => {
     const isApi = /^\/(?:api|metrics)(?:[/?]|$)/i.test(request.url ?? "");
     (isApi || pages === undefined ? api : pages)(request, response);
@@ -39,7 +44,6 @@ export function createNetworkApp(
 
 /** Rejects requests without a valid token. Failures have their own limit, so that they cannot lock out a valid caller at the same address. */
 function guard(identify: (request: Request) => Caller, rates: RequestRates): RequestHandler {
-  const perToken = limiter(rates.perToken, "requests", (request) => identify(request).name);
   const perAddress = limiter(rates.unauthenticated, "requests without a valid token", (request) =>
     ipKeyGenerator(request.ip ?? ""),
   );
@@ -51,7 +55,7 @@ function guard(identify: (request: Request) => Caller, rates: RequestRates): Req
       response.set("www-authenticate", 'Bearer realm="provision"');
       return perAddress(request, response, (limited?: unknown) => next(limited ?? error));
     }
-    return perToken(request, response, next);
+    return next();
   };
 }
 

@@ -25,8 +25,8 @@ type Access = {
   role: Role;
   /** Refuses the route over TCP. For routes that are useful only with access to the head's files. */
   localOnly?: true;
-  /** Leaves the route out of the log of changes. For frequent requests that continue one that is logged. */
-  unlogged?: true;
+  /** Exempts the route from the log and the rate limit. For the traffic of a session, such as the keys typed into a console. */
+  interactive?: true;
 };
 
 type Definition<Request, Response, Result> = Access & {

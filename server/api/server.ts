@@ -22,7 +22,9 @@ export type Transport =
   | {
       kind: "tcp";
       /** Runs first for every request, also for unknown paths. */
-      guards: readonly RequestHandler[];
+      guard: RequestHandler;
+      /** Applies the caller's rate limit. */
+      throttle: RequestHandler;
       /** @throws AppError("unauthenticated") */
       identify: (request: Request) => Caller;
     };
@@ -34,7 +36,7 @@ export function createApi(services: Services, log: Log, transport: Transport = {
   let document: Record<string, unknown> | undefined;
   const app = express();
   app.disable("x-powered-by");
-  if (transport.kind === "tcp") app.use(...transport.guards);
+  if (transport.kind === "tcp") app.use(transport.guard);
   app.use(createRouter({ services, log, transport, openApi: () => (document ??= openApiDocument(routes)) }));
   app.use((request) => {
     throw new AppError("not-found", `there is no ${request.method} ${request.path}`, {
@@ -47,6 +49,7 @@ export function createApi(services: Services, log: Log, transport: Transport = {
 }
 
 function createRouter(deps: ApiDeps): Router {
+  const { transport } = deps;
   // Strict, so that an empty name in `/nodes/NAME` cannot address the whole collection.
   const [router, versioned] = [Router(), Router({ strict: true })];
   const entries = Object.entries<Route>(routes)
@@ -54,10 +57,17 @@ function createRouter(deps: ApiDeps): Router {
     .toSorted((left, right) => right.key.fixedQuery.length - left.key.fixedQuery.length);
   for (const { key, route } of entries) {
     const method = key.method.toLowerCase() as Lowercase<Method>;
-    (key.isVersioned ? versioned : router)[method](key.path, async (request, response, next) => {
-      if (key.fixedQuery.some(([name, value]) => request.query[name] !== value)) return next();
-      await handle(deps, key, route, request, response);
-    });
+    const matches: RequestHandler = ({ query }, _response, next) =>
+      key.fixedQuery.every(([name, value]) => query[name] === value) ? next() : next("route");
+    const before = transport.kind === "tcp" && route.interactive !== true ? [transport.throttle] : [];
+    (key.isVersioned ? versioned : router)[method](
+      key.path,
+      matches,
+      ...before,
+      async (request, response) => {
+        await handle(deps, key, route, request, response);
+      },
+    );
   }
   return router.use(versioned);
 }
@@ -72,7 +82,7 @@ async function handle(
   const closed = new AbortController();
   response.once("close", () => closed.abort());
   const caller = transport.kind === "socket" ? await localCaller(request) : transport.identify(request);
-  if (key.method !== "GET" && route.unlogged !== true) logWhenDone(log, caller, request, response);
+  if (key.method !== "GET" && route.interactive !== true) logWhenDone(log, caller, request, response);
   requireRole(caller, route.role, `${key.method} ${key.path}`);
   if (route.localOnly === true && transport.kind !== "socket")
     throw new AppError("forbidden", `${key.method} ${key.path} is available only on the head's local socket`);

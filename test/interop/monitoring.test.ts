@@ -56,6 +56,7 @@ test("promtool accepts the metrics and rules, every alert fires for its fault, a
       [
         "ComponentDown",
         "ComponentRestarting",
+        "ServiceDown",
         "BootFailed",
         "BondDegraded",
         "ArrayDegraded",

@@ -16,6 +16,10 @@ export async function fillMetrics(core: Core): Promise<void> {
   await services.metrics.start();
   await services.nodes.add({ range: "n[1-3]", macs: [{ start: mac }] }, { user: "anna", command: "test" });
   await services.jobRules.change({ range: "n3", change: { kind: "drain", now: false } }, "anna");
+  await services.frontend.add(
+    { name: "web", nodes: "n[1-2]", port: 80, listen: ":8000" },
+    { user: "anna", command: "test" },
+  );
 
   const startMs = Date.now() - 60_000;
   const at = (seconds: number): { mac: Mac; atMs: number } => ({ mac, atMs: startMs + seconds * 1000 });
@@ -79,8 +83,17 @@ export async function fillMetrics(core: Core): Promise<void> {
       "probe.taken": 1,
     },
     tftp: { active: 0, done: 1, repeats: 0 },
-    http: { loading: 1, waiting: 4, connections: 1, turnedAway: 0, transfers: 0, "cache.bytes": 1 },
+    http: {
+      loading: 1,
+      waiting: 4,
+      connections: 1,
+      turnedAway: 0,
+      transfers: 0,
+      "cache.bytes": 1,
+      "updates.sent": 3,
+    },
     nfs: { restarts: 2 },
+    accounts: { users: 7, groups: 8, changes: 1 },
   };
   core.setRunning({
     hasStarted: () => true,

@@ -62,6 +62,7 @@ export const powerRoutes = {
   "GET /api/v1/nodes/:name/console": jsonRoute({
     summary: "Read from an open console, waiting up to 10 seconds for output",
     role: "admin",
+    interactive: true,
     request: nameSchema.extend({ after: position }),
     response: z.strictObject({
       data: z.base64(),
@@ -73,6 +74,7 @@ export const powerRoutes = {
   "POST /api/v1/nodes/:name/console/input": jsonRoute({
     summary: "Type into an open console",
     role: "admin",
+    interactive: true,
     request: nameSchema.extend({ data: z.base64().max(128 * 1024) }),
     response: z.strictObject({}),
     handler: ({ name, data }, { consoles }) => {

@@ -12,6 +12,7 @@ import {
   type NodeSnapshot,
   totalFamilies,
 } from "./node-metrics.ts";
+import { serviceFamilies } from "./service-metrics.ts";
 
 /** Nodes whose series are rendered between two pauses for the event loop. */
 const nodesAtOnce = 200;
@@ -27,6 +28,7 @@ export function startCollector(deps: ServiceDeps): () => Promise<string> {
     return [
       await renderFamilies(headFamilies, deps),
       await renderFamilies(componentFamilies, deps.running()?.parts() ?? []),
+      await renderFamilies(serviceFamilies, await deps.frontend.list()),
       await boots.render(),
       await renderFamilies(totalFamilies, nodes),
       await renderNodes(listed),

@@ -117,4 +117,16 @@ export const componentFamilies: readonly Family<Parts>[] = [
     http,
     /^(?<state>loading|waiting)$/,
   ),
+  family(
+    "provision_live_updates_total",
+    "File updates for running nodes by outcome.",
+    http,
+    /^updates\.(?<outcome>sent|failed)$/,
+  ),
+  family(
+    "provision_accounts",
+    "Users and groups that the head copies to nodes.",
+    /^accounts$/,
+    /^(?<kind>users|groups)$/,
+  ),
 ];

@@ -53,7 +53,7 @@ test("no route lets a viewer change anything", () => {
 
 test("only administrators can change nodes, groups, images or tokens, or export the cluster", () => {
   const privileged =
-    /^(?:POST|PATCH|DELETE) \/api\/(?:v1\/)?(?:(?:nodes|groups)(?:\/:name)?$|images|rollback)|\/(?:cluster|tokens|render|wipe-disks|backups)\b/;
+    /^(?:POST|PATCH|DELETE) \/api\/(?:v1\/)?(?:(?:nodes|groups|services)(?:\/:name)?$|images|rollback)|\/(?:cluster|tokens|login-links|console|render|wipe-disks|backups)\b/;
   const matching = table.filter(([key]) => privileged.test(key));
   assert.ok(matching.length > 25);
   assert.deepEqual(
@@ -67,13 +67,14 @@ test("a route without a known role admits no caller", () => {
   assert.equal(hasRole({ role: "root" as never }, "viewer"), false);
 });
 
-test("no GET route shows a viewer or an operator the content of a file, a key or a token", async (t) => {
+test("no GET route shows a viewer or an operator the content of a file, a BMC password, a key or a token", async (t) => {
   const { core, client } = await serveApi(t);
   const { send, token } = await serveOverTcp(t, core);
   const cluster = (password: string): string => `version: 1
 groups:
   n1:
     settings:
+      bmc: { user: admin, password: ${password}-bmc }
       files:
         /etc/marked: { content: ${password}-marked, secret: true }
         /etc/unmarked: { content: ${password}-unmarked }
@@ -170,6 +171,13 @@ test("failed attempts and each token are rate-limited separately", async (t) => 
   assert.deepEqual(await statuses("wrong", 3), [401, 401, 429]);
   assert.deepEqual(await statuses(first, 4), [200, 200, 200, 429]);
   assert.deepEqual(await statuses(second, 1), [200]);
+  const admin = await token("admin");
+  for (let i = 0; i < 5; i += 1)
+    assert.equal(
+      (await send("POST /api/v1/nodes/x/console/input", admin, {})).status,
+      400,
+      "console traffic is not limited",
+    );
   const limited = await send("GET /api/v1/caller", first);
   assert.ok(Number(limited.headers.get("retry-after")) > 0);
   assert.equal(((await limited.json()) as { code: string }).code, "rate-limited");

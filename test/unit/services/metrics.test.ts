@@ -45,6 +45,10 @@ test("the metrics show boots, nodes, DHCP and components, and names from nodes s
     dhcp_pool_addresses{subnet="10.9.0.0/24"} 51
     dhcp_pool_used_addresses{subnet="10.9.0.0/24"} 1
     boot_queue_machines{state="waiting"} 4
+    service_state{service="web",state="stopped"} 1
+    service_backends{service="web",state="up"} 0
+    live_updates_total{outcome="sent"} 3
+    accounts{kind="users"} 7
     component_up{component="nfs"} 0
     component_restarts_total{component="nfs"} 2`;
   const missing = expected
