@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseRouteKey } from "../../../server/api/route-key.ts";
 import type { Route } from "../../../server/api/route.ts";
 import { routes } from "../../../server/api/routes.ts";
 import { silentLog } from "../../../server/lib/log.ts";
@@ -28,8 +27,10 @@ test("every route admits its role and those above, and refuses lower roles and m
 
   for (const [key, route] of table) {
     const outcome = async (secret: string | undefined): Promise<number | "admitted"> => {
-      const body = parseRouteKey(key).fieldsIn === "body" ? {} : undefined;
+      // The unknown field keeps an admitted request from changing anything.
+      const body = key.startsWith("GET ") ? undefined : { unknownField: true };
       const response = await send(key.replaceAll(/:\w+/g, "x"), secret, body);
+      assert.ok(body === undefined || !response.ok, `${key} accepts an unknown field`);
       if (response.ok) await response.body?.cancel();
       else assert.doesNotMatch(await response.text(), /there is no [A-Z]+ \//, `${key} is not served`);
       return response.status === 401 || response.status === 403 ? response.status : "admitted";
