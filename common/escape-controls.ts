@@ -1,5 +1,6 @@
 /** Characters that a terminal obeys instead of showing: C0 and C1 controls, bidirectional controls, and line separators. */
 const controls = /[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/gu;
+const controlsInLines = new RegExp(String.raw`[${controls.source}--[\n\t]]`, "gv");
 
 /**
  * Returns the text as one line, with each control character replaced by an escape such as `\n` or `\u001b`. JSON and YAML
@@ -11,9 +12,7 @@ export function escapeControls(text: string): string {
 
 /** Like `escapeControls`, but keeps line feeds and tabs. */
 export function escapeControlsInLines(text: string): string {
-  return text.replaceAll(controls, (control) =>
-    control === "\n" || control === "\t" ? control : escaped(control),
-  );
+  return text.replaceAll(controlsInLines, escaped);
 }
 
 /** Returns a copy of a JSON value with `escapeControls` applied to every string in it. */

@@ -18,7 +18,7 @@ import { pages } from "./pages/page-table.ts";
 import type { Page, PageView } from "./pages/page.ts";
 import { sendError, sendPage, sendTemplate } from "./responses.ts";
 import { requireCsrfToken, requireSameOrigin, type Session, Sessions } from "./sessions.ts";
-import { render } from "./templates.ts";
+import { renderRegions } from "./templates.ts";
 import { type Values, valuesOf } from "./text.ts";
 
 type Deps = { services: Services; log: Log; sessions: Sessions; live: LivePages };
@@ -108,7 +108,7 @@ function pageRoutes({ services, sessions, live }: Deps): Router {
         key: `${caller.role} ${request.originalUrl}`,
         render: async () => {
           const { template, data } = await viewOf(page, values, caller, services);
-          return render(template, data).regions;
+          return renderRegions(template, data);
         },
         rounds: page.isSlow === true ? 5 : 1,
         owner: session,

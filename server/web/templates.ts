@@ -56,9 +56,18 @@ function loadTemplates(): ReadonlyMap<string, Handlebars.TemplateDelegate> {
 
 /** Renders `templates/web/NAME.hbs`. Control characters in values are shown as escapes, so that they cannot reorder text. */
 export function render(name: string, view: object): Rendered {
+  const { text, regions } = run(name, view);
+  return { html: new Handlebars.SafeString(escapeControlsInLines(text)), regions };
+}
+
+/** Like `render`, without the work for the rest of the page. */
+export function renderRegions(name: string, view: object): Rendered["regions"] {
+  return run(name, view).regions;
+}
+
+function run(name: string, view: object): { text: string; regions: Rendered["regions"] } {
   const template = (compiled ??= loadTemplates()).get(name);
   if (template === undefined) throw new Error(`there is no template web/${name}.hbs`);
   const regions = new Map<string, string>();
-  const text = template(view, { data: { regions } });
-  return { html: new Handlebars.SafeString(escapeControlsInLines(text)), regions };
+  return { text: template(view, { data: { regions } }), regions };
 }
