@@ -32,7 +32,7 @@ export async function streamEvents(
   if (response.destroyed) return;
   const write = (text: string): void => {
     if (response.writableLength > backlogBytes || !isAllowed()) response.destroy();
-    else response.write(text);
+    else response.write(Buffer.from(text));
   };
   // New items wait here during the replay, so that none is lost between the two.
   let waiting: { sequence: number; text: string }[] | undefined = missed === undefined ? undefined : [];

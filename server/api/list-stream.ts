@@ -55,7 +55,8 @@ async function writeItems(response: Response, answers: readonly unknown[], befor
   if (answers.length === 0) return;
   const text = answers.map((answer) => JSON.stringify(answer)).join(",");
   if (response.destroyed) throw new Error("the client disconnected");
-  if (!response.write(before + text)) await drained(response);
+  // Node counts a string in bytes here but in characters on the socket, so after non-ASCII text it may never emit "drain".
+  if (!response.write(Buffer.from(before + text))) await drained(response);
 }
 
 /** Resolves when the client has read what was written, or has disconnected. */
