@@ -4,6 +4,7 @@ import type { Mac } from "../lib/mac.ts";
 import type { Directory } from "./directory.ts";
 import type { ClusterNode } from "./node.ts";
 import { effectiveSettings } from "./settings/effective.ts";
+import { parseLinkAddress } from "./settings/words.ts";
 
 /** The addresses that the head has seen a node use. They can differ from the inventory. */
 export type SeenAddresses = {
@@ -17,14 +18,17 @@ export type SeenAddresses = {
 
 /** Returns a node's inventory address and the static IPv4 addresses of its network settings. */
 export function configuredAddresses(node: ClusterNode, directory: Directory): Ipv4[] {
+  return [node.ip, ...staticAddresses(node, directory).filter((address) => isIpv4(address))];
+}
+
+/** Returns the IPv4 and IPv6 addresses in a node's network settings. */
+export function staticAddresses(node: ClusterNode, directory: Directory): Ip[] {
   const { interfaces, bonds, vlans, bridges } = effectiveSettings(node, directory);
-  const found = [node.ip];
+  const found: Ip[] = [];
   for (const links of [interfaces, bonds, vlans, bridges]) {
     if (links === undefined) continue;
     for (const { addresses = [] } of Object.values(links)) {
-      for (const address of addresses) {
-        if (typeof address !== "string" && isIpv4(address.ip)) found.push(address.ip);
-      }
+      found.push(...addresses.flatMap((text) => parseLinkAddress(text)?.ip ?? []));
     }
   }
   return found;
