@@ -15,6 +15,7 @@ import { join } from "node:path";
 import { execa } from "execa";
 import { installationRoot } from "../server/paths.ts";
 import { readRequirements, type Requirement } from "../server/system/requirements.ts";
+import { servicePrograms } from "../server/system/service-programs.ts";
 import { type Release, writeDebianTree } from "./debian-tree.ts";
 
 const controlDirectory = join(installationRoot, "packaging/debian");
@@ -78,7 +79,8 @@ function relations(
     requirements.filter(({ kind }) => kind === wanted).map(({ debianPackage }) => debianPackage);
   return {
     Depends: [...of("head"), of("nfs").join(" | ")].join(", "),
-    Recommends: of("images").join(", "),
-    Suggests: [...of("frontend"), ...of("lab")].join(", "),
+    Recommends: [...of("nat"), ...of("images")].join(", "),
+    // chrony replaces the machine's time daemon, so nothing installs it automatically.
+    Suggests: [...of("frontend"), ...of("lab"), servicePrograms.ntp.debianPackage].join(", "),
   };
 }

@@ -31,6 +31,8 @@ import { createNfsServer, type NfsServer } from "./nfs/server.ts";
 import { overlayArchive } from "./nodeconfig/overlay.ts";
 import { HeadAgent } from "./services/head-agent.ts";
 import { buildByCommand, createImageSchedules } from "./services/image-schedule.ts";
+import { logsPart } from "./services/logs-part.ts";
+import { dnsPart, natPart, ntpPart } from "./services/network-parts.ts";
 import { headName } from "./services/node-files.ts";
 import { slurmPart } from "./services/slurm-part.ts";
 import { backupPart, databasePart } from "./services/storage-parts.ts";
@@ -110,7 +112,9 @@ export async function createHead(
       slurm.part,
       { name: "loaders", start: () => makeGrubImages(builtLoaders(config), log), stop: async () => {} },
       { name: "tracker", start: async () => core.tracker.start(), stop: () => core.tracker.stop() },
+      natPart(config, searchPath, log),
       ...[
+        ...networkServiceParts(core, dhcp, searchPath, log),
         httpPart(core, log),
         tftpPart(core, log),
         dhcp6Part(core, () => link.network.macs[config.interface], log),
@@ -140,6 +144,18 @@ export async function createHead(
       await core.close();
     },
   };
+}
+
+/** Returns the optional services that are switched on and listen on the interface. */
+function networkServiceParts(core: Core, dhcp: DhcpServer | undefined, searchPath: string, log: Log): Part[] {
+  const { config, directory, inventoryRevision: revision } = core;
+  const { dns, ntp, logs } = config.networkServices;
+  const hosts = { directory, revision, leases: () => dhcp?.names(), nowMs: () => clock.nowMs() };
+  return [
+    ...(logs ? [logsPart(core, log)] : []),
+    ...(ntp ? [ntpPart(config, searchPath, log)] : []),
+    ...(dns ? [dnsPart(config, hosts, log)] : []),
+  ];
 }
 
 function imageBuildPart({ config, services }: Core, log: Log): Part {

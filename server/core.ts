@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { HeadAccounts } from "./accounts/head-accounts.ts";
 import { BootAccess } from "./boot/access.ts";
 import { AddressBook } from "./boot/address-book.ts";
@@ -18,6 +19,7 @@ import { labOfConfig } from "./lab/paths.ts";
 import { systemClock as clock } from "./lib/clock.ts";
 import { AppError, messageOf } from "./lib/errors.ts";
 import { type Log, withoutRepeatedErrors } from "./lib/log.ts";
+import { JournalStore } from "./logs/store.ts";
 import type { ImageVersion } from "./model/image.ts";
 import { inherited } from "./model/inherited.ts";
 import type { NfsNodes } from "./nfs/clients.ts";
@@ -53,6 +55,8 @@ import { Registry } from "./trust/registry.ts";
 /** The head without its network servers. Commands also open it directly when no head is running. */
 export type Core = ServiceDeps & {
   services: Services;
+  /** Changes with every change of the inventory. */
+  inventoryRevision: () => number;
   credentials: Credentials;
   access: BootAccess;
   addresses: AddressBook;
@@ -145,6 +149,7 @@ async function compose(config: Config, database: Database, log: Log, searchPath:
   return {
     ...deps,
     services: createServices(deps),
+    inventoryRevision: directory.revision,
     credentials,
     access: state.access,
     addresses: state.addresses,
@@ -208,6 +213,11 @@ function createState(config: Config, database: Database, log: Log): State {
     nodeFiles: new NodeFiles(config, urls.base),
     history: new HistoryStore(database),
     tokenStore: new TokenStore(database),
+    journals: new JournalStore(
+      join(config.stateDirectory, "logs"),
+      config.networkServices.logMebibytes * 2 ** 20,
+      directory.nodes,
+    ),
     credentials: new Credentials(new SecretStore(database), (error) =>
       retryLog.error({ error: messageOf(error) }, "cannot save boot IDs; retrying"),
     ),
@@ -380,6 +390,7 @@ function createOverlayRenderer({
     nodeFiles.of(node, directory, {
       token: token ?? "0".repeat(64),
       sshHostKey: await nodeStore.sshHostKey(node.id),
+      logToken: credentials.logToken(node),
       storage: {
         mark: credentials.storageMark(node.machineId),
         wipe: token === undefined ? undefined : await wipeOrders.carry(node.id, token),

@@ -7,6 +7,7 @@ import { groupRoutes } from "./routes/groups.ts";
 import { headRoutes } from "./routes/head.ts";
 import { imageRoutes } from "./routes/images.ts";
 import { jobRoutes } from "./routes/jobs.ts";
+import { logRoutes } from "./routes/logs.ts";
 import { nodeRoutes } from "./routes/nodes.ts";
 import { powerRoutes } from "./routes/power.ts";
 import { serviceRoutes } from "./routes/services.ts";
@@ -29,6 +30,7 @@ export const routes = {
   ...powerRoutes,
   ...slurmRoutes,
   ...bootRoutes,
+  ...logRoutes,
   ...tokenRoutes,
   ...dashboardRoutes,
   ...unversionedRoutes,

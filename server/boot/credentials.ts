@@ -91,6 +91,11 @@ export class Credentials {
     return this.#headKey.of(`storage ${machineId}`);
   }
 
+  /** Returns the secret with which a node sends its journal. It grants nothing else, and is the same for every boot. */
+  logToken({ id, machineId }: ClusterNode): string {
+    return this.#headKey.of(`logs ${id} ${machineId}`);
+  }
+
   /**
    * Spends the boot token on a credential. The same digest again is accepted: the answer to the first may have been
    * lost, and knowing the digest gives nobody the credential. @returns false when it was spent on another.

@@ -74,6 +74,7 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
     dashboard: async () => (await import("./commands/inspect/dashboard.ts")).addDashboard,
     why: async () => (await import("./commands/inspect/why.ts")).addWhy,
     events: async () => (await import("./commands/inspect/events.ts")).addEvents,
+    logs: async () => (await import("./commands/inspect/logs.ts")).addLogs,
     mon: async () => (await import("./commands/inspect/mon.ts")).addMon,
     render: async () => (await import("./commands/inspect/render.ts")).addRender,
     "list-discovered": async () => (await import("./commands/inspect/list-discovered.ts")).addListDiscovered,

@@ -1,6 +1,6 @@
 import type { UserRule } from "../../common/membership.ts";
 import type { Ipv4, Subnet } from "../lib/ipv4.ts";
-import type { Ipv6 } from "../lib/ipv6.ts";
+import type { Ip, Ipv6 } from "../lib/ipv6.ts";
 import type { LoaderKind } from "../model/arch.ts";
 import type { HeadExport } from "../model/mounts.ts";
 import type { Network } from "../model/network.ts";
@@ -92,6 +92,17 @@ export type Config = {
     /** Who may mount: the nodes of the inventory, or every host in `networks`. */
     clients: "nodes" | "subnet";
   };
+  /** The head's optional services. `networks`, `options` and `ipv6` already direct clients to those that are on. */
+  networkServices: {
+    dns: boolean;
+    /** Absent: the servers in the head's /etc/resolv.conf. */
+    dnsForwarders?: readonly Ip[];
+    nat: boolean;
+    ntp: boolean;
+    logs: boolean;
+    /** Disk space for the journals of all nodes. */
+    logMebibytes: number;
+  };
   /** `singlePort`: files leave from the port of the requests, for firewalls; else from ports of their own. */
   tftp: { singlePort: boolean };
   /** Whose jobs run on other machines than their own: users in this range of numbers; root where `rootJobs` says so. */
@@ -111,7 +122,7 @@ export type Config = {
   /** Whether running nodes receive changes to their files and accounts. */
   liveUpdates: boolean;
   /** `bootServer`: PXE's own port for boot servers and proxyDHCP, 4011. */
-  ports: { dhcp: number; bootServer: number; tftp: number; http: number; nfs: number };
+  ports: { dhcp: number; bootServer: number; tftp: number; http: number; nfs: number; logs: number };
 };
 
 /** Returns the configuration in proxyDHCP mode, without pools and DHCPv6. */

@@ -14,6 +14,7 @@ import { apiSchema } from "./api-schema.ts";
 import type { Config } from "./config.ts";
 import { cronPatterns } from "./cron.ts";
 import { exportClashes, exportsSchema } from "./exports.ts";
+import { serviceClashes, withServiceDefaults } from "./network-services.ts";
 import { networkClashes, type NetworkFields, networksOf } from "./networks.ts";
 
 /** A zod type that reads text by one of our parsers. */
@@ -38,6 +39,11 @@ const ipv4 = z.string({ error: "expected an IPv4 address such as 10.0.1.1" }).tr
   return z.NEVER;
 });
 const ipv6 = parsed(parseIpv6, "an IPv6 address such as fd77::1");
+const anyAddress = parsed(
+  (text) => readIpv4(text).value ?? parseIpv6(text),
+  "an IP address such as 192.0.2.53",
+);
+const serviceSwitch = z.boolean({ error: "expected true or false" }).default(false);
 const absolutePath = z
   .string()
   .regex(/^\/[^\0]*$/, "expected an absolute path")
@@ -158,6 +164,23 @@ export const configSchema = z.strictObject({
   dns: z.array(ipv4).default([]),
   networks: z.array(furtherNetwork).default([]),
   options: dhcpOptions.default([]),
+  networkServices: z
+    .strictObject({
+      dns: serviceSwitch,
+      dnsForwarders: z
+        .array(anyAddress, "expected a list of IP addresses")
+        .max(3, "must have at most 3 addresses")
+        .exactOptional(),
+      nat: serviceSwitch,
+      ntp: serviceSwitch,
+      logs: serviceSwitch,
+      logMebibytes: z
+        .int("expected a size in MiB")
+        .min(1, "must be at least 1")
+        .max(1_048_576, "must be at most 1048576 (1 TiB)")
+        .default(1024),
+    })
+    .prefault({}),
   authoritative: z.boolean().default(true),
   ipv6: z
     .strictObject({
@@ -254,6 +277,7 @@ export const configSchema = z.strictObject({
       tftp: port.default(69),
       http: port.default(8080),
       nfs: port.default(2049),
+      logs: port.default(8514),
     })
     .prefault({}),
 });
@@ -267,6 +291,7 @@ type Sound = Partial<Omit<Fields, "networks"> & Pick<NetworkFields, "networks">>
 function* clashes(config: Sound): Generator<ValidationError> {
   yield* networkClashes(config);
   yield* exportClashes(config);
+  yield* serviceClashes(config);
   for (const key of ["imageStore", "stateDirectory"] as const) {
     if (`${config[key]}/`.startsWith(`${config.sharedDirectory}/`)) {
       yield {
@@ -328,7 +353,7 @@ export function checkConfig(
     ...rest
   } = result.data;
   const { liveUpdates = rest.accounts.enabled } = rest;
-  return { value: { ...rest, liveUpdates, networks: networksOf(result.data) } };
+  return { value: withServiceDefaults({ ...rest, liveUpdates, networks: networksOf(result.data) }) };
 }
 
 function issuesOf(issue: z.core.$ZodIssue, input: unknown): ValidationError[] {

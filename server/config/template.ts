@@ -1,4 +1,5 @@
 import { stringify } from "yaml";
+import type { Config } from "./config.ts";
 
 /** The values that `provision init` writes to a new configuration file. All other keys keep their defaults. */
 export type ConfigValues = {
@@ -11,6 +12,7 @@ export type ConfigValues = {
   router?: string;
   dns?: readonly string[];
   leaseSeconds?: number;
+  networkServices?: Partial<Config["networkServices"]>;
   ipv6?: { address: string; dns?: readonly string[] };
   unknownMachines?: string;
   image?: string;
@@ -54,7 +56,7 @@ function renderEntry({ key, value, fallback, comment }: Entry): string {
 }
 
 function entriesOf(values: ConfigValues): Entry[] {
-  const ports = { dhcp: 67, bootServer: 4011, tftp: 69, http: 8080, nfs: 2049, ...values.ports };
+  const ports = { dhcp: 67, bootServer: 4011, tftp: 69, http: 8080, nfs: 2049, logs: 8514, ...values.ports };
   return [
     { key: "version", value: 1, comment: "The version of this file's format." },
     {
@@ -100,9 +102,29 @@ function entriesOf(values: ConfigValues): Entry[] {
       key: "router",
       value: values.router,
       fallback: values.address,
-      comment: "The nodes' default gateway. If unset, they have no default route.",
+      comment:
+        "The nodes' default gateway. If unset, it is the head if networkServices.nat is true; otherwise there is none.",
     },
-    { key: "dns", value: values.dns, fallback: [], comment: "The IPv4 addresses of the nodes' DNS servers." },
+    {
+      key: "dns",
+      value: values.dns,
+      fallback: [],
+      comment:
+        "The IPv4 addresses of the nodes' DNS servers. If empty, it is the head if networkServices.dns is true.",
+    },
+    {
+      key: "networkServices",
+      value: values.networkServices,
+      fallback: { dns: false, nat: false, ntp: false, logs: false, logMebibytes: 1024 },
+      comment:
+        "Services for the nodes. `provision init` turns on those that cannot clash. Nodes follow a change at their next boot.\n" +
+        "dns: answer DNS queries for the nodes, the head and DHCP leases, and forward other queries.\n" +
+        "dnsForwarders: up to 3 DNS servers for other names. If unset, those in the head's /etc/resolv.conf are used.\n" +
+        "nat: let nodes reach the head's other networks through NAT. Needs the package nftables.\n" +
+        "ntp: serve the head's time to the nodes. Needs the package chrony.\n" +
+        "logs: collect the nodes' journals for `provision logs`.\n" +
+        "logMebibytes: the disk space for the journals of all nodes, in MiB. One node gets at most 16 MiB of it.",
+    },
     {
       key: "networks",
       value: undefined,

@@ -3,6 +3,7 @@ import type { Mac } from "../lib/mac.ts";
 import type { Network } from "../model/network.ts";
 import type { Lease } from "../model/node.ts";
 import { AddressQueue } from "./address-queue.ts";
+import { LeaseNameIndex } from "./lease-names.ts";
 
 /** What one machine has of the pools of one wire. */
 type Machine = {
@@ -114,6 +115,7 @@ type Place = {
  * machines cloned from one image send one identifier from many ports, and would be given one address.
  */
 export class LeaseTable {
+  readonly names = new LeaseNameIndex((ip) => this.get(ip));
   readonly #wires = new Map<string, WireLeases>();
   /** By the network's lowest address. */
   readonly #pools = new Map<Ipv4, Pool>();
@@ -153,6 +155,7 @@ export class LeaseTable {
     }
     const { wire } = pool;
     if (place.lease !== undefined) wire.forget(place.lease, lease.mac);
+    this.names.replace(place.lease, lease);
     place.lease = lease;
     if (place.hold !== undefined && place.hold.mac !== lease.mac) this.#withdraw(place.hold, wire);
     const machine = wire.machine(lease.mac);
@@ -170,6 +173,7 @@ export class LeaseTable {
     if (place === undefined) return;
     if (place.pool === undefined) this.#forgetOwn(place.lease);
     else if (place.lease !== undefined) place.pool.wire.forget(place.lease);
+    this.names.replace(place.lease, undefined);
     place.lease = undefined;
     if (place.pool !== undefined) queue(place, place.pool);
     this.#dropEmpty(place);

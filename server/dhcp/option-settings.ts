@@ -64,6 +64,17 @@ export function resolverOf(
   };
 }
 
+/** Returns the NTP servers that DHCP sends to a node. */
+export function ntpServersOf(
+  node: ClusterNode,
+  site: Pick<DhcpSite, "networks" | "options">,
+  directory: Pick<Directory, "lineage">,
+): readonly Ipv4[] {
+  const network = networkOf(node.ip, site.networks) ?? site.networks[0];
+  const value = settingsOf(node, network, site, directory).get(option.ntpServers.code)?.value;
+  return value === undefined ? [] : option.ntpServers.value.decode(value);
+}
+
 /** The reply's options with those that are set in their place. What makes no sense beside the rest is left as it was. */
 export function withSettings(
   options: ReadonlyMap<number, Uint8Array>,

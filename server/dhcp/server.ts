@@ -15,12 +15,13 @@ import { type Admission, admissionFor, beginsExchange } from "./admission.ts";
 import { type DhcpRequest, readRequest } from "./client.ts";
 import { ConflictCheck, type Verdict } from "./conflict-check.ts";
 import { DhcpContacts } from "./contacts.ts";
-import { Counters, namesUnder } from "./counters.ts";
+import { Counters, namesUnder } from "../lib/counters.ts";
 import { type Decision, type Note, decide, foundTaken } from "./decide.ts";
 import { decodeLeniently } from "./decode.ts";
 import { everybody } from "./destination.ts";
 import { encode, replyLimit } from "./encode.ts";
 import { type LeaseStore, LeaseWriter } from "./lease-writer.ts";
+import type { LeaseNameIndex } from "./lease-names.ts";
 import { LeaseTable } from "./leases.ts";
 import { noAddress } from "./packet.ts";
 import type { BootUrls, DhcpSite, DhcpView } from "./site.ts";
@@ -90,6 +91,8 @@ export type DhcpServer = {
   /** Since the process began, by name: `received`, `sent.ACK`, `dropped.<reason>`. */
   counters: () => Readonly<Record<string, number>>;
   leases: () => readonly Lease[];
+  /** Returns the host names of the pool leases. */
+  names: () => LeaseNameIndex;
 };
 
 /** Creates the DHCPv4 server for one interface. A lease is on disk before it is acknowledged. */
@@ -100,6 +103,7 @@ export function createDhcpServer(options: DhcpServerOptions): DhcpServer {
     stop: () => server.stop(),
     counters: () => server.counters(),
     leases: () => server.leases(),
+    names: () => server.names(),
   };
 }
 
@@ -195,6 +199,10 @@ class Server {
 
   leases(): readonly Lease[] {
     return [...this.#view.leases];
+  }
+
+  names(): LeaseNameIndex {
+    return this.#view.leases.names;
   }
 
   #viewOf(leases: readonly Lease[]): DhcpView {

@@ -35,7 +35,7 @@ export async function readHeadFacts(
   };
 }
 
-type Port = { service: string; port: number; transport: "udp" | "tcp"; address: Ipv4 };
+export type Port = { service: string; port: number; transport: "udp" | "tcp"; address: Ipv4 };
 
 function portsOf({ ports, address, dhcp }: Config): readonly Port[] {
   const any = "0.0.0.0" as Ipv4;
@@ -53,7 +53,10 @@ function portsOf({ ports, address, dhcp }: Config): readonly Port[] {
   ];
 }
 
-async function tryPort(config: Config, { service, port, transport, address }: Port): Promise<PortFact> {
+export async function tryPort(
+  config: Config,
+  { service, port, transport, address }: Port,
+): Promise<PortFact> {
   const place = { device: config.interface, address, port };
   try {
     if (transport === "tcp") closeSync(deviceTcpListener(place).fd);

@@ -4,6 +4,7 @@ import { initializedMarker } from "../config/load.ts";
 import { mountsBelow } from "../image/workspace.ts";
 import { AppError } from "../lib/errors.ts";
 import { parseConfigYaml } from "../config/syntax.ts";
+import { journalFileName } from "../logs/store.ts";
 import { isImageName, isVersionName } from "../model/image-reference.ts";
 import { isBelow, type SystemRoot } from "./system-root.ts";
 
@@ -39,6 +40,7 @@ const generatedDirectories: Readonly<Record<string, RegExp>> = {
   "bmc-certificates": /\.sha256$/,
   slurm: /^(?:queue|etc|site\.conf)$/,
   loaders: /^grub-first\.cfg$/,
+  logs: journalFileName,
 };
 
 /** @throws AppError if the configuration file exists but does not show where the data is */
@@ -65,6 +67,7 @@ export function findData(root: SystemRoot, configFile: string): Data {
   ];
   const named = [
     backups,
+    join(stateDirectory, "logs"),
     imageStore,
     stateDirectory,
     sharedDirectory,

@@ -15,6 +15,7 @@ import {
   packagedCommand,
   packagedUnit,
 } from "./head-layout.ts";
+import { removeLeftoverNat } from "./leftover-nat.ts";
 import { discardPurgeList } from "./purge.ts";
 import { applySysctls, disableService, enablePackagedUnit, reloadUnits } from "./service.ts";
 import type { Session } from "./session.ts";
@@ -84,6 +85,7 @@ export async function uninstallHead(session: Session, { purge }: { purge: boolea
     session.removed.add(root.locate(exportsFile));
     session.report({ action: "remove", type: "file", name: exportsFile });
   }
+  await removeLeftoverNat(session);
   const others = installedFeatures(session).filter((feature) => feature !== headFeature);
   for (const feature of [...others.toReversed(), headFeature]) await undoFeature(session, feature, { purge });
   await reloadUnits(session);

@@ -10,6 +10,7 @@ import { labKernelArguments } from "./kernel-arguments.ts";
 import { startHead, waitForHead } from "../system/head-process.ts";
 import type { LabPaths } from "./paths.ts";
 import { isRunning, run, signalProcess, waitForEnd } from "../system/processes.ts";
+import { findServiceProgram } from "../system/service-programs.ts";
 import { changeState, openState } from "./state.ts";
 import type { Accelerator } from "./qemu.ts";
 
@@ -67,6 +68,15 @@ export async function prepareHead(
       accounts: true,
       liveUpdates: true,
       ...(options.rootJobs === true ? { rootJobs: true } : {}),
+      // All of them act within the lab's namespace, from which the host's DNS servers are unreachable.
+      networkServices: {
+        dns: true,
+        dnsForwarders: [],
+        nat: findServiceProgram("nat", "") !== undefined,
+        ntp: findServiceProgram("ntp", "") !== undefined,
+        logs: true,
+        logMebibytes: 64,
+      },
     }),
   );
 }

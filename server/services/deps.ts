@@ -4,6 +4,7 @@ import type { Config } from "../config/config.ts";
 import type { Frontend } from "../frontend/frontend.ts";
 import type { Inventory } from "../inventory/inventory.ts";
 import type { ListenerStatus, PartStatus } from "../model/responses.ts";
+import type { JournalStore } from "../logs/store.ts";
 import type { LoaderKind } from "../model/arch.ts";
 import type { Directory } from "../model/directory.ts";
 import type { HeadFault } from "../model/head-fault.ts";
@@ -46,6 +47,7 @@ export type ServiceDeps = {
   inventory: Inventory;
   history: HistoryStore;
   tokenStore: TokenStore;
+  journals: JournalStore;
   tracker: Tracker;
   catalog: ImageCatalog;
   desk: BootScriptService;

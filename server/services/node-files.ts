@@ -2,8 +2,8 @@ import { readFile } from "node:fs/promises";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import type { Config } from "../config/config.ts";
-import { resolverOf } from "../dhcp/option-settings.ts";
 import { AppError, formatError, messageOf, type ValidationError } from "../lib/errors.ts";
+import { ntpServersOf, resolverOf } from "../dhcp/option-settings.ts";
 import { inSlices, mapInSteps, pollSockets } from "../lib/steps.ts";
 import type { Owner } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
@@ -28,6 +28,7 @@ import { RenderInputs } from "./render-inputs.ts";
 /** What is one node's alone, and one boot's. */
 type OverlayIdentity = Pick<OverlayInput, "token" | "sshHostKey" | "programs"> & {
   storage: Parameters<typeof storageConfig>[1];
+  logToken?: string;
 };
 
 /** Files that list more nodes than this are rendered in slices. */
@@ -242,8 +243,12 @@ export class NodeFiles {
     }
   }
 
-  #input(node: ClusterNode, directory: Directory, { storage, ...own }: OverlayIdentity): OverlayInput {
-    const { address, domain, accounts } = this.#config;
+  #input(
+    node: ClusterNode,
+    directory: Directory,
+    { storage, logToken = "", ...own }: OverlayIdentity,
+  ): OverlayInput {
+    const { address, domain, accounts, networkServices: services, ports } = this.#config;
     const settings = effectiveSettings(node, directory);
     return {
       ...own,
@@ -258,6 +263,10 @@ export class NodeFiles {
       sharedMount: this.#sharedMount,
       exports: this.#config.exports,
       ...resolverOf(node, this.#config, directory),
+      headServices: {
+        ...(services.ntp ? { ntpServers: ntpServersOf(node, this.#config, directory) } : {}),
+        ...(services.logs ? { logs: { address, port: ports.logs, nodeId: node.id, token: logToken } } : {}),
+      },
       ...(this.#own === undefined ? {} : { ownTemplates: this.#own }),
     };
   }

@@ -14,6 +14,7 @@ import { JobRuleService } from "./job-rules.ts";
 import { LeaseService } from "./leases.ts";
 import { LoginService } from "./logins.ts";
 import { MetricsService } from "./metrics/metrics.ts";
+import { NodeLogService } from "./node-logs.ts";
 import { NodeService } from "./nodes.ts";
 import { PowerTargets } from "./power-targets.ts";
 import { PowerService } from "./power.ts";
@@ -48,6 +49,7 @@ export type Services = {
   leases: LeaseService;
   discovery: DiscoveryService;
   events: EventService;
+  nodeLogs: NodeLogService;
   snapshots: SnapshotService;
   backups: BackupService;
   storedData: StoredDataService;
@@ -82,6 +84,7 @@ export function createServices(deps: ServiceDeps): Services {
     leases,
     discovery: new DiscoveryService(deps),
     events: new EventService(deps),
+    nodeLogs: new NodeLogService(deps),
     snapshots: new SnapshotService(deps),
     backups: new BackupService(deps),
     storedData: new StoredDataService(deps),

@@ -16,20 +16,21 @@ export const inventedNetwork = {
 export const inventedFirst = { ip: "10.77.1.1+", mac: "52:54:00:77:00:00+" } as const;
 export const inventedLimit = 60_000;
 
-/** Returns the head's configuration adapted for the sandbox: separate paths, and no IPv6, NFS server, agent or API port. */
+/** Returns the head's configuration adapted for the sandbox: separate paths, and no IPv6, NFS server, agent, network services or API port. */
 export function sandboxConfig(text: string, places: SandboxPaths): string {
   const document = parseDocument(text);
   for (const [key, value] of Object.entries(places)) document.set(key, value);
   // The simulated machines boot over IPv4, and the sandbox interface has no IPv6 address.
   document.delete("ipv6");
   document.set("api", { enabled: false });
+  document.delete("networkServices");
   document.set("nfs", { backend: "none" });
   document.setIn(["cluster", "agent"], false);
   return document.toString();
 }
 
 /** Settings that say something about the rack's network, which the machines that are made up are not in. */
-const networkSettings = ["router", "dns", "networks", "dhcp", "ipv6"];
+const networkSettings = ["router", "dns", "networks", "dhcp", "ipv6", "networkServices"];
 
 /** A configuration for machines that are made up: the head's own, if there is one, in all that is not the network's. */
 export function inventedConfig(

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { installation, requirementsFile } from "../paths.ts";
 
-const kinds = ["head", "nfs", "images", "frontend", "lab", "compiler"] as const;
+const kinds = ["head", "nfs", "nat", "images", "frontend", "lab", "compiler"] as const;
 
 /** A system package that Provision uses. packaging/requirements.txt explains the kinds. */
 export type Requirement = {

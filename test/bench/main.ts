@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { execa } from "execa";
 import { parseArguments, usage } from "./arguments.ts";
 import { dhcpSuite } from "./dhcp-suite.ts";
+import { dnsSuite } from "./dns-suite.ts";
 import { gossipSuite } from "./gossip-suite.ts";
 import { httpSuite } from "./http-suite.ts";
 import { importSuite } from "./import-suite.ts";
@@ -26,6 +27,7 @@ const runners: Record<Suite, (bench: Bench) => Promise<Row[]>> = {
   dhcp: dhcpSuite,
   tftp: tftpSuite,
   http: httpSuite,
+  dns: dnsSuite,
   storm: stormSuite,
   scale: scaleSuite,
   import: importSuite,

@@ -4,6 +4,7 @@ export const suites = [
   "dhcp",
   "tftp",
   "http",
+  "dns",
   "storm",
   "scale",
   "import",

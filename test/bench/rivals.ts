@@ -20,6 +20,7 @@ const packages = {
   atftpd: { package: "atftpd", file: "usr/sbin/atftpd" },
   nginx: { package: "nginx", file: "usr/sbin/nginx" },
   perfdhcp: { package: "kea-admin", file: "usr/sbin/perfdhcp" },
+  dnsperf: { package: "dnsperf", file: "usr/bin/dnsperf" },
   distcc: { package: "distcc", file: "usr/bin/distcc" },
   icecream: { package: "icecc", file: "usr/bin/icecc" },
   sshd: { package: "openssh-server", file: "usr/sbin/sshd" },

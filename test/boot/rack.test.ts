@@ -19,6 +19,7 @@ import { longTest } from "../support/long-test.ts";
 import { compileNfsPairs } from "../support/nfs-guest.ts";
 import { type BrokenImages, brokenImages, removeOldStores } from "../support/broken-images.ts";
 import { testMounts } from "./rack/mounts.ts";
+import { networkServiceTests } from "./rack/network-services.ts";
 
 /** One rack for all: two nodes are booted once, and everything is asked of them in the order of this file. */
 const rack = bootLab();
@@ -249,6 +250,8 @@ test("two nodes are one machine: each hears of the other, and runs a user's comm
   const agent = "/proc/$(systemctl show -p MainPID --value provision-agent)";
   t.diagnostic(await on("n001", `grep ^Rss ${agent}/status; cut -d " " -f 14,15 ${agent}/stat`));
 });
+
+networkServiceTests(rack);
 
 test("a node whose clock jumps loses no job, and stays a member", async () => {
   const names = nodes.map(({ name }) => name);

@@ -1,9 +1,11 @@
 import type { FuzzTarget } from "./fuzzer.ts";
 import { dhcpCodec, dhcpDecisions, dhcpOptions, proxyDecisions } from "./targets/dhcp.ts";
 import { dhcp6Decisions, routerSolicitation } from "./targets/dhcp6.ts";
+import { dnsRequest } from "./targets/dns.ts";
 import { gossipMessage } from "./targets/gossip.ts";
 import { httpRequest, simulatedNode } from "./targets/http.ts";
 import { importerTargets } from "./targets/importers.ts";
+import { journalLine } from "./targets/journal.ts";
 import { leaseLog } from "./targets/leases.ts";
 import { nodeReport } from "./targets/node-report.ts";
 import { probeAnswer } from "./targets/probe.ts";
@@ -21,6 +23,8 @@ export const fuzzTargets: readonly FuzzTarget[] = [
   routerSolicitation,
   tftpCodec,
   tftpTransfer,
+  dnsRequest,
+  journalLine,
   rpcReply,
   nodeRange,
   bootPath,

@@ -53,6 +53,7 @@ function agent(...names: string[]): string[] {
 const dhcpOptionText = "dhcp/option-text.ts";
 
 const protocols = ["dhcp", "dhcp6", "tftp", "nfs", "boot", "image", "nodeconfig", "tracker", "trust"];
+const networkServices = ["dns", "nat", "ntp", "logs"];
 const belowServices = [
   "power",
   "slurm",
@@ -66,6 +67,7 @@ const belowServices = [
   "accounts",
   "frontend",
   ...protocols,
+  ...networkServices,
 ];
 const belowApp = [...belowServices, "services", "api", "http", "web"];
 const agentModules = ["probes", "gossip", "peers", "placement", "local", "jobs", "storage", "shared"];
@@ -90,6 +92,10 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "server/dhcp": server("model", "config", "net"),
   "server/dhcp6": server("model", "net"),
   "server/tftp": server("net"),
+  "server/dns": server("model", "net"),
+  "server/nat": [],
+  "server/ntp": [],
+  "server/logs": server("model", "net"),
   "server/nfs": server("config", "net"),
   "server/frontend": server("model", "config", "net", "system", "nfs/restart-policy.ts"),
   "server/boot": server("model", "template"),
@@ -120,8 +126,8 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   ),
   "server/web": server("model", "store", "inventory", "services", "http", "api"),
 
-  "server/doctor": server("model", "config", "net", "system"),
-  "server/install": server("model", "system", "config", "image/workspace.ts", "nfs/kernel.ts"),
+  "server/doctor": server("model", "config", "net", "system", ...networkServices),
+  "server/install": server("model", "system", "nat", "logs", "config", "image/workspace.ts", "nfs/kernel.ts"),
   "server/lab": server("model", "config", "net", "system"),
   "server/vagrant": server("model", "config", "system", "image", "lab"),
   "server/simulate": server("model", "config", "net", "system", "dhcp", "tftp"),
@@ -176,6 +182,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
   "server/inventory": ["file/read-aside.ts", "file/read-thread.ts"],
   "server/dhcp": [],
   "server/dhcp6": ["server.ts"],
+  "server/dns": ["forwarder.ts", "server.ts", "system-resolvers.ts"],
   "server/tracker": [],
   "server/boot": ["confined-file.ts", "grub-image.ts", "head-faults.ts"],
   "server/simulate": [

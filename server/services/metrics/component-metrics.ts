@@ -129,4 +129,41 @@ export const componentFamilies: readonly Family<Parts>[] = [
     /^accounts$/,
     /^(?<kind>users|groups)$/,
   ),
+  family(
+    "provision_dns_requests_total",
+    "DNS messages received, by transport.",
+    /^dns$/,
+    /^received\.(?<transport>.+)/,
+  ),
+  family(
+    "provision_dns_responses_total",
+    "DNS responses that the head created, by response code.",
+    /^dns$/,
+    /^sent\.(?<rcode>.+)/,
+  ),
+  family(
+    "provision_dns_dropped_total",
+    "DNS messages and connections that were dropped, by reason.",
+    /^dns$/,
+    /^dropped\.(?<reason>.+)/,
+  ),
+  family(
+    "provision_dns_forwarded_total",
+    "DNS queries that were sent to a forwarder.",
+    /^dns$/,
+    /^forward\.queries$/,
+  ),
+  family(
+    "provision_dns_forward_failures_total",
+    "DNS queries that got no response from a forwarder or exceeded the limit.",
+    /^dns$/,
+    /^forward\.(?<reason>failed|overloaded)$/,
+  ),
+  family(
+    "provision_nat_connections_total",
+    "Connections from nodes that were translated.",
+    /^nat$/,
+    /^connections$/,
+  ),
+  family("provision_node_log_entries_total", "Journal entries received from nodes.", /^logs$/, /^entries$/),
 ];

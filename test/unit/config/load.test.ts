@@ -33,7 +33,7 @@ test("what init writes is read back with the values given and the defaults for t
   assert.equal(config.interface, "eth1");
   assert.deepEqual(config.subnet, { base: "10.0.1.0", bits: 24 });
   assert.deepEqual(config.networks[0].pools, [{ from: "10.0.1.200", to: "10.0.1.250" }]);
-  assert.deepEqual(config.ports, { dhcp: 67, bootServer: 4011, tftp: 69, http: 80, nfs: 2049 });
+  assert.deepEqual(config.ports, { dhcp: 67, bootServer: 4011, tftp: 69, http: 80, nfs: 2049, logs: 8514 });
   assert.deepEqual(config.networks[0].dns, ["10.0.1.2"]);
   assert.equal(config.networks[0].leaseSeconds, 3600);
   assert.equal(config.nfs.backend, "auto");

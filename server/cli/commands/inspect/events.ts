@@ -52,7 +52,7 @@ export function addEvents(program: Command, context: CliContext): void {
   });
 }
 
-function countOf(value: string): number {
+export function countOf(value: string): number {
   if (/^\d{1,6}$/.test(value) && Number(value) <= maxCount) return Number(value);
   throw new InvalidArgumentError(`Expected a number from 0 to ${maxCount}.`);
 }

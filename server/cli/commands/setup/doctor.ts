@@ -5,6 +5,7 @@ import { type Check, fail } from "../../../doctor/check.ts";
 import { readHeadFacts, readMachineFacts } from "../../../doctor/facts.ts";
 import { type HeadFacts, headChecks } from "../../../doctor/head-checks.ts";
 import { machineChecks } from "../../../doctor/machine-checks.ts";
+import { serviceChecks } from "../../../doctor/service-checks.ts";
 import { AppError, formatError } from "../../../lib/errors.ts";
 import { chooseBackend } from "../../../nfs/choice.ts";
 import { kernelListensOn } from "../../../nfs/kernel.ts";
@@ -16,7 +17,7 @@ import type { Style, Terminal } from "../../output/terminal.ts";
 
 const text: CommandText = {
   summary: "check the head's machine and configuration, and suggest fixes",
-  description: `Checks the Node.js version, privileges, required programs, the configuration, the network interface and its address, boot loaders, the NFS server, TCP and UDP ports, disk space, the database, the default image, and the head itself if it is running. Ports that the head is not using are tested by binding them briefly. Nothing is changed.
+  description: `Checks the Node.js version, privileges, required programs, the configuration, the network interface and its address, boot loaders, the NFS server, TCP and UDP ports, the network services (DNS, NAT, NTP and node logs), disk space, the database, the default image, and the head itself if it is running. Ports that the head is not using are tested by binding them briefly. Nothing is changed.
 
 Each line starts with "ok", "!" (a warning: the head can run, but something is missing) or "x" (a failure that you must fix).`,
   examples: [
@@ -66,6 +67,7 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
   return [
     ...headChecks(config, await readHeadFacts(config, { nfs, store, ...others })),
     ...apiChecks(config.api, "status" in store ? store.status.api : undefined, Date.now()),
+    ...(await serviceChecks(config, "status" in store ? store.status.parts : [], searchPath)),
   ];
 }
 

@@ -6,10 +6,12 @@ import { markInitialized, parseConfig } from "../../../config/load.ts";
 import { checkMachine, readMachineNetwork } from "../../../config/machine.ts";
 import { type ConfigValues, renderConfigFile } from "../../../config/template.ts";
 import type { Config } from "../../../config/config.ts";
+import { networkServiceNames } from "../../../doctor/service-obstacles.ts";
 import { AppError, errorLocation } from "../../../lib/errors.ts";
 import { ask } from "../../prompt.ts";
 import { act, collectList, type CommandText, define } from "../../define.ts";
 import { dhcpServersOn } from "./dhcp-servers.ts";
+import { chooseServices, type ServiceChoice } from "./init-services.ts";
 import { flagOfKey, type InitFlags, valuesOf } from "./init-values.ts";
 import { flagsOf, type Proposal, proposals, proposalsOf } from "./proposal.ts";
 import { usageError } from "../../output/problem.ts";
@@ -21,7 +23,9 @@ const text: CommandText = {
 
 The head serves exactly one network interface. With --interface, the address, subnet and pool default to values derived from that interface. Without it, init proposes an interface that has a private address and asks for confirmation. If there are several candidates, or no terminal, it only prints the commands that you could run.
 
-Unless you give --pool or --proxy, init first probes the network for another DHCP server. If it finds one, choose --proxy (the other server assigns addresses and the head supplies only boot information) or --pool (the head assigns addresses anyway). One of the two is also required if init cannot probe, for example without root privileges or a link.`,
+Unless you give --pool or --proxy, init first probes the network for another DHCP server. If it finds one, choose --proxy (the other server assigns addresses and the head supplies only boot information) or --pool (the head assigns addresses anyway). One of the two is also required if init cannot probe, for example without root privileges or a link.
+
+init turns on the head's DNS server, NAT, NTP server and collection of node logs, and prints the reason for each that it leaves off: its port is in use, its package is missing, or the network already has one (--dns, --router, --proxy).`,
   examples: [
     [
       "sudo provision init --interface eth1",
@@ -37,6 +41,7 @@ Unless you give --pool or --proxy, init first probes the network for another DHC
     ],
     ["sudo provision init", "propose an interface and ask for confirmation"],
     ["sudo provision init --interface eth1 --proxy", "run alongside an existing DHCP server"],
+    ["sudo provision init --interface eth1 --without nat", "do not let nodes reach other networks"],
     ["sudo provision init --interface eth1 --dry-run", "print the configuration without writing it"],
   ],
   exitStatus: [
@@ -46,7 +51,7 @@ Unless you give --pool or --proxy, init first probes the network for another DHC
   ],
 };
 
-type Options = InitFlags & { force?: boolean };
+type Options = InitFlags & { force?: boolean; without?: readonly string[] };
 
 /** `provision init` */
 export function addInit(program: Command, context: CliContext): void {
@@ -61,10 +66,17 @@ export function addInit(program: Command, context: CliContext): void {
     }
     const values = await settle(run);
     check(renderConfigFile(values), file); // before anybody is asked by an interface that may not be up
-    const content = renderConfigFile(await besideOthers(run, values));
+    const settled = await besideOthers(run, values);
+    const { without = [] } = run.options;
+    const services = await chooseServices(
+      check(renderConfigFile(settled), file),
+      without,
+      context.env["PATH"] ?? "",
+    );
+    const content = renderConfigFile({ ...settled, networkServices: services.switches });
     const config = check(content, file);
     if (run.options.dryRun === true) run.terminal.out(content.trimEnd());
-    else await write(run, config, content);
+    else await write(run, config, content, services);
   });
 }
 
@@ -79,11 +91,16 @@ function addFlags(command: Command): void {
     )
     .option("--proxy", "proxyDHCP mode: another DHCP server assigns the addresses")
     .option("--domain <name>", "DNS domain of the nodes (default: cluster.lan)")
-    .option("--router <ip>", "default gateway of the nodes (default: none)")
+    .option("--router <ip>", "default gateway of the nodes (default: the head, with NAT)")
     .option(
       "--dns <ips>",
-      "DNS servers of the nodes, comma-separated or repeated (default: none)",
+      "DNS servers of the nodes, comma-separated or repeated (default: the head)",
       collectList,
+    )
+    .option(
+      "--without <services>",
+      `network services to leave off: ${networkServiceNames.join(", ")}; comma-separated or repeated`,
+      serviceList,
     )
     .option("--lease-seconds <seconds>", "DHCP lease time (default: 3600)", wholeNumber)
     .option("--image <image>", "image for nodes and groups that do not set one (default: debian-13)")
@@ -139,6 +156,12 @@ function addFlags(command: Command): void {
 function wholeNumber(value: string): number {
   if (/^\d{1,9}$/.test(value)) return Number(value);
   throw new InvalidArgumentError("Expected a whole number.");
+}
+
+function serviceList(value: string, before: readonly string[] | undefined): readonly string[] {
+  const names = collectList(value, before);
+  if (names.every((name) => networkServiceNames.some((known) => known === name))) return names;
+  throw new InvalidArgumentError(`Expected one or more of ${networkServiceNames.join(", ")}.`);
 }
 
 function appendKey(value: string, before: readonly string[] | undefined): readonly string[] {
@@ -228,7 +251,12 @@ function check(content: string, file: string): Config {
   }
 }
 
-async function write(run: Run<Options>, config: Config, content: string): Promise<void> {
+async function write(
+  run: Run<Options>,
+  config: Config,
+  content: string,
+  services: ServiceChoice,
+): Promise<void> {
   for (const directory of [dirname(config.file), config.imageStore]) {
     mkdirSync(directory, { recursive: true });
   }
@@ -242,9 +270,15 @@ async function write(run: Run<Options>, config: Config, content: string): Promis
   await core.close();
   writeAtomically(config.file, content);
   markInitialized(config.file);
-  if (run.options.json === true) run.json({ config: config.file, stateDirectory: config.stateDirectory });
+  if (run.options.json === true)
+    run.json({
+      config: config.file,
+      stateDirectory: config.stateDirectory,
+      networkServices: services.switches,
+    });
   else {
     const file = run.options.config;
+    run.terminal.out(services.summary.join("\n"));
     run.terminal.out(nextSteps(config, file === undefined ? "" : ` --config ${file}`));
   }
 }

@@ -87,7 +87,8 @@ async function decide(
 }
 
 function actionLine({ action, type, name, target, original, reason }: Action): string {
-  const subject = type === "group" ? `group ${name}` : type === "directory" ? `${name}/` : name;
+  const subject =
+    type === "group" || type === "table" ? `${type} ${name}` : type === "directory" ? `${name}/` : name;
   const details = [
     target === undefined ? "" : ` -> ${target}`,
     reason === undefined ? "" : `: ${reason}`,

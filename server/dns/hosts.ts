@@ -1,0 +1,115 @@
+import { type Ipv4, isIpv4 } from "../lib/ipv4.ts";
+import { type Ip, type Ipv6, isLinkLocal } from "../lib/ipv6.ts";
+import { atOnce, eachInSteps, inSlices, type Steps } from "../lib/steps.ts";
+import type { Directory } from "../model/directory.ts";
+import { staticAddresses } from "../model/node-addresses.ts";
+import { namedAddresses } from "../model/node-names.ts";
+import { type ClusterNode, isNodeName, nameClash } from "../model/node.ts";
+
+/** The host names that the head knows, as single labels in lower case. */
+export type Hosts = {
+  /** Returns an empty list for an unknown name. */
+  addressesOf: (name: string) => readonly Ip[];
+  nameOf: (address: Ip) => string | undefined;
+};
+
+/** The host names that DHCP clients have sent for their current pool leases. */
+type LeaseNames = {
+  addressOf: (name: string, nowMs: number) => Ipv4 | undefined;
+  nameOf: (address: Ipv4, nowMs: number) => string | undefined;
+};
+
+export type HostSources = {
+  head: { name: string; addresses: readonly Ip[] };
+  directory: Directory;
+  /** Changes with every change of the inventory. */
+  revision: () => number;
+  /** Returns undefined in proxy mode. */
+  leases: () => LeaseNames | undefined;
+  nowMs: () => number;
+};
+
+/** Clients use these names to find a proxy or a router, so no unknown machine may claim them. */
+const discoveryNames: ReadonlySet<string> = new Set(["wpad", "isatap"]);
+
+/** A larger inventory is indexed in the background. */
+const nodesAtOnce = 2000;
+
+/** Looks names up in the live inventory and leases. The head takes precedence over nodes, and nodes over leases. */
+export class LiveHosts implements Hosts {
+  readonly #sources: HostSources;
+  /** Names by address, for the addresses that the inventory does not index itself. */
+  #otherAddresses: ReadonlyMap<Ip, string> = new Map();
+  #indexedRevision = -1;
+  #isIndexing = false;
+
+  constructor(sources: HostSources) {
+    this.#sources = sources;
+  }
+
+  addressesOf(name: string): readonly Ip[] {
+    const { head, directory, leases, nowMs } = this.#sources;
+    if (name === head.name) return head.addresses;
+    const node = directory.byName(name);
+    if (node !== undefined) return [node.ip, ...this.#ipv6Of(node)];
+    const ofLink = this.#linkAddressesOf(name);
+    if (ofLink.length > 0) return ofLink;
+    const leased = leases()?.addressOf(name, nowMs());
+    return leased !== undefined && mayBeLeased(name) ? [leased] : [];
+  }
+
+  nameOf(address: Ip): string | undefined {
+    const { head, directory, leases, nowMs } = this.#sources;
+    if (head.addresses.includes(address)) return head.name;
+    const node = isIpv4(address) ? directory.byIp(address) : undefined;
+    if (node !== undefined) return node.name;
+    this.#refreshIndex();
+    const name =
+      this.#otherAddresses.get(address) ?? (isIpv4(address) ? leases()?.nameOf(address, nowMs()) : undefined);
+    // The index can be out of date, and a DHCP client can send the name of another host.
+    return name !== undefined && this.addressesOf(name).includes(address) ? name : undefined;
+  }
+
+  /** Resolves NODE-INTERFACE. Both parts can contain hyphens. */
+  #linkAddressesOf(name: string): Ip[] {
+    const { directory } = this.#sources;
+    const addresses: Ip[] = [];
+    for (let end = name.indexOf("-"); end !== -1; end = name.indexOf("-", end + 1)) {
+      const node = directory.byName(name.slice(0, end));
+      for (const named of node === undefined ? [] : namedAddresses(node, directory))
+        if (named.name === name) addresses.push(named.ip);
+    }
+    return addresses;
+  }
+
+  #ipv6Of(node: ClusterNode): Ipv6[] {
+    return staticAddresses(node, this.#sources.directory).filter(
+      (address): address is Ipv6 => !isIpv4(address) && !isLinkLocal(address),
+    );
+  }
+
+  #refreshIndex(): void {
+    const revision = this.#sources.revision();
+    if (revision === this.#indexedRevision || this.#isIndexing) return;
+    const nodes = this.#sources.directory.nodes();
+    const steps = this.#index(nodes, revision);
+    if (nodes.length <= nodesAtOnce) atOnce(steps);
+    else void inSlices(steps);
+  }
+
+  *#index(nodes: readonly ClusterNode[], revision: number): Steps<void> {
+    this.#isIndexing = true;
+    const names = new Map<Ip, string>();
+    yield* eachInSteps(nodes, (node) => {
+      for (const address of this.#ipv6Of(node)) names.set(address, node.name);
+      for (const { name, ip } of namedAddresses(node, this.#sources.directory).slice(1)) names.set(ip, name);
+    });
+    this.#otherAddresses = names;
+    this.#indexedRevision = revision;
+    this.#isIndexing = false;
+  }
+}
+
+function mayBeLeased(name: string): boolean {
+  return isNodeName(name) && nameClash(name) === undefined && !discoveryNames.has(name);
+}

@@ -1,0 +1,59 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { AppError, messageOf } from "../lib/errors.ts";
+import type { Log } from "../lib/log.ts";
+import type { Part } from "./components.ts";
+
+export type OptionalPart = Part & {
+  /** Called about once a second while the component runs. If it throws, the component is restarted. */
+  check?: () => Promise<void>;
+};
+
+const defaultTimes = { checkMs: 1000, retryMs: 5000 };
+
+/** Wraps a component that nodes can boot without. A failure shows in its status and is retried; the head keeps running. */
+export function optionalPart(part: OptionalPart, log: Log, { checkMs, retryMs } = defaultTimes): Part {
+  let failure: string | undefined;
+  let stopping = new AbortController();
+  let supervision = Promise.resolve();
+
+  async function attempt(action: (() => Promise<void>) | undefined): Promise<void> {
+    try {
+      await action?.();
+      failure = undefined;
+    } catch (error) {
+      const hint = error instanceof AppError && error.hint !== undefined ? ` (try: ${error.hint})` : "";
+      const reason = messageOf(error) + hint;
+      if (reason !== failure) log.error({ part: part.name, error: reason }, "a service has failed; retrying");
+      failure = reason;
+      await part.stop().catch(() => undefined);
+    }
+  }
+
+  async function supervise(signal: AbortSignal): Promise<void> {
+    for (;;) {
+      await sleep(failure === undefined ? checkMs : retryMs, undefined, { signal }).catch(() => undefined);
+      if (signal.aborted) return;
+      await attempt(failure === undefined ? part.check : part.start);
+    }
+  }
+
+  return {
+    ...part,
+    start: async () => {
+      stopping = new AbortController();
+      const { signal } = stopping;
+      supervision = attempt(part.start);
+      await supervision;
+      supervision = supervise(signal);
+    },
+    stop: async () => {
+      stopping.abort();
+      await supervision;
+      await part.stop();
+    },
+    status: () => {
+      const status = part.status?.() ?? { detail: "" };
+      return failure === undefined ? status : { ...status, state: "failed", detail: failure };
+    },
+  };
+}

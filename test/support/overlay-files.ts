@@ -1,0 +1,17 @@
+import type { Core } from "../../server/core.ts";
+import type { ClusterNode } from "../../server/model/node.ts";
+import type { OverlayFile } from "../../server/nodeconfig/overlay-file.ts";
+import { NodeFiles } from "../../server/services/node-files.ts";
+
+/** Renders a node's overlay with empty programs, which saves the seconds that it takes to build them. */
+export function overlayWithoutPrograms(core: Core, node: ClusterNode): Promise<readonly OverlayFile[]> {
+  const files = new NodeFiles(core.config, core.urls.base);
+  const empty = new Uint8Array();
+  files.programs = async () => ({ agent: empty, storage: empty, mon: empty, head: empty });
+  return files.of(node, core.directory, {
+    token: "0".repeat(64),
+    sshHostKey: { privateKey: "", publicKey: node.sshPublicKey },
+    storage: { mark: "0".repeat(64), wipe: undefined },
+    logToken: core.credentials.logToken(node),
+  });
+}

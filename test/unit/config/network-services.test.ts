@@ -1,0 +1,81 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { optionText } from "../../../server/dhcp/option-text.ts";
+import { AppError, formatError } from "../../../server/lib/errors.ts";
+import { configIn } from "../../support/head-config.ts";
+import { overlayWithoutPrograms } from "../../support/overlay-files.ts";
+import { serveHead } from "../../support/served-head.ts";
+
+const allOn = "networkServices: { dns: true, nat: true, ntp: true, logs: true }\n";
+const relayed = "networks: [{ subnet: 10.9.2.0/24, router: 10.9.2.1 }]\n";
+
+function clientView(extra: string): unknown {
+  const { networks, options } = configIn("/tmp/state", extra);
+  return [...networks.map(({ router, dns }) => [router, ...dns]), options.map(optionText)];
+}
+
+test("a configuration without networkServices gives clients nothing new", () => {
+  assert.deepEqual(clientView(relayed), [[undefined], ["10.9.2.1"], []]);
+});
+
+test("clients use the services that are on", () => {
+  assert.deepEqual(clientView(allOn + relayed), [
+    ["10.9.0.1", "10.9.0.1"],
+    ["10.9.2.1", "10.9.0.1"],
+    ["ntp-servers=10.9.0.1"],
+  ]);
+});
+
+test("configured servers take precedence over the head's", () => {
+  const own = "router: 10.9.0.254\ndns: [10.9.0.53]\noptions: { ntp-servers: 10.9.0.123 }\n";
+  assert.deepEqual(clientView(allOn + own), [["10.9.0.254", "10.9.0.53"], ["ntp-servers=10.9.0.123"]]);
+});
+
+test("invalid values are reported with their keys", () => {
+  const errorsOf = (extra: string): string => {
+    try {
+      return JSON.stringify(configIn("/tmp/state", extra).networkServices);
+    } catch (error) {
+      assert.ok(error instanceof AppError);
+      return error.faults.map(formatError).join("\n");
+    }
+  };
+  assert.match(errorsOf("networkServices: { dnsForwarders: [10.9.0.1] }"), /dnsForwarders\.0: .* would loop/);
+  assert.match(
+    errorsOf("networkServices: { dnsForwarders: [dns.lan] }"),
+    /dnsForwarders\.0: .* not an IP address/,
+  );
+  assert.match(
+    errorsOf("networkServices: { nat: eth0, logMebibytes: 0 }"),
+    /nat: expected true[^]*logMebibytes/,
+  );
+  assert.match(errorsOf(`${allOn}ports: { http: 8514 }`), /ports\.logs: must differ/);
+  assert.match(errorsOf("ports: { http: 8514 }"), /"logs":false/);
+});
+
+test("a node's overlay follows the services and the node's own options", async (t) => {
+  const filesOf = async (extra: string, ...flags: string[]): Promise<Map<string, string>> => {
+    const { core, run } = await serveHead(t, extra);
+    await run("add-node", "n1", "--mac", "52:54:00:00:00:01", ...flags);
+    const [node] = core.directory.nodes();
+    assert.ok(node);
+    return new Map(
+      (await overlayWithoutPrograms(core, node)).map(({ path, content }) => [
+        path,
+        Buffer.from(content).toString(),
+      ]),
+    );
+  };
+  const paths = [
+    "/etc/resolv.conf",
+    "/etc/systemd/timesyncd.conf.d/provision.conf",
+    "/etc/provision/logs.env",
+  ];
+  const textOf = (files: Map<string, string>): string => paths.map((path) => files.get(path) ?? "").join("");
+  assert.equal(textOf(await filesOf("")), "");
+  assert.match(
+    textOf(await filesOf(allOn)),
+    /^search cluster\.lan\nnameserver 10\.9\.0\.1\n[^]*NTP=10\.9\.0\.1\n[^]*TOKEN=[0-9a-f]{64}\n/,
+  );
+  assert.match(textOf(await filesOf(allOn, "--option", "ntp-servers=10.9.0.7")), /NTP=10\.9\.0\.7\n/);
+});
