@@ -1,3 +1,4 @@
+import { readlinkSync } from "node:fs";
 import { readText } from "./probes/system.ts";
 
 const checkIntervalMs = 30_000;
@@ -13,9 +14,10 @@ const MADV_DONTNEED = 4;
  * page cache until the kernel needs the memory, and are mapped again on their next use.
  */
 export function releaseUnusedCode(): void {
+  const program = readlinkSync("/proc/self/exe");
   setInterval(() => {
     const mappedKiB = Number(/^RssFile:\s+(\d+)/m.exec(readText("/proc/self/status") ?? "")?.[1]);
-    if (mappedKiB > mappedLimitKiB) unmap(cleanRanges(readText("/proc/self/smaps") ?? "", process.execPath));
+    if (mappedKiB > mappedLimitKiB) unmap(cleanRanges(readText("/proc/self/smaps") ?? "", program));
   }, checkIntervalMs).unref();
 }
 

@@ -13,7 +13,7 @@ import { type Entry, type FileTree, reasonOf, type Staged } from "./file-tree.ts
 /** A file that is added (no `before`), changed, or removed (no `after`). */
 export type FileChange = { path: string; before?: LiveFile | undefined; after?: LiveFile | undefined };
 
-const accountPaths = [accountsFile, "/etc/passwd", "/etc/group"];
+const accountPaths = new Set([accountsFile, "/etc/passwd", "/etc/group"]);
 
 /** Applies one update to the node's files. A file that fails stays as it was. */
 export class Installation {
@@ -43,11 +43,7 @@ export class Installation {
       sysusers = [],
       other = [],
     } = Object.groupBy(this.#changes(), ({ path }) =>
-      accountPaths.includes(path)
-        ? "accounts"
-        : /\/sysusers\.d\/[^/]+\.conf$/.test(path)
-          ? "sysusers"
-          : "other",
+      accountPaths.has(path) ? "accounts" : /\/sysusers\.d\/[^/]+\.conf$/.test(path) ? "sysusers" : "other",
     );
     if (accounts.length > 0) await this.#installAccounts(accounts);
     await this.#install(sysusers);

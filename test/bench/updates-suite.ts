@@ -29,7 +29,11 @@ export async function updatesSuite(bench: Bench): Promise<Row[]> {
       boot: { concurrent: 100_000 },
     });
     const running = await head.start();
-    await measure(bench, { head, running, roots }, measurements).finally(() => running.stop());
+    try {
+      await measure(bench, { head, running, roots }, measurements);
+    } finally {
+      await running.stop();
+    }
   } catch (error) {
     measurements.fail(ours, error, name);
   }

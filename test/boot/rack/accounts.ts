@@ -11,7 +11,7 @@ all: $(parts:%=%.out)
 `;
 
 /** Registers the tests of accounts and live updates, for a lab with the nodes n001 and n002. */
-export function accountTests({ lab, provision, on, paths, nodeOf }: BootLab): void {
+export function testAccounts({ lab, provision, on, paths, nodeOf }: BootLab): void {
   const asAda = (script: string) => lab("ssh", "n001", "--user", "ada", "--", script);
   const waitForUpdate = (): Promise<true> =>
     eventually(

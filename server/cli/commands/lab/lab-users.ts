@@ -34,7 +34,7 @@ const execText: CommandText = {
     ["sudo provision lab exec -- groupadd --users ada physics", "add a group with one member"],
     ["sudo provision lab exec -- bash", "open a shell"],
   ],
-  exitStatus: ["0-255  exit status of the command", "1  the lab does not exist"],
+  exitStatus: ["0-254  exit status of the command", "1  the lab does not exist"],
 };
 
 /** Adds the commands for the accounts of a lab. */

@@ -68,8 +68,6 @@ export function valuesOf(flags: InitFlags, proposal: Proposal | undefined): Conf
     ...(known as Record<(typeof network)[number], string>),
     ...(flags.proxy === true ? { dhcpMode: "proxy" } : {}),
     ...pick(flags, optional),
-    accounts: true,
-    liveUpdates: true,
     ...(authorizedKey === undefined ? {} : { authorizedKeys: authorizedKey }),
     ...(flags.export === undefined ? {} : { exports: Object.fromEntries(flags.export.map(exportEntry)) }),
     ...(Object.keys(ports).length === 0 ? {} : { ports }),
