@@ -12,6 +12,7 @@ import { SlowValues } from "../slow-value.ts";
 import { bootTimeline } from "./boot-timeline.ts";
 import { eventRows } from "./event-rows.ts";
 import { loadCharts } from "./load-charts.ts";
+import { nodeLog } from "./node-log.ts";
 import type { Page, PageRequest, PageView } from "./page.ts";
 
 const maxRows = 100;
@@ -45,7 +46,8 @@ function machineView(why: WhyResponse): PageView {
   return { template: "machine", title: why.subject, data };
 }
 
-async function nodeView(why: WhyResponse, { services, caller }: PageRequest): Promise<PageView> {
+async function nodeView(why: WhyResponse, request: PageRequest): Promise<PageView> {
+  const { services, caller } = request;
   const name = why.subject;
   const nowMs = Date.now();
   const condition = await services.rack.node(name);
@@ -70,6 +72,7 @@ async function nodeView(why: WhyResponse, { services, caller }: PageRequest): Pr
     })),
     jobs: await jobsView(node, services, nowMs),
     events: eventRows(events, 1000),
+    log: await nodeLog(name, request),
     settings: queries.originsOf(name).values.map(settingRow),
   };
   await pollSockets();

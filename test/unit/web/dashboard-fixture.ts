@@ -30,9 +30,9 @@ export type ServedDashboard = ServedHead & {
   logIn: (role?: Role) => Promise<Visitor>;
 };
 
-/** Serves the dashboard of a head with the nodes n1 to n3 on a free loopback port. */
-export async function serveDashboard(t: TestContext): Promise<ServedDashboard> {
-  const head = await serveHead(t);
+/** Serves the dashboard of a head with the nodes n1 to n3 on a free loopback port. `extra` is more configuration. */
+export async function serveDashboard(t: TestContext, extra = ""): Promise<ServedDashboard> {
+  const head = await serveHead(t, extra);
   const { core } = head;
   const time = { aheadMs: 0 };
   const pages = createDashboard(core.services, silentLog, {
