@@ -67,6 +67,7 @@ export const agentEntryPoints = {
   agent: join(root, "agent/main.ts"),
   storage: join(root, "agent/storage/main.ts"),
   mon: join(root, "agent/mon/main.ts"),
+  migration: join(root, "agent/migration/main.ts"),
   head: join(root, "agent/head-main.ts"),
 } as const;
 

@@ -1,7 +1,8 @@
 import { decodeExit, frame } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
+import { orRefused } from "./client.ts";
 import { foldOutputs } from "./fold.ts";
-import { type JobHome, orRefused, type Placer } from "./home.ts";
+import type { JobHome, Placer } from "./home.ts";
 import type { JobPort, JobWords } from "./sending.ts";
 import type { RunRequest } from "./run-request.ts";
 

@@ -1,11 +1,20 @@
 import type { Member } from "../../common/membership.ts";
 import { frame, FrameError } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
-import { type LocalRequest, refuse } from "../local/server.ts";
+import { answer, type LocalRequest, refuse } from "../local/server.ts";
 import type { Peers } from "../peers/channel.ts";
 import type { PlacementRequest } from "../placement/request.ts";
+import {
+  abortOnClose,
+  type FollowedJob,
+  followJob,
+  giveBack,
+  orRefused,
+  placementRequest,
+} from "./client.ts";
 import { type HeldPlace, type JobHost, noPlace } from "./host.ts";
 import { MemberRangeError, namesInRange } from "./member-range.ts";
+import type { LazyMigration } from "./migration.ts";
 import { decodeProcessSpec } from "./process-spec.ts";
 import {
   type JobListener,
@@ -44,6 +53,7 @@ export type HomeDeps = {
   isShared: (directory: string) => boolean;
   /** Keeps the place up to date with what the process has taken, and ends it when that is no more. */
   watchProcess: (pid: number, place: HeldPlace) => void;
+  migration: LazyMigration;
 };
 
 /** How often a place that was gone when the job came is looked for again. */
@@ -82,6 +92,12 @@ export class JobHome {
         const spec = decodeProcessSpec(bytes);
         const job: JobWords = { owner: connection.caller, spec, bytes };
         if (request.all) all(request, this.#allNames(names), job);
+        else if (request.migratable)
+          void answer(
+            () => this.#deps.migration.load().submit(connection, request, names, job),
+            connection,
+            words,
+          );
         else void this.#submit(connection, request, names, job);
       } catch (error) {
         if (!(error instanceof FrameError)) throw error;
@@ -129,25 +145,13 @@ export class JobHome {
     return names ?? this.#deps.members().flatMap(({ role, name }) => (role === "node" ? [name] : []));
   }
 
-  #placementRequest(request: RunRequest, names: readonly string[] | null, uid: number): PlacementRequest {
-    const { cores, memoryMiB, best } = request;
-    return {
-      cores,
-      ...(memoryMiB === undefined ? {} : { memoryMiB }),
-      ...(names === null ? {} : { nodes: names }),
-      best,
-      uid,
-      home: homeRule(request),
-    };
-  }
-
   async #why(
     connection: LocalConnection,
     request: RunRequest,
     names: readonly string[] | null,
   ): Promise<void> {
     const signal = abortOnClose(connection);
-    const wanted = this.#placementRequest(request, names, connection.caller.uid);
+    const wanted = placementRequest(request, names, connection.caller.uid);
     const place = await orRefused(this.#deps.place(wanted, { signal }), { connection, signal });
     if (place === undefined) return;
     giveBack(place);
@@ -169,7 +173,7 @@ export class JobHome {
       return;
     }
     const signal = abortOnClose(connection);
-    const wanted = this.#placementRequest(request, names, job.owner.uid);
+    const wanted = placementRequest(request, names, job.owner.uid);
     const name = request.command ?? nameOf(command);
     const learning: JobWords = {
       ...job,
@@ -200,86 +204,20 @@ export class JobHome {
         goHome(connection, `${node} is the best node for this job`);
         return;
       }
-      if ((await this.#follow({ connection, signal }, place, learning, tried < placesTried)) === "done")
-        return;
+      const followed: FollowedJob = {
+        node: place.name,
+        detached: job.spec.detached,
+        start: (listener) => this.start(place, learning, listener),
+        isRetried: (message) => message.includes(noPlace) && tried < placesTried,
+      };
+      if ((await followJob({ connection, signal }, followed)) === "done") return;
     }
   }
-
-  /** Until the job has begun; from then on frames pass by themselves. `again`: its place had gone. */
-  async #follow(
-    { connection, signal }: Asker,
-    place: StartedPlace & { kind: "node" },
-    job: JobWords,
-    mayTryAgain: boolean,
-  ): Promise<"done" | "again"> {
-    const { promise, resolve } = Promise.withResolvers<"done" | "again">();
-    const running: { port?: JobPort | undefined } = {};
-    const early: [number, Buffer][] = [];
-    connection.onFrame = (type, payload) => {
-      if (type < frame.stdin || type > frame.closed) return;
-      if (running.port === undefined) early.push([type, payload]);
-      else running.port.send(type, payload);
-    };
-    signal.addEventListener("abort", () => {
-      if (!job.spec.detached) running.port?.kill();
-      resolve("done");
-    });
-    running.port = await this.start(place, job, {
-      frame: (type, payload) => {
-        if (type === frame.started) resolve("done");
-        connection.send(type, payload);
-        if (type === frame.exit || type === frame.error) connection.hangUp();
-      },
-      lost: (message) => {
-        if (message.includes(noPlace) && mayTryAgain && !signal.aborted) {
-          resolve("again");
-          return;
-        }
-        connection.send(frame.lost, Buffer.from(`${place.name}\0${message}`));
-        connection.hangUp();
-        resolve("done");
-      },
-    });
-    if (signal.aborted && !job.spec.detached) running.port?.kill();
-    for (const [type, payload] of early) running.port?.send(type, payload);
-    return await promise;
-  }
-}
-
-/** `signal` aborts when the connection closes. */
-type Asker = { connection: LocalConnection; signal: AbortSignal };
-
-/** mpmake sends away only what its own machine has no room for. */
-function homeRule({ recipe, best, nodes }: RunRequest): PlacementRequest["home"] {
-  if (recipe) return "avoid";
-  return best || nodes !== undefined ? "allow" : "prefer";
 }
 
 function goHome(connection: LocalConnection, reason: string): void {
   connection.send(frame.home, reason);
   connection.hangUp();
-}
-
-/** Awaits `work`. On failure, sends the error to the client if it is still connected, and returns undefined. */
-export async function orRefused<T>(work: Promise<T>, { connection, signal }: Asker): Promise<T | undefined> {
-  try {
-    return await work;
-  } catch (error) {
-    if (!signal.aborted) refuse(connection, `the agent failed to handle the request: ${String(error)}`);
-    return undefined;
-  }
-}
-
-/** The place is for nobody. */
-function giveBack(place: Place): void {
-  if (place.kind === "home") place.place.end();
-  if (place.kind === "node") place.end();
-}
-
-function abortOnClose(connection: LocalConnection): AbortSignal {
-  const controller = new AbortController();
-  connection.onClose = () => controller.abort();
-  return controller.signal;
 }
 
 function nameOf(command: readonly string[]): string {

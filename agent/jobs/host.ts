@@ -48,15 +48,19 @@ const unchanged = 0xffff_ffff;
 /** The member says what groups its user has; root's is for nobody else. */
 const mayHave = (group: number): boolean => group !== 0 && group !== unchanged;
 
-function groupRefusal({ uid, gid }: Owner): string | undefined {
+export function groupRefusal({ uid, gid }: Owner): string | undefined {
   return uid === 0 || mayHave(gid) ? undefined : `user ${uid} may not run jobs with group ${gid}`;
 }
 
+export function withAllowedGroups(owner: Owner): Owner {
+  return { ...owner, groups: owner.groups.filter((group) => owner.uid === 0 || mayHave(group)) };
+}
+
 /** Frames that the other side of a job may send, once it runs. */
-const isForJob = (type: number): boolean => type >= frame.stdin && type <= frame.closed;
+export const isForJob = (type: number): boolean => type >= frame.stdin && type <= frame.closed;
 
 /** None of those is longer, in bytes. Messages can be, and mexecd ends at a frame that it takes for nonsense. */
-const jobFrameMost = 1 << 20;
+export const jobFrameMost = 1 << 20;
 
 /** Runs and tracks the jobs on this machine, both local and remote. */
 export class JobHost {
@@ -129,8 +133,7 @@ export class JobHost {
       channel.destroy(noPlace);
       return undefined;
     }
-    const kept = { ...owner, groups: owner.groups.filter((group) => owner.uid === 0 || mayHave(group)) };
-    return this.start(kept, spec, bytes, from.name, place, (type, payload) => {
+    return this.start(withAllowedGroups(owner), spec, bytes, from.name, place, (type, payload) => {
       if (type === frame.lost) {
         over();
         // So the sender knows that the job may be restarted elsewhere.

@@ -2,17 +2,19 @@ import { escapeControls } from "../../common/escape-controls.ts";
 import { foldNames } from "../../common/fold-names.ts";
 import type { Member } from "../../common/membership.ts";
 import { formatClockDuration } from "../../common/time.ts";
-import type { JobRecord } from "./job-record.ts";
+import { isMigratableId, type JobRecord } from "./job-record.ts";
 import { frame } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
 import { type LocalRequest, refuse } from "../local/server.ts";
 import type { Channel, Peers } from "../peers/channel.ts";
 import type { JobHost } from "./host.ts";
 import { MemberRangeError, namesInRange } from "./member-range.ts";
+import type { LazyMigration } from "./migration.ts";
 
 export type ListingDeps = {
   node: string;
   host: JobHost;
+  migration: LazyMigration;
   peers: Peers;
   /** Those that may be alive. */
   members: () => readonly Member[];
@@ -43,7 +45,7 @@ export class JobListing {
   }
 
   async list(connection: LocalConnection, request: LocalRequest): Promise<void> {
-    const { node, host, members, allMembers, nowMs } = this.#deps;
+    const { node, members, allMembers, nowMs } = this.#deps;
     const { uid } = connection.caller;
     let asked = members();
     try {
@@ -60,13 +62,13 @@ export class JobListing {
     const silent: string[] = [];
     const lists = await Promise.all(
       asked.map(async (member) => {
-        if (member.name === node) return await host.list();
+        if (member.name === node) return await this.#here();
         const answer = recordsOf(await this.#ask(member, "jobs", {}));
         if (answer === undefined) silent.push(member.name);
         return answer ?? [];
       }),
     );
-    const jobs = lists.flat().flatMap((job) => shownTo(uid, request["all"] === true, job));
+    const jobs = withoutDuplicates(lists.flat()).flatMap((job) => shownTo(uid, request["all"] === true, job));
     connection.send(
       frame.text,
       request["json"] === true ? `${escapeControls(JSON.stringify(jobs))}\n` : jobTable(jobs, nowMs()),
@@ -85,9 +87,11 @@ export class JobListing {
     const member = members().find(({ name }) => name === deps?.["name"]);
     const number = Number(deps?.["number"]);
     let refusal: string | undefined;
-    if (member === undefined) refusal = `job ${job} not found on any reachable node`;
+    if (member === undefined && !isMigratableId(job)) refusal = `job ${job} not found on any reachable node`;
     else if (!Number.isInteger(signal) || signal < 1 || signal > 64)
       refusal = `invalid signal ${signal}: expected 1 to 64`;
+    else if (member === undefined || isMigratableId(job))
+      refusal = await this.#deps.migration.load().signal(job, signal, uid);
     else if (member.name === node) refusal = host.signal(number, signal, uid);
     else
       refusal =
@@ -114,8 +118,13 @@ export class JobListing {
     return promise;
   }
 
+  async #here(): Promise<JobRecord[]> {
+    const { host, migration } = this.#deps;
+    return (await Promise.all([host.list(), migration.loaded()?.list() ?? []])).flat();
+  }
+
   async #answerJobs(channel: Channel): Promise<void> {
-    channel.send(answerKind, Buffer.from(JSON.stringify(await this.#deps.host.list())));
+    channel.send(answerKind, Buffer.from(JSON.stringify(await this.#here())));
     channel.end();
   }
 
@@ -152,19 +161,32 @@ function isRecord(value: unknown): value is JobRecord {
   return (
     ["id", "node", "home", "user"].every((name) => typeof fields[name] === "string") &&
     ["uid", "startedAtMs", "cpuSeconds", "memoryBytes"].every((name) => typeof fields[name] === "number") &&
+    ["number", "undefined"].includes(typeof fields["moves"]) &&
+    ["string", "undefined"].includes(typeof fields["cannotMove"]) &&
     Array.isArray(fields["command"]) &&
     fields["command"].every((word) => typeof word === "string")
   );
 }
 
+/** During a handover both nodes list the job. The target has counted the move. */
+function withoutDuplicates(jobs: readonly JobRecord[]): JobRecord[] {
+  const byId = new Map<string, JobRecord>();
+  for (const job of jobs) if ((job.moves ?? 0) >= (byId.get(job.id)?.moves ?? 0)) byId.set(job.id, job);
+  return [...byId.values()];
+}
+
 /** What a user may see of a job: of others' the program's name, when everybody's are asked for. */
 function shownTo(uid: number, all: boolean, job: JobRecord): JobRecord[] {
   if (uid === 0 || job.uid === uid) return all || job.uid === uid ? [job] : [];
-  return all ? [{ ...job, command: [(job.command[0] ?? "").split("/").at(-1) ?? ""] }] : [];
+  // The reason may name files.
+  const { cannotMove: _, ...shown } = job;
+  return all ? [{ ...shown, command: [(job.command[0] ?? "").split("/").at(-1) ?? ""] }] : [];
 }
 
 export function jobTable(jobs: readonly JobRecord[], nowMs: number): string {
-  const rows = jobs.map(({ id, home, user, startedAtMs, cpuSeconds, memoryBytes, command }) =>
+  const anyMigratable = jobs.some(({ moves }) => moves !== undefined);
+  const ifMigratable = (...cells: string[]): string[] => (anyMigratable ? cells : []);
+  const rows = jobs.map(({ id, node, home, user, startedAtMs, cpuSeconds, memoryBytes, moves, command }) =>
     [
       id,
       user,
@@ -172,11 +194,18 @@ export function jobTable(jobs: readonly JobRecord[], nowMs: number): string {
       formatClockDuration(Math.max(0, nowMs - startedAtMs) / 1000),
       formatClockDuration(cpuSeconds),
       memoryBytes === 0 ? "-" : `${Math.ceil(memoryBytes / 2 ** 20)}M`,
+      ...ifMigratable(node, `${moves ?? "-"}`),
       command.join(" "),
     ].map(escapeControls),
   );
-  const all = [["JOB", "USER", "FROM", "ELAPSED", "CPU", "MEMORY", "COMMAND"], ...rows];
+  const all = [
+    ["JOB", "USER", "FROM", "ELAPSED", "CPU", "MEMORY", ...ifMigratable("NODE", "MOVES"), "COMMAND"],
+    ...rows,
+  ];
   const widths = all[0]?.map((_, column) => Math.max(...all.map((row) => row[column]?.length ?? 0))) ?? [];
+  const reasons = jobs.flatMap(({ id, cannotMove }) =>
+    cannotMove === undefined ? [] : [`${escapeControls(`${id} cannot move: ${cannotMove}`)}\n`],
+  );
   return all
     .map(
       (row) =>
@@ -185,5 +214,6 @@ export function jobTable(jobs: readonly JobRecord[], nowMs: number): string {
           .join("  ")
           .trimEnd()}\n`,
     )
+    .concat(reasons.length > 0 ? ["\n", ...reasons] : [])
     .join("");
 }

@@ -14,6 +14,7 @@ export type RunRequest = {
   /** No command comes: only the table is wanted. */
   only: boolean;
   detach: boolean;
+  migratable: boolean;
   verbose: boolean;
   /** A line of make, of this target. */
   recipe: boolean;
@@ -62,6 +63,7 @@ export function parseRunRequest(request: LocalRequest): RunRequest | { faults: s
     why: flag("why"),
     only: flag("only"),
     detach: flag("detach"),
+    migratable: flag("migratable"),
     verbose: flag("verbose"),
     recipe: flag("recipe"),
   };

@@ -16,7 +16,8 @@ export type JobPort = { send: (type: number, payload: Uint8Array) => void; kill:
 /** `frame`: as they come from the job. `lost`: no more comes, and the job is no more. */
 export type JobListener = {
   frame: (type: number, payload: Uint8Array) => void;
-  lost: (message: string) => void;
+  /** `node`: where it ran last, if it has moved. */
+  lost: (message: string, node?: string) => void;
 };
 
 export type StartedPlace = Exclude<Place, { kind: "nowhere" }>;

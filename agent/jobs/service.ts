@@ -7,6 +7,7 @@ import { runEverywhere } from "./everywhere.ts";
 import { JobHome, type Placer } from "./home.ts";
 import { type HeldPlace, JobHost } from "./host.ts";
 import { JobListing } from "./listing.ts";
+import type { LazyMigration, Sharing } from "./migration.ts";
 import { inSharedDirectory } from "./shared-placement.ts";
 
 export type JobServiceDeps = {
@@ -33,6 +34,7 @@ export type JobServiceDeps = {
   /** Unix time. */
   nowMs: () => number;
   say: (line: string) => void;
+  migration: (placement: Sharing & { place: Placer }) => LazyMigration;
 };
 
 /** Serves mexec, mps and mkill: handles jobs submitted on this machine and jobs sent here by other nodes. */
@@ -49,6 +51,11 @@ export function serveJobs(deps: JobServiceDeps): JobHost {
     nowMs,
     say,
   });
+  const migration = deps.migration({
+    place,
+    isShared: (path) => shared.isShared(path),
+    isSharedWith: (member, path) => shared.isSharedWith(member, path),
+  });
   const home = new JobHome({
     node,
     host,
@@ -59,8 +66,9 @@ export function serveJobs(deps: JobServiceDeps): JobHost {
     allMembers,
     isShared: (directory) => shared.isShared(directory),
     watchProcess: deps.watchProcess,
+    migration,
   });
-  const listing = new JobListing({ node, host, peers, members, allMembers, sleep, nowMs });
+  const listing = new JobListing({ node, host, migration, peers, members, allMembers, sleep, nowMs });
   peers.handle("job", (channel, hello, from) => host.take(channel, hello, from));
   local.handle("run", (connection, words) =>
     home.run(connection, words, (request, names, job) => {
@@ -69,5 +77,13 @@ export function serveJobs(deps: JobServiceDeps): JobHost {
   );
   local.handle("jobs", (connection, request) => listing.list(connection, request));
   local.handle("kill", (connection, request) => listing.kill(connection, request));
+  peers.handle("migration", (channel, hello, from) => migration.load().take(channel, hello, from));
+  // A search for a job asks every node, and must not make them all load the code.
+  peers.handle("migration-request", (channel, hello) => {
+    const loaded = migration.loaded();
+    if (loaded === undefined) channel.end();
+    else loaded.answer(channel, hello);
+  });
+  local.handle("migrate", (connection, request) => migration.load().migrate(connection, request));
   return host;
 }

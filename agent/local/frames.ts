@@ -32,11 +32,19 @@ export const frame = {
   kill: 129,
   hangUp: 130,
   askUsage: 131,
+  spawnMigratable: 132,
+  restore: 133,
+  hold: 134,
+  resume: 135,
   connect: 160,
   disconnect: 161,
   written: 162,
   ready: 163,
   usage: 164,
+  located: 165,
+  running: 166,
+  snapshot: 167,
+  restored: 168,
 } as const;
 
 const muxHeaderBytes = 9;

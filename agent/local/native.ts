@@ -97,9 +97,14 @@ export class Native {
 
   /** Makes a process; what it says goes to `listener`. */
   spawn(owner: Omit<Caller, "pid">, process: Uint8Array, listener: Listener): NativeJob {
+    return this.create(frame.spawn, encodeSpawn(owner, process), listener);
+  }
+
+  /** Like `spawn`, with any of the frames that create a job. */
+  create(request: number, description: Uint8Array, listener: Listener): NativeJob {
     const id = this.#nextJob();
     this.#jobs.set(id, listener);
-    this.#send(frame.spawn, id, encodeSpawn(owner, process));
+    this.#send(request, id, description);
     return {
       send: (type, payload) => {
         if (this.#jobs.get(id) === listener) this.#send(type, id, payload);

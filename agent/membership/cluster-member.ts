@@ -9,6 +9,7 @@ import { GossipServer } from "../gossip/server.ts";
 import { BestSpeed, measuredAgainMs, measureSpeed } from "../gossip/speed.ts";
 import type { Placer } from "../jobs/home.ts";
 import type { HeldPlace, JobHost } from "../jobs/host.ts";
+import type { LazyMigration, Migration, Sharing } from "../jobs/migration.ts";
 import type { Place } from "../jobs/sending.ts";
 import { ProcessWatch, UserNames } from "../jobs/machine.ts";
 import { serveJobs } from "../jobs/service.ts";
@@ -16,6 +17,7 @@ import { followLoad, type LoadView, loadView } from "../local/load-view.ts";
 import type { LocalConnection } from "../local/native.ts";
 import type { LocalServer } from "../local/server.ts";
 import type { Member, Membership } from "../../common/membership.ts";
+import { loadMigration } from "./load-migration.ts";
 import type { Members, OwnIdentity } from "./members.ts";
 import { OpenFiles } from "./open-files.ts";
 import { RequestRateTable, withRequestRates } from "./request-rates.ts";
@@ -34,6 +36,10 @@ export type MemberDeps = {
   /** The directories that this machine exports to others. */
   shared: readonly ExportedDirectory[];
   say: (line: string) => void;
+  /** The native program. migration.mjs is in the same directory. */
+  program: string;
+  /** Where to look for CRIU, if not in the usual places. */
+  criuPaths?: readonly string[] | undefined;
 };
 
 /** How often it is looked at what running jobs have taken, while there are any. */
@@ -63,6 +69,7 @@ export class ClusterMember {
   readonly #watch = new ProcessWatch();
   readonly #unsubscribe: () => void;
   #gossip: { server: GossipServer; boot: number } | undefined;
+  #migration: Migration | undefined;
   #usageAtMs = -Infinity;
   #lastMet = 0;
   #stopped = false;
@@ -109,10 +116,7 @@ export class ClusterMember {
       allMembers: () => members.current?.members ?? [],
       place: placerOf(this.#placement),
       learn: (uid, command, peakMiB) => this.#placement.remember(uid, command, peakMiB),
-      claim: (reservation, from) => {
-        const job = this.#placement.claim(reservation, from);
-        return job && heldPlace(job);
-      },
+      claim: (reservation, from) => this.#claim(reservation, from),
       refusal: (uid) => this.#refusal(uid),
       shared,
       userName: (uid) => users.name(uid),
@@ -120,6 +124,7 @@ export class ClusterMember {
       sleep: (ms) => sleep(ms, undefined, { ref: false }),
       nowMs: Date.now,
       say,
+      migration: (placement) => this.#lazyMigration(placement, users),
     });
     this.#rates = new RequestRateTable(peers, bootClockMs);
     local.handle("load", (connection, request) =>
@@ -135,11 +140,12 @@ export class ClusterMember {
   }
 
   jobs(): JobsReport {
-    return this.#placement.jobsReport();
+    const report = this.#placement.jobsReport();
+    return { ...report, guests: report.guests + (this.#migration?.evacuating() ?? 0) };
   }
 
   ownJobs(): number {
-    return this.#placement.inFlight.running;
+    return this.#placement.inFlight.running + (this.#migration?.movedAway() ?? 0);
   }
 
   exchangeRates(rates: RequestRates): KnownLoad[] {
@@ -183,6 +189,36 @@ export class ClusterMember {
     });
   }
 
+  #claim(reservation: number, from: number): HeldPlace | undefined {
+    const job = this.#placement.claim(reservation, from);
+    return job && heldPlace(job);
+  }
+
+  #lazyMigration(placement: Sharing & { place: Placer }, users: UserNames): LazyMigration {
+    const { own, members, peers, local, program, criuPaths, say } = this.#deps;
+    let self = members.byId(own.id) as Member;
+    const load = (): Migration =>
+      (this.#migration ??= loadMigration(program, {
+        ...placement,
+        // A node that has been removed from the cluster keeps its last entry.
+        own: () => (self = members.byId(own.id) ?? self),
+        peers,
+        members: () => this.#alive(),
+        allMembers: () => members.current?.members ?? [],
+        ownLoad: () => this.#gossip?.server.table().get(own.id, bootClockMs()),
+        someLoads: (count) => this.#gossip?.server.table().some(count, Math.random, bootClockMs()) ?? [],
+        reserve: (ask, from) => this.#placement.answer(ask, from),
+        release: (reservation, from) => this.#placement.release(reservation, from),
+        claim: (reservation, from) => this.#claim(reservation, from),
+        refusal: (uid) => this.#refusal(uid),
+        userName: (uid) => users.name(uid),
+        native: () => local.native,
+        criuPaths,
+        say,
+      }));
+    return { load, loaded: () => this.#migration };
+  }
+
   async #keepMeasuring(): Promise<void> {
     const best = new BestSpeed();
     for (let time = 0; !this.#stopped; time += 1) {
@@ -222,7 +258,8 @@ export class ClusterMember {
   /** A node that is drained at once does not wait for the jobs of others. */
   #endUnwanted(): void {
     const own = this.#deps.members.byId(this.#deps.own.id);
-    if (own?.evicts === true) this.#host.endGuests(`${own.name} is drained`);
+    if (own?.evicts !== true) return;
+    for (const jobs of [this.#host, this.#migration]) jobs?.endGuests(`${own.name} is drained`);
   }
 
   /** Returns the members that have been seen and may be alive. */

@@ -7,7 +7,7 @@ import { LocalServer } from "../local/server.ts";
 import type { Members } from "./members.ts";
 import { Mesh } from "../peers/mesh.ts";
 
-export type ClusterDeps = Pick<MemberDeps, "shared" | "readKernelFile" | "say"> & {
+export type ClusterDeps = Pick<MemberDeps, "shared" | "readKernelFile" | "criuPaths" | "say"> & {
   members: Members;
   /** The native program, which is mexecd by another name. */
   program: string;

@@ -24,7 +24,7 @@ struct run_options {
   uint64_t memory_mib;    /* 0: not said */
   unsigned cores;         /* 0: not said */
   unsigned retries;
-  bool best, all, why, tty, detach, no_stdin, verbose, recipe;
+  bool best, all, why, tty, detach, no_stdin, verbose, recipe, migratable;
   char **environment;     /* NULL: our own */
   char **arguments;       /* with NULL at its end; none only with `why` */
 };

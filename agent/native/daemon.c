@@ -25,7 +25,8 @@ static struct endpoint signals = {.place = PLACE_SIGNALS};
 
 static void take_frame(enum frame type, uint32_t stream, uint8_t *payload, size_t length) {
   if (stream & CONNECTION_BIT) connection_take_frame(type, stream, payload, length);
-  else if (type == FRAME_SPAWN) job_spawn(stream, payload, length);
+  else if (type == FRAME_SPAWN || type == FRAME_SPAWN_MIGRATABLE) job_spawn(stream, payload, length, type == FRAME_SPAWN_MIGRATABLE);
+  else if (type == FRAME_RESTORE) job_restore(stream, payload, length);
   else job_take_frame(type, stream, payload, length);
 }
 
@@ -39,6 +40,7 @@ static void serve(const struct epoll_event *event) {
     case PLACE_STDIN:
     case PLACE_STDOUT:
     case PLACE_STDERR: job_serve(endpoint, event->events); return;
+    case PLACE_STATUS:
     case PLACE_SIGNALS:
     case PLACE_CONTROL: return;
   }
@@ -62,7 +64,7 @@ static bool round_once(void) {
   bool died = false, spoke = false;
   for (int i = 0; i < count; i++) {
     const struct endpoint *endpoint = events[i].data.ptr;
-    if (endpoint->place == PLACE_SIGNALS) died = true;
+    if (endpoint->place == PLACE_SIGNALS || endpoint->place == PLACE_STATUS) died = true;
     else if (endpoint->place == PLACE_CONTROL) spoke = true;
     else serve(&events[i]);
   }

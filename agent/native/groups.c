@@ -148,6 +148,12 @@ void group_usage(const struct group *group, uint64_t *processor, uint64_t *memor
   *memory = number_in(group, "memory.stat", "anon ") + (shared > group->shared_before ? shared - group->shared_before : 0);
 }
 
+void group_add_path(const struct group *group, struct buffer *buffer) {
+  buffer_add(buffer, base, strlen(base));
+  buffer_add8(buffer, '/');
+  buffer_add(buffer, group->name, strlen(group->name));
+}
+
 static bool is_empty(const struct group *group) {
   char text[128];
   const ssize_t length = pread(group->events, text, sizeof text - 1, 0);

@@ -28,6 +28,8 @@ void group_kill(struct group *group);
 void group_return(struct group *group, uint64_t processor);
 /* Microseconds of processor and bytes of memory, without files on disks; memory is 0 where the kernel does not count it. */
 void group_usage(const struct group *group, uint64_t *processor, uint64_t *memory);
+/* Appends the path of its directory. */
+void group_add_path(const struct group *group, struct buffer *buffer);
 
 /* Kills all and removes all. */
 void groups_end(void);

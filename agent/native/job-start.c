@@ -19,8 +19,10 @@ bool jobs_begin(void) {
   return nothing_file >= 0;
 }
 
+int job_null_file(void) { return nothing_file; }
+
 /* A pipe of which the user may open the job's end again, as /dev/stdout. False with errno set. */
-static bool make_pipe(int ends[2], int of_job, const struct owner *owner) {
+bool job_make_pipe(int ends[2], int of_job, const struct owner *owner) {
   if (pipe2(ends, O_CLOEXEC) != 0) return false;
   const int ours = ends[1 - of_job];
   if (fcntl(ours, F_SETFL, O_NONBLOCK) == 0 && fchown(ends[of_job], owner->uid, owner->gid) == 0) return true;
@@ -54,11 +56,11 @@ static bool make_terminal(struct job *job, const struct process *process, const 
   return true;
 }
 
-static bool make_streams(struct job *job, const struct process *process, const struct owner *owner, int streams[3]) {
+bool job_make_streams(struct job *job, const struct process *process, const struct owner *owner, int streams[3]) {
   if (process->flags & PROCESS_TTY) return make_terminal(job, process, owner, streams);
   int ends[2];
   if (!(process->flags & (PROCESS_STDIN_NULL | PROCESS_DETACHED))) {
-    if (!make_pipe(ends, 0, owner)) return false;
+    if (!job_make_pipe(ends, 0, owner)) return false;
     streams[0] = ends[0];
     job->in.file = ends[1];
   }
@@ -69,14 +71,14 @@ static bool make_streams(struct job *job, const struct process *process, const s
       streams[2] = streams[1];
       continue;
     }
-    if (!make_pipe(ends, 1, owner)) return false;
+    if (!job_make_pipe(ends, 1, owner)) return false;
     streams[i + 1] = ends[1];
     job->out[i].file = ends[0];
   }
   return true;
 }
 
-static void close_streams(const int streams[3]) {
+void job_close_streams(const int streams[3]) {
   for (int i = 0; i < 3; i++) {
     bool shared = streams[i] == nothing_file;
     for (int k = 0; k < i; k++) shared = shared || streams[k] == streams[i];
@@ -84,23 +86,23 @@ static void close_streams(const int streams[3]) {
   }
 }
 
-static pid_t make_child(const struct group *group) {
+pid_t job_fork(const struct group *group, uint64_t flags) {
   struct clone_args arguments = {
-      .flags = CLONE_INTO_CGROUP, .exit_signal = SIGCHLD, .cgroup = (uint64_t)group->directory};
+      .flags = CLONE_INTO_CGROUP | flags, .exit_signal = SIGCHLD, .cgroup = (uint64_t)group->directory};
   return (pid_t)syscall(SYS_clone3, &arguments, sizeof arguments);
 }
 
 /* A plain fork, as a directory on a file server that is silent must hold up nobody but the child. */
 bool job_start(struct job *job, const struct process *process, const struct owner *owner) {
   int streams[3] = {nothing_file, nothing_file, nothing_file};
-  bool made = make_streams(job, process, owner, streams) && (job->group = group_take()) != NULL;
+  bool made = job_make_streams(job, process, owner, streams) && (job->group = group_take()) != NULL;
   if (made) {
-    job->pid = make_child(job->group);
+    job->pid = job_fork(job->group, 0);
     if (job->pid == 0) process_become(process, owner, streams);
     made = job->pid > 0;
   }
   const int error = errno;
-  close_streams(streams);
+  job_close_streams(streams);
   if (!made && job->group != NULL) group_return(job->group, 0);
   errno = error;
   return made;

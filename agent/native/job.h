@@ -26,10 +26,24 @@ struct job {
   int64_t deadline;
   struct job *next, *next_ending;
   bool ending;
+  struct migratable *migratable; /* NULL for other jobs */
 };
 
 /* Makes the process, with its streams. False with errno set. */
 bool job_start(struct job *job, const struct process *process, const struct owner *owner);
+
+/* The steps of job_start. Streams without a pipe are job_null_file(); `of_job` is the index of the job's end. False with errno set. */
+int job_null_file(void);
+bool job_make_pipe(int ends[2], int of_job, const struct owner *owner);
+bool job_make_streams(struct job *job, const struct process *process, const struct owner *owner, int streams[3]);
+void job_close_streams(const int streams[3]);
+/* Like fork(2), into the control group and with these flags of clone(2). */
+pid_t job_fork(const struct group *group, uint64_t flags);
+
+/* The command has exited. Frees the job if all its output has been read. */
+void job_exited(struct job *job, int status, const struct rusage *usage);
+/* Kills and frees a job whose command never ran, and reports the error. */
+void job_abandon(struct job *job, const char *error);
 
 /* Sends on what the job has been given, as far as it takes it now. */
 void job_write_input(struct job *job);

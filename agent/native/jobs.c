@@ -11,6 +11,7 @@
 
 #include "control.h"
 #include "job.h"
+#include "migratable.h"
 
 #define BUCKETS 4096u
 /* What a command leaves running may go on for so long while it holds the command's outputs. */
@@ -57,11 +58,59 @@ static void free_job(struct job *job) {
   close_endpoint(&job->out[0]);
   close_endpoint(&job->out[1]);
   if (job->rest >= 0) close(job->rest);
+  if (job->migratable != NULL) migratable_free(job);
   free(job->input.data);
   free(job);
 }
 
-void job_spawn(uint32_t id, uint8_t *payload, size_t length) {
+static struct job *new_job(uint32_t id) {
+  struct job *job = must(calloc(1, sizeof *job));
+  job->id = id;
+  job->rest = -1;
+  job->in = (struct endpoint){.place = PLACE_STDIN, .file = -1, .owner = job};
+  for (int i = 0; i < 2; i++) {
+    job->out[i] = (struct endpoint){.place = i == 0 ? PLACE_STDOUT : PLACE_STDERR, .file = -1, .owner = job};
+    job->credit[i] = WINDOW_BYTES;
+  }
+  return job;
+}
+
+static void add_job(struct job *job) {
+  job->next = jobs[job->id % BUCKETS];
+  jobs[job->id % BUCKETS] = job;
+}
+
+static void remove_job(struct job *job, uint64_t processor) {
+  /* The agent may be about to freeze this group, so no other job must get it. */
+  if (job->migratable != NULL) group_kill(job->group);
+  group_return(job->group, processor);
+  struct job **place = &jobs[job->id % BUCKETS];
+  while (*place != job) place = &(*place)->next;
+  *place = job->next;
+  for (place = &ending; *place != NULL; place = &(*place)->next_ending) {
+    if (*place != job) continue;
+    *place = job->next_ending;
+    break;
+  }
+  free_job(job);
+}
+
+void job_restore(uint32_t id, uint8_t *payload, size_t length) {
+  struct job *job = new_job(id);
+  if (migratable_restore(job, payload, length)) {
+    add_job(job);
+    return;
+  }
+  refuse(id, "cannot restore the job");
+  free_job(job);
+}
+
+void job_abandon(struct job *job, const char *error) {
+  tell(FRAME_ERROR, job->id, error, strlen(error));
+  remove_job(job, 0);
+}
+
+void job_spawn(uint32_t id, uint8_t *payload, size_t length, bool migratable) {
   struct owner owner;
   struct process process;
   if (length < 12) return;
@@ -82,23 +131,15 @@ void job_spawn(uint32_t id, uint8_t *payload, size_t length) {
     refuse(id, "cannot start the job");
     return;
   }
-  struct job *job = must(calloc(1, sizeof *job));
-  job->id = id;
-  job->rest = -1;
-  job->in = (struct endpoint){.place = PLACE_STDIN, .file = -1, .owner = job};
-  for (int i = 0; i < 2; i++) {
-    job->out[i] = (struct endpoint){.place = i == 0 ? PLACE_STDOUT : PLACE_STDERR, .file = -1, .owner = job};
-    job->credit[i] = WINDOW_BYTES;
-  }
-  const bool started = job_start(job, &process, &owner);
+  struct job *job = new_job(id);
+  const bool started = migratable ? migratable_start(job, &process, &owner) : job_start(job, &process, &owner);
   if (!started) refuse(id, "cannot start the job");
   process_free(&process);
   if (!started) {
     free_job(job);
     return;
   }
-  job->next = jobs[id % BUCKETS];
-  jobs[id % BUCKETS] = job;
+  add_job(job);
   watch(&job->out[0], EPOLLIN);
   watch(&job->out[1], EPOLLIN);
   job_write_input(job);
@@ -117,16 +158,7 @@ static void end_job(struct job *job) {
   buffer_add64(&words, (uint64_t)usage->ru_maxrss);
   tell(FRAME_EXIT, job->id, buffer_bytes(&words), words.length);
   free(words.data);
-  group_return(job->group, processor);
-  struct job **place = &jobs[job->id % BUCKETS];
-  while (*place != job) place = &(*place)->next;
-  *place = job->next;
-  for (place = &ending; *place != NULL; place = &(*place)->next_ending) {
-    if (*place != job) continue;
-    *place = job->next_ending;
-    break;
-  }
-  free_job(job);
+  remove_job(job, processor);
 }
 
 static bool is_drained(const struct job *job) { return job->out[0].file < 0 && job->out[1].file < 0; }
@@ -135,7 +167,17 @@ static void finish(struct job *job) {
   if (job->reaped && is_drained(job)) end_job(job);
 }
 
+void job_exited(struct job *job, int status, const struct rusage *usage) {
+  job->reaped = true;
+  job->status = status;
+  job->usage = *usage;
+  job_close_input(job);
+  if (is_drained(job)) end_job(job);
+  else add_ending(job, now_ms() + LINGER_MS);
+}
+
 void jobs_reap(void) {
+  migratable_poll();
   for (;;) {
     int status;
     struct rusage usage;
@@ -143,12 +185,8 @@ void jobs_reap(void) {
     if (pid <= 0) return;
     struct job *job = job_of_pid(pid);
     if (job == NULL) continue; /* left by a job, and ours as we are its nearest subreaper */
-    job->reaped = true;
-    job->status = status;
-    job->usage = usage;
-    job_close_input(job);
-    if (is_drained(job)) end_job(job);
-    else add_ending(job, now_ms() + LINGER_MS);
+    if (job->migratable != NULL) migratable_reaped(job, status, &usage);
+    else job_exited(job, status, &usage);
   }
 }
 
@@ -184,8 +222,9 @@ static void signal_job(const struct job *job, const uint8_t *payload, size_t len
   if (length != 1 || payload[0] < 1 || payload[0] > 64 || job->reaped) return;
   /* A session's only process group is an orphaned one, which the kernel does not stop by SIGTSTP. */
   const int number = payload[0] == SIGTSTP ? SIGSTOP : payload[0];
+  if (job->migratable != NULL) migratable_signal(job, number);
   /* A child that was made just now may not have its session yet. */
-  if (kill(-job->pid, number) != 0 && errno == ESRCH) kill(job->pid, number);
+  else if (kill(-job->pid, number) != 0 && errno == ESRCH) kill(job->pid, number);
 }
 
 static void kill_job(struct job *job) {
@@ -236,6 +275,12 @@ void job_take_frame(enum frame type, uint32_t id, const uint8_t *payload, size_t
     case FRAME_CLOSED: close_output(job, payload, length); return;
     case FRAME_KILL: kill_job(job); return;
     case FRAME_ASK_USAGE: tell_usage(job); return;
+    case FRAME_HOLD:
+      if (job->migratable != NULL) migratable_hold(job);
+      return;
+    case FRAME_RESUME:
+      if (job->migratable != NULL) migratable_resume(job);
+      return;
     default: return;
   }
 }

@@ -8,8 +8,9 @@
 /* Before the first of them. False with errno set. */
 bool jobs_begin(void);
 
-/* Payload of SPAWN. Failures are reported to the agent. */
-void job_spawn(uint32_t id, uint8_t *payload, size_t length);
+/* Payloads of SPAWN and RESTORE. Failures are reported to the agent. */
+void job_spawn(uint32_t id, uint8_t *payload, size_t length, bool migratable);
+void job_restore(uint32_t id, uint8_t *payload, size_t length);
 /* Any other frame of the agent for a job; nothing where it has ended meanwhile. */
 void job_take_frame(enum frame type, uint32_t id, const uint8_t *payload, size_t length);
 /* Something has happened at one of a job's streams. */

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "client.h"
+#include "job-init.h"
 #include "recipe.h"
 
 extern char **environ;
@@ -71,7 +72,7 @@ static char **chosen_environment(char **words, size_t count) {
 
 /* --- mexec --------------------------------------------------------------------------------------------------------- */
 
-enum long_option { OPTION_CORES = 256, OPTION_RETRY, OPTION_WHY };
+enum long_option { OPTION_CORES = 256, OPTION_RETRY, OPTION_WHY, OPTION_MIGRATABLE, OPTION_MIGRATE };
 
 static const struct option mexec_options[] = {
     {"nodes", required_argument, NULL, 'n'},   {"best", no_argument, NULL, 'b'},
@@ -81,13 +82,41 @@ static const struct option mexec_options[] = {
     {"tty", no_argument, NULL, 't'},           {"no-stdin", no_argument, NULL, 'N'},
     {"retry", required_argument, NULL, OPTION_RETRY}, {"detach", no_argument, NULL, 'd'},
     {"output", required_argument, NULL, 'o'},  {"verbose", no_argument, NULL, 'v'},
+    {"migratable", no_argument, NULL, OPTION_MIGRATABLE}, {"migrate", no_argument, NULL, OPTION_MIGRATE},
+    /* This abbreviation of --memory predates the two options above. */
+    {"m", required_argument, NULL, 'm'},
     {"help", no_argument, NULL, 'h'},          {NULL, 0, NULL, 0}};
 
 static void check_together(const struct run_options *options) {
   if (options->arguments[0] == NULL && !options->why) usage_fault("mexec", "missing command");
   if (options->all && (options->tty || options->detach || options->retries > 0)) usage_fault("mexec", "--all cannot be combined with --tty, --detach or --retry");
   if (options->tty && options->detach) usage_fault("mexec", "--tty cannot be combined with --detach: a detached command has no terminal");
+  if (options->migratable && (options->all || options->tty)) usage_fault("mexec", "--migratable cannot be combined with --all or --tty");
   if (options->output != NULL && !options->detach) usage_fault("mexec", "--output requires --detach; otherwise redirect the output with >");
+}
+
+/* mexec --migrate [--dry-run] [--json] JOB [NODE] */
+static int migrate_main(int argc, char **argv) {
+  static const struct option known[] = {{"migrate", no_argument, NULL, OPTION_MIGRATE}, {"dry-run", no_argument, NULL, 'r'},
+                                        {"json", no_argument, NULL, 'j'}, {"help", no_argument, NULL, 'h'}, {NULL, 0, NULL, 0}};
+  struct buffer request = {0};
+  json_text(&request, "kind", "migrate");
+  optind = 0;
+  for (int option; (option = getopt_long(argc, argv, "h", known, NULL)) != -1;) {
+    switch (option) {
+      case OPTION_MIGRATE: break;
+      case 'r': json_flag(&request, "dryRun", true); break;
+      case 'j': json_flag(&request, "json", true); break;
+      case 'h': fputs(mexec_help, stdout); return 0;
+      default: fputs("try: mexec --help\n", stderr); return STATUS_USAGE;
+    }
+  }
+  if (optind == argc) usage_fault("mexec", "--migrate: missing job ID; run mps to list jobs");
+  if (argc - optind > 2) usage_fault("mexec", "--migrate: unexpected argument \"%s\"", argv[optind + 2]);
+  json_text(&request, "job", argv[optind]);
+  if (argc - optind == 2) json_text(&request, "node", argv[optind + 1]);
+  buffer_add8(&request, '}');
+  return ask_agent(&request);
 }
 
 int mexec_main(int argc, char **argv) {
@@ -102,6 +131,8 @@ int mexec_main(int argc, char **argv) {
       case 'm': options.memory_mib = memory_size(optarg); break;
       case OPTION_CORES: options.cores = (unsigned)whole_number("mexec", "--cores", optarg, 4095); break;
       case OPTION_WHY: options.why = true; break;
+      case OPTION_MIGRATABLE: options.migratable = true; break;
+      case OPTION_MIGRATE: return migrate_main(argc, argv);
       case 'C': options.directory = optarg; break;
       case 'e': words[word_count++] = optarg; break;
       case 't': options.tty = true; break;
@@ -189,7 +220,8 @@ int mkill_main(int argc, char **argv) {
 
 int main(int argc, char **argv) {
   static const struct { const char *name; int (*main)(int, char **); } commands[] = {
-      {"mexec", mexec_main}, {"mps", mps_main}, {"mkill", mkill_main}, {"mexecd", daemon_main}, {"mpmake", mpmake_main}, {"sh", mpsh_main}};
+      {"mexec", mexec_main}, {"mps", mps_main}, {"mkill", mkill_main}, {"mexecd", daemon_main}, {"mpmake", mpmake_main}, {"sh", mpsh_main},
+      {"mexec-init", init_main}};
   const char *slash = argc > 0 ? strrchr(argv[0], '/') : NULL;
   const char *name = argc < 1 ? "mexec" : slash == NULL ? argv[0] : slash + 1;
   for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)

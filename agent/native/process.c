@@ -156,12 +156,14 @@ static void take_streams(const struct process *process, const int streams[3]) {
   syscall(SYS_close_range, 3u, ~0u, 0u);
 }
 
+/* systemd gives the agent a keyring, in which any process that holds it may read everything. The job's own is made as root, since a user may have 200 keys, and more jobs. */
+void process_leave_keyring(void) { syscall(SYS_keyctl, KEYCTL_JOIN_SESSION_KEYRING, NULL); }
+
 /* mexecd is nicer to itself, and better protected when memory runs short, than a job may be. */
 static void leave_privileges(void) {
   setpriority(PRIO_PROCESS, 0, 0);
   write_file("/proc/self/oom_score_adj", "0");
-  /* systemd gives the agent a keyring, in which any process that holds it may read everything. The job's own is made as root, since a user may have 200 keys, and more jobs. */
-  syscall(SYS_keyctl, KEYCTL_JOIN_SESSION_KEYRING, NULL);
+  process_leave_keyring();
 }
 
 /* With the rights of the user, who may have lied about what they are at home: none of this goes beyond what the node allows. */

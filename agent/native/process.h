@@ -41,6 +41,9 @@ void process_free(struct process *process);
  */
 _Noreturn void process_become(const struct process *process, const struct owner *owner, const int streams[3]);
 
+/* Replaces the session keyring with a new, empty one. */
+void process_leave_keyring(void);
+
 /* Sets a terminal as the client's is. */
 void process_set_terminal(const struct process *process, int terminal);
 

@@ -86,6 +86,7 @@ void run_add_request(const struct run *run, struct buffer *request) {
   json_flag(request, "all", options->all);
   json_flag(request, "why", options->why);
   json_flag(request, "detach", options->detach);
+  json_flag(request, "migratable", options->migratable);
   json_flag(request, "recipe", options->recipe);
   json_flag(request, "verbose", options->verbose);
   json_flag(request, "only", options->arguments[0] == NULL);

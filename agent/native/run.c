@@ -141,7 +141,7 @@ int run_command(const struct run_options *options) {
   signals_catch();
   do {
     if (!begin(&run, ignored, blocked)) {
-      if (options->nodes != NULL || options->all || options->why) {
+      if (options->nodes != NULL || options->all || options->why || options->migratable) {
         say("cannot reach other nodes: no agent is running on this machine: %s", strerror(errno));
         return STATUS_FAILED;
       }

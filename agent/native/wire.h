@@ -42,6 +42,10 @@ enum frame {
   FRAME_KILL = 129,       /* every process of the job, at once */
   FRAME_HANG_UP = 130,    /* connection: close it, when all has been sent */
   FRAME_ASK_USAGE = 131,
+  FRAME_SPAWN_MIGRATABLE = 132, /* as SPAWN; answered by LOCATED and RUNNING */
+  FRAME_RESTORE = 133,    /* u32 uid, u32 gid, u32 n, n arguments of CRIU with their NUL, snapshot; answered by LOCATED and RESTORED */
+  FRAME_HOLD = 134,       /* stop the streams of a frozen job; answered by SNAPSHOT */
+  FRAME_RESUME = 135,     /* continue them, and let a restored job run; that is answered by RUNNING */
 
   /* mexecd to agent. */
   FRAME_CONNECT = 160,    /* u32 pid, u32 uid, u32 gid, u32 n, n × u32 groups; by the kernel */
@@ -49,6 +53,10 @@ enum frame {
   FRAME_WRITTEN = 162,    /* connection: u32 bytes that have left mexecd */
   FRAME_READY = 163,      /* text: directory of the jobs' control groups */
   FRAME_USAGE = 164,      /* u64 µs of processor, u64 bytes of memory */
+  FRAME_LOCATED = 165,    /* 4 × u64 inodes of the pipes for stdin, stdout, stderr and status, text: directory of the control group */
+  FRAME_RUNNING = 166,    /* u32 PID of the job's init */
+  FRAME_SNAPSHOT = 167,   /* see migratable-streams.c; empty if the job cannot be held */
+  FRAME_RESTORED = 168,   /* CRIU has restored the job and waits for RESUME */
 };
 
 #define CONNECTION_BIT 0x80000000u

@@ -36,6 +36,7 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
   "Remote jobs:": {
     drain: async () => (await import("./commands/jobs/drain.ts")).addDrain,
     undrain: async () => (await import("./commands/jobs/undrain.ts")).addUndrain,
+    migrate: async () => (await import("./commands/jobs/migrate.ts")).addMigrate,
     block: async () => (await import("./commands/jobs/block.ts")).addBlock,
     unblock: async () => (await import("./commands/jobs/unblock.ts")).addUnblock,
     limit: async () => (await import("./commands/jobs/limit.ts")).addLimit,

@@ -35,7 +35,7 @@ const stateFiles = /^(?:provision\.db|leases\.log|accounts\.json|snapshot-[0-9a-
 const generatedDirectories: Readonly<Record<string, RegExp>> = {
   nfs: /^(?:ganesha\.conf|mountd\.log|child\.json)$/,
   frontend: /^haproxy\.(?:cfg|log)$/,
-  native: /^(?:mexec-[0-9a-f]{16}|head\.mjs)$/,
+  native: /^(?:mexec-[0-9a-f]{16}|head\.mjs|migration\.mjs)$/,
   consoles: /\.log$/,
   "bmc-certificates": /\.sha256$/,
   slurm: /^(?:queue|etc|site\.conf)$/,

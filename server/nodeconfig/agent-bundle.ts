@@ -13,11 +13,13 @@ export type NodePrograms = Omit<Bundles, "head"> & { readonly mexec?: Uint8Array
  * match the head's protocol. They are not minified, so that administrators can read what runs on a node.
  */
 export async function bundlePrograms(): Promise<Bundles> {
-  const prebuilt = (["agent", "storage", "mon", "head"] as const).flatMap(
+  const prebuilt = (["agent", "storage", "mon", "migration", "head"] as const).flatMap(
     (name) => prebuiltAgentProgram(name) ?? [],
   );
-  const [agent, storage, mon, head] = await Promise.all(prebuilt.map((file) => readFile(file)));
-  return agent && storage && mon && head ? { agent, storage, mon, head } : buildPrograms();
+  const [agent, storage, mon, migration, head] = await Promise.all(prebuilt.map((file) => readFile(file)));
+  return agent && storage && mon && migration && head
+    ? { agent, storage, mon, migration, head }
+    : buildPrograms();
 }
 
 /**
@@ -57,7 +59,7 @@ async function buildPrograms(): Promise<Bundles> {
       return file.contents;
     };
     const [agent, storage, mon] = [contentOf("agent"), contentOf("storage"), contentOf("mon")];
-    return { agent, storage, mon, head: contentOf("head") };
+    return { agent, storage, mon, migration: contentOf("migration"), head: contentOf("head") };
   } catch (error) {
     throw new AppError("environment", `cannot bundle the node agent: ${messageOf(error)}`, {
       hint: "run scripts/setup, which installs esbuild for this machine",

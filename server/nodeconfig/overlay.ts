@@ -119,6 +119,7 @@ export function overlayFiles(
     },
     publicFile("/etc/ssh/ssh_host_ed25519_key.pub", Buffer.from(`${publicKey.trimEnd()}\n`)),
     publicFile("/usr/lib/provision/agent.mjs", input.programs.agent),
+    publicFile("/usr/lib/provision/migration.mjs", input.programs.migration),
     publicFile("/usr/lib/provision/mon.mjs", input.programs.mon),
     command("/usr/bin/mon", "/usr/lib/provision/mon.mjs"),
     ...(input.programs.mexec === undefined ? [] : nativeFiles(input.programs.mexec)),

@@ -80,13 +80,14 @@ export class HeadAgent {
   }
 
   async #supervise(): Promise<void> {
-    const { native, head, fault } = await this.#deps.programs();
+    const { native, head, migration, fault } = await this.#deps.programs();
     if (this.#stopped) return;
     if (native === undefined) {
       this.#give(fault ?? "the mexec binary is not available");
       return;
     }
     const program = this.#place(head, native);
+    writeFileSync(join(dirname(program), "migration.mjs"), migration);
     const ranMs: number[] = [];
     for (;;) {
       const startedAtMs = performance.now();

@@ -46,6 +46,7 @@ const noPrograms: NodePrograms = {
   agent: new Uint8Array(),
   storage: new Uint8Array(),
   mon: new Uint8Array(),
+  migration: new Uint8Array(),
 };
 
 /** Stands in for the secrets of a boot, where the rendered overlay is not booted. */

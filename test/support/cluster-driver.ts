@@ -11,12 +11,13 @@ export type ClusterFile = {
   program: string;
   socket: string;
   shared: readonly string[];
+  criu: string;
 };
 
 /** An agent without a head: its members are those of the file, read again at SIGHUP. */
 const file = process.argv[2] ?? "";
 const read = (): ClusterFile => JSON.parse(readFileSync(file, "utf8")) as ClusterFile;
-const { own, membership, program, socket, shared } = read();
+const { own, membership, program, socket, shared, criu } = read();
 releaseUnusedCode();
 const members = new Members();
 const cluster = startCluster({
@@ -24,6 +25,7 @@ const cluster = startCluster({
   program,
   socket,
   shared: shared.map((path) => ({ path, location: path })),
+  criuPaths: [criu],
   say: (line) => process.stdout.write(`${line}\n`),
 });
 members.identify(own);

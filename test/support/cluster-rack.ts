@@ -18,6 +18,7 @@ import { execa } from "execa";
 import type { KnownLoad } from "../../common/contract.ts";
 import type { Member, Membership } from "../../common/membership.ts";
 import { AgentSource } from "../../agent/mon/source.ts";
+import { agentEntryPoints } from "../../server/paths.ts";
 import { makeAuthority } from "../../server/trust/authority.ts";
 import type { ClusterFile } from "./cluster-driver.ts";
 import { identity } from "./mesh-scene.ts";
@@ -63,6 +64,8 @@ export type ClusterRack = {
   processes: (command: string, id?: number) => number[];
   /** What runs such a command there: a file and its environment. */
   command: (id: number, name: string) => { file: string; env: Record<string, string> };
+  /** The only path at which that agent looks for CRIU. Nothing is there at first. */
+  criu: (id: number) => string;
   dispose: () => Promise<void>;
 };
 
@@ -99,6 +102,7 @@ export async function createClusterRack(count: number, fields: Partial<Member> =
   };
   const networkOf = (id: number): string => `--net=/run/netns/${rack.client(memberOf(id).name).namespace}`;
   const socketOf = (id: number): string => join(place, `agent-${id}.sock`);
+  const criuOf = (id: number): string => join(place, `criu-${id}`);
   let boot = 0;
 
   const start = (id: number): void => {
@@ -107,7 +111,14 @@ export async function createClusterRack(count: number, fields: Partial<Member> =
     const file = join(place, `${name}.json`);
     const own = identity({ id, name, boot }, authority);
     const tell = (): void => {
-      const content: ClusterFile = { own, membership, program, socket: socketOf(id), shared: [shared] };
+      const content: ClusterFile = {
+        own,
+        membership,
+        program,
+        socket: socketOf(id),
+        shared: [shared],
+        criu: criuOf(id),
+      };
       writeFileSync(file, JSON.stringify(content), { mode: 0o600 });
     };
     tell();
@@ -155,6 +166,7 @@ export async function createClusterRack(count: number, fields: Partial<Member> =
     start,
     end,
     view,
+    criu: criuOf,
     change: (id, fields) => {
       membership.version = String(Number(membership.version) + 1);
       membership.members = membership.members.map((member) =>
@@ -213,8 +225,9 @@ function isThere(pid: string, command: string, network: number | undefined): boo
 async function bundledAgent(place: string): Promise<string> {
   const outfile = join(place, "cluster-driver.mjs");
   await build({
-    entryPoints: [driver],
-    outfile,
+    entryPoints: { "cluster-driver": driver, "native/migration": agentEntryPoints.migration },
+    outdir: place,
+    outExtension: { ".js": ".mjs" },
     bundle: true,
     format: "esm",
     platform: "node",

@@ -9,6 +9,7 @@ import type { Member, Membership } from "../../common/membership.ts";
 import { type Channel, type ChannelHandler, helloBytes, type Peers } from "../../agent/peers/channel.ts";
 import { frameType } from "../../agent/peers/frames.ts";
 import { Mux } from "../../agent/peers/mux.ts";
+import { noMigration } from "./no-migration.ts";
 
 /**
  * An agent that does jobs and nothing else: members are told by its arguments, reached over TCP without trust, and its own commands go to the
@@ -135,6 +136,7 @@ serveJobs({
   watchProcess: (pid, held) => watch.watch(pid, held),
   sleep: (ms) => sleep(ms, undefined, { ref: false }),
   nowMs: Date.now,
+  migration: () => noMigration,
   say,
 });
 const stop = new AbortController();

@@ -70,7 +70,17 @@ const belowServices = [
   ...networkServices,
 ];
 const belowApp = [...belowServices, "services", "api", "http", "web"];
-const agentModules = ["probes", "gossip", "peers", "placement", "local", "jobs", "storage", "shared"];
+const agentModules = [
+  "probes",
+  "gossip",
+  "peers",
+  "placement",
+  "local",
+  "jobs",
+  "migration",
+  "storage",
+  "shared",
+];
 
 /**
  * What each module may import, besides itself and `common`. Server modules may also import `server/lib` and
@@ -146,6 +156,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "agent/gossip": agent("probes"),
   "agent/jobs": agent("local", "peers", "placement", "shared"),
   "agent/shared": agent("probes", "peers", "storage/command.ts"),
+  "agent/migration": agent("jobs", "local", "peers", "placement"),
   "agent/mon": agent("local"),
   "agent/session": agent("probes"),
   "agent/storage": agent("config.ts", "probes", "session"),
@@ -198,6 +209,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
   "agent/gossip": ["server.ts", "socket.ts"],
   "agent/local": ["native.ts"],
   "agent/jobs": ["machine.ts"],
+  "agent/migration": ["criu.ts", "image-store.ts", "job-group.ts", "main.ts", "outgoing.ts", "requests.ts"],
   "agent/placement": [],
   "agent/peers": ["acknowledged.ts", "link.ts", "mesh.ts"],
   "agent/storage": [

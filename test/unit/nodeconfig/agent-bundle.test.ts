@@ -58,6 +58,11 @@ describe("agent bundle", { timeout: 60_000 }, () => {
     assert.ok(text.length < 500_000, `${text.length} characters`);
   });
 
+  it("leaves migration to a bundle of its own", async () => {
+    assert.ok(!text.includes("pre-dump"));
+    assert.ok(Buffer.from((await bundlePrograms()).migration).includes("pre-dump"));
+  });
+
   it("is the same bytes each time", async () => {
     assert.equal(Buffer.from((await bundlePrograms()).agent).toString(), text);
   });

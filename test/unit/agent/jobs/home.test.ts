@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { JobHome, orRefused, type Placer } from "../../../../agent/jobs/home.ts";
+import { orRefused } from "../../../../agent/jobs/client.ts";
+import { JobHome, type Placer } from "../../../../agent/jobs/home.ts";
 import { type JobHost, noPlace } from "../../../../agent/jobs/host.ts";
 import type { Place } from "../../../../agent/jobs/sending.ts";
 import { frame, twoTexts } from "../../../../agent/local/frames.ts";
 import type { LocalConnection } from "../../../../agent/local/native.ts";
 import type { Channel } from "../../../../agent/peers/channel.ts";
+import { noMigration } from "../../../support/no-migration.ts";
 import { peerPair, testMember } from "../../../support/peer-pair.ts";
 import { processBytes } from "./process-bytes.ts";
 
@@ -41,6 +43,7 @@ function scene(place: Placer, take: (channel: Channel) => void, detached = false
   const { first, second, muxes } = peerPair(testMember(1), testMember(2));
   second.handle("job", take);
   const home = new JobHome({
+    migration: noMigration,
     node: "n001",
     host: {} as JobHost,
     peers: first,

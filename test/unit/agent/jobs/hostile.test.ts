@@ -9,6 +9,7 @@ import { frame, FrameError } from "../../../../agent/local/frames.ts";
 import type { LocalConnection, Native } from "../../../../agent/local/native.ts";
 import { answer } from "../../../../agent/local/server.ts";
 import type { Peers } from "../../../../agent/peers/channel.ts";
+import { noMigration } from "../../../support/no-migration.ts";
 import { peerPair, testMember } from "../../../support/peer-pair.ts";
 import { processBytes } from "./process-bytes.ts";
 
@@ -38,6 +39,7 @@ function listing(said: string) {
 
 function listingOf(peers: Peers, sleep: (ms: number) => Promise<unknown>) {
   return new JobListing({
+    migration: noMigration,
     node: "n001",
     host: { list: async () => [], signal: () => undefined } as unknown as JobHost,
     peers,
@@ -100,6 +102,7 @@ test("a question that the agent fails at is refused, and ends nothing else", asy
 test("one connection has one job, however many it asks for", () => {
   let placed = 0;
   const home = new JobHome({
+    migration: noMigration,
     node: "n001",
     host: {} as JobHost,
     peers: peerPair(testMember(1), testMember(2)).first,

@@ -17,6 +17,7 @@ describe("a request of mexec", () => {
       why: false,
       only: false,
       detach: false,
+      migratable: false,
       verbose: false,
       recipe: false,
     });

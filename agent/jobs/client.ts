@@ -1,0 +1,99 @@
+/** The home agent's side of a connection from mexec. */
+import { frame } from "../local/frames.ts";
+import type { LocalConnection } from "../local/native.ts";
+import { refuse } from "../local/server.ts";
+import type { PlacementRequest } from "../placement/request.ts";
+import { isForJob } from "./host.ts";
+import type { RunRequest } from "./run-request.ts";
+import type { JobListener, JobPort, Place } from "./sending.ts";
+
+/** `signal` aborts when the connection closes. */
+export type Asker = { connection: LocalConnection; signal: AbortSignal };
+
+export type FollowedJob = {
+  node: string;
+  detached: boolean;
+  /** Resolves with undefined after it has reported the job as lost. */
+  start: (listener: JobListener) => Promise<JobPort | undefined>;
+  /** Whether the job is placed again after this error. */
+  isRetried: (message: string) => boolean;
+};
+
+/** Starts a job and connects it to the client. Resolves when it has started; frames pass by themselves from then on. */
+export async function followJob({ connection, signal }: Asker, job: FollowedJob): Promise<"done" | "again"> {
+  const { promise, resolve } = Promise.withResolvers<"done" | "again">();
+  const running: { port?: JobPort | undefined } = {};
+  const early: [number, Buffer][] = [];
+  connection.onFrame = (type, payload) => {
+    if (!isForJob(type)) return;
+    if (running.port === undefined) early.push([type, payload]);
+    else running.port.send(type, payload);
+  };
+  signal.addEventListener("abort", () => {
+    if (!job.detached) running.port?.kill();
+    resolve("done");
+  });
+  running.port = await job.start({
+    frame: (type, payload) => {
+      if (type === frame.started) resolve("done");
+      connection.send(type, payload);
+      if (type === frame.exit || type === frame.error) connection.hangUp();
+    },
+    lost: (message, node = job.node) => {
+      if (job.isRetried(message) && !signal.aborted) {
+        resolve("again");
+        return;
+      }
+      connection.send(frame.lost, Buffer.from(`${node}\0${message}`));
+      connection.hangUp();
+      resolve("done");
+    },
+  });
+  if (signal.aborted && !job.detached) running.port?.kill();
+  for (const [type, payload] of early) running.port?.send(type, payload);
+  return await promise;
+}
+
+export function placementRequest(
+  request: RunRequest,
+  names: readonly string[] | null,
+  uid: number,
+): PlacementRequest {
+  const { cores, memoryMiB, best } = request;
+  return {
+    cores,
+    ...(memoryMiB === undefined ? {} : { memoryMiB }),
+    ...(names === null ? {} : { nodes: names }),
+    best,
+    uid,
+    home: homeRule(request),
+  };
+}
+
+/** mpmake sends away only what its own machine has no capacity for. */
+function homeRule({ recipe, best, nodes }: RunRequest): PlacementRequest["home"] {
+  if (recipe) return "avoid";
+  return best || nodes !== undefined ? "allow" : "prefer";
+}
+
+/** Awaits `work`. On failure, sends the error to the client if it is still connected, and returns undefined. */
+export async function orRefused<T>(work: Promise<T>, { connection, signal }: Asker): Promise<T | undefined> {
+  try {
+    return await work;
+  } catch (error) {
+    if (!signal.aborted) refuse(connection, `the agent failed to handle the request: ${String(error)}`);
+    return undefined;
+  }
+}
+
+/** Releases a slot that no job will use. */
+export function giveBack(place: Place): void {
+  if (place.kind === "home") place.place.end();
+  if (place.kind === "node") place.end();
+}
+
+export function abortOnClose(connection: LocalConnection): AbortSignal {
+  const controller = new AbortController();
+  connection.onClose = () => controller.abort();
+  return controller.signal;
+}

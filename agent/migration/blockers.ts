@@ -1,0 +1,86 @@
+/** Decides from a job's open resources whether it can move. CRIU would move some of them, but the job would then misbehave. */
+
+/** `path` is as /proc shows it: a file name, `socket:[7]`, `anon_inode:[eventfd]`, with ` (deleted)` where that applies. */
+export type OpenResource = {
+  kind: "descriptor" | "mapping" | "directory";
+  path: string;
+  writable: boolean;
+  locked?: boolean;
+  /** A Unix socket with descriptors in its queue, which /proc does not show. */
+  passesDescriptors?: boolean;
+};
+
+export type JobResources = {
+  open: readonly OpenResource[];
+  /** What each socket is, by inode; `pair` is an unnamed Unix socket. */
+  sockets: ReadonlyMap<string, SocketKind>;
+};
+
+export type SocketKind = "connection" | "listener" | "udp" | "named" | "pair";
+
+const socketBlockers: Readonly<Record<SocketKind, string | undefined>> = {
+  connection: "it has a TCP connection",
+  listener: "it listens on a TCP port",
+  udp: "it has a UDP socket",
+  named: "it has a named Unix socket",
+  // CRIU moves it if the job has both ends, and fails otherwise.
+  pair: undefined,
+};
+
+const portableDevices = /^\/dev\/(?:null|zero|full|u?random)$/;
+const portableInodes = /^\[?(?:eventfd|eventpoll|signalfd|timerfd|pidfd)\]?$/;
+
+/** A file here differs from node to node. Other files that are only read are checked by CRIU, by size and build ID. */
+const nodeLocal = /^\/(?:tmp|var\/tmp|run|dev|proc|sys)(?:\/|$)/;
+
+/**
+ * Anonymous shared memory, and the deleted files that CRIU may copy. It recreates each for a moment, as root, so a user must not be able
+ * to replace its directory with a symbolic link.
+ */
+const copiedWhenDeleted =
+  /^\/(?:memfd:[^/]*|(?:memfd:\/)?dev\/zero .*|\[aio\].*|(?:tmp|var\/tmp|dev\/shm)\/[^/]+|usr\/.*)$/;
+
+/** Returns why the job cannot move, or undefined. */
+export function blockerOf(job: JobResources, isShared: (path: string) => boolean): string | undefined {
+  for (const resource of job.open) {
+    const blocker = resourceBlocker(resource, job.sockets, isShared);
+    if (blocker !== undefined) return blocker;
+  }
+  return undefined;
+}
+
+function resourceBlocker(
+  { kind, path, writable, locked, passesDescriptors }: OpenResource,
+  sockets: JobResources["sockets"],
+  isShared: (path: string) => boolean,
+): string | undefined {
+  const deleted = path.endsWith(" (deleted)");
+  if (kind === "directory") {
+    if (deleted) return "its working directory has been deleted";
+    return path === "/" || isShared(path)
+      ? undefined
+      : `its working directory ${path} is not shared with other nodes`;
+  }
+  if (passesDescriptors === true) return "it is passing a descriptor over a Unix socket";
+  const socket = /^socket:\[(\d+)\]$/.exec(path)?.[1];
+  if (socket !== undefined) {
+    const socketKind = sockets.get(socket);
+    return socketKind === undefined ? "it has a network socket" : socketBlockers[socketKind];
+  }
+  if (path.startsWith("anon_inode:")) {
+    const name = path.slice("anon_inode:".length);
+    return portableInodes.test(name) ? undefined : `it uses ${name.replaceAll(/[[\]]/g, "")}`;
+  }
+  if (locked === true) return `it holds a lock on ${path}`;
+  if (!path.startsWith("/") || portableDevices.test(path)) return undefined;
+  if (path.startsWith("/SYSV")) return "it uses System V shared memory";
+  // The NFS client removes such a file when the last process on this node closes it.
+  if (/\/\.nfs[0-9a-f]{24}$/.test(path)) return `it has a deleted file on NFS open (${path})`;
+  if (deleted)
+    return copiedWhenDeleted.test(path) ? undefined : `it has a deleted file open: ${path.slice(0, -10)}`;
+  if (isShared(path)) return undefined;
+  if (/^\/dev\/(?!shm\/)/.test(path)) return `it uses the device ${path}`;
+  return writable || nodeLocal.test(path)
+    ? `it uses ${path}, which is not shared with other nodes`
+    : undefined;
+}

@@ -1,0 +1,169 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
+import type { Socket } from "node:net";
+import { basename, dirname, join } from "node:path";
+import type { Channel } from "../peers/channel.ts";
+import type { ImageStore } from "./image-store.ts";
+import { moveMessage } from "./protocol.ts";
+
+export const usualCriuPaths: readonly string[] = ["/usr/local/sbin/criu", "/usr/sbin/criu", "/usr/bin/criu"];
+
+export const criuMissing = "CRIU is not installed; add the package criu to the node's image";
+
+const logFile = "criu.log";
+const restoreLogFile = "restore.log";
+
+/** The target puts the job into a control group of its own. Without --cpu-cap, CRIU does not compare the processors. */
+const jobOptions = ["--manage-cgroups=ignore", "--cpu-cap=fpu,ins"];
+
+/**
+ * Holds the restored processes before they run (agent/native/migratable.h). If this script is killed or mexecd closes the pipe,
+ * CRIU kills them. CRIU passes no descriptors to its scripts.
+ */
+const gateScript = `#!/bin/sh
+[ "$CRTOOLS_SCRIPT_ACTION" = post-restore ] || exit 0
+echo "$CRTOOLS_INIT_PID" >/proc/$PPID/fd/7
+read -r _ </proc/$PPID/fd/0
+`;
+
+/** A CRIU process that exchanges memory pages with its counterpart on the other node. */
+export type PageTransfer = {
+  /** Resolves with the number of bytes sent. Rejects with CRIU's error. */
+  done: Promise<number>;
+  receive: (bytes: Uint8Array) => void;
+  onProgress?: () => void;
+  /** Makes CRIU fail. It is never killed, since that would leave its injected code in the job. */
+  abort: () => void;
+};
+
+/** Runs the `criu` program. */
+export class Criu {
+  readonly #paths: readonly string[];
+  #tracksMemory: Promise<boolean> | undefined;
+
+  constructor(paths: readonly string[]) {
+    this.#paths = paths;
+  }
+
+  get installed(): boolean {
+    return this.#paths.some((path) => existsSync(path));
+  }
+
+  /** Whether the kernel tracks changed pages. The first call also fills CRIU's cache of kernel features, which takes a while. */
+  tracksMemory(): Promise<boolean> {
+    const argv = ["check", "--no-default-config", "--feature", "mem_dirty_track"];
+    this.#tracksMemory ??= once(spawn(this.#program(), argv, { stdio: "ignore" }), "exit").then(
+      ([status]) => status === 0,
+      () => false,
+    );
+    return this.#tracksMemory;
+  }
+
+  /** Sends the job's memory while it continues to run. */
+  preDump(pid: number, store: ImageStore, channel: Channel): PageTransfer {
+    return this.#transfer("pre-dump", ["--tree", `${pid}`, "--page-server", "--track-mem"], store, channel);
+  }
+
+  /** Dumps a frozen job, and leaves it frozen. `incremental`: only the pages changed since the last pre-dump are sent. */
+  dump(
+    { pid, group, incremental }: { pid: number; group: string; incremental: boolean },
+    store: ImageStore,
+    channel: Channel,
+  ): PageTransfer {
+    const job = ["--tree", `${pid}`, "--freeze-cgroup", group, "--leave-running", "--ghost-limit", "64M"];
+    const memory = ["--page-server", ...(incremental ? ["--track-mem"] : [])];
+    return this.#transfer("dump", [...job, ...memory, ...jobOptions], store, channel);
+  }
+
+  /** Receives the pages of one dump. Pages that it replaces in an earlier dump are freed. */
+  pageServer(store: ImageStore, channel: Channel): PageTransfer {
+    return this.#transfer("page-server", ["--auto-dedup"], store, channel);
+  }
+
+  /** Returns the command with which mexecd restores the latest dump. `pipes`: the inodes of the job's pipes on the source. */
+  restoreCommand(store: ImageStore, pipes: readonly string[]): string[] {
+    const gate = `${store.root}/gate`;
+    writeFileSync(gate, gateScript, { mode: 0o700 });
+    const inherited = pipes.flatMap((inode, index) =>
+      inode === "0" ? [] : ["--inherit-fd", `fd[${index + 3}]:pipe:[${inode}]`],
+    );
+    const files = ["--no-default-config", "--images-dir", store.directory, "--log-file", restoreLogFile];
+    const detached = ["--restore-detached", "--action-script", gate];
+    return [this.#program(), "restore", ...files, ...detached, ...jobOptions, ...inherited];
+  }
+
+  restoreError(store: ImageStore): string {
+    return `criu restore failed: ${errorsIn(`${store.directory}/${restoreLogFile}`)}`;
+  }
+
+  #program(): string {
+    const program = this.#paths.find((path) => existsSync(path));
+    if (program === undefined) throw new Error(criuMissing);
+    return program;
+  }
+
+  #transfer(action: string, options: readonly string[], store: ImageStore, channel: Channel): PageTransfer {
+    const common = ["--no-default-config", "--log-file", logFile, "--ps-socket", "3", ...store.nextRound()];
+    const log = `${store.directory}/${logFile}`;
+    const child = spawn(this.#program(), [action, ...common, ...options], {
+      stdio: ["ignore", "ignore", "ignore", "pipe"],
+    });
+    const socket = child.stdio[3] as Socket;
+    let sent = 0;
+    let aborted = false;
+    socket.on("data", (chunk: Buffer) => {
+      sent += chunk.length;
+      transfer.onProgress?.();
+      if (!aborted && !channel.send(moveMessage.pages, chunk)) socket.pause();
+    });
+    channel.onDrain = () => void socket.resume();
+    socket.on("drain", () => channel.resume());
+    socket.on("close", () => channel.resume());
+    // The exit status reports the failure.
+    socket.on("error", () => undefined);
+    const done = once(child, "close").then(([status, signal]) => {
+      if (status === 0) return sent;
+      throw new Error(`criu ${action} failed: ${signal === null ? errorsIn(log) : `killed by ${signal}`}`);
+    });
+    const transfer: PageTransfer = {
+      done,
+      receive: (bytes) => {
+        if (socket.writable && !socket.write(bytes)) channel.pause();
+      },
+      abort: () => {
+        aborted = true;
+        socket.end();
+        socket.resume();
+      },
+    };
+    return transfer;
+  }
+}
+
+/** Returns the name that the program of a job's init had before it was deleted. */
+export function initFileOf(pid: number): string {
+  try {
+    return readlinkSync(`/proc/${pid}/exe`).replace(/ \(deleted\)$/, "");
+  } catch {
+    return "";
+  }
+}
+
+/** Removes the copies of that program that a killed restore has left. They would make the next restore of the job fail. */
+export function removeInitCopies(initFile: string): void {
+  const directory = dirname(initFile);
+  if (!/-init-\w{6}$/.test(initFile) || !existsSync(directory)) return;
+  for (const name of readdirSync(directory))
+    if (name.startsWith(basename(initFile))) rmSync(join(directory, name), { force: true });
+}
+
+/** Returns the first errors in a log of CRIU; the later ones are consequences. */
+function errorsIn(log: string): string {
+  const text = existsSync(log) ? readFileSync(log, "utf8") : "";
+  const errors = [...text.matchAll(/Error \([^)]*\): (.*)/g)]
+    .map(([, error = ""]) => error.trim())
+    // CRIU reports this in containers, and continues.
+    .filter((error) => !error.includes("RLIMIT_NOFILE for self"));
+  return errors.slice(0, 2).join("; ").slice(0, 400) || "it logged no error";
+}

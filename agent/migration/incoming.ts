@@ -1,0 +1,220 @@
+import type { Member } from "../../common/membership.ts";
+import { groupRefusal } from "../jobs/host.ts";
+import { frame } from "../local/frames.ts";
+import type { Channel } from "../peers/channel.ts";
+import { fits, headroomMiB } from "../placement/estimate.ts";
+import { refusalText } from "../placement/request.ts";
+import { costOnTarget, restMs } from "./balance.ts";
+import type { Context } from "./context.ts";
+import { cpuMismatch } from "./cpu-features.ts";
+import { criuMissing, type PageTransfer, removeInitCopies } from "./criu.ts";
+import { changedFile, type FileIdentity } from "./file-identities.ts";
+import { HostedJob } from "./hosted-job.ts";
+import { ImageStore } from "./image-store.ts";
+import { identitiesOf } from "./job-group.ts";
+import { linkMessage, moveMessage, noBytes, notBetter, type Offer, reasonOf, textOf } from "./protocol.ts";
+import { stepTarget, type TargetEffect, type TargetEvent, targetStart } from "./target-machine.ts";
+
+/** Receives a job on this node: carries out the effects of target-machine.ts. */
+export class IncomingMove {
+  /** Resolves when the copy has started or has been discarded. */
+  readonly decided: Promise<void>;
+  readonly #context: Context;
+  readonly #offer: Offer;
+  readonly #beganAtMs = performance.now();
+  readonly #decided = Promise.withResolvers<void>();
+  #state = targetStart;
+  #channel: Channel;
+  #job: HostedJob | undefined;
+  #store: ImageStore | undefined;
+  #pageServer: PageTransfer | undefined;
+  #identities: readonly FileIdentity[] = [];
+  /** The payload of the source's latest `snapshot` or `commit`. */
+  #payload: Uint8Array = noBytes;
+
+  constructor(context: Context, offer: Offer, channel: Channel, from: Member) {
+    this.#context = context;
+    this.#offer = offer;
+    this.#channel = channel;
+    this.decided = this.#decided.promise;
+    channel.onMessage = (type, payload) => this.#fromSource(type, payload);
+    channel.onClose = (error) => this.#fail(error?.message ?? `${from.name} closed the connection`);
+    this.#step(() => this.#prepare(from));
+  }
+
+  /** Reports the outcome on a new channel. */
+  query(channel: Channel): void {
+    const old = this.#channel;
+    this.#channel = channel;
+    this.#dispatch({ kind: "query" });
+    old.destroy("the source has reconnected");
+  }
+
+  #fromSource(type: number, payload: Uint8Array): void {
+    if (type === moveMessage.pages) this.#pageServer?.receive(payload);
+    else if (type === moveMessage.round) this.#step(() => this.#startPageServer());
+    else if (type === moveMessage.identities)
+      this.#identities = JSON.parse(textOf(payload)) as FileIdentity[];
+    else if (type === moveMessage.file) this.#images().append(payload);
+    else if (type === moveMessage.snapshot || type === moveMessage.commit) {
+      this.#payload = payload;
+      this.#dispatch({ kind: type === moveMessage.commit ? "commit" : "imagesComplete" });
+    }
+  }
+
+  #step(work: () => Promise<unknown>): void {
+    work().catch((error: unknown) => this.#fail(reasonOf(error)));
+  }
+
+  #fail(reason: string): void {
+    this.#dispatch({ kind: "failed", reason });
+  }
+
+  #dispatch(event: TargetEvent): void {
+    const { state, effects } = stepTarget(this.#state, event);
+    this.#state = state;
+    for (const effect of effects) this.#perform(effect);
+  }
+
+  #perform(effect: TargetEffect): void {
+    const state = this.#state;
+    switch (effect) {
+      case "accept":
+        return void this.#channel.send(moveMessage.accepted, noBytes);
+      case "restore":
+        return this.#step(() => this.#restore());
+      case "confirmHome":
+        if (this.#offer.job.detached) return this.#dispatch({ kind: "homeConfirmed" });
+        return this.#job?.sendHome(linkMessage.confirm);
+      case "reportRestored":
+        return void this.#channel.send(moveMessage.restored, noBytes);
+      case "start":
+        return this.#start();
+      case "discard":
+        this.#pageServer?.abort();
+        this.#job?.kill("the move has ended");
+        return this.#store?.close();
+      case "reportOutcome":
+        if (state.stage === "discarded") this.#channel.send(moveMessage.declined, Buffer.from(state.reason));
+        else this.#channel.send(moveMessage.started, noBytes);
+        this.#channel.end();
+        this.#payload = noBytes;
+        return this.#decided.resolve();
+    }
+  }
+
+  /** Throws if the move has ended while a step was waiting. */
+  #images(): ImageStore {
+    const { stage } = this.#state;
+    if (stage !== "receiving" && stage !== "restoring") throw new Error("the move has ended");
+    this.#store ??= new ImageStore();
+    return this.#store;
+  }
+
+  async #prepare(from: Member): Promise<void> {
+    const { job: description, move } = this.#offer;
+    const job = this.#admit(from);
+    this.#job = job;
+    const welcomed = Promise.withResolvers<void>();
+    job.move = {
+      mutes: () => this.#state.stage !== "started",
+      restored: () => this.#step(() => this.#verify(job)),
+      homeMessage: () => {
+        if (this.#state.stage === "confirming") this.#dispatch({ kind: "homeConfirmed" });
+        else welcomed.resolve();
+      },
+      ended: (reason) => this.#fail(this.#explain(reason)),
+    };
+    if (!description.detached) {
+      const home = await this.#context.open(description.home.id, {
+        type: "attach",
+        job: description.id,
+        move,
+      });
+      if (job.isOver) return home.destroy("the move has ended");
+      job.attach(home);
+      await Promise.race([welcomed.promise, job.ended]);
+    }
+    // CRIU probes the kernel when it first runs. That must not happen while the job is frozen.
+    await this.#context.criu.tracksMemory();
+    this.#dispatch({ kind: "prepared" });
+  }
+
+  #explain(reason: string): string {
+    const restoreFailed = reason === "criu restore failed" && this.#state.stage === "restoring";
+    return restoreFailed ? this.#context.criu.restoreError(this.#images()) : reason;
+  }
+
+  /** Checks that the job can run here, and takes a slot for it. Throws the reason if not. */
+  #admit(from: Member): HostedJob {
+    const context = this.#context;
+    const { job, history, needs, cause, cpu, maxCost = Infinity } = this.#offer;
+    const { uid } = job.owner;
+    const ask = { uid, cores: Math.max(needs.cores, job.cores), memoryMiB: job.memoryMiB };
+    const reply = context.reserve({ ...ask, memoryMiB: Math.max(ask.memoryMiB, needs.memoryMiB) }, from.id);
+    if (reply === undefined) throw new Error("it has not measured its load yet");
+    const { estimate } = reply;
+    // The images and the restored processes are in memory at the same time.
+    const memoryMiB = Math.max(job.memoryMiB, 2 * needs.memoryMiB);
+    const freeMiB = Math.max(0, Math.floor(estimate.memoryFreeMiB - headroomMiB(estimate.memoryTotalMiB)));
+    const refusal = [
+      context.refusal(uid) ?? groupRefusal(job.owner),
+      !context.criu.installed && criuMissing,
+      cpuMismatch(cpu, context.cpu),
+      !fits(estimate, { ...needs, memoryMiB }) &&
+        `it has too little memory: the move needs ${memoryMiB} MiB, and ${freeMiB} MiB are free`,
+      reply.kind === "refused" && `it ${refusalText[reply.refusal]}`,
+      context.jobs.has(job.id) && "it has not finished the job's previous move",
+      costOnTarget(estimate, needs) > maxCost && notBetter,
+    ].find((each) => typeof each === "string");
+    const reservation = reply.kind === "accepted" ? reply.reservation : 0;
+    const place = refusal === undefined ? context.claim(reservation, from.id) : undefined;
+    if (place === undefined) {
+      context.release(reservation, from.id);
+      throw new Error(refusal ?? `it ${refusalText.draining}`);
+    }
+    const balancingMoves = cause === "balance" ? history.balancingMoves + 1 : 0;
+    const moved = { ...history, moves: history.moves + 1, balancingMoves };
+    return new HostedJob({ description: job, history: moved, place, guest: true });
+  }
+
+  async #startPageServer(): Promise<void> {
+    await this.#pageServer?.done;
+    const server = this.#context.criu.pageServer(this.#images(), this.#channel);
+    this.#pageServer = server;
+    this.#channel.send(moveMessage.listening, noBytes);
+    await server.done;
+  }
+
+  async #restore(): Promise<void> {
+    const snapshot = this.#payload;
+    await this.#pageServer?.done;
+    const { job, pipes, initFile } = this.#offer;
+    removeInitCopies(initFile);
+    const command = this.#context.criu.restoreCommand(this.#images(), pipes);
+    const native = this.#context.native();
+    if (native === undefined) throw new Error("mexecd is not running");
+    const head = Buffer.from(Uint32Array.of(job.owner.uid, job.owner.gid, command.length).buffer);
+    const payload = Buffer.concat([head, Buffer.from(`${command.join("\0")}\0`), snapshot]);
+    this.#job?.start((listener) => native.create(frame.restore, payload, listener));
+  }
+
+  async #verify({ group }: HostedJob): Promise<void> {
+    const restored = group && (await identitiesOf(await group.resources(), this.#context.isShared));
+    const changed = changedFile(this.#identities, restored ?? []);
+    if (changed !== undefined) throw new Error(`${changed} is not the file that the job had open`);
+    this.#dispatch({ kind: "restored" });
+  }
+
+  #start(): void {
+    const job = this.#job as HostedJob;
+    const nowMs = performance.now();
+    job.move = undefined;
+    job.lastMoveMs = nowMs - this.#beganAtMs;
+    job.restsUntilMs = nowMs + restMs(this.#offer.cause, job.lastMoveMs, job.history.balancingMoves);
+    this.#context.register(job);
+    job.resume(this.#payload);
+    // CRIU needs its action script until it exits.
+    void job.running.then(() => this.#store?.close());
+  }
+}

@@ -1,0 +1,167 @@
+import { constants, readFileSync, writeFileSync } from "node:fs";
+import { open, readdir, readFile, readlink, stat } from "node:fs/promises";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { JobResources, OpenResource, SocketKind } from "./blockers.ts";
+import type { FileIdentity } from "./file-identities.ts";
+
+/** A process that waits for a disk or a file server does not freeze until the wait is over. */
+const freezeLimitMs = 10_000;
+
+/** `handle` opens the same file, also for another process. */
+type Resource = OpenResource & Pick<FileIdentity, "slot"> & { handle: string };
+
+type Resources = Pick<JobResources, "sockets"> & { open: readonly Resource[] };
+
+/** The processes of one job: its control group, and what /proc shows about them. */
+export class JobGroup {
+  readonly path: string;
+
+  constructor(path: string) {
+    this.path = path;
+  }
+
+  /** Unlike SIGSTOP, the freezer is invisible to the job, and leaves a stopped job stopped. */
+  async freeze(): Promise<void> {
+    writeFileSync(`${this.path}/cgroup.freeze`, "1");
+    const deadline = performance.now() + freezeLimitMs;
+    while (!readFileSync(`${this.path}/cgroup.events`, "utf8").includes("frozen 1")) {
+      if (performance.now() > deadline)
+        throw new Error(`it did not stop within ${freezeLimitMs / 1000} s; it may be waiting for I/O`);
+      await sleep(1);
+    }
+  }
+
+  thaw(): void {
+    try {
+      writeFileSync(`${this.path}/cgroup.freeze`, "0");
+    } catch {
+      // The job has ended.
+    }
+  }
+
+  /** CPU time of the group, which includes that of earlier jobs in it. */
+  cpuSeconds(): number {
+    try {
+      return Number(/^usage_usec (\d+)/m.exec(readFileSync(`${this.path}/cpu.stat`, "utf8"))?.[1]) / 1e6;
+    } catch {
+      return 0;
+    }
+  }
+
+  /** The memory that a move has to copy. */
+  async memoryBytes(): Promise<number> {
+    const statuses = await Promise.all((await this.#pids()).map((pid) => read(`/proc/${pid}/status`)));
+    const sizes = statuses.flatMap((text) => [...text.matchAll(/^(?:RssAnon|RssShmem|VmSwap):\s+(\d+)/gm)]);
+    return sizes.reduce((sum, [, kib]) => sum + Number(kib) * 1024, 0);
+  }
+
+  /** Reads only /proc, so that a file server that is down does not delay it. */
+  async resources(): Promise<Resources> {
+    const all = (await Promise.all((await this.#pids()).map(resourcesOf))).flat();
+    const hasSockets = all.some(({ path }) => path.startsWith("socket:"));
+    return { open: all, sockets: hasSockets ? await socketKinds() : new Map() };
+  }
+
+  async #pids(): Promise<string[]> {
+    return (await read(`${this.path}/cgroup.procs`)).match(/\d+/g) ?? [];
+  }
+}
+
+/**
+ * Writes the cached changes of these files to their server, so that the target sees them. A file that root cannot open (root_squash)
+ * is still flushed, when CRIU closes its copy of the descriptor.
+ */
+export async function flushFiles(files: readonly Resource[]): Promise<void> {
+  const handles = new Map(files.map(({ path, handle }) => [path, handle]));
+  await Promise.all(
+    [...handles].map(async ([path, handle]) => {
+      const file = await open(handle, constants.O_RDONLY | constants.O_NONBLOCK).catch(() => undefined);
+      try {
+        if ((await file?.stat())?.isFile() === true) await file?.datasync();
+      } catch (error) {
+        throw new Error(`cannot write ${path} to its file server: ${String(error)}`, { cause: error });
+      } finally {
+        await file?.close();
+      }
+    }),
+  );
+}
+
+/** Identifies the files of a job that is not running. Inode numbers are the same on all nodes only for shared files. */
+export function identitiesOf(
+  { open: resources }: Resources,
+  isShared: (path: string) => boolean,
+): Promise<FileIdentity[]> {
+  const identify = async ({ kind, slot, path, handle }: Resource): Promise<FileIdentity> => {
+    const { nlink, uid, gid, mode, ino } = await stat(handle, { bigint: true });
+    const identity = nlink === 0n ? "" : [uid, gid, mode, isShared(path) ? ino : 0].join(" ");
+    return { slot, mapping: kind === "mapping", path, identity };
+  };
+  return Promise.all(resources.filter(({ path }) => path.startsWith("/")).map(identify));
+}
+
+// Processes and descriptors disappear while a running job is inspected.
+const read = (path: string): Promise<string> => readFile(path, "utf8").catch(() => "");
+const link = (path: string): Promise<string> => readlink(path).catch(() => "");
+
+/** Leaves out the job's init, which is Provision's own, and CRIU, which runs outside the job's PID namespace. */
+async function resourcesOf(pid: string): Promise<Resource[]> {
+  const inner = /^NSpid:\t\d+\t(\d+)/m.exec(await read(`/proc/${pid}/status`))?.[1];
+  if (inner === undefined || inner === "1") return [];
+  const handle = `/proc/${pid}/cwd`;
+  const [path, descriptors, mappings] = await Promise.all([
+    link(handle),
+    descriptorsOf(pid),
+    mappingsOf(pid),
+  ]);
+  const directory: Resource = { kind: "directory", slot: "cwd", path, handle, writable: false };
+  return [...descriptors, ...mappings, directory]
+    .filter((resource) => resource.path !== "")
+    .map((resource) => Object.assign(resource, { slot: `${inner} ${resource.slot}` }));
+}
+
+async function descriptorsOf(pid: string): Promise<Resource[]> {
+  const numbers = await readdir(`/proc/${pid}/fd`).catch(() => []);
+  const resources: Resource[] = [];
+  // One at a time: a job may have more descriptors than the agent may open.
+  for (const slot of numbers) {
+    const handle = `/proc/${pid}/fd/${slot}`;
+    const path = await link(handle);
+    const info = path.startsWith("pipe:") ? "" : await read(`/proc/${pid}/fdinfo/${slot}`);
+    const flags = Number.parseInt(/^flags:\s+(\d+)/m.exec(info)?.[1] ?? "0", 8);
+    const writable = (flags & (constants.O_WRONLY | constants.O_RDWR)) !== 0;
+    const state = { locked: /^lock:/m.test(info), passesDescriptors: /^scm_fds: [^0]/m.test(info) };
+    resources.push({ kind: "descriptor", slot, path, handle, writable, ...state });
+  }
+  return resources;
+}
+
+/** Returns each shared mapping, and one private mapping of each file. */
+async function mappingsOf(pid: string): Promise<Resource[]> {
+  const lines = (await read(`/proc/${pid}/maps`)).matchAll(/^0*(\w+)-0*(\w+) (\S+) \S+ (\S+ \d+) +(\S.*)$/gm);
+  const mappings = new Map<string, Resource>();
+  for (const [, start = "", end, mode = "", file, path = ""] of lines) {
+    const slot = mode[3] === "s" ? `shared ${start}` : "private";
+    const handle = `/proc/${pid}/map_files/${start}-${end}`;
+    const writable = mode[1] === "w" && mode[3] === "s";
+    mappings.set(`${slot} ${file} ${path}`, { kind: "mapping", slot, path, handle, writable });
+  }
+  return [...mappings.values()];
+}
+
+/** The state of a listening socket in /proc/net/tcp. */
+const tcpListen = "0A";
+
+/** Jobs share the agent's network namespace. */
+async function socketKinds(): Promise<Map<string, SocketKind>> {
+  const kinds = new Map<string, SocketKind>();
+  for (const table of ["tcp", "tcp6", "udp", "udp6", "unix"]) {
+    for (const line of (await read(`/proc/self/net/${table}`)).split("\n").slice(1)) {
+      const fields = line.trim().split(/\s+/);
+      if (table === "unix") kinds.set(fields[6] ?? "", fields[7] === undefined ? "pair" : "named");
+      else if (table.startsWith("udp")) kinds.set(fields[9] ?? "", "udp");
+      else kinds.set(fields[9] ?? "", fields[3] === tcpListen ? "listener" : "connection");
+    }
+  }
+  return kinds;
+}

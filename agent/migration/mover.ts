@@ -1,0 +1,132 @@
+import type { Member } from "../../common/membership.ts";
+import { type Estimate, estimateOf } from "../placement/estimate.ts";
+import { costOnTarget } from "./balance.ts";
+import { blockerOf } from "./blockers.ts";
+import type { Context } from "./context.ts";
+import { criuMissing } from "./criu.ts";
+import type { HostedJob } from "./hosted-job.ts";
+import type { JobGroup } from "./job-group.ts";
+import { OutgoingMove } from "./outgoing.ts";
+import { type MoveCause, notBetter } from "./protocol.ts";
+
+/** As many nodes are considered as for a new job, and the best of them are asked in turn. */
+const consideredMost = 32;
+const askedMost = 8;
+
+export type MoveRequest = {
+  cause: MoveCause;
+  /** Default: the least loaded nodes. */
+  targets?: readonly Member[];
+  cores?: number;
+  maxCost?: number;
+  dryRun?: boolean;
+  signal?: AbortSignal;
+};
+
+/** `attempted`: a target had accepted the job. */
+export type MoveReport =
+  | { moved: true; to: string; downtimeMs: number; sentBytes: number }
+  | { moved: false; reason: string; attempted: boolean };
+
+/** Returns why a job cannot move to any node, or undefined. */
+export async function currentBlocker(context: Context, job: HostedJob): Promise<string | undefined> {
+  if (context.own().role === "head") return "it runs on the head, whose programs differ from the nodes'";
+  if (!context.criu.installed) return `${context.own().name}: ${criuMissing}`;
+  return job.group && blockerOf(await job.group.resources(), context.isShared);
+}
+
+/** Returns some of the nodes that accept jobs. */
+export function candidates(context: Context): { id: number; member: Member; estimate: Estimate }[] {
+  const members = new Map(context.allMembers().map((member) => [member.id, member]));
+  return context.someLoads(consideredMost).flatMap((load) => {
+    const member = members.get(load.id);
+    const open = load.state === "alive" && !load.draining && !load.blocked && !load.leaving;
+    if (!open || member?.guests !== true || member.drained) return [];
+    return [{ id: member.id, member, estimate: estimateOf(load, [], 0) }];
+  });
+}
+
+/** Moves jobs away from this node, one at a time. */
+export class Mover {
+  readonly #context: Context;
+  #last: Promise<unknown> = Promise.resolve();
+  #pending = 0;
+  /** The node on which each job's last move failed. It is asked last. */
+  readonly #failedOn = new WeakMap<HostedJob, number>();
+
+  constructor(context: Context) {
+    this.#context = context;
+  }
+
+  get busy(): boolean {
+    return this.#pending > 0;
+  }
+
+  move(job: HostedJob, request: MoveRequest): Promise<MoveReport> {
+    this.#pending += 1;
+    const report = this.#last.then(() => this.#move(job, request)).finally(() => (this.#pending -= 1));
+    this.#last = report.catch(() => undefined);
+    return report;
+  }
+
+  async #move(job: HostedJob, request: MoveRequest): Promise<MoveReport> {
+    const { cause, dryRun = false, signal, maxCost } = request;
+    await job.running;
+    const { group } = job;
+    const blocker = await currentBlocker(this.#context, job);
+    if (blocker !== undefined || group === undefined)
+      return { moved: false, reason: blocker ?? "the job has ended", attempted: false };
+    const memoryMiB = Math.ceil((await group.memoryBytes()) / 2 ** 20);
+    const needs = { cores: request.cores ?? job.description.cores, memoryMiB };
+    const ranked =
+      request.targets ??
+      candidates(this.#context)
+        .toSorted((left, right) => costOnTarget(left.estimate, needs) - costOnTarget(right.estimate, needs))
+        .map(({ member }) => member);
+    const failed = ({ id }: Member): number => Number(this.#failedOn.get(job) === id);
+    const reasons: string[] = [];
+    let attempted = false;
+    for (const target of ranked.toSorted((left, right) => failed(left) - failed(right)).slice(0, askedMost)) {
+      if (job.isOver || signal?.aborted === true) break;
+      const unshared = await this.#unshared(group, target);
+      if (unshared !== undefined) {
+        reasons.push(`${target.name}: it does not share ${unshared}`);
+        continue;
+      }
+      // After a failure, a single full dump asks the least of CRIU and the kernel.
+      const plan = { job, group, target, cause, needs, dryRun, signal, precopy: !this.#failedOn.has(job) };
+      const move = new OutgoingMove(this.#context, maxCost === undefined ? plan : { ...plan, maxCost });
+      const { outcome, accepted, downtimeMs, sentBytes } = await move.run();
+      if (outcome.kind === "moved" || (dryRun && accepted)) {
+        if (!dryRun) this.#log(job, `moved to ${target.name} (${cause}); it was paused for ${downtimeMs} ms`);
+        return { moved: true, to: target.name, downtimeMs, sentBytes };
+      }
+      const reason = outcome.kind === "lost" ? `the job was lost: ${outcome.reason}` : outcome.reason;
+      if (accepted) {
+        this.#log(job, `did not move to ${target.name}: ${reason}`);
+        this.#failedOn.set(job, target.id);
+        reasons.splice(0, Infinity, reason);
+        attempted = true;
+        break;
+      }
+      if (!reason.endsWith(notBetter)) reasons.push(reason);
+    }
+    const reason = reasons.join("; ") || (job.isOver ? "the job has ended" : "no other node accepts jobs");
+    if (!dryRun && signal?.aborted !== true && (reasons.length > 0 || cause !== "balance"))
+      job.failure = reason;
+    return { moved: false, reason, attempted };
+  }
+
+  /** Returns a shared path that the job uses and that is missing or another file on the target. */
+  async #unshared(group: JobGroup, target: Member): Promise<string | undefined> {
+    const { isShared, isSharedWith } = this.#context;
+    const { open } = await group.resources();
+    for (const path of new Set(open.map((each) => each.path)))
+      if (path.startsWith("/") && isShared(path) && !(await isSharedWith(target.id, path))) return path;
+    return undefined;
+  }
+
+  #log(job: HostedJob, text: string): void {
+    this.#context.say(`job ${job.description.id} ${text}`);
+  }
+}

@@ -1,0 +1,275 @@
+import { randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Member } from "../../common/membership.ts";
+import type { Channel } from "../peers/channel.ts";
+import { blockerOf } from "./blockers.ts";
+import type { Context } from "./context.ts";
+import { initFileOf, type PageTransfer } from "./criu.ts";
+import type { HostedJob } from "./hosted-job.ts";
+import { ImageStore } from "./image-store.ts";
+import { flushFiles, identitiesOf, type JobGroup } from "./job-group.ts";
+import { isTooOld, linkMessage, moveMessage, noBytes, type Offer, reasonOf, textOf } from "./protocol.ts";
+import {
+  mutesOriginal,
+  type Outcome,
+  type SourceEffect,
+  type SourceEvent,
+  sourceStart,
+  stepSource,
+} from "./source-machine.ts";
+
+/** A move fails after this long without progress. After the commit, it is how long the frozen original waits for the outcome. */
+export const stallLimitMs = 120_000;
+
+const queryAgainMs = 1000;
+
+/** Below this size, a pre-dump pauses the job for longer than it saves. */
+const precopyFromMiB = 8;
+
+/** A pre-dump is repeated while it sends more than this and less than half of the previous one. */
+const repeatAboveBytes = 32 << 20;
+const precopyRoundsMost = 4;
+
+export type MovePlan = Pick<Offer, "cause" | "needs" | "maxCost"> & {
+  job: HostedJob;
+  group: JobGroup;
+  target: Member;
+  /** Whether memory may be sent while the job still runs. */
+  precopy: boolean;
+  /** Ends the move when the target has accepted. */
+  dryRun: boolean;
+  /** Cancels the move, unless it has been committed. */
+  signal: AbortSignal | undefined;
+};
+
+/** `downtimeMs`: from freezing the job to the target's confirmation. */
+export type MoveResult = { outcome: Outcome; accepted: boolean; downtimeMs: number; sentBytes: number };
+
+/** Moves a job from this node: carries out the effects of source-machine.ts. */
+export class OutgoingMove {
+  readonly #context: Context;
+  readonly #plan: MovePlan;
+  readonly #id = randomUUID();
+  readonly #result = Promise.withResolvers<MoveResult>();
+  readonly #stall: NodeJS.Timeout;
+  #state = sourceStart;
+  #channel: Channel | undefined;
+  #store: ImageStore | undefined;
+  #transfer: PageTransfer | undefined;
+  /** The local steps run one after another, so the job is not resumed while CRIU still works on it. */
+  #steps = Promise.resolve();
+  #listening = Promise.withResolvers<void>();
+  #snapshot: Uint8Array = noBytes;
+  #accepted = false;
+  #incremental = false;
+  #frozenAtMs: number | undefined;
+  #sentBytes = 0;
+
+  constructor(context: Context, plan: MovePlan) {
+    this.#context = context;
+    this.#plan = plan;
+    const reason = `${plan.target.name} made no progress for ${stallLimitMs / 1000} s`;
+    this.#stall = setTimeout(() => this.#dispatch({ kind: "unresolved", reason }), stallLimitMs);
+  }
+
+  /** Never rejects. */
+  run(): Promise<MoveResult> {
+    const { job, target, cause, needs, maxCost, signal } = this.#plan;
+    job.move = {
+      mutes: () => mutesOriginal(this.#state),
+      homeMessage: (type, payload) => this.#fromHome(type, payload),
+      ended: () => this.#dispatch({ kind: "jobEnded" }),
+    };
+    const cancel = (): void => this.#fail("the move was cancelled");
+    signal?.addEventListener("abort", cancel);
+    if (signal?.aborted === true) cancel();
+    if (job.isOver) this.#dispatch({ kind: "jobEnded" });
+    const { description, history, pipes } = job;
+    const initFile = initFileOf(job.pid);
+    const offer = {
+      move: this.#id,
+      cause,
+      job: description,
+      history,
+      needs,
+      cpu: this.#context.cpu,
+      pipes,
+      initFile,
+    };
+    this.#context
+      .open(target.id, { type: "offer", offer: maxCost === undefined ? offer : { ...offer, maxCost } })
+      .then(
+        (channel) => this.#listen(channel),
+        (error: unknown) => this.#fail(reasonOf(error)),
+      );
+    return this.#result.promise;
+  }
+
+  #listen(channel: Channel): void {
+    this.#channel = channel;
+    if (this.#state.stage === "done") channel.destroy("the move has ended");
+    channel.onMessage = (type, payload) => this.#fromTarget(type, payload);
+    channel.onClose = (error) => {
+      const { name } = this.#plan.target;
+      const reason = isTooOld(error?.message ?? "")
+        ? `${name}: its agent is too old for migration; reboot the node`
+        : (error?.message ?? `${name} closed the connection`);
+      this.#dispatch({ kind: "disconnected", reason });
+    };
+  }
+
+  #fromTarget(type: number, payload: Uint8Array): void {
+    const { target, dryRun } = this.#plan;
+    if (type === moveMessage.pages) this.#transfer?.receive(payload);
+    else if (type === moveMessage.listening) this.#listening.resolve();
+    else if (type === moveMessage.restored) this.#dispatch({ kind: "restored" });
+    else if (type === moveMessage.started) this.#dispatch({ kind: "started" });
+    else if (type === moveMessage.declined)
+      this.#dispatch({ kind: "declined", reason: `${target.name}: ${textOf(payload)}` });
+    else if (type === moveMessage.unknown)
+      this.#dispatch({ kind: "unresolved", reason: `${target.name} restarted during the handover` });
+    else if (type === moveMessage.accepted) {
+      this.#accepted = true;
+      this.#dispatch(dryRun ? { kind: "failed", reason: "dry run" } : { kind: "accepted" });
+    }
+  }
+
+  #fromHome(type: number, payload: Uint8Array): void {
+    if (type === linkMessage.released) this.#dispatch({ kind: "started" });
+    // An earlier move of this job may have ended before its reply arrived.
+    if (textOf(payload) !== this.#id) return;
+    if (type === linkMessage.ready) this.#dispatch({ kind: "homeReady" });
+    else this.#fail(`the job's home node is not connected to ${this.#plan.target.name}`);
+  }
+
+  #fail(reason: string): void {
+    this.#dispatch({ kind: "failed", reason });
+  }
+
+  #dispatch(event: SourceEvent): void {
+    const before = this.#state;
+    const { state, effects } = stepSource(before, event, !this.#plan.job.description.detached);
+    this.#state = state;
+    if (state.stage !== before.stage) this.#stall.refresh();
+    for (const effect of effects) this.#perform(effect);
+    if (state.stage === "done" && before.stage !== "done") void this.#finish(state.outcome);
+  }
+
+  #perform(effect: SourceEffect): void {
+    const { job, target } = this.#plan;
+    switch (effect) {
+      case "precopy":
+        return this.#step(() => this.#precopy());
+      case "freeze":
+        return this.#step(() => this.#freeze());
+      case "pauseHome":
+        return job.sendHome(linkMessage.pause, Buffer.from(this.#id));
+      case "dump":
+        return this.#step(() => this.#dump());
+      case "commit":
+        return void this.#channel?.send(moveMessage.commit, job.queued());
+      case "query":
+        return void this.#query();
+      case "hangUp":
+        this.#transfer?.abort();
+        this.#listening.resolve();
+        return this.#channel?.destroy("the move has ended");
+      case "resume":
+        this.#steps = this.#steps.then(() => job.resume());
+        return;
+      case "killOriginal": {
+        const lost =
+          this.#state.stage === "done" && this.#state.outcome.kind === "lost" && this.#state.outcome;
+        return job.kill(lost ? `the job was lost: ${lost.reason}` : `the job has moved to ${target.name}`);
+      }
+    }
+  }
+
+  #step(work: () => Promise<void>): void {
+    this.#steps = this.#steps.then(work).catch((error: unknown) => this.#fail(reasonOf(error)));
+  }
+
+  /** Returns the channel and the images. Throws if the move has ended while a step was waiting. */
+  #current(): [ImageStore, Channel] {
+    if (this.#state.stage === "done" || this.#channel === undefined) throw new Error("the move has ended");
+    this.#store ??= new ImageStore();
+    return [this.#store, this.#channel];
+  }
+
+  async #precopy(): Promise<void> {
+    const { criu } = this.#context;
+    const { job, needs, precopy } = this.#plan;
+    this.#incremental = (await criu.tracksMemory()) && precopy && needs.memoryMiB >= precopyFromMiB;
+    for (let round = 0, before = Infinity; this.#incremental && round < precopyRoundsMost; round += 1) {
+      await this.#startPageServer();
+      const bytes = await this.#send(criu.preDump(job.pid, ...this.#current()));
+      // The first round sends everything, so it shows nothing about how fast the job changes its memory.
+      if (bytes < (round === 0 ? 8 : 1) * repeatAboveBytes || bytes > before / 2) break;
+      before = bytes;
+    }
+    await this.#startPageServer();
+    this.#dispatch({ kind: "copied" });
+  }
+
+  async #startPageServer(): Promise<void> {
+    const [, channel] = this.#current();
+    this.#listening = Promise.withResolvers();
+    channel.send(moveMessage.round, noBytes);
+    await this.#listening.promise;
+  }
+
+  async #send(transfer: PageTransfer): Promise<number> {
+    this.#transfer = transfer;
+    transfer.onProgress = () => void this.#stall.refresh();
+    const bytes = await transfer.done;
+    this.#sentBytes += bytes;
+    return bytes;
+  }
+
+  async #freeze(): Promise<void> {
+    const { job, group } = this.#plan;
+    this.#current();
+    this.#frozenAtMs = performance.now();
+    await group.freeze();
+    this.#snapshot = await job.hold();
+    this.#dispatch({ kind: "frozen" });
+  }
+
+  async #dump(): Promise<void> {
+    const { job, group } = this.#plan;
+    const tree = { pid: job.pid, group: group.path, incremental: this.#incremental };
+    await this.#send(this.#context.criu.dump(tree, ...this.#current()));
+    const [store, channel] = this.#current();
+    for (const message of store.files()) channel.send(moveMessage.file, message);
+    // Only now: the job may have opened a file since the offer, and another process may have deleted one during the dump.
+    const { isShared } = this.#context;
+    const resources = await group.resources();
+    const blocker = blockerOf(resources, isShared);
+    if (blocker !== undefined) throw new Error(blocker);
+    const [identities] = await Promise.all([
+      identitiesOf(resources, isShared),
+      flushFiles(resources.open.filter(({ path, writable }) => writable && isShared(path))),
+    ]);
+    channel.send(moveMessage.identities, Buffer.from(JSON.stringify(identities)));
+    channel.send(moveMessage.snapshot, this.#snapshot);
+  }
+
+  async #query(): Promise<void> {
+    await sleep(queryAgainMs);
+    if (this.#state.stage === "done") return;
+    try {
+      this.#listen(await this.#context.open(this.#plan.target.id, { type: "query", move: this.#id }));
+    } catch (error) {
+      this.#dispatch({ kind: "disconnected", reason: reasonOf(error) });
+    }
+  }
+
+  async #finish(outcome: Outcome): Promise<void> {
+    const downtimeMs = Math.round(performance.now() - (this.#frozenAtMs ?? performance.now()));
+    await this.#steps;
+    clearTimeout(this.#stall);
+    this.#store?.close();
+    this.#plan.job.move = undefined;
+    this.#result.resolve({ outcome, accepted: this.#accepted, downtimeMs, sentBytes: this.#sentBytes });
+  }
+}

@@ -1,0 +1,113 @@
+import type { Owner } from "../jobs/host.ts";
+import type { CpuFeatures } from "./cpu-features.ts";
+
+/** Messages between agents. The members are authenticated, and each hello carries this version. */
+export const protocolVersion = 1;
+
+/** What stays the same when a job moves. */
+export type JobDescription = {
+  id: string;
+  home: { id: number; name: string };
+  owner: Owner;
+  command: readonly string[];
+  startedAtMs: number;
+  detached: boolean;
+  /** As declared with `mexec --cores` and `--memory`; 0 MiB if not declared. */
+  cores: number;
+  memoryMiB: number;
+};
+
+/** `balancingMoves`: automatic moves in a row, each of which doubles the wait for the next. */
+export type JobHistory = { moves: number; balancingMoves: number; cpuSeconds: number };
+
+export type MoveCause = "request" | "drain" | "balance";
+
+export type Offer = {
+  move: string;
+  cause: MoveCause;
+  job: JobDescription;
+  history: JobHistory;
+  /** What the job uses now. */
+  needs: { cores: number; memoryMiB: number };
+  cpu: CpuFeatures;
+  /** Inodes of the job's pipes, by which CRIU's images name them. */
+  pipes: readonly string[];
+  /** The deleted file from which the job's init runs (agent/native/migratable.c). */
+  initFile: string;
+  /** The target declines if the job would cost more there (balance.ts). */
+  maxCost?: number;
+};
+
+/** The first message of a channel of kind `migration`. */
+export type Hello =
+  | { type: "start"; job: JobDescription; reservation: number }
+  | { type: "attach"; job: string; move: string }
+  | { type: "offer"; offer: Offer }
+  | { type: "query"; move: string };
+
+/** Messages between the source and the target. */
+export const moveMessage = {
+  /** Source: start a page server for the next dump. */
+  round: 1,
+  /** Both: bytes between `criu dump` and `criu page-server`. */
+  pages: 2,
+  /** Source: a file name, NUL, and bytes to append to that image file. */
+  file: 3,
+  /** Source: mexecd's snapshot of the streams. All images have been sent. */
+  snapshot: 4,
+  /** Source: the frames that arrived for the job after the snapshot (frame-queue.ts). */
+  commit: 5,
+  /** Source: the job's open files (file-identities.ts), as JSON. */
+  identities: 6,
+  accepted: 16,
+  listening: 17,
+  restored: 18,
+  started: 19,
+  /** Target: the reason. */
+  declined: 20,
+  /** Target, in reply to a query: it does not know the move, as after a restart. */
+  unknown: 21,
+} as const;
+
+/** Messages between the home node and a node that has the job, besides the job's own frames (local/frames.ts). */
+export const linkMessage = {
+  /** Node: the ID of the move. */
+  pause: 64,
+  /** Node: the job runs here. */
+  active: 65,
+  /** Target: asks for another `welcome`. */
+  confirm: 66,
+  /** Home: the link is ready. */
+  welcome: 80,
+  /** Home: the ID of the move, whose target is connected or not. */
+  ready: 81,
+  notReady: 82,
+  /** Home: the job runs on the target. */
+  released: 83,
+} as const;
+
+/** The reason for declining an automatic move that is not worthwhile. It is no error. */
+export const notBetter = "it is not clearly less loaded";
+
+/** Whether an error is how an agent without migration rejects the channel. The wording differs between releases. */
+export function isTooOld(message: string): boolean {
+  return /(?:no channels of kind|unsupported channel type) migration\b/.test(message);
+}
+
+export const noBytes: Uint8Array = new Uint8Array();
+
+export function textOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString();
+}
+
+export function reasonOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
+
+/** Parses a hello. Throws if it is of another version of the protocol. */
+export function parseHello(bytes: Uint8Array): unknown {
+  const hello = JSON.parse(textOf(bytes)) as { version: unknown };
+  if (hello.version !== protocolVersion)
+    throw new Error("its agent is from another release, with a different migration protocol");
+  return hello;
+}

@@ -1,0 +1,219 @@
+import { randomBytes } from "node:crypto";
+import type { Member } from "../../common/membership.ts";
+import {
+  abortOnClose,
+  type Asker,
+  followJob,
+  giveBack,
+  orRefused,
+  placementRequest,
+} from "../jobs/client.ts";
+import { groupRefusal, type HeldPlace, noPlace, withAllowedGroups } from "../jobs/host.ts";
+import type { RunRequest } from "../jobs/run-request.ts";
+import type { JobListener, JobPort, JobWords, StartedPlace } from "../jobs/sending.ts";
+import { encodeSpawn, frame, twoTexts } from "../local/frames.ts";
+import type { LocalConnection } from "../local/native.ts";
+import { refuse } from "../local/server.ts";
+import type { Channel } from "../peers/channel.ts";
+import type { Context } from "./context.ts";
+import { criuMissing } from "./criu.ts";
+import { HomeRelay } from "./home-relay.ts";
+import { HostedJob } from "./hosted-job.ts";
+import { loopback } from "./loopback.ts";
+import { type Hello, isTooOld, type JobDescription, reasonOf } from "./protocol.ts";
+
+const placesTried = 8;
+
+/** Places and starts the migratable jobs that are submitted on this machine, and relays their streams. */
+export class Submissions {
+  readonly #context: Context;
+  readonly #relays = new Map<string, HomeRelay>();
+  readonly #moved = new Set<string>();
+
+  constructor(context: Context) {
+    this.#context = context;
+  }
+
+  /** The jobs whose mexec runs here and that have moved. Placement counts those that have not. */
+  get movedCount(): number {
+    return this.#moved.size;
+  }
+
+  attach(job: string, move: string, channel: Channel): void {
+    const relay = this.#relays.get(job);
+    if (relay === undefined) channel.destroy("the job has ended");
+    else relay.attach(move, channel);
+  }
+
+  /** `asked`: the nodes that the user selected; null for any. */
+  async submit(
+    connection: LocalConnection,
+    request: RunRequest,
+    asked: readonly string[] | null,
+    job: JobWords,
+  ): Promise<void> {
+    const asker = { connection, signal: abortOnClose(connection) };
+    const { name } = this.#context.own();
+    let names = asked ?? this.#defaultNames(request, job);
+    for (let tried = 1; ; tried += 1) {
+      const place = await this.#place(asker, request, names, job);
+      if (place === undefined) return;
+      if (request.why && tried === 1) connection.send(frame.note, `${place.why().join("\n")}\n`);
+      if (place.kind === "nowhere") {
+        if (asked !== null || names?.[0] === name) return refuse(connection, place.message);
+        names = [name];
+        continue;
+      }
+      const node = place.kind === "home" ? name : place.name;
+      const others = (names ?? this.#context.members().map((each) => each.name)).filter(
+        (each) => each !== node,
+      );
+      const result = await followJob(asker, {
+        node,
+        detached: job.spec.detached,
+        start: (listener) => this.#start(place, this.#describe(node, request, job), job, listener),
+        isRetried: (message) => {
+          if (isTooOld(message)) names = others;
+          const elsewhere = isTooOld(message) && (others.length > 0 || asked === null);
+          return tried < placesTried && (elsewhere || message.includes(noPlace));
+        },
+      });
+      if (result === "done") return;
+    }
+  }
+
+  /** Takes a job that its home node has placed here. The process is the first message. */
+  take(channel: Channel, { job, reservation }: Hello & { type: "start" }, from: Member): void {
+    const refusal = this.#context.refusal(job.owner.uid) ?? groupRefusal(job.owner);
+    channel.onMessage = (_type, bytes) => {
+      channel.onMessage = undefined;
+      const place = refusal === undefined ? this.#context.claim(reservation, from.id) : undefined;
+      if (place !== undefined) {
+        this.#spawn(channel, { ...job, owner: withAllowedGroups(job.owner) }, { place, guest: true }, bytes);
+      } else if (refusal === undefined) channel.destroy(noPlace);
+      else {
+        channel.send(frame.error, Buffer.from(refusal));
+        channel.end();
+      }
+    };
+  }
+
+  #defaultNames(request: RunRequest, job: JobWords): readonly string[] | null {
+    const { own, isShared, members } = this.#context;
+    if (!request.best && !isShared(job.spec.directory)) return [own().name];
+    // A job cannot leave the head, so it starts there only if no node takes it.
+    return own().role === "head"
+      ? members().flatMap(({ role, name }) => (role === "node" ? [name] : []))
+      : null;
+  }
+
+  async #place(asker: Asker, request: RunRequest, names: readonly string[] | null, job: JobWords) {
+    const { connection, signal } = asker;
+    const waits = (line: string): void => connection.send(frame.note, `mexec: ${line}\n`);
+    const wanted = placementRequest(request, names, job.owner.uid);
+    const directory = { path: job.spec.directory, required: request.nodes === undefined && !request.best };
+    const options = { signal, directory, ...(request.verbose ? { waits } : {}) };
+    const place = await orRefused(this.#context.place(wanted, options), asker);
+    if (place === undefined || !signal.aborted) return place;
+    giveBack(place);
+    return undefined;
+  }
+
+  #describe(node: string, { cores, memoryMiB = 0 }: RunRequest, { owner, spec }: JobWords): JobDescription {
+    const { id, name } = this.#context.own();
+    const { uid, gid, groups } = owner;
+    return {
+      // Not a counter: the job may outlive this boot of the node on which it starts.
+      id: `${node}:m${randomBytes(3).toString("hex")}`,
+      home: { id, name },
+      owner: { uid, gid, groups },
+      command: spec.command,
+      startedAtMs: Date.now(),
+      detached: spec.detached,
+      cores,
+      memoryMiB,
+    };
+  }
+
+  async #start(
+    place: StartedPlace,
+    job: JobDescription,
+    { bytes }: JobWords,
+    listener: JobListener,
+  ): Promise<JobPort | undefined> {
+    // A job that starts here holds its slot itself, until it leaves.
+    const endPlacement = place.kind === "node" ? place.end : (): void => undefined;
+    let channel: Channel;
+    if (place.kind === "home") {
+      const [near, far] = loopback(this.#context.own());
+      channel = near;
+      this.#spawn(far, job, { place: place.place, guest: false }, bytes);
+    } else {
+      try {
+        channel = await this.#context.open(place.member, {
+          type: "start",
+          job,
+          reservation: place.reservation,
+        });
+      } catch (error) {
+        endPlacement();
+        listener.lost(reasonOf(error));
+        return undefined;
+      }
+      channel.send(frame.process, bytes);
+    }
+    let detached = false;
+    const relay = new HomeRelay(channel, {
+      frame: (type, payload) => {
+        listener.frame(type, payload);
+        detached ||= job.detached && type === frame.started;
+        if (detached) channel.end();
+      },
+      lost: (message, node) => {
+        const hint = isTooOld(message) ? " (its agent is too old; reboot the node)" : "";
+        if (!detached) listener.lost(`${message}${hint}`, node);
+      },
+      moved: () => {
+        if (!this.#moved.has(job.id)) endPlacement();
+        this.#moved.add(job.id);
+      },
+      finished: () => {
+        if (!this.#moved.delete(job.id)) endPlacement();
+        this.#relays.delete(job.id);
+      },
+    });
+    this.#relays.set(job.id, relay);
+    return relay;
+  }
+
+  #spawn(
+    home: Channel,
+    description: JobDescription,
+    slot: { place: HeldPlace; guest: boolean },
+    process: Uint8Array,
+  ): void {
+    const { own, criu, register } = this.#context;
+    const { name, role } = own();
+    const native = this.#context.native();
+    if (native === undefined) {
+      slot.place.end();
+      home.send(frame.error, Buffer.from(`${name} cannot start jobs: mexecd is not running`));
+      home.end();
+      return;
+    }
+    const job = new HostedJob({
+      description,
+      history: { moves: 0, balancingMoves: 0, cpuSeconds: 0 },
+      ...slot,
+    });
+    const problem = role === "head" ? "it runs on the head" : !criu.installed && `${name}: ${criuMissing}`;
+    if (problem !== false)
+      home.send(frame.note, Buffer.from(`mexec: warning: the job cannot move: ${problem}\n`));
+    home.send(frame.started, twoTexts(description.id, name));
+    if (description.detached) home.end();
+    else job.attach(home);
+    const payload = encodeSpawn(description.owner, process);
+    job.start((listener) => native.create(frame.spawnMigratable, payload, listener));
+    register(job);
+  }
+}

@@ -1,0 +1,51 @@
+#define _GNU_SOURCE
+#include "job-init.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+/* The first child in a new PID namespace. */
+#define COMMAND_PID 2
+
+static uint64_t microseconds(struct timeval time) { return (uint64_t)time.tv_sec * 1000000u + (uint64_t)time.tv_usec; }
+
+/* Process 1 cannot die by a signal of its own, so its exit status could not tell "exit 130" from SIGINT. */
+static void report(int status, const struct rusage *usage) {
+  const struct init_report words = {(uint64_t)status, microseconds(usage->ru_utime) + microseconds(usage->ru_stime), (uint64_t)usage->ru_maxrss};
+  if (write(INIT_STATUS_FILE, &words, sizeof words) < 0) _exit(255);
+}
+
+int init_main(int argc, char **argv) {
+  (void)argc;
+  (void)argv;
+  if (getpid() != 1) {
+    fputs("mexec-init is started by mexecd; do not run it directly\n", stderr);
+    return 2;
+  }
+  prctl(PR_SET_NAME, "mexec-init");
+  sigset_t awaited;
+  sigemptyset(&awaited);
+  sigaddset(&awaited, SIGCHLD);
+  sigaddset(&awaited, INIT_FORWARD_SIGNAL);
+  for (bool running = true;;) {
+    int status;
+    struct rusage usage;
+    pid_t pid;
+    while ((pid = wait4(-1, &status, WNOHANG, &usage)) > 0) {
+      if (pid != COMMAND_PID || !running) continue;
+      running = false;
+      report(status, &usage);
+    }
+    if (pid < 0 && errno == ECHILD) return 0;
+    siginfo_t signal;
+    if (sigwaitinfo(&awaited, &signal) != INIT_FORWARD_SIGNAL || !running) continue;
+    /* A command that has only just been forked may not have its session yet. */
+    if (kill(-COMMAND_PID, signal.si_value.sival_int) != 0) kill(COMMAND_PID, signal.si_value.sival_int);
+  }
+}

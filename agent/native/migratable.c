@@ -1,0 +1,285 @@
+#define _GNU_SOURCE
+#include "migratable.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <linux/sched.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/sendfile.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "control.h"
+#include "job-init.h"
+
+#define RESTORE_ARGUMENTS_MOST 64
+
+static struct migratable *all;
+static const struct owner root;
+
+static struct migratable *attach(struct job *job) {
+  struct migratable *migratable = must(calloc(1, sizeof *migratable));
+  migratable->job = job;
+  migratable->status = migratable->gate = (struct endpoint){.place = PLACE_STATUS, .file = -1, .owner = job};
+  migratable->release = -1;
+  migratable->next = all;
+  all = job->migratable = migratable;
+  return migratable;
+}
+
+static void close_gate(struct migratable *migratable) {
+  close_endpoint(&migratable->gate);
+  if (migratable->release >= 0) close(migratable->release);
+  migratable->release = -1;
+}
+
+void migratable_free(struct job *job) {
+  struct migratable **place = &all;
+  while (*place != job->migratable) place = &(*place)->next;
+  *place = job->migratable->next;
+  close_endpoint(&job->migratable->status);
+  close_gate(job->migratable);
+  free(job->migratable);
+}
+
+/* Completes the job's descriptors with the status pipe, and records which pipes they are. */
+static bool add_status_pipe(struct migratable *migratable, int files[4]) {
+  int ends[2];
+  if (!job_make_pipe(ends, 1, &root)) return false;
+  migratable->status.file = ends[0];
+  files[3] = ends[1];
+  watch(&migratable->status, EPOLLIN);
+  for (int i = 0; i < 4; i++) {
+    struct stat status;
+    if (fstat(files[i], &status) == 0 && S_ISFIFO(status.st_mode)) migratable->inodes[i] = status.st_ino;
+  }
+  if (files[2] == files[1]) migratable->inodes[2] = 0;
+  return true;
+}
+
+/* Closes the job's ends in mexecd. Returns `started`, and keeps errno. */
+static bool finish_start(struct job *job, const int files[4], bool started) {
+  const int error = errno;
+  job_close_streams(files);
+  if (files[3] >= 0) close(files[3]);
+  if (!started && job->group != NULL) group_return(job->group, 0);
+  errno = error;
+  return started;
+}
+
+static void tell_located(const struct job *job) {
+  struct buffer words = {0};
+  for (int i = 0; i < 4; i++) buffer_add64(&words, job->migratable->inodes[i]);
+  group_add_path(job->group, &words);
+  tell(FRAME_LOCATED, job->id, buffer_bytes(&words), words.length);
+  free(words.data);
+}
+
+static void tell_running(const struct job *job) { tell32(FRAME_RUNNING, job->id, (uint32_t)job->migratable->init); }
+
+/*
+ * Opens this program for init to run. It is a deleted copy, which CRIU moves with the job: the file itself differs on nodes that booted
+ * with another release. CRIU 4.1 cannot restore a process that runs from a memfd.
+ */
+static int open_init_program(void) {
+  static const char suffix[] = "-init-XXXXXX";
+  char path[PATH_MAX] = "";
+  const int original = open("/proc/self/exe", O_RDONLY | O_CLOEXEC);
+  if (original < 0 || readlink("/proc/self/exe", path, sizeof path - sizeof suffix) < 0) return original;
+  const int copy = mkostemp(strcat(path, suffix), O_CLOEXEC);
+  if (copy < 0) return original;
+  ssize_t copied;
+  while ((copied = sendfile(copy, original, NULL, FRAME_LIMIT)) > 0) continue;
+  const int program = copied == 0 && fchmod(copy, 0700) == 0 ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+  unlink(path);
+  close(copy);
+  if (program < 0) return original;
+  close(original);
+  return program;
+}
+
+/* Moves descriptors to first, first + 1 and so on, wherever they are now, and closes all higher ones. */
+static void arrange_files(const int *files, int count, int first) {
+  int copies[8];
+  for (int i = 0; i < count; i++) copies[i] = fcntl(files[i], F_DUPFD, first + count);
+  for (int i = 0; i < count; i++)
+    if (dup2(copies[i], first + i) < 0) _exit(255);
+  syscall(SYS_close_range, (unsigned)(first + count), ~0u, 0u);
+}
+
+static _Noreturn void become_init(const struct process *process, const struct owner *owner, const int files[4]) {
+  setsid();
+  const int program = open_init_program();
+  const pid_t command = fork();
+  if (command == 0) process_become(process, owner, files);
+  if (command < 0 || program < 0 || chdir("/") != 0) _exit(255);
+  const int kept[] = {files[3], program};
+  arrange_files(kept, 2, INIT_STATUS_FILE);
+  syscall(SYS_close_range, 0u, 2u, 0u);
+  fcntl(INIT_STATUS_FILE + 1, F_SETFD, FD_CLOEXEC);
+  char *arguments[] = {"mexec-init", NULL}, *environment[] = {NULL};
+  fexecve(INIT_STATUS_FILE + 1, arguments, environment);
+  _exit(255);
+}
+
+bool migratable_start(struct job *job, const struct process *process, const struct owner *owner) {
+  struct migratable *migratable = attach(job);
+  int files[4] = {job_null_file(), job_null_file(), job_null_file(), -1};
+  /* Init inherits the mask. The kernel would discard a signal that arrives before process 1 has blocked it. */
+  sigset_t forwarded;
+  sigemptyset(&forwarded);
+  sigaddset(&forwarded, INIT_FORWARD_SIGNAL);
+  sigprocmask(SIG_BLOCK, &forwarded, NULL);
+  errno = ENOTTY;
+  if (process->flags & PROCESS_TTY || !job_make_streams(job, process, owner, files) || !add_status_pipe(migratable, files) || (job->group = group_take()) == NULL)
+    return finish_start(job, files, false);
+  /* The time namespace lets CRIU keep the job's monotonic clock running on a node with another uptime. */
+  job->pid = migratable->init = job_fork(job->group, CLONE_NEWPID | CLONE_NEWTIME);
+  if (job->pid == 0) become_init(process, owner, files);
+  if (job->pid < 0) return finish_start(job, files, false);
+  tell_located(job);
+  tell_running(job);
+  return finish_start(job, files, true);
+}
+
+/* Returns the offset behind the arguments, or 0 if they are malformed. */
+static size_t take_arguments(uint8_t *payload, size_t length, char **arguments) {
+  const uint32_t count = length < 12 ? 0 : read32(payload + 8);
+  if (count == 0 || count > RESTORE_ARGUMENTS_MOST) return 0;
+  size_t at = 12;
+  for (uint32_t i = 0; i < count; i++) {
+    const uint8_t *end = memchr(payload + at, 0, length - at);
+    if (end == NULL) return 0;
+    arguments[i] = (char *)payload + at;
+    at = (size_t)(end - payload) + 1;
+  }
+  return at;
+}
+
+/* CRIU gets the job's four pipes as descriptors 3 to 6. Its action script uses 0 and 7. */
+static _Noreturn void become_criu(char **arguments, int release, int gate, const int files[4]) {
+  const int all_files[] = {release, job_null_file(), job_null_file(), files[0], files[1], files[2], files[3], gate};
+  char *environment[] = {"PATH=/usr/sbin:/usr/bin:/sbin:/bin", NULL};
+  sigset_t none;
+  sigemptyset(&none);
+  sigprocmask(SIG_SETMASK, &none, NULL);
+  setsid();
+  arrange_files(all_files, 8, 0);
+  /* CRIU does not restore keyrings, so the job would inherit the agent's. */
+  process_leave_keyring();
+  execve(arguments[0], arguments, environment);
+  _exit(127);
+}
+
+bool migratable_restore(struct job *job, uint8_t *payload, size_t length) {
+  struct migratable *migratable = attach(job);
+  migratable->restoring = migratable->held = true;
+  char *arguments[RESTORE_ARGUMENTS_MOST + 1] = {NULL};
+  const size_t at = take_arguments(payload, length, arguments);
+  errno = EBADMSG;
+  if (at == 0) return false;
+  const struct owner owner = {.uid = read32(payload), .gid = read32(payload + 4)};
+  int files[4] = {job_null_file(), job_null_file(), job_null_file(), -1}, gate[2], release[2];
+  if (!snapshot_load(job, payload + at, length - at, &owner, files) || !add_status_pipe(migratable, files) ||
+      (job->group = group_take()) == NULL || !job_make_pipe(gate, 1, &root))
+    return finish_start(job, files, false);
+  migratable->gate.file = gate[0];
+  watch(&migratable->gate, EPOLLIN);
+  if (job_make_pipe(release, 0, &root)) {
+    migratable->release = release[1];
+    job->pid = job_fork(job->group, 0);
+    if (job->pid == 0) become_criu(arguments, release[0], gate[1], files);
+    close(release[0]);
+  }
+  close(gate[1]);
+  if (job->pid > 0) tell_located(job);
+  return finish_start(job, files, job->pid > 0);
+}
+
+void migratable_hold(struct job *job) {
+  struct buffer snapshot = {0};
+  struct pollfd report = {.fd = job->migratable->status.file, .events = POLLIN};
+  /* An empty snapshot means that the job cannot be held, for example because its command has exited. */
+  if (!job->reaped && poll(&report, 1, 0) == 0 && snapshot_take(job, &snapshot)) {
+    job->migratable->held = true;
+    watch(&job->in, 0);
+    watch(&job->out[0], 0);
+    watch(&job->out[1], 0);
+  } else snapshot.length = 0;
+  tell(FRAME_SNAPSHOT, job->id, buffer_bytes(&snapshot), snapshot.length);
+  free(snapshot.data);
+}
+
+void migratable_resume(struct job *job) {
+  struct migratable *migratable = job->migratable;
+  if (!migratable->held) return;
+  migratable->held = false;
+  /* If this fails, CRIU has exited, and its status is reported. */
+  if (migratable->release >= 0 && write(migratable->release, "\n", 1) < 0) errno = 0;
+  close_gate(migratable);
+  for (int i = 0; i < 2; i++)
+    if (job->credit[i] > 0) watch(&job->out[i], EPOLLIN);
+  job_write_input(job);
+}
+
+void migratable_signal(const struct job *job, int number) {
+  if (job->migratable->init > 0) sigqueue(job->migratable->init, INIT_FORWARD_SIGNAL, (union sigval){.sival_int = number});
+}
+
+static void command_exited(struct job *job, int status, const struct rusage *usage) {
+  close_endpoint(&job->migratable->status);
+  close_gate(job->migratable);
+  migratable_resume(job);
+  job_exited(job, status, usage);
+}
+
+/* True if init has reported the command's exit; the job may have been freed then. */
+static bool read_status(struct job *job) {
+  struct endpoint *status = &job->migratable->status;
+  struct init_report report;
+  const ssize_t got = status->file < 0 ? -1 : read(status->file, &report, sizeof report);
+  if (got == 0) close_endpoint(status);
+  if (got != sizeof report) return false;
+  const struct rusage usage = {
+      .ru_utime = {(time_t)(report.cpu_microseconds / 1000000), (suseconds_t)(report.cpu_microseconds % 1000000)},
+      .ru_maxrss = (long)report.resident_kib};
+  command_exited(job, (int)report.wait_status, &usage);
+  return true;
+}
+
+static void read_gate(struct migratable *migratable) {
+  char line[16] = "";
+  if (migratable->gate.file < 0 || read(migratable->gate.file, line, sizeof line - 1) < 0) return;
+  watch(&migratable->gate, 0);
+  if (migratable->init > 0 || atoi(line) <= 1) return;
+  migratable->init = atoi(line);
+  tell(FRAME_RESTORED, migratable->job->id, NULL, 0);
+}
+
+void migratable_poll(void) {
+  for (struct migratable *each = all, *next = NULL; each != NULL; each = next) {
+    next = each->next;
+    read_gate(each);
+    read_status(each->job);
+  }
+}
+
+void migratable_reaped(struct job *job, int status, const struct rusage *usage) {
+  struct migratable *migratable = job->migratable;
+  if (read_status(job)) return;
+  if (!migratable->restoring) {
+    /* Init was killed, and the kernel has killed the command with it. */
+    command_exited(job, status, usage);
+  } else if (status == 0 && migratable->init > 0) {
+    /* CRIU has left init to its nearest subreaper, which is mexecd. */
+    migratable->restoring = false;
+    job->pid = migratable->init;
+    tell_running(job);
+  } else if (job->killed && !migratable->held) command_exited(job, SIGKILL, usage);
+  else job_abandon(job, "criu restore failed");
+}

@@ -1,0 +1,39 @@
+/* Jobs that CRIU can move: mexecd starts, holds and restores them. The agent decides when (agent/migration). */
+#ifndef PROVISION_MIGRATABLE_H
+#define PROVISION_MIGRATABLE_H
+
+#include "job.h"
+
+struct migratable {
+  struct job *job;
+  struct endpoint status; /* init's report */
+  struct endpoint gate;   /* of a restore: CRIU's action script writes init's PID to it, */
+  int release;            /* and then waits for a line from this pipe */
+  uint64_t inodes[4];     /* of the pipes for stdin, stdout, stderr and status; 0 where there is none */
+  pid_t init;             /* 0 until a restore has created it. job->pid is CRIU while `restoring` */
+  bool restoring, held;
+  struct migratable *next;
+};
+
+/* Like job_start, but under an init process in new PID and time namespaces. */
+bool migratable_start(struct job *job, const struct process *process, const struct owner *owner);
+/* Starts CRIU as the payload of RESTORE specifies. The job stays held until RESUME. False with errno set. */
+bool migratable_restore(struct job *job, uint8_t *payload, size_t length);
+void migratable_free(struct job *job);
+
+/* Stops reading and writing the job's pipes, and sends their state to the agent. */
+void migratable_hold(struct job *job);
+void migratable_resume(struct job *job);
+void migratable_signal(const struct job *job, int number);
+
+/* Reads the status pipes and gates of all jobs. May free jobs. */
+void migratable_poll(void);
+/* job->pid has exited. May free the job. */
+void migratable_reaped(struct job *job, int status, const struct rusage *usage);
+
+/* Appends the state of the job's three streams, without changing it. False with errno set. */
+bool snapshot_take(const struct job *job, struct buffer *snapshot);
+/* Creates pipes in that state. `streams` gets the job's ends, and is left as it is for streams without a pipe. False with errno set. */
+bool snapshot_load(struct job *job, const uint8_t *snapshot, size_t length, const struct owner *owner, int streams[3]);
+
+#endif

@@ -1,0 +1,21 @@
+import { realpathSync } from "node:fs";
+import { join } from "node:path";
+import { execa } from "execa";
+import { command, imageStore } from "./boot-lab.ts";
+
+/** Returns the name of an image with Debian 13's CRIU, and builds it if necessary. PROVISION_TEST_CRIU_IMAGE names an existing one. */
+export async function criuImage(): Promise<string> {
+  const existing = process.env["PROVISION_TEST_CRIU_IMAGE"];
+  if (existing !== undefined) return existing;
+  await execa(command, ["build-image", "with-criu", "--package", "criu", "--image-store", imageStore]);
+  return "with-criu";
+}
+
+/** Returns a shell command that runs that image's CRIU on this machine. Debian 12's is too old for kernels from 6.13 on. */
+export async function criuCommand(): Promise<string> {
+  const root = realpathSync(join(imageStore, await criuImage(), "current/rootfs"));
+  const [triplet, loader] =
+    process.arch === "x64" ? ["x86_64", "ld-linux-x86-64.so.2"] : ["aarch64", "ld-linux-aarch64.so.1"];
+  const libraries = `${root}/usr/lib/${triplet}-linux-gnu`;
+  return `${libraries}/${loader} --library-path ${libraries} ${root}/usr/sbin/criu`;
+}
