@@ -23,9 +23,10 @@ export async function buildRequested(request: BuildRequest, options: RequestOpti
 /** Validates a request. Returns the existing version with identical inputs, or undefined if a build is needed. */
 export async function findRequested(
   request: BuildRequest,
-  options: PlanOptions,
+  options: PlanOptions & { force?: boolean },
 ): Promise<ImageVersion | undefined> {
-  return await findBuilt(resolveRecipe(request, options), options, []);
+  const recipe = resolveRecipe(request, options);
+  return options.force === true ? undefined : await findBuilt(recipe, options, []);
 }
 
 /** `dependents` are the images that wait for this one. */

@@ -43,7 +43,7 @@ export function prepareAccounts({ etc }: Pick<LabPaths, "etc">): void {
   ]);
 }
 
-/** The files that are written anew are not copied, because a symbolic link would lead the write to the host's file. */
+/** The files that are rewritten are not copied, because a symbolic link would lead the write to the host's file. */
 function isCopied(path: string): boolean {
   if (/^\/etc\/(?:provision|(?:passwd|group|g?shadow)-?|nsswitch\.conf|login\.defs)$/.test(path))
     return false;

@@ -108,7 +108,7 @@ export class NodeFiles {
     return [this.#inputs, ...this.#sources].map((each) => each.revision()).join(" ");
   }
 
-  /** Renders the overlay of a running node, without the secrets of a boot. A template or source that fails affects only its own files. */
+  /** Renders the overlay of a running node, without the secrets of a boot. A template or source that fails affects only the files that it produces. */
   async current(node: ClusterNode, directory: Directory): Promise<RenderedFiles> {
     const input = this.#input(node, directory, withoutSecrets(node, await this.programs()));
     const view = await this.#prepareCommon(input);

@@ -80,7 +80,8 @@ describe("help", { concurrency: 2 }, () => {
       if (/^(?:list-|show-|events|why|render|status|doctor)/.test(name))
         assert.ok(flags.includes("--json"), name);
       if (/^(?:add-|set-|remove-|init|build-)/.test(name)) assert.ok(flags.includes("--dry-run"), name);
-      if (!["help", "lab", "vagrant"].includes(name)) assert.ok(flags.includes("--config"), name);
+      if (name !== "help" && !commands.some(({ path }) => path.length > 1 && path[0] === name))
+        assert.ok(flags.includes("--config"), name);
     }
   });
 

@@ -142,7 +142,7 @@ type Outcome = Partial<BuildResult> & { durationMs?: number };
 async function plan(request: BuildRequest, settings: Settings): Promise<Outcome> {
   const { findRequested } = await import("../../../image/build-recipe.ts");
   const version = await findRequested(request, settings);
-  return version === undefined || settings.force ? { cached: false } : { version, cached: true };
+  return version === undefined ? { cached: false } : { version, cached: true };
 }
 
 function describe(
