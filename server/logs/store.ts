@@ -65,12 +65,12 @@ export class JournalStore {
       let separator = "\n";
       const write = async (received: readonly ReceivedEntry[]): Promise<void> => {
         if (received.length === 0) return;
-        const entries = received.map(({ cursor: _, ...entry }) => ({
-          sequence: (sequence += 1),
-          boot,
-          ...entry,
-        }));
-        cursor = received.findLast((entry) => entry.cursor !== undefined)?.cursor ?? cursor;
+        const entries: JournalEntry[] = [];
+        for (const { cursor: position, ...entry } of received) {
+          sequence += 1;
+          cursor = position ?? cursor;
+          entries.push({ sequence, boot, ...entry });
+        }
         const lines = [...entries.slice(0, -1), { ...entries.at(-1), cursor }].map((each) =>
           JSON.stringify(each),
         );

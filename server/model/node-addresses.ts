@@ -4,6 +4,7 @@ import type { Mac } from "../lib/mac.ts";
 import type { Directory } from "./directory.ts";
 import type { ClusterNode } from "./node.ts";
 import { effectiveSettings } from "./settings/effective.ts";
+import { linksIn } from "./settings/link-addresses.ts";
 import { parseLinkAddress } from "./settings/words.ts";
 
 /** The addresses that the head has seen a node use. They can differ from the inventory. */
@@ -23,13 +24,7 @@ export function configuredAddresses(node: ClusterNode, directory: Directory): Ip
 
 /** Returns the IPv4 and IPv6 addresses in a node's network settings. */
 export function staticAddresses(node: ClusterNode, directory: Directory): Ip[] {
-  const { interfaces, bonds, vlans, bridges } = effectiveSettings(node, directory);
-  const found: Ip[] = [];
-  for (const links of [interfaces, bonds, vlans, bridges]) {
-    if (links === undefined) continue;
-    for (const { addresses = [] } of Object.values(links)) {
-      found.push(...addresses.flatMap((text) => parseLinkAddress(text)?.ip ?? []));
-    }
-  }
-  return found;
+  return linksIn(effectiveSettings(node, directory)).flatMap(({ link: { addresses = [] } }) =>
+    addresses.flatMap((text) => parseLinkAddress(text)?.ip ?? []),
+  );
 }

@@ -61,7 +61,7 @@ export function networkServiceTests(lab: BootLab): void {
     await eventually("systemd-timesyncd has contacted the head", 180, async () =>
       (await storedJournal(lab, "n001")).find(
         ({ unit, message }) =>
-          unit === "systemd-timesyncd.service" && /^Contacted time server 10\.77\.0\.1:123/.test(message),
+          unit === "systemd-timesyncd.service" && message.startsWith("Contacted time server 10.77.0.1:123"),
       ),
     );
   });

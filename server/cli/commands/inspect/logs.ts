@@ -19,7 +19,7 @@ With --follow, the command prints new entries as they arrive, until you press Ct
   examples: [
     ["provision logs n001", "print the last 100 entries of a node"],
     ["provision logs n001 --follow", "print them, then wait for new ones"],
-    ["provision logs n001 --boot -1", "print the last entries before the node's latest reboot"],
+    ["provision logs n001 --boot=-1", "print the last entries before the node's latest reboot"],
     ["provision logs '@compute' --priority err", "print the latest errors of a group"],
     ["provision logs n001 --unit ssh --limit 1000", "print the last 1000 entries of one service"],
   ],
