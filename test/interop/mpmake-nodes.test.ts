@@ -116,10 +116,7 @@ describe("mpmake on several nodes", { timeout: 180_000 }, () => {
     const { exitCode, stderr } = await build("sh", ["-c", script]);
     assert.equal(exitCode, 0, stderr);
     for (const target of targets) assert.equal(readFileSync(join(seen, target), "utf8"), `${target}\n`);
-    assert.match(
-      stderr,
-      /^mpmake: warning: a node lacks a program [^\n]*\nmpmake: \d recipes here[^\n]*$/,
-    );
+    assert.match(stderr, /^mpmake: warning: a node lacks a program [^\n]*\nmpmake: \d recipes here[^\n]*$/);
   });
 
   it("makes what make makes, on all of them, and keeps at home what is of home", async () => {

@@ -23,7 +23,13 @@ export async function updateScene(t: TestContext, config = "liveUpdates: true\n"
   const { core } = head;
   // Compiling the node's programs takes seconds, and they do not run here.
   const empty = new Uint8Array();
-  core.nodeFiles.programs = async () => ({ agent: empty, storage: empty, mon: empty, head: empty });
+  core.nodeFiles.programs = async () => ({
+    agent: empty,
+    storage: empty,
+    mon: empty,
+    head: empty,
+    migration: empty,
+  });
   const image = join(core.config.imageStore, "debian-13/20260101-00000000/rootfs");
   writeTree(image, imageFiles);
   await head.run("add-node", "n[1-2]", "--mac", "52:54:00:00:00:01+", "--group", "compute");
