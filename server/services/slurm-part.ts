@@ -15,13 +15,10 @@ export function slurmPart(
   log: Log,
 ): { part: Part; supervisor: SlurmSupervisor } {
   const { slurm, catalog, jobRules, tracker } = deps;
-  // A node sends its hardware with the first report of each boot.
-  let boots = 0;
-  let unsubscribe: (() => void) | undefined;
   const supervisor = new SlurmSupervisor({
     cluster: slurm,
     catalog,
-    hardwareRevision: () => boots,
+    hardwareRevision: () => tracker.hardwareRevision(),
     accounts: () => deps.accounts?.current(),
     rulesOf: jobRules.of,
     isUp: (node) => tracker.stateOf(node).phase === "up",
@@ -30,16 +27,8 @@ export function slurmPart(
   });
   const part: Part = {
     name: "slurm",
-    start: async () => {
-      unsubscribe = tracker.subscribe(({ event }) => {
-        if (event.kind === "up") boots += 1;
-      });
-      supervisor.start();
-    },
-    stop: async () => {
-      unsubscribe?.();
-      await supervisor.stop();
-    },
+    start: async () => supervisor.start(),
+    stop: () => supervisor.stop(),
     status: () => {
       if (slurm.setup === undefined) return { detail: "disabled" };
       const { running, detail } = supervisor.status();

@@ -14,6 +14,7 @@ export type ControllerInput = {
   conf: string;
   mungeKey: Uint8Array;
   head: { name: string; address: string };
+  nodes: readonly { name: string; ip: string }[];
 };
 
 /** Runs munged and slurmctld until slurmctld exits. Closing standard input stops slurmctld, which then saves its state. */
@@ -98,7 +99,7 @@ export function writeAccounts(layout: SlurmLayout, root: string, accounts: Accou
     replaceFile(join(layout.etc, name), Buffer.from(merged[name], "latin1"));
 }
 
-function writeSettings(layout: SlurmLayout, { conf, mungeKey, head }: ControllerInput): void {
+function writeSettings(layout: SlurmLayout, { conf, mungeKey, head, nodes }: ControllerInput): void {
   const { etc } = layout;
   makeDirectory(layout.queue, 0o700);
   makeDirectory(layout.sockets, 0o755);
@@ -106,8 +107,9 @@ function writeSettings(layout: SlurmLayout, { conf, mungeKey, head }: Controller
   makeDirectory(join(etc, "slurm"), 0o755);
   replaceFile(join(etc, "munge/munge.key"), mungeKey, 0o600);
   replaceFile(join(etc, "slurm/slurm.conf"), conf);
-  // slurmctld listens on the address that its host name resolves to.
-  replaceFile(join(etc, "hosts"), `127.0.0.1 localhost\n${head.address} ${head.name}\n`);
+  // slurmctld listens on the address that its host name resolves to, and looks up the address of each request.
+  const hosts = [{ name: head.name, ip: head.address }, ...nodes].map(({ name, ip }) => `${ip} ${name}\n`);
+  replaceFile(join(etc, "hosts"), `127.0.0.1 localhost\n${hosts.join("")}`);
   replaceFile(join(etc, "nsswitch.conf"), "passwd: files\ngroup: files\nhosts: files dns\n");
   if (existsSync("/etc/localtime")) replaceFile(join(etc, "localtime"), readFileSync("/etc/localtime"));
 }

@@ -174,7 +174,13 @@ export class SlurmSupervisor {
     // Slurm reads its list of nodes only at the start. Jobs continue while the controller restarts.
     if (running !== undefined) await this.#stopController("restarting with a new configuration");
     writeClient(layout, source.image, conf);
-    const input = { root: source.image.root, conf, head, mungeKey: Buffer.from(setup.mungeKey, "base64") };
+    const input = {
+      root: source.image.root,
+      nodes: this.#members.nodes,
+      conf,
+      head,
+      mungeKey: Buffer.from(setup.mungeKey, "base64"),
+    };
     this.#startedAtMs = performance.now();
     this.#running = {
       controller: new Controller(layout, input, { searchPath, log }),

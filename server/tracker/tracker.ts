@@ -122,6 +122,7 @@ export class Tracker {
   #bootId = 0;
   #sequence = 0;
   #timers: NodeJS.Timeout[] = [];
+  #hardwareRevision = 0;
 
   constructor(deps: TrackerDeps) {
     this.#deps = deps;
@@ -195,7 +196,10 @@ export class Tracker {
       this.record({ kind: "up", ...subject, atMs: nowMs, uptimeSeconds: report.uptimeSeconds });
     }
     if (nowMs - (bootState.lastHeartbeatMs ?? 0) > heartbeatWriteMs) this.#journal.state(node.id);
-    if (report.hardware !== undefined) this.#journal.hardware(node.id, report.hardware);
+    if (report.hardware !== undefined) {
+      this.#journal.hardware(node.id, report.hardware);
+      this.#hardwareRevision += 1;
+    }
     bootState.lastHeartbeatMs = nowMs;
     bootState.load = report.load;
     bootState.missingPorts = report.missingPorts ?? [];
@@ -290,6 +294,11 @@ export class Tracker {
   async hardwareOf(nodeIds: readonly number[]): Promise<Map<number, Hardware>> {
     await this.flush();
     return this.#deps.store.hardwareOf(nodeIds);
+  }
+
+  /** Increases whenever a node has reported its hardware. */
+  hardwareRevision(): number {
+    return this.#hardwareRevision;
   }
 
   /** The last boot of a node, or of a machine that is none's. */
