@@ -2,6 +2,7 @@ import { cpus, release, totalmem } from "node:os";
 import { readFileSync } from "node:fs";
 import { execa } from "execa";
 import { parseArguments, usage } from "./arguments.ts";
+import { dashboardSuite } from "./dashboard-suite.ts";
 import { dhcpSuite } from "./dhcp-suite.ts";
 import { dnsSuite } from "./dns-suite.ts";
 import { gossipSuite } from "./gossip-suite.ts";
@@ -38,6 +39,7 @@ const runners: Record<Suite, (bench: Bench) => Promise<Row[]>> = {
   mexec: mexecSuite,
   nfs: nfsSuite,
   startup: startupSuite,
+  dashboard: dashboardSuite,
 };
 
 const say = (text: string): void => {

@@ -15,6 +15,7 @@ export const suites = [
   "mexec",
   "nfs",
   "startup",
+  "dashboard",
 ] as const;
 export type Suite = (typeof suites)[number];
 

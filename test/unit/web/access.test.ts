@@ -159,3 +159,20 @@ test("failed logins are rate-limited without locking out a valid one", async (t)
   assert.ok(Number(limited.headers.get("retry-after")) > 0);
   await logIn();
 });
+
+test("only an administrator sees the content of files, and no role sees a secret", async (t) => {
+  const { run, logIn, write } = await serveDashboard(t);
+  const settings = [
+    "files./etc/plain.content=hunter1",
+    "files./etc/key.content=hunter2",
+    "files./etc/key.secret=true",
+    `bmc.password=@${write("password", "hunter2")}`,
+  ];
+  await run("set-node", "n1", ...settings.flatMap((setting) => ["--setting", setting]));
+  for (const role of roles) {
+    const visitor = await logIn(role);
+    const text = (await Promise.all(paths.map(visitor.get))).map((page) => page.text).join("");
+    assert.equal(text.includes("hunter1"), role === "admin", role);
+    assert.doesNotMatch(text, /hunter2|PRIVATE KEY/);
+  }
+});

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { writeSyntheticImage } from "../../../server/simulate/synthetic-image.ts";
 import { type Answer, type Fields, hiddenFields, serveDashboard, type Visitor } from "./dashboard-fixture.ts";
 
 /** Opens the form of an action, changes some fields, and returns the plan. */
@@ -114,6 +115,18 @@ test("a change in the history can be undone", async (t) => {
   assert.match(plan.text, /Undo change 2 [^]*n2: added/);
   await admin.post("/actions/rollback/apply", hiddenFields(plan));
   assert.ok(core.directory.byName("n2"));
+});
+
+test("an image is removed after its plan", async (t) => {
+  const { logIn, core } = await serveDashboard(t);
+  writeSyntheticImage(core.config.imageStore, "spare", 4096);
+  await core.services.images.remove({ reference: "spare:current" });
+  const admin = await logIn();
+  const plan = await admin.post("/actions/remove-image/open", { reference: "spare@20260101-00000000" });
+  assert.match(plan.text, /spare@\S+: removed/);
+  assert.match((await admin.get("/images")).text, /spare/);
+  await admin.post("/actions/remove-image/apply", hiddenFields(plan));
+  assert.doesNotMatch((await admin.get("/images")).text, /spare/);
 });
 
 test("a power action on a node without a BMC plans nothing and names the remedy", async (t) => {
