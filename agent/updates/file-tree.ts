@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { constants, existsSync, promises as fs, renameSync, rmdirSync, rmSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
-import type { Run } from "../storage/command.ts";
+import { failureText, type Run } from "../storage/command.ts";
 
 /** What a path is to become. `owner` is `USER` or `USER:GROUP`, by name or by number. */
 export type Entry =
@@ -14,6 +14,12 @@ export type Staged = { commit: () => void; discard: () => void };
 
 /** Where dracut mounts the read-only image below the node's overlay file system. */
 const imageMount = "/run/rootfsbase";
+
+/**
+ * Mount propagation in the initrd also puts the node's root on top of the image's mount. This script removes it, in a private mount
+ * namespace, and copies one file or link of the image.
+ */
+const copyFromBelow = 'umount -l "$1" && if [ -f "$2" ] || [ -L "$2" ]; then cp -a "$2" "$3"; fi';
 
 /** Replaces files below a root directory. It holds directories open, so dispose of it after each update. */
 export class FileTree implements AsyncDisposable {
@@ -39,12 +45,32 @@ export class FileTree implements AsyncDisposable {
   async original(path: string): Promise<Entry> {
     const directory = await unlessMissing(fs.realpath(join(this.#root, dirname(path))));
     if (directory === undefined) return { kind: "none" };
-    const file = join(
-      this.#root,
-      imageMount,
-      relative(await fs.realpath(this.#root), directory),
-      basename(path),
-    );
+    const mount = join(this.#root, imageMount);
+    const file = join(mount, relative(await fs.realpath(this.#root), directory), basename(path));
+    const [root, image] = [await fs.stat(this.#root), await unlessMissing(fs.stat(mount))];
+    if (image?.dev !== root.dev || image.ino !== root.ino) return this.#entryAt(file);
+    const scratch = await fs.mkdtemp(join(this.#root, "run/provision-original-"));
+    try {
+      const result = await this.#run([
+        "unshare",
+        "-m",
+        "sh",
+        "-c",
+        copyFromBelow,
+        "sh",
+        mount,
+        file,
+        `${scratch}/file`,
+      ]);
+      if (result.status !== 0)
+        throw new Error(`cannot read the image's file: ${failureText("unshare", result)}`);
+      return await this.#entryAt(`${scratch}/file`);
+    } finally {
+      await fs.rm(scratch, { recursive: true, force: true });
+    }
+  }
+
+  async #entryAt(file: string): Promise<Entry> {
     const stats = await unlessMissing(fs.lstat(file));
     if (stats?.isSymbolicLink() === true) return { kind: "link", target: await fs.readlink(file) };
     if (stats?.isFile() !== true) return { kind: "none" };
