@@ -13,7 +13,7 @@ export type LabUserChange = { user: string; uid: number; home: string; behind: r
 
 type Context = { connectHead: ConnectHead; signal: AbortSignal };
 
-const waitMs = 60_000;
+const waitMs = 180_000;
 
 /** Returns a command line that runs `argv` with the network, the accounts and the home directories of the lab's head. */
 function onHead(paths: LabPaths, argv: readonly string[]): string[] {

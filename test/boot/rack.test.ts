@@ -18,6 +18,7 @@ import {
 import { longTest } from "../support/long-test.ts";
 import { compileNfsPairs } from "../support/nfs-guest.ts";
 import { type BrokenImages, brokenImages, removeOldStores } from "../support/broken-images.ts";
+import { testAccounts } from "./rack/accounts.ts";
 import { testMounts } from "./rack/mounts.ts";
 import { networkServiceTests } from "./rack/network-services.ts";
 
@@ -289,6 +290,7 @@ longTest(
   },
 );
 
+testAccounts(rack);
 testMounts(rack);
 
 test("list-nodes shows processor, memory, ports and the last heartbeat", async () => {

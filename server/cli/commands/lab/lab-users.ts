@@ -6,7 +6,7 @@ import { actOnLab, labContext, labName, type LabOptions } from "./lab-context.ts
 
 const exitStatus = [
   "0  every running node has the change",
-  "1  failure, or a running node did not confirm the change within a minute",
+  "1  failure, or a running node did not confirm the change within 3 minutes",
   "2  usage error",
 ];
 
