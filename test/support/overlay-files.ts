@@ -7,7 +7,7 @@ import { NodeFiles } from "../../server/services/node-files.ts";
 export function overlayWithoutPrograms(core: Core, node: ClusterNode): Promise<readonly OverlayFile[]> {
   const files = new NodeFiles(core.config, core.urls.base);
   const empty = new Uint8Array();
-  files.programs = async () => ({ agent: empty, storage: empty, mon: empty, head: empty });
+  files.programs = async () => ({ agent: empty, storage: empty, mon: empty, head: empty, migration: empty });
   return files.of(node, core.directory, {
     token: "0".repeat(64),
     sshHostKey: { privateKey: "", publicKey: node.sshPublicKey },

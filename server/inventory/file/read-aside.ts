@@ -36,7 +36,7 @@ export async function readClusterAside(
 ): Promise<{ description: Description; check: (found: readonly ValidationError[]) => Promise<void> }> {
   const { groups, nodes, services = [], faults, ownFaults } = await readInThread({ text, file, found: [] });
   return {
-    description: { groups, nodes, services },
+    description: { groups, nodes, ...(services.length === 0 ? {} : { services }) },
     check: async (found) => {
       const placed =
         found.length === 0

@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 import { writeSyntheticImage } from "../../../server/simulate/synthetic-image.ts";
 import { type Answer, type Fields, hiddenFields, serveDashboard, type Visitor } from "./dashboard-fixture.ts";
@@ -120,13 +122,17 @@ test("a change in the history can be undone", async (t) => {
 test("an image is removed after its plan", async (t) => {
   const { logIn, core } = await serveDashboard(t);
   writeSyntheticImage(core.config.imageStore, "spare", 4096);
-  await core.services.images.remove({ reference: "spare:current" });
+  const [current, old] = ["20260101-00000000", "20250101-00000000"];
+  const directory = join(core.config.imageStore, "spare");
+  cpSync(join(directory, current), join(directory, old), { recursive: true });
+  const manifest = join(directory, old, "manifest.json");
+  writeFileSync(manifest, readFileSync(manifest, "utf8").replace(current, old));
   const admin = await logIn();
-  const plan = await admin.post("/actions/remove-image/open", { reference: "spare@20260101-00000000" });
+  const plan = await admin.post("/actions/remove-image/open", { reference: `spare@${old}` });
   assert.match(plan.text, /spare@\S+: removed/);
-  assert.match((await admin.get("/images")).text, /spare/);
+  assert.match((await admin.get("/images")).text, /20250101/);
   await admin.post("/actions/remove-image/apply", hiddenFields(plan));
-  assert.doesNotMatch((await admin.get("/images")).text, /spare/);
+  assert.doesNotMatch((await admin.get("/images")).text, /20250101/);
 });
 
 test("a power action on a node without a BMC plans nothing and names the remedy", async (t) => {
