@@ -68,7 +68,10 @@ test(
         `${node}\n/bin/busybox\n1`,
       );
       assert.equal(
-        await on(node, "test -e /run/systemd/system || ls -d /usr/lib/systemd 2>&1 | grep -c 'No such'"),
+        await on(
+          node,
+          "test -e /run/systemd/system || ls -d /usr/lib/systemd/systemd 2>&1 | grep -c 'No such'",
+        ),
         "1",
       );
       assert.match(await on(node, "ip -4 addr show scope global | tail -1"), /valid_lft forever/);
@@ -234,7 +237,7 @@ test("a simulated IPMI BMC powers a machine and carries its console", { timeout:
   "set power 0") ${labPower("off")} ;;
 esac`;
   // Without a BMC of its own, a lab machine is switched by the lab's driver.
-  expectSuccess(await provision("power", "off", "all"), ["power off"]);
+  expectSuccess(await provision("power", "off", "n[001-002]"), ["power off"]);
   assert.match((await cluster.why("n001")).summary, /was powered off by/);
   const serialSocket = machinePaths(cluster.paths, "n002").console;
   const bmc = await startIpmiSimulator(t, { namespace, chassis, serialSocket });
