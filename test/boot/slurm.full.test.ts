@@ -1,0 +1,173 @@
+import assert from "node:assert/strict";
+import { existsSync, mkdirSync, readdirSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import type { JobStatusResponse } from "../../server/model/job-rules.ts";
+import type { SlurmStatusResponse } from "../../server/model/slurm.ts";
+import { bootLab, eventually, expectSuccess } from "../support/boot-lab.ts";
+import { readFromHead } from "../support/head-socket.ts";
+import { privateStore } from "../support/private-store.ts";
+
+const { lab, on, json, provision, paths, waitForPhase } = bootLab(`slurm-${process.pid}`);
+const images = await privateStore("debian-13");
+const currentImage = (): string => readlinkSync(join(images.store, "debian-13/current"));
+const plainImage = currentImage();
+/** Stands for the head's root file system, so that nothing is installed on this machine. */
+const headRoot = images.files;
+const long = { timeout: 900_000 };
+
+const run = async (...words: string[]): Promise<string> =>
+  expectSuccess(await provision(...words), words).stdout;
+const status = (): Promise<SlurmStatusResponse> => readFromHead(paths.socket, "/api/v1/slurm");
+const asUser = async (script: string): Promise<string> =>
+  expectSuccess(await lab("ssh", "n001", "--user", "ada", "--", script), [script]).stdout;
+
+/** Runs a Slurm command as the user on the lab's head, through the installed launcher. */
+async function onHead(command: string, ...args: string[]): Promise<string> {
+  const launcher = join(headRoot, readlinkSync(join(headRoot, "usr/local/bin", command)));
+  const script = `cd; . ${launcher}`;
+  const words = ["--", "runuser", "-u", "ada", "--", "sh", "-c", script, command, ...args];
+  return expectSuccess(await lab("exec", ...words), words).stdout;
+}
+
+async function statesAre(expected: Record<string, RegExp>): Promise<void> {
+  const matches = async (): Promise<true | undefined> => {
+    const { nodes } = await status();
+    const isComplete = nodes.length === Object.keys(expected).length;
+    return (isComplete && nodes.every(({ name, state = "" }) => expected[name]?.test(state))) || undefined;
+  };
+  await eventually(`Slurm's states are ${Object.values(expected).join(", ")}`, 180, matches, async () =>
+    JSON.stringify(await status()),
+  );
+}
+
+const bothIdle = { n001: /^idle$/, n002: /^idle$/ };
+
+before(async () => {
+  mkdirSync(headRoot);
+  expectSuccess(await lab("up", "--nodes", "0", "--image-store", images.store), ["lab up"]);
+  expectSuccess(await lab("add-user", "ada"), ["lab add-user"]);
+});
+
+after(async () => {
+  await lab("down");
+  images.remove();
+});
+
+test("nodes that are added after enable join Slurm with their hardware", long, async () => {
+  await run("add-node", "n009", "--mac", "02:00:00:00:00:09");
+  assert.match(
+    await run("slurm", "enable", "all", "--root", headRoot),
+    /The controller is running: slurmctld \d/,
+  );
+  await run("remove-node", "n009");
+  for (const name of ["n001", "n002"])
+    expectSuccess(await lab("add", name, "--firmware", "bios"), ["lab add"]);
+  for (const name of ["n001", "n002"]) await waitForPhase(name, 600, "up");
+  await eventually("both nodes have their memory in Slurm", 120, async () => {
+    const { controller } = await status();
+    const memory = controller.running ? await onHead("sinfo", "-hN", "-o", "%m").catch(() => "") : "";
+    return /^\d{3}\n\d{3}$/.test(memory) || undefined;
+  });
+  await statesAre(bothIdle);
+});
+
+test("a user runs srun on two nodes and a batch job from the home directory", long, async () => {
+  assert.deepEqual((await onHead("srun", "-N2", "hostname")).split("\n").toSorted(), ["n001", "n002"]);
+  await asUser(String.raw`printf '#!/bin/sh\nid -un; pwd; srun hostname | sort\n' >job.sh`);
+  await onHead("sbatch", "--wait", "-N2", "--output=job.out", "job.sh");
+  assert.equal(await asUser("cat job.out"), "ada\n/home/ada\nn001\nn002");
+  assert.equal(await asUser("srun -w n002 hostname"), "n002");
+});
+
+test("Slurm nodes accept remote mexec jobs only if allowed", long, async () => {
+  const attempt = (): Promise<string> => asUser("timeout 30 mexec --nodes n002 hostname 2>&1 || true");
+  assert.notEqual(await attempt(), "n002");
+  await run("set-node", "n002", "--setting", "slurm.allowMexec=true");
+  await eventually(
+    "n002 accepts mexec jobs",
+    60,
+    async () => (await attempt()) === "n002" || undefined,
+    attempt,
+  );
+});
+
+test("an invalid site configuration is reported and not applied", long, async () => {
+  const file = join(paths.directory, "slurm.conf");
+  writeFileSync(file, "NoSuchKey=1\n");
+  const [problem] = await eventually("the error is reported", 60, async () => {
+    const { problems } = await status();
+    return problems.length > 0 ? problems : undefined;
+  });
+  assert.match(problem ?? "", /slurm\.conf is invalid.*NoSuchKey/);
+  await statesAre(bothIdle);
+  rmSync(file);
+});
+
+test("drain and reboot wait for a Slurm job, and disable refuses to lose it", long, async () => {
+  await onHead(
+    "sbatch",
+    "-w",
+    "n002",
+    "--wrap",
+    "until ls | grep -q ^release; do sleep 1; done; echo finished >result",
+  );
+  await statesAre({ n001: /^idle$/, n002: /^allocated$/ });
+  const refused = await provision("slurm", "disable");
+  assert.equal(refused.exitCode, 1);
+  assert.match(refused.stderr, /1 job in Slurm would be lost[^]*--discard-jobs/);
+
+  await run("drain", "n002", "--no-wait");
+  await statesAre({ n001: /^idle$/, n002: /^draining$/ });
+  const waited = await provision("drain", "n002", "--timeout", "3");
+  assert.equal(waited.exitCode, 1);
+  assert.match(waited.stderr, /Slurm/);
+  await run("undrain", "n002");
+  await statesAre({ n001: /^idle$/, n002: /^allocated$/ });
+
+  const bootId = await on("n002", "cat /proc/sys/kernel/random/boot_id");
+  assert.equal((await provision("reboot", "n002", "--timeout", "10")).exitCode, 1);
+  await eventually("the reboot waits for the job", 60, async () => {
+    const { nodes } = await readFromHead<JobStatusResponse>(paths.socket, "/api/job-rules?range=n002");
+    return nodes[0]?.slurmJobs === 1 || undefined;
+  });
+  assert.equal(await on("n002", "cat /proc/sys/kernel/random/boot_id"), bootId);
+  await asUser("touch release");
+  await run("reboot", "n002", "--timeout", "500");
+  assert.equal(await asUser("cat result"), "finished");
+  await statesAre(bothIdle);
+});
+
+test("drain --now cancels the node's Slurm jobs", long, async () => {
+  await onHead("sbatch", "-w", "n001", "--wrap", "sleep 9999");
+  await statesAre({ n001: /^allocated$/, n002: /^idle$/ });
+  await run("drain", "n001", "--now", "--timeout", "180");
+  assert.equal(await onHead("squeue", "-h"), "");
+  await run("undrain", "n001");
+});
+
+test("disable restores the head, the nodes and the image", long, async () => {
+  await run("slurm", "disable", "--root", headRoot);
+  assert.equal(currentImage(), plainImage);
+  assert.deepEqual(
+    readdirSync(headRoot).filter((name) => name === "usr"),
+    [],
+  );
+  assert.equal((await json<SlurmStatusResponse>("slurm", "status")).enabled, false);
+  const leftovers = (): Promise<string> =>
+    on(
+      "n001",
+      "pgrep -l 'slurmd|munged'; ls /etc/slurm/slurm.conf /etc/munge/munge.key /etc/provision/munge.key 2>/dev/null; true",
+    );
+  await eventually(
+    "the node has stopped Slurm",
+    120,
+    async () => (await leftovers()) === "" || undefined,
+    leftovers,
+  );
+  await eventually(
+    "the head has deleted Slurm's files",
+    60,
+    async () => !existsSync(join(paths.headState, "slurm")) || undefined,
+  );
+});
