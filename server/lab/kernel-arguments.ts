@@ -17,6 +17,8 @@ const emulated = [
   // causes a double fault. This hides the instruction from the kernel only, so x86-64-v2 programs still run.
   "clearcpuid=cx16",
   "mitigations=off",
+  // QEMU translates code again for each address that it is loaded at, so random addresses make every program start slowly.
+  "norandmaps",
   "audit=0",
   "init_on_alloc=0",
   "quiet",

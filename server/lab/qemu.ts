@@ -19,14 +19,15 @@ export type QemuMachine = {
   files: MachinePaths;
 };
 
-/** QEMU's emulator keeps translated code: without a bound, a GiB for each machine. */
-export const codeBufferMiB = 128;
+/** The size of QEMU's cache of translated code; its default is 1 GiB. A Debian boot generates about 340 MiB, and a full cache is emptied. */
+export const codeBufferMiB = 384;
 
 /**
  * QEMU's CPU without the features that are slow to emulate: long string moves (erms, fsrm), five-level page tables
- * (la57), and protections that are checked on every access.
+ * (la57), and protections that are checked on every access. Without svm, QEMU omits the model name unless min-xlevel
+ * asks for it, and CRIU 4.1 crashes on a CPU that has none.
  */
-export const emulatedCpu = "max,-smap,-smep,-umip,-pku,-la57,-erms,-fsrm,-svm";
+export const emulatedCpu = "max,-smap,-smep,-umip,-pku,-la57,-erms,-fsrm,-svm,min-xlevel=0x80000004";
 
 /**
  * The command line of a machine that can boot from its network ports only. Pure: what the files are is the caller's
