@@ -1,8 +1,9 @@
 import { accessSync, constants, readFileSync } from "node:fs";
 import path from "node:path";
-import { LineCounter, type Node, parseDocument } from "yaml";
 import { z } from "zod";
+import { decodeText } from "../lib/decode-text.ts";
 import { AppError, errnoOf, messageOf, type ValidationError } from "../lib/errors.ts";
+import { parsePlacedYaml } from "../lib/placed-yaml.ts";
 import { kernelArgumentError } from "../model/kernel-arguments.ts";
 
 /** The contents of `image.yaml` in an image definition directory. */
@@ -105,8 +106,9 @@ const schema = fields.superRefine(({ name, dracut, kernelOf }, context) => {
 export function readDefinitionText(directory: string): string {
   const file = path.join(directory, definitionFile);
   try {
-    return readFileSync(file, "utf8");
+    return decodeText(readFileSync(file), file, { exact: true });
   } catch (error) {
+    if (error instanceof AppError) throw error;
     const missing = errnoOf(error) === "ENOENT" || errnoOf(error) === "ENOTDIR";
     throw new AppError(missing ? "not-found" : "environment", `cannot read ${file}: ${messageOf(error)}`, {
       hint: `check that the image definition is a directory that contains ${definitionFile}`,
@@ -136,44 +138,21 @@ export function parseDefinition(text: string, file: string): ImageDefinition {
 
 /** Parses `image.yaml` with a schema. Throws one error that lists every validation error with its line. */
 export function parseDefinitionWith<Value>(shape: z.ZodType<Value>, text: string, file: string): Value {
-  const lines = new LineCounter();
-  const document = parseDocument(text, { lineCounter: lines });
-  const at = (offset: number | undefined): string => {
-    return offset === undefined ? file : `${file}:${lines.linePos(offset).line}`;
-  };
-  if (document.errors.length > 0) {
-    throw invalid(
-      file,
-      document.errors.map((error) => ({
-        source: at(error.pos[0]),
-        path: [],
-        message: error.message.split("\n")[0] ?? error.message,
-      })),
-    );
-  }
-  let value: unknown;
-  try {
-    value = document.toJS();
-  } catch (error) {
-    // An alias without an anchor, or too many aliases.
-    throw invalid(file, [{ source: file, path: [], message: messageOf(error) }]);
-  }
-  const result = shape.safeParse(value ?? {});
+  const yaml = parsePlacedYaml(text, file);
+  if (yaml.faults.length > 0) throw invalid(file, yaml.faults);
+  const result = shape.safeParse(yaml.value ?? {});
   if (result.success) return result.data;
-  const offsetOf = (keys: readonly PropertyKey[]): number | undefined => {
-    // What is missing has no line of its own: take that of what should hold it.
-    for (let length = keys.length; length > 0; length -= 1) {
-      const node = document.getIn(keys.slice(0, length), true) as Node | undefined;
-      if (node?.range !== undefined && node.range !== null) return node.range[0];
-    }
-    return undefined;
-  };
+  // A missing key has the line of what should hold it, or none at the top level.
+  const sourceOf = (keys: readonly PropertyKey[]): string =>
+    Object.hasOwn(Object(yaml.value) as object, keys[0] ?? "")
+      ? `${file}:${yaml.positionOf(keys.map(String)).line}`
+      : file;
   const faults = result.error.issues.flatMap((issue) => {
     // One issue may stand for several unknown keys.
     const paths =
       issue.code === "unrecognized_keys" ? issue.keys.map((key) => [...issue.path, key]) : [issue.path];
     return paths.map((keys) => ({
-      path: [`${at(offsetOf(keys))} ${keyPath(keys)}`],
+      path: [`${sourceOf(keys)} ${keyPath(keys)}`],
       message: issue.code === "unrecognized_keys" ? "unknown key" : issue.message,
     }));
   });

@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { describe, it } from "node:test";
 import { AppError, errorLocation, type ValidationError } from "../../../server/lib/errors.ts";
-import { parseDefinition, readDefinition } from "../../../server/image/definition.ts";
+import { parseDefinition, readDefinition, readDefinitionText } from "../../../server/image/definition.ts";
+import { temporaryDirectory } from "../../support/temporary.ts";
 
 const good = `name: tiny
 suite: trixie
@@ -84,9 +86,23 @@ describe("image definition", () => {
       "image.yaml sourceDateEpoch",
       "image.yaml variant",
       "image.yaml packages",
-      "image.yaml:3 dracut.modules",
+      "image.yaml:2 dracut.modules",
     ]);
     assert.ok(faultsOf("").length >= 7);
+  });
+
+  it("is read as Windows editors save it", (t) => {
+    const directory = temporaryDirectory(t);
+    writeFileSync(path.join(directory, "image.yaml"), `\uFEFF${good.replaceAll("\n", "\r\n")}`, "utf16le");
+    assert.deepEqual(
+      parseDefinition(readDefinitionText(directory), "image.yaml"),
+      parseDefinition(good, "image.yaml"),
+    );
+  });
+
+  it("that was pasted from a web page is refused with the cause", () => {
+    assert.match(faultsOf(`\`\`\`yaml\n${good}`)[0]?.message ?? "", /code fence/);
+    assert.match(faultsOf(good.replace(": ", ":\u00A0"))[0]?.message ?? "", /no-break space/);
   });
 
   it("that is no YAML is refused with the line", () => {
