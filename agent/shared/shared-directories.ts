@@ -23,8 +23,10 @@ export type SharedDirectoriesDeps = {
   nowMs?: () => number;
 };
 
-/** The kind of channel on which a member requests another's mount table. Its opening lists the sender's exports. */
+/** The kind of channel on which a member requests another's mount table. Its opening lists the head's exports. */
 const channelKind = "mounts";
+
+const headId = 0;
 
 const ownTableValidMs = 500;
 const peerTableValidMs = 5000;
@@ -43,6 +45,8 @@ export class SharedDirectories {
   readonly #logged = new Set<string>();
   #own: { atMs: number; table: MountTable } | undefined;
   #binding: Promise<void> = Promise.resolve();
+  /** The exports that the head has asked this node to provide under the head's paths. */
+  #headPaths: MountTable = [];
 
   constructor(deps: SharedDirectoriesDeps) {
     this.#deps = deps;
@@ -62,7 +66,7 @@ export class SharedDirectories {
     if (entry === undefined) {
       const created: PeerTable = {
         atMs: Infinity,
-        received: this.#request(member).then(
+        received: this.#request(member, this.#exportsFor(directory)).then(
           (table) => Object.assign(created, { table, atMs: this.#nowMs() }).table,
         ),
       };
@@ -101,9 +105,15 @@ export class SharedDirectories {
     return this.#own.table;
   }
 
-  async #request(member: number): Promise<MountTable | null> {
+  /** A job from the head keeps the head's paths when it moves, or starts other jobs, on a node that the head has not asked yet. */
+  #exportsFor(directory: string): MountTable {
+    const isHeadPath = this.#headPaths.some(({ path }) => isWithin(path, posix.resolve("/", directory)));
+    return isHeadPath ? this.#headPaths : this.#deps.exported;
+  }
+
+  async #request(member: number, exported: MountTable): Promise<MountTable | null> {
     try {
-      const channel = await this.#deps.peers.open(member, channelKind, this.#deps.exported);
+      const channel = await this.#deps.peers.open(member, channelKind, exported);
       const response = await new Promise<Uint8Array>((resolve, reject) => {
         channel.onMessage = (_, bytes) => resolve(bytes);
         channel.onClose = reject;
@@ -116,17 +126,28 @@ export class SharedDirectories {
   }
 
   #respond(channel: Channel, hello: Uint8Array, from: Member): void {
-    // Only the head may cause a mount: it controls the node anyway.
-    const exported = from.role === "head" ? parseMountPoints(hello) : [];
+    const exported = parseMountPoints(hello);
     const send = (): void => {
       channel.send(0, Buffer.from(JSON.stringify(this.#readTable())));
       channel.end();
     };
     if (exported.length === 0) send();
-    else this.#binding = this.#binding.then(() => this.#bindAll(exported)).then(send);
+    else this.#binding = this.#binding.then(() => this.#bindAll(exported, from)).then(send);
   }
 
-  async #bindAll(exported: MountTable): Promise<void> {
+  /** Only the head may cause a mount, since it controls the node anyway. It has to confirm what another member lists. */
+  async #confirmed(listed: MountTable, from: Member): Promise<MountTable> {
+    if (from.role === "head") return listed;
+    if (this.#headPaths.length > 0 || this.#deps.exported.length > 0) return this.#headPaths;
+    const ofHead = (await this.#request(headId, [])) ?? [];
+    return listed.filter(({ path, location }) =>
+      ofHead.some((each) => each.path === path && each.location === location),
+    );
+  }
+
+  async #bindAll(listed: MountTable, from: Member): Promise<void> {
+    const exported = await this.#confirmed(listed, from);
+    this.#headPaths = exported;
     for (const { path, location } of exported) {
       try {
         if (location !== null) await bindHeadPath({ path, location }, this.#readTable());
