@@ -25,6 +25,8 @@ export type BalancedJob = {
   id: string;
   /** Cores that it has used recently. */
   cpuShare: number;
+  /** The share of the recent time in which it waited for a CPU. */
+  waitShare?: number;
   memoryMiB: number;
   ageMs: number;
   /** Duration of its previous move. */
@@ -87,7 +89,12 @@ function proposalFor(
   job: BalancedJob,
   { own, others }: BalanceView,
 ): { proposal: Proposal; merit: number } | undefined {
-  const wanted = job.cpuShare * Math.max(1, own.runnable / own.cores);
+  // The run queue understates it when other control groups have a larger share than the job's.
+  const { cpuShare, waitShare = 0 } = job;
+  const wanted = Math.max(
+    cpuShare * Math.max(1, own.runnable / own.cores),
+    Math.min(1, cpuShare + waitShare),
+  );
   if (wanted < busyCores) return undefined;
   const needs = { cores: Math.max(1, Math.round(wanted)), memoryMiB: job.memoryMiB };
   const here = costHere(own, needs);

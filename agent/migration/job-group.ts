@@ -48,6 +48,17 @@ export class JobGroup {
     }
   }
 
+  /** Time in which a process of the group waited for a CPU. 0 if the kernel does not count it. */
+  waitedSeconds(): number {
+    try {
+      return (
+        Number(/^some .* total=(\d+)/m.exec(readFileSync(`${this.path}/cpu.pressure`, "utf8"))?.[1]) / 1e6
+      );
+    } catch {
+      return 0;
+    }
+  }
+
   /** The memory that a move has to copy. */
   async memoryBytes(): Promise<number> {
     const statuses = await Promise.all((await this.#pids()).map((pid) => read(`/proc/${pid}/status`)));

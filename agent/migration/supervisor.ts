@@ -14,6 +14,9 @@ type Tracked = {
   cpuSeconds: number;
   measuredAtMs: number;
   cpuShare: number;
+  /** Undefined until it has been read once; the control group may have had an earlier job. */
+  waitedSeconds?: number;
+  waitShare: number;
   memoryMiB: number;
   failures: number;
   retryAtMs: number;
@@ -37,7 +40,7 @@ export class Supervisor {
 
   add(job: HostedJob): void {
     const usage = { cpuSeconds: job.history.cpuSeconds, measuredAtMs: performance.now(), cpuShare: 0 };
-    this.#tracked.set(job, { ...usage, memoryMiB: 0, failures: 0, retryAtMs: 0, stuck: false });
+    this.#tracked.set(job, { ...usage, waitShare: 0, memoryMiB: 0, failures: 0, retryAtMs: 0, stuck: false });
     void job.ended.then(() => this.#tracked.delete(job));
     this.#balancer.reset();
     this.#schedule();
@@ -82,9 +85,9 @@ export class Supervisor {
     if (load === undefined) return;
     const jobs = due
       .filter(([job]) => job.restsUntilMs <= performance.now())
-      .map(([{ description, lastMoveMs }, { cpuShare, memoryMiB }]): BalancedJob => {
+      .map(([{ description, lastMoveMs }, { cpuShare, waitShare, memoryMiB }]): BalancedJob => {
         const ageMs = Date.now() - description.startedAtMs;
-        return { id: description.id, cpuShare, memoryMiB, ageMs, lastMoveMs };
+        return { id: description.id, cpuShare, waitShare, memoryMiB, ageMs, lastMoveMs };
       });
     const others = jobs.length === 0 ? [] : candidates(this.#context);
     const proposal = this.#balancer.check({ own: estimateOf(load, [], 0), jobs, others });
@@ -110,8 +113,12 @@ export class Supervisor {
 async function measure(job: HostedJob, tracked: Tracked): Promise<void> {
   const nowMs = performance.now();
   const { cpuSeconds } = job.history;
-  const share = ((cpuSeconds - tracked.cpuSeconds) * 1000) / Math.max(1, nowMs - tracked.measuredAtMs);
-  Object.assign(tracked, { cpuSeconds, measuredAtMs: nowMs, cpuShare: (tracked.cpuShare + share) / 2 });
+  const waitedSeconds = job.group?.waitedSeconds() ?? 0;
+  const elapsedSeconds = Math.max(1, nowMs - tracked.measuredAtMs) / 1000;
+  const cpuShare = (tracked.cpuShare + (cpuSeconds - tracked.cpuSeconds) / elapsedSeconds) / 2;
+  const waited = waitedSeconds - (tracked.waitedSeconds ?? waitedSeconds);
+  const waitShare = (tracked.waitShare + waited / elapsedSeconds) / 2;
+  Object.assign(tracked, { cpuSeconds, waitedSeconds, measuredAtMs: nowMs, cpuShare, waitShare });
   tracked.memoryMiB = Math.ceil(((await job.group?.memoryBytes()) ?? 0) / 2 ** 20);
   job.place.usedMiB = tracked.memoryMiB;
 }

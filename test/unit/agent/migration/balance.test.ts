@@ -110,3 +110,22 @@ test("a job does not keep following a load that changes sides every 20 seconds",
   const { makespan, moves } = simulate({ counts: [1, 0], seconds: 2000, background });
   assert.ok(makespan > 3000 && moves <= 8, `${moves} moves in ${makespan} s`);
 });
+
+test("a job that gets little CPU time moves if it waits for more, and stays if it sleeps", () => {
+  const idle = {
+    runnable: 0,
+    cores: 1,
+    speed: 1,
+    memoryTotalMiB: 4096,
+    memoryFreeMiB: 4000,
+    serving: 0,
+    jobsGuest: 0,
+  };
+  const moves = (waitShare: number): boolean => {
+    const balancer = new Balancer();
+    const job = { id: "a", cpuShare: 0.08, waitShare, memoryMiB: 16, ageMs: 60_000, lastMoveMs: undefined };
+    const view = { own: { ...idle, runnable: 4.3 }, jobs: [job], others: [{ id: 2, estimate: idle }] };
+    return Array.from({ length: 10 }, () => balancer.check(view)).some(Boolean);
+  };
+  assert.deepEqual([moves(0.9), moves(0.1)], [true, false]);
+});
