@@ -213,6 +213,7 @@ export class ClusterMember {
         refusal: (uid) => this.#refusal(uid),
         userName: (uid) => users.name(uid),
         native: () => local.native,
+        program,
         criuPaths,
         say,
       }));

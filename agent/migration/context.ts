@@ -25,6 +25,8 @@ export type MigrationDeps = Pick<HostDeps, "native" | "claim" | "refusal" | "use
     /** Reserves a slot on this node. Undefined until its load has been measured. */
     reserve: (ask: JobAsk, from: number) => Reply | undefined;
     release: (reservation: number, from: number) => void;
+    /** The native program. */
+    program: string;
     /** Where to look for CRIU, if not in the usual places. */
     criuPaths?: readonly string[] | undefined;
   };

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { basename, dirname, join } from "node:path";
+import type { Owner } from "../jobs/host.ts";
 import type { Channel } from "../peers/channel.ts";
 import type { ImageStore } from "./image-store.ts";
 import { moveMessage } from "./protocol.ts";
@@ -37,13 +38,21 @@ export type PageTransfer = {
   abort: () => void;
 };
 
+/** The processes of a job; `pid` is its init. */
+type Tree = { pid: number; owner: Owner };
+
+type Invocation = { action: string; options: readonly string[]; owner?: Owner };
+
 /** Runs the `criu` program. */
 export class Criu {
   readonly #paths: readonly string[];
+  readonly #mexec: string;
   #tracksMemory: Promise<boolean> | undefined;
 
-  constructor(paths: readonly string[]) {
+  /** `mexec`: the native program. */
+  constructor(paths: readonly string[], mexec: string) {
     this.#paths = paths;
+    this.#mexec = mexec;
   }
 
   get installed(): boolean {
@@ -61,28 +70,33 @@ export class Criu {
   }
 
   /** Sends the job's memory while it continues to run. */
-  preDump(pid: number, store: ImageStore, channel: Channel): PageTransfer {
-    return this.#transfer("pre-dump", ["--tree", `${pid}`, "--page-server", "--track-mem"], store, channel);
+  preDump({ pid, owner }: Tree, store: ImageStore, channel: Channel): PageTransfer {
+    const options = ["--tree", `${pid}`, "--page-server", "--track-mem"];
+    return this.#transfer({ action: "pre-dump", options, owner }, store, channel);
   }
 
   /** Dumps a frozen job, and leaves it frozen. `incremental`: only the pages changed since the last pre-dump are sent. */
   dump(
-    { pid, group, incremental }: { pid: number; group: string; incremental: boolean },
+    { pid, owner, group, incremental }: Tree & { group: string; incremental: boolean },
     store: ImageStore,
     channel: Channel,
   ): PageTransfer {
     const job = ["--tree", `${pid}`, "--freeze-cgroup", group, "--leave-running", "--ghost-limit", "64M"];
     const memory = ["--page-server", ...(incremental ? ["--track-mem"] : [])];
-    return this.#transfer("dump", [...job, ...memory, ...jobOptions], store, channel);
+    return this.#transfer(
+      { action: "dump", options: [...job, ...memory, ...jobOptions], owner },
+      store,
+      channel,
+    );
   }
 
   /** Receives the pages of one dump. Pages that it replaces in an earlier dump are freed. */
   pageServer(store: ImageStore, channel: Channel): PageTransfer {
-    return this.#transfer("page-server", ["--auto-dedup"], store, channel);
+    return this.#transfer({ action: "page-server", options: ["--auto-dedup"] }, store, channel);
   }
 
   /** Returns the command with which mexecd restores the latest dump. `pipes`: the inodes of the job's pipes on the source. */
-  restoreCommand(store: ImageStore, pipes: readonly string[]): string[] {
+  restoreCommand(store: ImageStore, pipes: readonly string[], owner: Owner): string[] {
     const gate = `${store.root}/gate`;
     writeFileSync(gate, gateScript, { mode: 0o700 });
     const inherited = pipes.flatMap((inode, index) =>
@@ -90,7 +104,7 @@ export class Criu {
     );
     const files = ["--no-default-config", "--images-dir", store.directory, "--log-file", restoreLogFile];
     const detached = ["--restore-detached", "--action-script", gate];
-    return [this.#program(), "restore", ...files, ...detached, ...jobOptions, ...inherited];
+    return [...this.#command(owner), "restore", ...files, ...detached, ...jobOptions, ...inherited];
   }
 
   restoreError(store: ImageStore): string {
@@ -103,10 +117,18 @@ export class Criu {
     return program;
   }
 
-  #transfer(action: string, options: readonly string[], store: ImageStore, channel: Channel): PageTransfer {
+  /** Returns the words that start CRIU, with access to the files of `owner` where NFS denies it to root (agent/native/owner-access.h). */
+  #command(owner: Owner | undefined): string[] {
+    if (owner === undefined || owner.uid === 0) return [this.#program()];
+    const { uid, gid, groups } = owner;
+    return [this.#mexec, "--owner-access", `${uid}`, `${gid}`, groups.join(), this.#program()];
+  }
+
+  #transfer({ action, options, owner }: Invocation, store: ImageStore, channel: Channel): PageTransfer {
     const common = ["--no-default-config", "--log-file", logFile, "--ps-socket", "3", ...store.nextRound()];
     const log = `${store.directory}/${logFile}`;
-    const child = spawn(this.#program(), [action, ...common, ...options], {
+    const [program = "", ...prefix] = this.#command(owner);
+    const child = spawn(program, [...prefix, action, ...common, ...options], {
       stdio: ["ignore", "ignore", "ignore", "pipe"],
     });
     const socket = child.stdio[3] as Socket;

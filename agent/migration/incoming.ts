@@ -1,5 +1,5 @@
 import type { Member } from "../../common/membership.ts";
-import { groupRefusal } from "../jobs/host.ts";
+import { groupRefusal, withAllowedGroups } from "../jobs/host.ts";
 import { frame } from "../local/frames.ts";
 import type { Channel } from "../peers/channel.ts";
 import { fits, headroomMiB } from "../placement/estimate.ts";
@@ -191,7 +191,7 @@ export class IncomingMove {
     await this.#pageServer?.done;
     const { job, pipes, initFile } = this.#offer;
     removeInitCopies(initFile);
-    const command = this.#context.criu.restoreCommand(this.#images(), pipes);
+    const command = this.#context.criu.restoreCommand(this.#images(), pipes, withAllowedGroups(job.owner));
     const native = this.#context.native();
     if (native === undefined) throw new Error("mexecd is not running");
     const head = Buffer.from(Uint32Array.of(job.owner.uid, job.owner.gid, command.length).buffer);

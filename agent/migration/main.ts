@@ -25,7 +25,7 @@ export function startMigration(deps: MigrationDeps): Migration {
   const incoming = new Map<string, IncomingMove>();
   const context: Context = {
     ...deps,
-    criu: new Criu(deps.criuPaths ?? usualCriuPaths),
+    criu: new Criu(deps.criuPaths ?? usualCriuPaths, deps.program),
     cpu: parseCpuFeatures(process.arch, readFileSync("/proc/cpuinfo", "utf8")),
     jobs,
     register: (job) => {

@@ -202,7 +202,9 @@ export class OutgoingMove {
     this.#incremental = (await criu.tracksMemory()) && precopy && needs.memoryMiB >= precopyFromMiB;
     for (let round = 0, before = Infinity; this.#incremental && round < precopyRoundsMost; round += 1) {
       await this.#startPageServer();
-      const bytes = await this.#send(criu.preDump(job.pid, ...this.#current()));
+      const bytes = await this.#send(
+        criu.preDump({ pid: job.pid, owner: job.description.owner }, ...this.#current()),
+      );
       // The first round sends everything, so it shows nothing about how fast the job changes its memory.
       if (bytes < (round === 0 ? 8 : 1) * repeatAboveBytes || bytes > before / 2) break;
       before = bytes;
@@ -237,7 +239,12 @@ export class OutgoingMove {
 
   async #dump(): Promise<void> {
     const { job, group } = this.#plan;
-    const tree = { pid: job.pid, group: group.path, incremental: this.#incremental };
+    const tree = {
+      pid: job.pid,
+      owner: job.description.owner,
+      group: group.path,
+      incremental: this.#incremental,
+    };
     await this.#send(this.#context.criu.dump(tree, ...this.#current()));
     const [store, channel] = this.#current();
     for (const message of store.files()) channel.send(moveMessage.file, message);

@@ -8,6 +8,7 @@
 
 #include "client.h"
 #include "job-init.h"
+#include "owner-access.h"
 #include "recipe.h"
 
 extern char **environ;
@@ -222,6 +223,7 @@ int main(int argc, char **argv) {
   static const struct { const char *name; int (*main)(int, char **); } commands[] = {
       {"mexec", mexec_main}, {"mps", mps_main}, {"mkill", mkill_main}, {"mexecd", daemon_main}, {"mpmake", mpmake_main}, {"sh", mpsh_main},
       {"mexec-init", init_main}};
+  if (argc > 1 && strcmp(argv[1], "--owner-access") == 0) return owner_access_main(argc, argv);
   const char *slash = argc > 0 ? strrchr(argv[0], '/') : NULL;
   const char *name = argc < 1 ? "mexec" : slash == NULL ? argv[0] : slash + 1;
   for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)

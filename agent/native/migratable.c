@@ -281,5 +281,5 @@ void migratable_reaped(struct job *job, int status, const struct rusage *usage) 
     job->pid = migratable->init;
     tell_running(job);
   } else if (job->killed && !migratable->held) command_exited(job, SIGKILL, usage);
-  else job_abandon(job, "criu restore failed");
+  else job_abandon(job, WIFSIGNALED(status) ? "criu restore was killed by a signal" : "criu restore failed");
 }

@@ -1,6 +1,7 @@
 import { createHash, randomUUID } from "node:crypto";
-import { copyFile, mkdir, readdir, readFile, rename, rm, symlink } from "node:fs/promises";
+import { copyFile, mkdir, mkdtempDisposable, readdir, readFile, rename, rm, symlink } from "node:fs/promises";
 import { existsSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { execa } from "execa";
 import { AppError, messageOf } from "../lib/errors.ts";
@@ -9,6 +10,18 @@ import { nativeSources, prebuiltNativeProgram } from "../paths.ts";
 /** Static, as nodes have other libraries than the head. */
 const options = ["-std=c11", "-O2", "-Wall", "-Wextra", "-static", "-s"];
 
+/** For the library that the program embeds (agent/native/owner-access.h). */
+const libraryOptions = [
+  "-std=c11",
+  "-O2",
+  "-Wall",
+  "-s",
+  "-shared",
+  "-fPIC",
+  "-nostdlib",
+  "-fno-stack-protector",
+];
+
 /**
  * Puts the program of agent/native (mexec and its aliases) for this machine's architecture into `directory` and returns its
  * path. It is compiled unless the package brings it, and cached by the hash of its inputs; older builds are removed.
@@ -16,7 +29,7 @@ const options = ["-std=c11", "-O2", "-Wall", "-Wextra", "-static", "-s"];
  */
 export async function nativeProgram(directory: string): Promise<string> {
   const inputs = prebuiltNativeProgram === undefined ? await sourceFiles() : [prebuiltNativeProgram];
-  const digest = createHash("sha256").update(options.join(" "));
+  const digest = createHash("sha256").update([...options, ...libraryOptions].join(" "));
   for (const file of inputs) digest.update(`${basename(file)}\0`).update(await readFile(file));
   const program = join(directory, `mexec-${digest.digest("hex").slice(0, 16)}`);
   if (existsSync(program) && existsSync(join(directory, "bin"))) return program;
@@ -34,14 +47,21 @@ export async function nativeProgram(directory: string): Promise<string> {
 }
 
 async function sourceFiles(): Promise<string[]> {
-  const names = (await readdir(nativeSources)).filter((name) => /\.[ch]$/.test(name)).sort();
-  return names.map((name) => join(nativeSources, name));
+  const names = await readdir(nativeSources, { recursive: true });
+  return names
+    .filter((name) => /\.[ch]$/.test(name))
+    .sort()
+    .map((name) => join(nativeSources, name));
 }
 
 async function compile(sources: readonly string[], output: string): Promise<void> {
+  await using scratch = await mkdtempDisposable(join(tmpdir(), "provision-native-"));
   try {
-    const files = sources.filter((file) => file.endsWith(".c")).map((file) => basename(file));
-    await execa("cc", [...options, "-o", output, ...files], { cwd: nativeSources });
+    const library = ["-o", join(scratch.path, "owner-access.so"), "owner-access.c"];
+    await execa("cc", [...libraryOptions, ...library], { cwd: join(nativeSources, "preload") });
+    const files = sources.filter((file) => dirname(file) === nativeSources && file.endsWith(".c"));
+    const words = [...options, `-Wa,-I${scratch.path}`, "-o", output, ...files.map((file) => basename(file))];
+    await execa("cc", words, { cwd: nativeSources });
   } catch (error) {
     await rm(output, { force: true });
     throw new AppError("environment", `cannot compile mexec: ${messageOf(error)}`, {

@@ -1,0 +1,11 @@
+/* Starts CRIU with preload/owner-access.c, which lets it reach a job's files on NFS as the job's owner. */
+#ifndef PROVISION_OWNER_ACCESS_H
+#define PROVISION_OWNER_ACCESS_H
+
+#define OWNER_UID "PROVISION_OWNER_UID"
+#define OWNER_GID "PROVISION_OWNER_GID"
+
+/* mexec --owner-access UID GID GROUPS PROGRAM ARGUMENT…; GROUPS is a list with commas. Only root can use it. */
+int owner_access_main(int argc, char **argv);
+
+#endif

@@ -1,0 +1,60 @@
+/*
+ * Preloaded into CRIU (../owner-access.h). An NFS server maps root to nobody, so CRIU cannot reach the files of a user's job. When a call
+ * is denied, this library repeats it with the file system IDs of the job's owner. It never creates a file as the owner.
+ *
+ * It is linked without the C library, so that it loads with any version of it.
+ */
+#undef _FORTIFY_SOURCE
+#define _GNU_SOURCE
+#include <errno.h>
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "../owner-access.h"
+
+static long uid, gid;
+
+static long id_in(const char *variable) {
+  long id = 0;
+  for (const char *digit = getenv(variable); digit != NULL && *digit != '\0'; digit++) id = 10 * id + (*digit - '0');
+  return id;
+}
+
+__attribute__((constructor)) static void read_owner(void) {
+  uid = id_in(OWNER_UID);
+  gid = id_in(OWNER_GID);
+}
+
+static int call(long number, long a, long b, long c, long d) {
+  long result = syscall(number, a, b, c, d);
+  if (result >= 0 || errno != EACCES || uid == 0) return (int)result;
+  /* The kernel clears this signal when the IDs change. */
+  int death_signal = 0;
+  syscall(SYS_prctl, PR_GET_PDEATHSIG, &death_signal);
+  const long former_gid = syscall(SYS_setfsgid, gid), former_uid = syscall(SYS_setfsuid, uid);
+  result = syscall(number, a, b, c, d);
+  const int error = errno;
+  syscall(SYS_setfsuid, former_uid);
+  syscall(SYS_setfsgid, former_gid);
+  syscall(SYS_prctl, PR_SET_PDEATHSIG, (long)death_signal);
+  errno = error;
+  return (int)result;
+}
+
+int openat64(int directory, const char *path, int flags, ...) {
+  if ((flags & O_CREAT) == 0 && (flags & O_TMPFILE) != O_TMPFILE) return call(SYS_openat, directory, (long)path, flags, 0);
+  va_list rest;
+  va_start(rest, flags);
+  const long mode = va_arg(rest, mode_t);
+  va_end(rest);
+  return (int)syscall(SYS_openat, directory, path, flags, mode);
+}
+
+int fstatat64(int directory, const char *path, struct stat64 *status, int flags) { return call(SYS_newfstatat, directory, (long)path, (long)status, flags); }
+
+int fchdir(int directory) { return call(SYS_fchdir, directory, 0, 0, 0); }

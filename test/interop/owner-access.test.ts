@@ -1,0 +1,51 @@
+import assert from "node:assert/strict";
+import { chmodSync, chownSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { execa } from "execa";
+import { cachedNativeProgram } from "../support/cached-compiler.ts";
+import { temporaryDirectory } from "../support/temporary.ts";
+
+/** Makes the calls with which CRIU reaches a job's files, and prints whether each succeeds. */
+const probe = `#define _GNU_SOURCE
+#define _FILE_OFFSET_BITS 64
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/fsuid.h>
+#include <sys/stat.h>
+#include <unistd.h>
+int main(void) {
+  struct stat status;
+  printf("open %d, ", openat(AT_FDCWD, "home/file", O_RDWR) >= 0);
+  printf("stat %d, ", fstatat(AT_FDCWD, "home/file", &status, 0) == 0);
+  printf("group %d, ", openat(AT_FDCWD, "project/file", O_RDONLY) >= 0);
+  printf("stranger %d, ", openat(AT_FDCWD, "stranger/file", O_RDONLY) >= 0);
+  printf("create %d, ", openat(AT_FDCWD, "home/new", O_RDWR | O_CREAT, 0600) >= 0);
+  printf("chdir %d, ", fchdir(openat(AT_FDCWD, "home", O_PATH)) == 0);
+  printf("as %d", setfsuid(-1));
+}
+`;
+
+test("CRIU gets the access of a job's owner where root has none, and creates nothing with it", async (t) => {
+  const cwd = temporaryDirectory(t);
+  chmodSync(cwd, 0o755);
+  const owners = { home: [60_000, 60_000], project: [60_001, 60_005], stranger: [60_001, 60_001] };
+  for (const [name, [uid, gid]] of Object.entries(owners)) {
+    mkdirSync(join(cwd, name), { mode: 0o750 });
+    writeFileSync(join(cwd, name, "file"), "");
+    for (const path of [name, `${name}/file`]) chownSync(join(cwd, path), uid, gid);
+  }
+  await execa("cc", ["-x", "c", "-o", "probe", "-"], { cwd, input: probe });
+  // Without these capabilities, root is denied as it is by an NFS server.
+  const squashed = ["--bounding-set", "-dac_override,-dac_read_search"];
+  const run = async (...prefix: string[]) =>
+    (await execa("setpriv", [...squashed, ...prefix, "./probe"], { cwd })).stdout;
+  const mexec = await cachedNativeProgram(join(cwd, "native"));
+
+  assert.equal(await run(), "open 0, stat 0, group 0, stranger 0, create 0, chdir 0, as 0");
+  assert.equal(
+    await run(mexec, "--owner-access", "60000", "60000", "60004,60005"),
+    "open 1, stat 1, group 1, stranger 0, create 0, chdir 1, as 0",
+  );
+  assert.equal(existsSync(join(cwd, "home/new")), false);
+});
