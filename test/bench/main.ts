@@ -5,12 +5,14 @@ import { parseArguments, usage } from "./arguments.ts";
 import { dashboardSuite } from "./dashboard-suite.ts";
 import { dhcpSuite } from "./dhcp-suite.ts";
 import { dnsSuite } from "./dns-suite.ts";
+import { frontendSuite } from "./frontend-suite.ts";
 import { gossipSuite } from "./gossip-suite.ts";
 import { httpSuite } from "./http-suite.ts";
 import { importSuite } from "./import-suite.ts";
 import { compileLoads } from "./loads.ts";
 import type { Bench } from "./measuring.ts";
 import { mexecSuite } from "./mexec-suite.ts";
+import { migrationSuite } from "./migration-suite.ts";
 import { mpmakeSuite } from "./mpmake-suite.ts";
 import { nfsSuite } from "./nfs-suite.ts";
 import { placementSuite } from "./placement-suite.ts";
@@ -37,6 +39,8 @@ const runners: Record<Suite, (bench: Bench) => Promise<Row[]>> = {
   placement: placementSuite,
   mpmake: mpmakeSuite,
   mexec: mexecSuite,
+  migration: migrationSuite,
+  frontend: frontendSuite,
   nfs: nfsSuite,
   startup: startupSuite,
   dashboard: dashboardSuite,

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { execa } from "execa";
 import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
 import { digestsBelow } from "../support/small-project.ts";
-import { startFarm } from "./compile-farms.ts";
+import { type Farm, type FarmName, startFarm } from "./compile-farms.ts";
 import { type Bench, Measurements } from "./measuring.ts";
 import { ProcessorShares } from "./processor-share.ts";
 import { median, ours, type Row } from "./report.ts";
@@ -24,15 +24,11 @@ export async function mpmakeSuite(bench: Bench): Promise<Row[]> {
   const shares = new ProcessorShares();
   const nodes = await createClusterRack(machines);
   try {
-    for (const { id } of nodes.membership.members) nodes.start(id);
+    const groups = nodes.membership.members.map(({ name }) => shares.make(name));
+    for (const { id } of nodes.membership.members) nodes.start(id, groups[id - 1]);
     for (const { id } of nodes.membership.members)
       await nodes.knows(id, nodes.membership.members.map((member) => `${member.id}:alive`).join(" "));
-    const groups: string[] = [];
-    for (const { id, name } of nodes.membership.members) {
-      const group = shares.make(name);
-      ProcessorShares.fill(group, await networkIdOf(nodes, id));
-      groups.push(group);
-    }
+    for (const [at, group] of groups.entries()) ProcessorShares.fill(group, await networkIdOf(nodes, at + 1));
     const cluster = { nodes, groups };
     if (bench.trees === undefined) {
       const overhead = await measureOverhead(bench, cluster, measurements);
@@ -170,14 +166,14 @@ async function measureTiny(bench: Bench, cluster: Cluster, measurements: Measure
   }
 }
 
-/** Whole builds: make on the home alone, mpmake, and what sends compilers to the same machines. */
+/** Whole builds by mpmake, distcc and icecream on the same machines, with the same number of jobs. */
 async function measureTree(
   bench: Bench,
   cluster: Cluster,
   tree: Tree,
   measurements: Measurements,
 ): Promise<void> {
-  const { nodes, groups } = cluster;
+  const { nodes } = cluster;
   const { say } = bench.workplace;
   const ready = await layTree(tree, nodes.shared, say);
   const name = `${tree.name}, ${machines} machines of ${tree.share} processors`;
@@ -194,33 +190,47 @@ async function measureTree(
     say(`mpmake, ${name}: ${server}: ${seconds.toFixed(1)} s`);
     measurements.add(name, server, "s", seconds);
   };
-  await once(ours, nodes.command(1, "mpmake").file, [], { MPMAKE_SLOTS: `${placesAway}` });
-  const spread = digestsBelow(ready.output);
-  await once("make on one of them", "make", ["-j2"]);
-  const differing = differences(digestsBelow(ready.output), spread);
-  say(`mpmake, ${name}: ${spread.size} files, ${differing.length} of them differ from the output of make`);
-  if (differing.length > 0)
-    measurements.fail(
-      ours,
-      `files differ from the output of make: ${differing.slice(0, 20).join(" ")}`,
-      name,
-    );
+  say(`mpmake, ${name}: make, for the expected files`);
+  await execa("make", ["-j2", ...tree.arguments], {
+    cwd: ready.source,
+    env: { ...nodes.command(1, "mpmake").env, ...tree.environment },
+    extendEnv: false,
+  });
+  const expected = digestsBelow(ready.output);
+  const farms = await startFarms(bench, cluster, tree, (farm, error) => measurements.fail(farm, error, name));
+  try {
+    for (let round = 0; round < (bench.quick ? 1 : tree.rounds); round += 1) {
+      await once(ours, nodes.command(1, "mpmake").file, [], { MPMAKE_SLOTS: `${placesAway}` });
+      const differing = differences(digestsBelow(ready.output), expected);
+      if (differing.length > 0)
+        measurements.fail(ours, `files differ from those of make: ${differing.slice(0, 20).join(" ")}`, name);
+      for (const [rival, { command, environment }] of farms)
+        await once(rival, "make", [`-j${placesAway + 1}`, `CC=${command} gcc`], environment);
+    }
+  } finally {
+    for (const farm of farms.values()) await farm.stop();
+  }
+}
+
+async function startFarms(
+  bench: Bench,
+  { nodes, groups }: Cluster,
+  tree: Tree,
+  failed: (farm: FarmName, error: unknown) => void,
+): Promise<Map<FarmName, Farm>> {
   const farmMachines = nodes.membership.members.map(({ id, address }) => ({
     address,
     enter: ["bash", "-c", `echo $$ > ${groups[id - 1]}; exec nsenter ${networkOf(nodes, id)} "$@"`, "enter"],
   }));
+  const farms = new Map<FarmName, Farm>();
   for (const each of ["distcc", "icecream"] as const) {
     try {
-      const farm = await startFarm[each](bench, farmMachines, join(nodes.place, tree.package));
-      try {
-        await once(each, "make", [`-j${placesAway}`, `CC=${farm.command} gcc`], farm.environment);
-      } finally {
-        await farm.stop();
-      }
+      farms.set(each, await startFarm[each](bench, farmMachines, join(nodes.place, tree.package)));
     } catch (error) {
-      measurements.fail(each, error, name);
+      failed(each, error);
     }
   }
+  return farms;
 }
 
 /** Files that are missing or other on either side. */

@@ -13,6 +13,8 @@ export const suites = [
   "placement",
   "mpmake",
   "mexec",
+  "migration",
+  "frontend",
   "nfs",
   "startup",
   "dashboard",

@@ -13,6 +13,7 @@ export type Tree = {
   package: string;
   /** Each machine is as fast as this share of a processor. */
   share: number;
+  rounds: number;
   arguments: readonly string[];
   /** So that a build tells of no time and no machine. */
   environment?: Readonly<Record<string, string>>;
@@ -27,12 +28,14 @@ export const trees: Readonly<Record<TreeName, Tree>> = {
     name: "Lua 5.4",
     package: "lua5.4",
     share: 0.18,
+    rounds: 3,
     arguments: ["-C", "src", "all", "MYCFLAGS=-DLUA_USE_POSIX", "MYLIBS=-Wl,-E"],
   },
   sed: {
     name: "sed (autotools)",
     package: "sed",
     share: 0.18,
+    rounds: 3,
     arguments: [],
     configure: "FORCE_UNSAFE_CONFIGURE=1 ./configure --quiet --disable-nls",
   },
@@ -40,6 +43,7 @@ export const trees: Readonly<Record<TreeName, Tree>> = {
     name: "Redis",
     package: "redis",
     share: 0.36,
+    rounds: 3,
     arguments: ["MALLOC=libc"],
     environment: { SOURCE_DATE_EPOCH: "1767225600" },
   },
@@ -47,6 +51,7 @@ export const trees: Readonly<Record<TreeName, Tree>> = {
     name: "Linux 6.1 tinyconfig",
     package: "linux",
     share: 0.36,
+    rounds: 1,
     arguments: ["O=build"],
     environment: {
       KBUILD_BUILD_TIMESTAMP: "2026-01-01",

@@ -59,7 +59,8 @@ async function measure(bench: Bench, scene: Scene, measurements: Measurements): 
     image,
     roots,
   ];
-  const driver = workplace.rack.spawn(client, ["taskset", "-c", "1", process.execPath, ...words]);
+  // It may use both cores, because the work of all agents is more than twice that of the head.
+  const driver = workplace.rack.spawn(client, [process.execPath, ...words]);
   const lines = createInterface({ input: driver.stdout as Readable })[Symbol.asyncIterator]();
   const nextLine = async (): Promise<string> => {
     const line = await Promise.race([lines.next(), sleep(180_000, undefined, { ref: false })]);
@@ -83,8 +84,15 @@ async function measure(bench: Bench, scene: Scene, measurements: Measurements): 
       const dhcp = loadDhcp(workplace, running, bench.loads, load);
       await head.provision(...command);
       const changedAtMs = Date.now();
+      const cpuBefore = await running.cpuSeconds();
       driver.stdin?.write(`${expected}\n`);
       const seconds = (Number(await nextLine()) - changedAtMs) / 1000;
+      measurements.add(
+        `${name}, CPU time of the head for ${what}`,
+        ours,
+        "s",
+        (await running.cpuSeconds()) - cpuBefore,
+      );
       const { started, finished, p99Ms } = await dhcp;
       measurements.addWithGoal(`${name}, ${what} reaches all`, "s", seconds, 10);
       measurements.addWithGoal(`${name}, DHCP during ${what}`, "% answered", (finished / started) * 100, 100);

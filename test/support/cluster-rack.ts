@@ -42,7 +42,8 @@ export type ClusterRack = {
   place: string;
   shared: string;
   membership: Membership;
-  start: (id: number) => void;
+  /** `processes`: see ClusterFile. */
+  start: (id: number, processes?: string) => void;
   /** With SIGKILL, unless told otherwise. */
   end: (id: number, signal?: NodeJS.Signals) => Promise<void>;
   /** Every agent hears from its head of a member that is another now. */
@@ -105,7 +106,7 @@ export async function createClusterRack(count: number, fields: Partial<Member> =
   const criuOf = (id: number): string => join(place, `criu-${id}`);
   let boot = 0;
 
-  const start = (id: number): void => {
+  const start = (id: number, processes?: string): void => {
     const { name } = memberOf(id);
     boot += 1;
     const file = join(place, `${name}.json`);
@@ -118,6 +119,7 @@ export async function createClusterRack(count: number, fields: Partial<Member> =
         socket: socketOf(id),
         shared: [shared],
         criu: criuOf(id),
+        ...(processes === undefined ? {} : { processes }),
       };
       writeFileSync(file, JSON.stringify(content), { mode: 0o600 });
     };

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { startCluster } from "../../agent/membership/cluster.ts";
 import { Members } from "../../agent/membership/members.ts";
 import type { ClusterFile } from "./cluster-driver.ts";
+import { runnableIn, textOf } from "./run-queue.ts";
 
 /**
  * `accounts` are cgroup v2 directories. A network namespace has no load of its own in /proc, so the agent gets the figures of
@@ -18,21 +19,8 @@ export type NodeFile = ClusterFile & {
 const file = JSON.parse(readFileSync(process.argv[2] ?? "", "utf8")) as NodeFile;
 const { own, membership, program, socket, shared, accounts, loadavg } = file;
 
-function textOf(path: string): string {
-  try {
-    return readFileSync(path, "latin1");
-  } catch {
-    return ""; // a thread that has ended
-  }
-}
-
 function usedUs(group: string, share: number): number {
   return Math.round(Number(/^usage_usec (\d+)/.exec(textOf(join(group, "cpu.stat")))?.[1]) / share);
-}
-
-function runnableIn(group: string): number {
-  const threads = textOf(join(group, "cgroup.threads")).split("\n").filter(Boolean);
-  return threads.filter((id) => textOf(`/proc/${id}/stat`).includes(") R ")).length;
 }
 
 function readKernelFile(path: string): string | undefined {
@@ -40,7 +28,8 @@ function readKernelFile(path: string): string | undefined {
   if (path === "proc/meminfo") return textOf("/proc/meminfo");
   if (accounts === undefined) return path === "proc/loadavg" ? textOf(loadavg) : undefined;
   const { web, batch, share } = accounts;
-  if (path === "proc/loadavg") return `0 0 0 ${1 + runnableIn(web) + runnableIn(batch)}/100 1`;
+  if (path === "proc/loadavg")
+    return `0 0 0 ${1 + runnableIn(`${web}/cgroup.threads`) + runnableIn(`${batch}/cgroup.threads`)}/100 1`;
   if (path === "sys/fs/cgroup/system.slice/cpu.stat") return `usage_usec ${usedUs(web, share)}`;
   if (path !== "proc/stat") return undefined;
   const busyUs = usedUs(web, share) + usedUs(batch, share);

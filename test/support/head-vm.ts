@@ -9,24 +9,32 @@ import { describeTree } from "./file-tree.ts";
 import { createRack, type Rack } from "./netns.ts";
 
 export const headAddress = "10.77.0.1";
+/** Another machine on the network of the head's eth0. */
+export const siteAddress = "10.77.0.2";
 export const nodeAddress = "10.77.0.11";
 export const nodeMac = "52:54:00:77:00:11";
 
-/** A Debian 13 virtual machine with systemd, and a diskless machine on the same bridge. The bridge has no route to the outside. */
+/** A Debian 13 virtual machine with systemd, and diskless machines on a bridge with it. There is no route to the outside. */
 export class HeadVm {
   readonly #directory: string;
   readonly #rack: Rack;
-  #node: ResultPromise | undefined;
+  readonly #nodeBridge: string;
+  readonly #nodes = new Map<string, ResultPromise>();
 
-  private constructor(directory: string, rack: Rack) {
+  private constructor(directory: string, rack: Rack, nodeBridge: string) {
     this.#directory = directory;
     this.#rack = rack;
+    this.#nodeBridge = nodeBridge;
   }
 
-  /** Builds the disk in `directory` and starts the machine. Root's authorized key is also the one for the node. */
+  /**
+   * Builds the disk in `directory` and starts the machine. Root's authorized key is also the one for the node. With `nodesOnEth1`, the
+   * nodes are behind a second NIC that has no address yet, and `run` does not reach them.
+   */
   static async start(
     directory: string,
     disk: { packages: readonly string[]; files: readonly DiskFile[]; script: string },
+    { nodesOnEth1 = false } = {},
   ): Promise<HeadVm> {
     await execa("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", join(directory, "key")]);
     const qcow2 = join(directory, "disk.qcow2");
@@ -49,23 +57,31 @@ export class HeadVm {
     });
     await execa("qemu-img", ["convert", "-O", "raw", qcow2, join(directory, "disk.raw")]);
     rmSync(qcow2);
-    const rack = await createRack({ clients: [], networks: [{ name: "br0", address: "10.77.0.2/24" }] });
-    for (const tap of ["head", "node"]) {
-      await rack.exec(rack.head, ["ip", "tuntap", "add", tap, "mode", "tap"]);
-      await rack.exec(rack.head, ["ip", "link", "set", tap, "master", "br0", "up"]);
-    }
-    const vm = new HeadVm(directory, rack);
+    const networks = [{ name: "br0", address: `${siteAddress}/24` }, { name: "br1" }];
+    const vm = new HeadVm(
+      directory,
+      await createRack({ clients: [], networks }),
+      nodesOnEth1 ? "br1" : "br0",
+    );
+    const eth0 = await vm.#nic("52:54:00:77:00:01", "br0");
+    const eth1 = nodesOnEth1 ? await vm.#nic("52:54:00:77:00:02", "br1") : [];
     const drive = `file=${join(directory, "disk.raw")},format=raw,if=virtio,cache=unsafe`;
-    void vm.#qemu("head", "52:54:00:77:00:01", ["-m", "1536", "-drive", drive]);
+    void vm.#qemu("head", [...eth0, ...eth1, "-m", "1536", "-drive", drive]);
     return vm;
   }
 
-  /** Powers the node on, or off and on again. */
-  async bootNode(): Promise<void> {
-    this.#node?.kill("SIGKILL");
-    await this.#node;
+  /** Powers a node on, or off and on again. */
+  async bootNode(mac = nodeMac): Promise<void> {
+    this.#nodes.get(mac)?.kill("SIGKILL");
+    await this.#nodes.get(mac);
     await execa(...this.#ssh(nodeAddress, ["-O", "exit"]), { reject: false });
-    this.#node = this.#qemu("node", nodeMac, ["-m", "512", "-boot", "order=n,reboot-timeout=5000"]);
+    const nic = await this.#nic(mac, this.#nodeBridge);
+    this.#nodes.set(mac, this.#qemu(mac, [...nic, "-m", "512", "-boot", "order=n,reboot-timeout=5000"]));
+  }
+
+  /** Starts a program at `siteAddress`. */
+  spawnOnSite(argv: readonly string[]): void {
+    void this.#rack.spawn(this.#rack.head, argv);
   }
 
   /** Runs a shell script as root, and returns its output. Rejects if a command in it fails. */
@@ -114,15 +130,22 @@ export class HeadVm {
     await this.#rack.dispose();
   }
 
-  #qemu(name: string, mac: string, args: readonly string[]): ResultPromise {
+  /** Returns QEMU's arguments for a NIC on a bridge. */
+  async #nic(mac: string, bridge: string): Promise<string[]> {
+    const tap = `t${mac.replaceAll(":", "")}`;
+    const script = `ip link show ${tap} || ip tuntap add ${tap} mode tap; ip link set ${tap} master ${bridge} up`;
+    await this.#rack.exec(this.#rack.head, ["sh", "-ec", script]);
+    const netdev = `tap,id=${tap},ifname=${tap},script=no,downscript=no`;
+    return ["-netdev", netdev, "-device", `virtio-net-pci,netdev=${tap},mac=${mac}`];
+  }
+
+  #qemu(name: string, args: readonly string[]): ResultPromise {
     return this.#rack.spawn(
       this.#rack.head,
       [
         ["qemu-system-x86_64", "-nodefaults", "-display", "none", "-machine", "pc,graphics=off"],
-        ["-accel", "tcg,tb-size=256", "-cpu", "qemu64", "-device", "virtio-rng-pci"],
+        ["-accel", "tcg,tb-size=512", "-cpu", "qemu64", "-device", "virtio-rng-pci"],
         ["-serial", `file:${join(this.#directory, `${name}.console`)}`],
-        ["-netdev", `tap,id=net,ifname=${name},script=no,downscript=no`],
-        ["-device", `virtio-net-pci,netdev=net,mac=${mac}`],
         args,
       ].flat(),
     );
@@ -145,7 +168,7 @@ export class HeadVm {
   }
 
   #consoles(): string {
-    return ["head", "node"]
+    return ["head", ...this.#nodes.keys()]
       .map((name) => lastLines(join(this.#directory, `${name}.console`), 15))
       .join("\n\n");
   }
