@@ -1,0 +1,137 @@
+import assert from "node:assert/strict";
+import { mkdirSync, readFileSync, readlinkSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { execa } from "execa";
+import { labKernelArguments } from "../../server/lab/kernel-arguments.ts";
+import { slurmPackages } from "../../server/model/slurm.ts";
+import { pinnedNode } from "../../server/paths.ts";
+import { checkout } from "../support/boot-lab.ts";
+import { treeChanges } from "../support/file-tree.ts";
+import { headAddress, HeadVm, siteAddress } from "../support/head-vm.ts";
+import { privateStore } from "../support/private-store.ts";
+
+/**
+ * The walk-through of docs/install.md on a Debian 13 head with systemd, and then every service of the head under its unit. The machine
+ * has no Internet access, so the package and the image are built here. Each test continues from the one before.
+ */
+const images = await privateStore("debian-13");
+const limit = { timeout: 1_500_000 };
+let vm: HeadVm;
+let cleanSystem: Record<string, string>;
+
+/** Logs, the state of other programs, and what the administrator's own commands change. */
+const notCompared =
+  /^\/(?:var\/log|var\/lib\/(?:dpkg|apt|chrony|nfs\/nfsdcld)|var\/cache\/apt|home\/ada|etc\/network\/interfaces\.d\/eth1|etc\/(?:passwd|g?shadow|group|sub[ug]id)-?)$/;
+
+const head = (script: string): Promise<string> => vm.run(headAddress, script);
+const soon = (script: string): Promise<string> => vm.waitFor(headAddress, script);
+const asAda = (script: string): string => `su - ada <<'SCRIPT'\nset -e\n${script}\nSCRIPT`;
+
+function documentedCommands(): string[] {
+  const manual = readFileSync(join(checkout, "docs/install.md"), "utf8");
+  const section = /^## From a bare head to a first job$([^]*?)^## /m.exec(manual)?.[1] ?? "";
+  return [...section.matchAll(/^```sh\n([^]*?)\n```$/gm)].flatMap(([, block = ""]) => block.split("\n"));
+}
+
+before(async () => {
+  mkdirSync(images.files);
+  await images.create(["build-image", "debian-13", "--package", slurmPackages.join()]);
+  const version = readlinkSync(join(images.store, "debian-13/current"));
+  const { stdout: deb } = await execa(join(checkout, "scripts/package"), ["--fast", "--out", images.files]);
+  const packages = `nfs-kernel-server ipxe libatomic1 libstdc++6 nftables
+    ifupdown adduser chrony haproxy curl make`.split(/\s+/);
+  const files = [
+    { path: "/root/dist/provision_1_amd64.deb", source: deb },
+    { path: `/opt/debian-13/${version}`, source: join(images.store, "debian-13", version) },
+  ];
+  const script = `ln -s ${version} /opt/debian-13/current; systemctl disable haproxy`;
+  vm = await HeadVm.start(images.files, { packages, files, script }, { nodesOnEth1: true });
+  await soon("systemctl is-system-running --wait");
+  cleanSystem = await vm.describeFiles(notCompared);
+}, limit);
+
+after(async () => {
+  await vm?.stop();
+  images.remove();
+});
+
+test("the documented commands lead from a bare head to a first job", limit, async () => {
+  const commands = documentedCommands();
+  assert.ok(commands.length <= 12, `${commands.length} commands`);
+  assert.deepEqual(commands.splice(0, 2), ["scripts/setup", "scripts/package"]);
+  let output = "";
+  for (const command of commands) {
+    if (command === "provision build-image debian-13") {
+      await head("mkdir -p /var/lib/provision/images; cp -al /opt/debian-13 /var/lib/provision/images/");
+      continue;
+    }
+    if (command === "provision list-nodes") await powerOnNode();
+    if (command.startsWith("su ")) await soon(asAda("mexec -n n001 true"));
+    const answers = command.startsWith("adduser") ? String.raw`printf 'pw\npw\n\n\n\n\n\ny\n' | ` : "";
+    output = await head(answers + command);
+  }
+  assert.match(output, /^-+\nn001\n-+\nn001$/);
+});
+
+/** n002 stays off, because an emulated head serves its nodes slowly. */
+async function powerOnNode(): Promise<void> {
+  const emulation = labKernelArguments("tcg").map((argument) => `--kernel-argument ${argument}`);
+  await soon("test -S /run/provision/agent.sock");
+  await head(`provision set-node all ${emulation.join(" ")}`);
+  await vm.bootNode("52:54:00:12:34:01");
+  const api = "curl -s --unix-socket /run/provision/api.sock http://head/api/nodes";
+  for (const phase of ["(root|up)", "up"]) await soon(`${api} | grep -E '"phase":"${phase}"'`);
+}
+
+test("mpmake on the head runs recipes on the nodes, in the user's home directory", limit, async () => {
+  const recipe = String.raw`all: 1.out 2.out 3.out 4.out 5.out\n%%.out:\n\thostname >$@; sleep 5\n`;
+  const hosts = await head(asAda(`printf '${recipe}' >Makefile; mpmake -s; sort -u *.out`));
+  assert.match(hosts, /^n001$/m);
+});
+
+test("DNS, NAT, time and logs work under the unit", limit, async () => {
+  const onNode = (script: string): string => asAda(`mexec -n n001 ${script} </dev/null`);
+  assert.match(await head(onNode("getent -s dns ahostsv4 n002")), /^10\.0\.1\.\d+ +STREAM n002\./);
+  const echo = `net.createServer((socket) => socket.end(socket.remoteAddress)).listen(8000, "${siteAddress}")`;
+  vm.spawnOnSite([pinnedNode, "-e", echo]);
+  assert.equal(await soon(onNode(`bash -c 'cat </dev/tcp/${siteAddress}/8000'`)), headAddress);
+  await soon("provision logs n001 --limit 5000 | grep 'Contacted time server 10.0.1.1:123'");
+  assert.doesNotMatch(await head("provision status"), /failed/);
+});
+
+test("the dashboard serves its pages from the package", limit, async () => {
+  const page =
+    await head(`secret=$(provision add-token test --role viewer --json | sed -n 's/.*"secret": *"\\([^"]*\\)".*/\\1/p')
+    origin=$(provision dashboard 2>/dev/null | cut -d/ -f1-3)
+    curl -sSf -c /run/cookies -d "token=$secret" $origin/login
+    curl -sSf -b /run/cookies $origin/ | tee /run/page
+    for asset in $(grep -o '"/[^"]*\\.\\(js\\|css\\)[^"]*"' /run/page | tr -d '"'); do curl -sSf -o /dev/null -w 'fetched %{url}\\n' $origin$asset; done`);
+  assert.match(page, /id="tile-n002"[^]*^fetched \S+htmx/m);
+});
+
+test("HAProxy runs under the unit, and keeps serving while the head restarts", limit, async () => {
+  const server = `/usr/local/bin/node -e 'http.createServer((_, out) => out.end(os.hostname())).listen(8080)'`;
+  await head(asAda(`mexec --detach -n n001 ${server} </dev/null`));
+  await head("provision add-service web --nodes n001 --port 8080 --listen :80");
+  assert.equal(await soon("curl -sSf http://10.0.1.1/"), "n001");
+  const haproxy = await head("pgrep haproxy");
+  assert.equal(await head("systemctl stop provision; curl -sSf http://10.0.1.1/"), "n001");
+  await head("systemctl start provision");
+  await soon("provision list-services | grep '^web: up'");
+  assert.equal(await head("pgrep haproxy"), haproxy);
+});
+
+test("Slurm runs under the unit", limit, async () => {
+  await head("provision slurm enable all");
+  await soon("sinfo -hN -t idle | grep n001");
+  assert.equal(await head(asAda("srun -w n001 hostname </dev/null")), "n001");
+});
+
+test("purging the package leaves no process, table or file of these services", limit, async () => {
+  await head("apt-get purge -y provision");
+  const processes = "[h]aproxy|[s]lurmctld|[m]unged|[l]ib.provision|[m]execd|[r]un.provision";
+  assert.equal(await head(`pgrep --list-full --full '${processes}' || true`), "");
+  assert.equal(await head("nft list tables; cat /proc/sys/net/ipv4/conf/eth1/forwarding"), "0");
+  assert.deepEqual(treeChanges(cleanSystem, await vm.describeFiles(notCompared)), []);
+});
