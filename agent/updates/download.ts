@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
-import { connect } from "node:tls";
+import { connect, createSecureContext, type SecureContext } from "node:tls";
 import {
   type Manifest,
   type UpdateHeader,
@@ -27,14 +27,20 @@ export type UpdateAccess = {
 
 const idleLimitMs = 20_000;
 
+/** Parses the node's keys. That costs about as much as a handshake, so the result is worth keeping. */
+export function secureContextOf({ authority, certificate, key }: UpdateAccess): SecureContext {
+  return createSecureContext({ ca: authority, cert: certificate, key, minVersion: "TLSv1.3" });
+}
+
 /** Downloads the node's current files (common/updates.ts). @throws Error unless all of it came from the head */
-export async function downloadUpdate(access: UpdateAccess, wanted: UpdateRequest): Promise<Download> {
+export async function downloadUpdate(
+  access: UpdateAccess,
+  wanted: UpdateRequest,
+  secureContext: SecureContext = secureContextOf(access),
+): Promise<Download> {
   const socket = connect({
     socket: await upgrade(access),
-    ca: access.authority,
-    cert: access.certificate,
-    key: access.key,
-    minVersion: "TLSv1.3",
+    secureContext,
     // Every node has a certificate from the same authority.
     checkServerIdentity: (_host, { subjectaltname }) =>
       readIdentity(subjectaltname)?.id === 0
