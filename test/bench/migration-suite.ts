@@ -19,7 +19,7 @@ export async function migrationSuite({ workplace, quick }: Bench): Promise<Row[]
   try {
     workplace.say("migration, booting two nodes");
     const image = ["--image", await criuImage(), "--image-store", imageStore];
-    const machines = ["--nodes", "2", "--firmware", "bios", "--memory", "1024"];
+    const machines = ["--nodes", "2", "--firmware", "bios"];
     expectSuccess(await lab.lab("up", ...machines, ...image), ["lab up"]);
     const jobs = labJobs(lab);
     await jobs.prepare(["n001", "n002"]);
