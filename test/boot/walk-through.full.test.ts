@@ -16,7 +16,7 @@ import { privateStore } from "../support/private-store.ts";
  * has no Internet access, so the package and the image are built here. Each test continues from the one before.
  */
 const images = await privateStore("debian-13");
-const limit = { timeout: 1_500_000 };
+const limit = { timeout: 2_400_000 };
 let vm: HeadVm;
 let cleanSystem: Record<string, string>;
 

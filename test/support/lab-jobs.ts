@@ -29,8 +29,8 @@ export function labJobs({ paths }: BootLab) {
         const { members } = JSON.parse(mon.stdout || '{"members":[]}') as {
           members: { name: string; state?: string }[];
         };
-        const alive = members.filter(({ state }) => state === "alive").map(({ name }) => name);
-        return nodes.every((node) => alive.includes(node)) || undefined;
+        const alive = new Set(members.filter(({ state }) => state === "alive").map(({ name }) => name));
+        return nodes.every((node) => alive.has(node)) || undefined;
       });
     },
   };
