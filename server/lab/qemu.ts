@@ -19,8 +19,8 @@ export type QemuMachine = {
   files: MachinePaths;
 };
 
-/** The size of QEMU's cache of translated code; its default is 1 GiB. A Debian boot generates about 340 MiB, and a full cache is emptied. */
-export const codeBufferMiB = 384;
+/** QEMU's emulator keeps translated code: without a bound, a GiB for each machine. */
+export const codeBufferMiB = 128;
 
 /**
  * QEMU's CPU without the features that are slow to emulate: long string moves (erms, fsrm), five-level page tables
