@@ -7,6 +7,7 @@ import type { PowerControl, PowerRequest, PowerResponse, PowerResult } from "../
 import type { WhyResponse } from "../model/responses.ts";
 import { switchPower } from "../power/switching.ts";
 import type { PowerDeps, PowerTargets } from "./power-targets.ts";
+import { narrowedByPower } from "../tracker/silent-node.ts";
 
 const statusLimitMs = 20_000;
 const changeLimitMs = 90_000;
@@ -69,17 +70,18 @@ export class PowerService {
     const { state, error } = (await lookUp(node)) ?? { state: "unknown" as const };
     if (state === "unknown" && error === undefined) return why;
     const finding =
-      error === undefined ? `The machine is powered ${state}.` : `The power state is unknown: ${error}.`;
+      error === undefined ? `the machine is powered ${state}` : `the power state is unknown: ${error}`;
     const isStuck = why.phase === "lost" || why.phase === "failed";
+    const { summary, tryNext } = narrowedByPower(why, state);
     const advice = {
-      off: [`provision power on ${node.name}`, ...why.tryNext],
+      off: [`provision power on ${node.name}`, ...tryNext],
       on: [
-        ...why.tryNext,
+        ...tryNext,
         ...(isStuck ? [`provision console ${node.name}`, `provision power cycle ${node.name}`] : []),
       ],
-      unknown: why.tryNext,
+      unknown: tryNext,
     };
-    return { ...why, power: state, findings: [...why.findings, finding], tryNext: advice[state] };
+    return { ...why, summary, power: state, findings: [...why.findings, finding], tryNext: advice[state] };
   }
 
   #recentStatus(node: ClusterNode): Promise<PowerResult> {

@@ -8,6 +8,7 @@ import { type Phase, stepIndex } from "../model/phase.ts";
 import { lastEventOf, stepsOf } from "./boot-steps.ts";
 import { contactAdvice, describeContact, laterContacts, mainContact } from "./contact-findings.ts";
 import { networkFallbackText, queueText, textOf } from "./event-text.ts";
+import { powerOnAdvice, silenceCauses } from "./silent-node.ts";
 
 /** The input of `provision why`. */
 export type Case = {
@@ -264,15 +265,11 @@ function isLost(given: Case): Verdict {
   const cause =
     given.contacts?.some(({ atMs }) => atMs > lostAtMs) === true
       ? "it has sent other requests since, so its agent has stopped or it has started another system"
-      : "it is powered off, has crashed, or is disconnected from the network";
+      : silenceCauses.unknown;
   return {
     summary: `${given.subject} was up, but its last heartbeat was ${ago(heard, given)}: ${cause}`,
     findings: ["the node did not report a shutdown"],
-    tryNext: [
-      "check the node's power and console",
-      `ping ${given.node?.ip ?? ""}`,
-      "power the node on again; it boots automatically",
-    ],
+    tryNext: ["check the node's power and console", `ping ${given.node?.ip ?? ""}`, powerOnAdvice],
     stuck: true,
   };
 }

@@ -75,7 +75,7 @@ test("--stagger spaces the starts", async (t) => {
 
 test("why reports the power state and who cut the power", async (t) => {
   const { run, core } = await rack(t);
-  assert.match(await run("why", "n1"), /The machine is powered off\.[^]*provision power on n1/);
+  assert.match(await run("why", "n1"), /the machine is powered off\n[^]*provision power on n1/);
   await run("power", "on", "n1");
   const mac = core.directory.byName("n1")?.macs[0] ?? assert.fail();
   core.tracker.record({ kind: "offered", mac, atMs: Date.now(), client: "firmware", firmware: "bios" });
