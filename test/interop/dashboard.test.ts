@@ -139,7 +139,6 @@ test("an administrator runs a rack of simulated machines from Chromium", { timeo
     assert.ok((await page.locator("#why").innerText()).includes(markup));
     assert.equal(await page.locator("#injected, main img").count(), 0);
     await page.locator("#why").getByText("powered on").waitFor();
-    assert.doesNotMatch(await page.locator("#why").innerText(), /powered off|power the node on/);
     await inspect(page, "node-failed");
   });
 

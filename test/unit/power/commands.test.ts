@@ -73,6 +73,18 @@ test("--stagger spaces the starts", async (t) => {
   assert.ok(performance.now() - startedAtMs >= 1190);
 });
 
+test("why does not suggest that a silent node is off when its BMC says that it is on", async (t) => {
+  const { run, core } = await rack(t);
+  await run("power", "on", "n1");
+  const mac = core.directory.byName("n1")?.macs[0] ?? assert.fail();
+  core.tracker.record({ kind: "offered", mac, atMs: Date.now(), client: "firmware", firmware: "bios" });
+  core.tracker.record({ kind: "up", mac, atMs: Date.now() });
+  core.tracker.record({ kind: "lost", mac, atMs: Date.now(), silentMs: 9000 });
+  const why = await run("why", "n1");
+  assert.match(why, /it has crashed or is disconnected[^]*the machine is powered on/);
+  assert.doesNotMatch(why, /powered off|power the node on/);
+});
+
 test("why reports the power state and who cut the power", async (t) => {
   const { run, core } = await rack(t);
   assert.match(await run("why", "n1"), /the machine is powered off\n[^]*provision power on n1/);
