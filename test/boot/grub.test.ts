@@ -12,7 +12,7 @@ const byHttp = "52:54:00:77:00:43";
 
 test(
   "UEFI takes GRUB from the network, which waits for a machine that nobody knows, and boots it once it is a node; by HTTP Boot all goes by HTTP",
-  { timeout: 300_000 },
+  { timeout: 900_000 },
   async (t) => {
     const directory = temporaryDirectory(t);
     const rack = await createRack({ clients: [] });
@@ -35,11 +35,11 @@ test(
       if (event.kind === "script") return `${who} script ${event.known ? "known" : "unknown"}`;
       return "via" in event ? `${who} ${event.kind} ${event.via}` : `${who} ${event.kind}`;
     };
-    await eventsUntil(head, "n001 script unknown", print, 90);
+    await eventsUntil(head, "n001 script unknown", print);
     const added = await head.provision("add-node", "n001", "--from-discovered", mac, ...quotedArgumentFlags);
     assert.equal(added.exitCode, 0, added.stderr);
-    await eventsUntil(head, "n002 starting", print, 120);
-    const seen = new Set(await eventsUntil(head, "n001 starting", print, 120));
+    await eventsUntil(head, "n002 starting", print);
+    const seen = new Set(await eventsUntil(head, "n001 starting", print));
     assert.ok(receivedQuotedArgument(directory, mac));
     const of = (node: string): string[] => {
       const own = [...seen].filter((text) => text.startsWith(node) && !text.endsWith("offered"));

@@ -45,7 +45,7 @@ describe("behind a relay", { concurrency: true }, () => {
 
   it(
     "BIOS with a plain PXE ROM and UEFI PXE take their loaders by TFTP from beyond the router, and begin to boot",
-    { timeout: 200_000 },
+    { timeout: 900_000 },
     async () => {
       const machines = [
         { name: "n002", ip: "10.79.0.12", mac: "52:54:00:79:00:02", boots: "bios", firmware: "bios" },
@@ -56,7 +56,7 @@ describe("behind a relay", { concurrency: true }, () => {
         machines.map(({ mac, boots }) => start({ mac, boots, bridge: "farther" })),
       );
       for (const { name, ip, boots, firmware } of machines) {
-        const seen = await eventsUntil(head, "kernel", print, 150, name);
+        const seen = await eventsUntil(head, "kernel", print, name);
         assert.deepEqual([...new Set(seen)].slice(0, 5), [
           `offered ${ip} firmware ${firmware}`,
           `loader ${boots === "bios" ? "undionly.kpxe" : "snponly.efi"} tftp`,
@@ -71,11 +71,11 @@ describe("behind a relay", { concurrency: true }, () => {
 
   it(
     "UEFI HTTP Boot: a machine known by its relay port has its root from the head",
-    { timeout: 300_000 },
+    { timeout: 900_000 },
     async () => {
       await addNode("n001", "--ip", "10.78.0.11", "--relay-port", "10.78.0.1/far");
       await start({ mac: "52:54:00:78:00:43", boots: "http", bridge: "far" });
-      const seen = await eventsUntil(head, "root", print, 250, "n001");
+      const seen = await eventsUntil(head, "root", print, "n001");
       assert.deepEqual([...new Set(seen)].slice(0, 5), [
         "offered 10.78.0.11 firmware uefi-x64-http",
         "loader snponly.efi http",

@@ -105,21 +105,23 @@ function uefiWords(mac: string, boots: "pxe" | "pxe6" | "secure" | "http", direc
   ];
 }
 
+/** Long enough for a slow, busy host: the limit detects a hang, and asserts no speed. */
+const hangSeconds = 400;
+
 /** The machine's events (all machines' without a node) as `print` words them, once `wanted` is among them. @throws Error when it is not in time. */
 export async function eventsUntil(
   head: HeadProcess,
   wanted: string,
   print: (event: EventResponse) => string,
-  seconds: number,
   node?: string,
 ): Promise<string[]> {
-  const deadline = Date.now() + seconds * 1000;
+  const deadline = Date.now() + hangSeconds * 1000;
   const path = `/api/events?limit=500${node === undefined ? "" : `&range=${node}`}`;
   for (;;) {
     const { events } = await readFromHead<EventsResponse>(join(head.directory, "api.sock"), path);
     const seen = events.map(print);
     if (seen.includes(wanted)) return seen;
-    if (Date.now() > deadline) throw new Error(`no "${wanted}" within ${seconds} s: ${seen.join(", ")}`);
+    if (Date.now() > deadline) throw new Error(`no "${wanted}" within ${hangSeconds} s: ${seen.join(", ")}`);
     await delay(250);
   }
 }

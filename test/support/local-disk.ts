@@ -61,7 +61,7 @@ export async function bootsFromLocalDisk(
       each.after(machine.switchOff);
       const log = join(directory, mac, "console.log");
       const output = (): string => (existsSync(log) ? readFileSync(log, "latin1") : "");
-      await eventsUntil(head, "local", ({ kind }) => kind, 150, name);
+      await eventsUntil(head, "local", ({ kind }) => kind, name);
       await until("the disk starts", () => output().includes(prints)).catch(() =>
         assert.fail(output().slice(-1500)),
       );

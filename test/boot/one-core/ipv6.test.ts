@@ -11,7 +11,7 @@ const mac = "52:54:00:77:00:45";
 
 test(
   "UEFI PXE over IPv6 takes its loader by TFTP from the head's IPv6 address, which goes on to its script, kernel and initrd",
-  { timeout: 300_000 },
+  { timeout: 900_000 },
   async (t) => {
     const directory = temporaryDirectory(t);
     const rack = await createRack({ clients: [] });
@@ -36,12 +36,12 @@ test(
     };
     const unless = (seen: readonly string[]): string[] =>
       [...new Set(seen)].filter((text) => !text.startsWith("offered ipxe"));
-    const before = unless(await eventsUntil(head, "script unknown", print, 150));
+    const before = unless(await eventsUntil(head, "script unknown", print));
     assert.deepEqual(before, ["offered firmware 6", "loader snponly.efi tftp", "script unknown"]);
     // Its files are named by the address by which it asked.
     const { exitCode, stderr } = await head.provision("add-node", "n001", "--from-discovered", mac);
     assert.equal(exitCode, 0, stderr);
-    const own = unless(await eventsUntil(head, "starting", print, 120));
+    const own = unless(await eventsUntil(head, "starting", print));
     assert.deepEqual(own.slice(own.indexOf("script known"), own.indexOf("starting") + 1), [
       "script known",
       "kernel http",

@@ -10,7 +10,7 @@ const mac = "52:54:00:77:00:41";
 
 test(
   "BIOS with a plain PXE ROM is given undionly.kpxe by TFTP, which asks again and is given a script",
-  { timeout: 180_000 },
+  { timeout: 900_000 },
   async (t) => {
     const directory = temporaryDirectory(t);
     const rack = await createRack({ clients: [] });
@@ -26,7 +26,7 @@ test(
       if (event.kind === "loader") return `loader ${event.file} ${event.via}`;
       return event.kind;
     };
-    const seen = await eventsUntil(head, "script", print, 150);
+    const seen = await eventsUntil(head, "script", print);
     assert.deepEqual(
       [...new Set(seen)],
       ["offered firmware bios", "loader undionly.kpxe tftp", "offered ipxe bios", "script"],

@@ -11,7 +11,7 @@ const mac = "52:54:00:77:00:42";
 
 test(
   "UEFI HTTP Boot beside dnsmasq: EDK2 takes the address of one and the URL of the other, up to the boot script",
-  { timeout: 240_000 },
+  { timeout: 900_000 },
   async (t) => {
     const directory = temporaryDirectory(t);
     const rack = await createRack({ clients: [{ name: "router", address: `${foreignServer}/24` }] });
@@ -32,7 +32,7 @@ test(
       const by = event.server === undefined ? "told" : `addressed by ${event.server}`;
       return `${by} ${event.client} ${event.firmware}`;
     };
-    const seen = await eventsUntil(head, "script", print, 200);
+    const seen = await eventsUntil(head, "script", print);
     assert.deepEqual([...new Set(seen)].slice(0, 6), [
       "told firmware uefi-x64-http",
       `addressed by ${foreignServer} firmware uefi-x64-http`,

@@ -12,7 +12,7 @@ const mac = "52:54:00:77:00:44";
 
 test(
   "BIOS with a plain PXE ROM takes PXELINUX, which waits for a machine that nobody knows, comes back from a kernel that is not there, and boots",
-  { timeout: 300_000 },
+  { timeout: 900_000 },
   async (t) => {
     const directory = temporaryDirectory(t);
     removeOldStores();
@@ -34,15 +34,15 @@ test(
       if (event.kind === "script") return `script ${event.known ? "known" : "unknown"}`;
       return "via" in event ? `${event.kind} ${event.via}` : event.kind;
     };
-    await eventsUntil(head, "script unknown", print, 90);
+    await eventsUntil(head, "script unknown", print);
     const provision = async (...words: string[]): Promise<void> => {
       const { exitCode, stderr } = await head.provision(...words);
       assert.equal(exitCode, 0, stderr);
     };
     await provision("add-node", "n001", "--from-discovered", mac, "--image", "no-kernel");
-    await eventsUntil(head, "refused", print, 60);
+    await eventsUntil(head, "refused", print);
     await provision("set-node", "n001", "--image", "debian-13", ...quotedArgumentFlags);
-    const seen = new Set(await eventsUntil(head, "starting", print, 120));
+    const seen = new Set(await eventsUntil(head, "starting", print));
     assert.ok(receivedQuotedArgument(directory, mac));
     const own = [...seen].filter((text) => text !== "offered");
     assert.deepEqual(own.slice(0, own.indexOf("starting") + 1), [

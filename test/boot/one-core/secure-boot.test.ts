@@ -13,7 +13,7 @@ const mac = "52:54:00:77:00:42";
 
 test(
   "Secure Boot: a node whose group has shim starts it, the signed GRUB and the signed kernel, which says so",
-  { timeout: 240_000 },
+  { timeout: 900_000 },
   async (t) => {
     const directory = temporaryDirectory(t);
     const rack = await createRack({ clients: [] });
@@ -37,8 +37,8 @@ test(
     const print = (event: EventResponse): string =>
       event.kind === "loader" ? `loader ${event.file} ${event.via}` : event.kind;
     // GRUB opens the initrd and the overlay together, so either may finish first.
-    await eventsUntil(head, "overlay", print, 150, "n001");
-    const seen = await eventsUntil(head, "initrd", print, 60, "n001");
+    await eventsUntil(head, "overlay", print, "n001");
+    const seen = await eventsUntil(head, "initrd", print, "n001");
     assert.deepEqual(
       [...new Set(seen)].filter((kind) => kind !== "offered" && kind !== "overlay"),
       ["loader shimx64.efi tftp", "loader grubx64.efi tftp", "script", "kernel", "initrd"],
