@@ -59,7 +59,7 @@ async function measure(bench: Bench, scene: Scene, measurements: Measurements): 
     image,
     roots,
   ];
-  // It may use both cores, because the work of all agents is more than twice that of the head.
+  // It may use both cores, because it does the work of all agents.
   const driver = workplace.rack.spawn(client, [process.execPath, ...words]);
   const lines = createInterface({ input: driver.stdout as Readable })[Symbol.asyncIterator]();
   const nextLine = async (): Promise<string> => {
