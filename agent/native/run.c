@@ -77,7 +77,10 @@ static void pump_once(struct run *run) {
   if (files[1].revents != 0) run_read_input(run);
   for (int i = 0; i < 2; i++)
     if (files[i + 2].revents != 0) run_write_output(run, i);
+  const bool had_started = run->started;
   if (files[0].revents & (POLLIN | POLLHUP | POLLERR)) run_read_agent(run);
+  /* The terminal may have been resized since the request. */
+  if (!had_started) send_window(run);
   run_flush(run);
 }
 

@@ -108,6 +108,19 @@ async function longJob(
   return [child];
 }
 
+/** Runs the script `job` on n002 in a terminal of 30 by 90, while the last command of `beside` runs in the same terminal. */
+function inTerminal(job: string, beside: string) {
+  writeFileSync(join(shared, "watched"), job);
+  writeFileSync(join(shared, "seen"), "");
+  const script = `stty rows 30 cols 90; ${beside} <&1 & ${join(place, "mexec")} -t -n n002 sh watched | tee seen; exit \${PIPESTATUS[0]}`;
+  return execa("script", ["-qec", `bash -c '${script}'`, "/dev/null"], {
+    env: { PROVISION_AGENT_SOCKET: socketOf(1), PATH: process.env["PATH"] ?? "" },
+    cwd: shared,
+    reject: false,
+    timeout: 30_000,
+  });
+}
+
 describe("a command on another node", () => {
   it("gets and gives megabytes of any bytes, and its status", async () => {
     const input = seededBytes(6_000_007);
@@ -141,18 +154,22 @@ describe("a command on another node", () => {
   });
 
   it("has a terminal that follows the user's in size", async () => {
-    const watched = `stty size; trap "stty size; exit 4" WINCH; echo ready; while :; do sleep 0.01; done`;
-    writeFileSync(join(shared, "watched"), watched);
-    // The terminal's size changes from beside, as when a window is dragged.
-    const script = `stty rows 30 cols 90; (until grep -q ready seen; do sleep 0.01; done; stty rows 40 cols 100) <&1 & ${join(place, "mexec")} -t -n n002 sh watched | tee seen; exit \${PIPESTATUS[0]}`;
-    writeFileSync(join(shared, "seen"), "");
-    const result = await execa("script", ["-qec", `bash -c '${script}'`, "/dev/null"], {
-      env: { PROVISION_AGENT_SOCKET: socketOf(1), PATH: process.env["PATH"] ?? "" },
-      cwd: shared,
-      reject: false,
-    });
-    assert.match(result.stdout, /^30 90\r?\nready\r?\n40 100/);
+    // stty sets rows and columns in two steps, and the job may be told of each.
+    const onResize = `[ "$(stty size)" != "40 100" ] || exit 4`;
+    const job = `stty size; trap '${onResize}' WINCH; echo ready; while :; do sleep 0.01; done`;
+    const result = await inTerminal(
+      job,
+      "(until grep -q ready seen; do sleep 0.01; done; stty rows 40 cols 100)",
+    );
+    assert.match(result.stdout, /^30 90\r?\nready/);
     assert.equal(result.exitCode, 4);
+  });
+
+  it("gets the size that the user's terminal took while it was starting", async () => {
+    const job = `until [ "$(stty size)" = "40 100" ]; do sleep 0.01; done; exit 4`;
+    const agent = agents.get(1)?.pid;
+    const resize = `sleep 0.1; stty rows 40 cols 100; kill -CONT ${agent}`;
+    assert.equal((await inTerminal(job, `kill -STOP ${agent}; (${resize})`)).exitCode, 4);
   });
 
   it("runs here where the directory is here alone, and where nobody is", async () => {
