@@ -32,6 +32,8 @@ read -r _ </proc/$PPID/fd/0
 export type PageTransfer = {
   /** Resolves with the number of bytes sent. Rejects with CRIU's error. */
   done: Promise<number>;
+  /** Resolves when a page server accepts pages, or when CRIU has exited. */
+  ready: Promise<unknown>;
   receive: (bytes: Uint8Array) => void;
   onProgress?: () => void;
   /** Makes CRIU fail. It is never killed, since that would leave its injected code in the job. */
@@ -92,7 +94,11 @@ export class Criu {
 
   /** Receives the pages of one dump. Pages that it replaces in an earlier dump are freed. */
   pageServer(store: ImageStore, channel: Channel): PageTransfer {
-    return this.#transfer({ action: "page-server", options: ["--auto-dedup"] }, store, channel);
+    return this.#transfer(
+      { action: "page-server", options: ["--auto-dedup", "--status-fd", "4"] },
+      store,
+      channel,
+    );
   }
 
   /** Returns the command with which mexecd restores the latest dump. `pipes`: the inodes of the job's pipes on the source. */
@@ -129,7 +135,7 @@ export class Criu {
     const log = `${store.directory}/${logFile}`;
     const [program = "", ...prefix] = this.#command(owner);
     const child = spawn(program, [...prefix, action, ...common, ...options], {
-      stdio: ["ignore", "ignore", "ignore", "pipe"],
+      stdio: ["ignore", "ignore", "ignore", "pipe", "pipe"],
     });
     const socket = child.stdio[3] as Socket;
     let sent = 0;
@@ -150,6 +156,9 @@ export class Criu {
     });
     const transfer: PageTransfer = {
       done,
+      ready: new Promise((resolve) =>
+        child.stdio[4]?.on("data", resolve).on("error", resolve).on("close", resolve),
+      ),
       receive: (bytes) => {
         if (socket.writable && !socket.write(bytes)) channel.pause();
       },

@@ -12,6 +12,7 @@ import { changedFile, type FileIdentity } from "./file-identities.ts";
 import { HostedJob } from "./hosted-job.ts";
 import { ImageStore } from "./image-store.ts";
 import { identitiesOf } from "./job-group.ts";
+import { directReader } from "./proc-reader.ts";
 import { linkMessage, moveMessage, noBytes, notBetter, type Offer, reasonOf, textOf } from "./protocol.ts";
 import { stepTarget, type TargetEffect, type TargetEvent, targetStart } from "./target-machine.ts";
 
@@ -137,6 +138,7 @@ export class IncomingMove {
     }
     // CRIU probes the kernel when it first runs. That must not happen while the job is frozen.
     await this.#context.criu.tracksMemory();
+    removeInitCopies(this.#offer.initFile);
     this.#dispatch({ kind: "prepared" });
   }
 
@@ -182,6 +184,8 @@ export class IncomingMove {
     await this.#pageServer?.done;
     const server = this.#context.criu.pageServer(this.#images(), this.#channel);
     this.#pageServer = server;
+    // The source freezes the job when it is told, so the server's start must be over.
+    await Promise.race([server.ready, server.done]);
     this.#channel.send(moveMessage.listening, noBytes);
     await server.done;
   }
@@ -189,8 +193,7 @@ export class IncomingMove {
   async #restore(): Promise<void> {
     const snapshot = this.#payload;
     await this.#pageServer?.done;
-    const { job, pipes, initFile } = this.#offer;
-    removeInitCopies(initFile);
+    const { job, pipes } = this.#offer;
     const command = this.#context.criu.restoreCommand(this.#images(), pipes, withAllowedGroups(job.owner));
     const native = this.#context.native();
     if (native === undefined) throw new Error("mexecd is not running");
@@ -200,7 +203,8 @@ export class IncomingMove {
   }
 
   async #verify({ group }: HostedJob): Promise<void> {
-    const restored = group && (await identitiesOf(await group.resources(), this.#context.isShared));
+    const restored =
+      group && (await identitiesOf(await group.resources(directReader()), this.#context.isShared));
     const changed = changedFile(this.#identities, restored ?? []);
     if (changed !== undefined) throw new Error(`${changed} is not the file that the job had open`);
     this.#dispatch({ kind: "restored" });

@@ -1,8 +1,9 @@
 import { constants, readFileSync, writeFileSync } from "node:fs";
-import { open, readdir, readFile, readlink, stat } from "node:fs/promises";
+import { open, stat } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { JobResources, OpenResource, SocketKind } from "./blockers.ts";
 import type { FileIdentity } from "./file-identities.ts";
+import { backgroundReader, type ProcReader } from "./proc-reader.ts";
 
 /** A process that waits for a disk or a file server does not freeze until the wait is over. */
 const freezeLimitMs = 10_000;
@@ -61,19 +62,20 @@ export class JobGroup {
 
   /** The memory that a move has to copy. */
   async memoryBytes(): Promise<number> {
-    const statuses = await Promise.all((await this.#pids()).map((pid) => read(`/proc/${pid}/status`)));
+    const pids = await this.#pids(backgroundReader);
+    const statuses = await Promise.all(pids.map((pid) => backgroundReader.read(`/proc/${pid}/status`)));
     const sizes = statuses.flatMap((text) => [...text.matchAll(/^(?:RssAnon|RssShmem|VmSwap):\s+(\d+)/gm)]);
     return sizes.reduce((sum, [, kib]) => sum + Number(kib) * 1024, 0);
   }
 
   /** Reads only /proc, so that a file server that is down does not delay it. */
-  async resources(): Promise<Resources> {
-    const all = (await Promise.all((await this.#pids()).map(resourcesOf))).flat();
+  async resources(proc = backgroundReader): Promise<Resources> {
+    const all = (await Promise.all((await this.#pids(proc)).map((pid) => resourcesOf(proc, pid)))).flat();
     const hasSockets = all.some(({ path }) => path.startsWith("socket:"));
-    return { open: all, sockets: hasSockets ? await socketKinds() : new Map() };
+    return { open: all, sockets: hasSockets ? await socketKinds(proc) : new Map() };
   }
 
-  async #pids(): Promise<string[]> {
+  async #pids({ read }: ProcReader): Promise<string[]> {
     return (await read(`${this.path}/cgroup.procs`)).match(/\d+/g) ?? [];
   }
 }
@@ -111,19 +113,15 @@ export function identitiesOf(
   return Promise.all(resources.filter(({ path }) => path.startsWith("/")).map(identify));
 }
 
-// Processes and descriptors disappear while a running job is inspected.
-const read = (path: string): Promise<string> => readFile(path, "utf8").catch(() => "");
-const link = (path: string): Promise<string> => readlink(path).catch(() => "");
-
 /** Leaves out the job's init, which is Provision's own, and CRIU, which runs outside the job's PID namespace. */
-async function resourcesOf(pid: string): Promise<Resource[]> {
-  const inner = /^NSpid:\t\d+\t(\d+)/m.exec(await read(`/proc/${pid}/status`))?.[1];
+async function resourcesOf(proc: ProcReader, pid: string): Promise<Resource[]> {
+  const inner = /^NSpid:\t\d+\t(\d+)/m.exec(await proc.read(`/proc/${pid}/status`))?.[1];
   if (inner === undefined || inner === "1") return [];
   const handle = `/proc/${pid}/cwd`;
   const [path, descriptors, mappings] = await Promise.all([
-    link(handle),
-    descriptorsOf(pid),
-    mappingsOf(pid),
+    proc.link(handle),
+    descriptorsOf(proc, pid),
+    mappingsOf(proc, pid),
   ]);
   const directory: Resource = { kind: "directory", slot: "cwd", path, handle, writable: false };
   return [...descriptors, ...mappings, directory]
@@ -131,8 +129,8 @@ async function resourcesOf(pid: string): Promise<Resource[]> {
     .map((resource) => Object.assign(resource, { slot: `${inner} ${resource.slot}` }));
 }
 
-async function descriptorsOf(pid: string): Promise<Resource[]> {
-  const numbers = await readdir(`/proc/${pid}/fd`).catch(() => []);
+async function descriptorsOf({ read, link, list }: ProcReader, pid: string): Promise<Resource[]> {
+  const numbers = await list(`/proc/${pid}/fd`);
   const resources: Resource[] = [];
   // One at a time: a job may have more descriptors than the agent may open.
   for (const slot of numbers) {
@@ -148,7 +146,7 @@ async function descriptorsOf(pid: string): Promise<Resource[]> {
 }
 
 /** Returns each shared mapping, and one private mapping of each file. */
-async function mappingsOf(pid: string): Promise<Resource[]> {
+async function mappingsOf({ read }: ProcReader, pid: string): Promise<Resource[]> {
   const lines = (await read(`/proc/${pid}/maps`)).matchAll(/^0*(\w+)-0*(\w+) (\S+) \S+ (\S+ \d+) +(\S.*)$/gm);
   const mappings = new Map<string, Resource>();
   for (const [, start = "", end, mode = "", file, path = ""] of lines) {
@@ -164,7 +162,7 @@ async function mappingsOf(pid: string): Promise<Resource[]> {
 const tcpListen = "0A";
 
 /** Jobs share the agent's network namespace. */
-async function socketKinds(): Promise<Map<string, SocketKind>> {
+async function socketKinds({ read }: ProcReader): Promise<Map<string, SocketKind>> {
   const kinds = new Map<string, SocketKind>();
   for (const table of ["tcp", "tcp6", "udp", "udp6", "unix"]) {
     for (const line of (await read(`/proc/self/net/${table}`)).split("\n").slice(1)) {

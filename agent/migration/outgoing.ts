@@ -8,6 +8,7 @@ import { initFileOf, type PageTransfer } from "./criu.ts";
 import type { HostedJob } from "./hosted-job.ts";
 import { ImageStore } from "./image-store.ts";
 import { flushFiles, identitiesOf, type JobGroup } from "./job-group.ts";
+import { directReader } from "./proc-reader.ts";
 import { isTooOld, linkMessage, moveMessage, noBytes, type Offer, reasonOf, textOf } from "./protocol.ts";
 import {
   mutesOriginal,
@@ -250,7 +251,7 @@ export class OutgoingMove {
     for (const message of store.files()) channel.send(moveMessage.file, message);
     // Only now: the job may have opened a file since the offer, and another process may have deleted one during the dump.
     const { isShared } = this.#context;
-    const resources = await group.resources();
+    const resources = await group.resources(directReader());
     const blocker = blockerOf(resources, isShared);
     if (blocker !== undefined) throw new Error(blocker);
     const [identities] = await Promise.all([

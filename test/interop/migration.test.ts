@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { rmSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { after, afterEach, before, describe, it } from "node:test";
 import { execa } from "execa";
 import { command } from "../support/boot-lab.ts";
@@ -13,7 +13,7 @@ let rack: MigrationRack;
 
 /** Like a CRIU that is too old for the kernel: it serves pages, but cannot dump. */
 const failingCriu = `case $1 in
-  page-server) exec cat <&3 ;;
+  page-server) printf '\\0' >&4; exec cat <&3 ;;
   dump) echo "(00.01) Error (criu/vdso.c:381): vdso: Unexpected rt vDSO area bounds" >$8/$4 ;;
 esac
 exit 1`;
@@ -69,6 +69,17 @@ describe("a migratable job", { timeout: 180_000 }, () => {
     job.child.stdout.resume();
     assert.equal(await job.ended, 0);
     assert.ok(job.bytes().equals(input));
+  });
+
+  it("is not frozen before the target's page server has started", async (t) => {
+    const steps = `${rack.cluster.shared}/steps`;
+    t.after(() => rack.installCriu(failingCriu));
+    rack.installCriu(
+      `[ $1 != page-server ] || sleep 0.3\n[ $1 = check ] || echo $1 >>${steps}\n${failingCriu}`,
+    );
+    const job = await rack.start("-n", "n002", "cat");
+    await rack.migrate(job.id, "n003");
+    assert.equal(readFileSync(steps, "utf8"), "page-server\ndump\n");
   });
 
   it("that holds a connection, a device, a lock or a local file keeps running, and mps shows why", async (t) => {
