@@ -12,6 +12,8 @@ export type SamplerDeps = {
   /** The text of a file below `/`, by its path without the first slash. Undefined: there is none. */
   read: (path: string) => string | undefined;
   jobs: () => OwnJobs;
+  /** Whether an HTTP service selects this machine. */
+  isBackend?: () => boolean;
   /** Control groups below /sys/fs/cgroup. `serving`: whose processor time is that of services; `batch`: what of it is not. */
   groups?: { serving: string; batch: readonly string[] };
 };
@@ -28,12 +30,20 @@ const systemGroups = {
 const slowMs = 990;
 const coresEveryMs = 60_000;
 
+/** A backend reads its CPU times for every message of gossip: requests reach it until the front end learns of its batch work. */
+const backendCpuMs = 200;
+
 type Slow = {
   atMs: number;
-  cpu: CpuTimes;
-  servingUs: number;
   swapUsedBytes: number;
-  figures: Pick<OwnLoad, "psiCpu" | "psiMemory" | "psiIo" | "swapping" | "cpuBusy" | "servingLoad">;
+  figures: Pick<OwnLoad, "psiCpu" | "psiMemory" | "psiIo" | "swapping">;
+};
+
+type CpuSample = {
+  atMs: number;
+  times: CpuTimes;
+  servingUs: number;
+  figures: Pick<OwnLoad, "cpuBusy" | "servingLoad">;
 };
 
 /** The load of this machine, from /proc and the control groups. */
@@ -44,6 +54,7 @@ export class LoadSampler {
   #runnable: Smoothed | undefined;
   #cores = { count: 1, atMs: -Infinity };
   #slow: Slow | undefined;
+  #cpu: CpuSample | undefined;
 
   constructor(deps: SamplerDeps) {
     this.#deps = deps;
@@ -63,6 +74,7 @@ export class LoadSampler {
     return {
       ...jobs,
       ...figures,
+      ...this.#sampleCpu(nowMs).figures,
       runnable: Math.round(this.#sampleRunnable(nowMs) * 100),
       cores: this.#countCores(nowMs),
       speed: this.#speed,
@@ -89,26 +101,38 @@ export class LoadSampler {
   #sampleSlow(nowMs: number, memory: string): Slow {
     const before = this.#slow;
     if (before !== undefined && nowMs - before.atMs < slowMs) return before;
-    const cpu = parseCpuTimes(this.#text("proc/stat"));
-    const servingUs = this.#servingUs();
     const swapUsedBytes = swapUsed(memory);
-    const elapsedUs = (nowMs - (before?.atMs ?? nowMs)) * 1000;
-    const serving = elapsedUs > 0 ? (servingUs - (before?.servingUs ?? servingUs)) / elapsedUs : 0;
     this.#slow = {
       atMs: nowMs,
-      cpu,
-      servingUs,
       swapUsedBytes,
       figures: {
         psiCpu: parsePressure(this.#text("proc/pressure/cpu")),
         psiMemory: parsePressure(this.#text("proc/pressure/memory")),
         psiIo: parsePressure(this.#text("proc/pressure/io")),
         swapping: before !== undefined && swapUsedBytes > before.swapUsedBytes,
-        cpuBusy: before === undefined ? 0 : Math.round(busyShare(before.cpu, cpu) * 100),
-        servingLoad: Math.max(0, Math.round(serving * 100)),
       },
     };
     return this.#slow;
+  }
+
+  #sampleCpu(nowMs: number): CpuSample {
+    const before = this.#cpu;
+    const everyMs = this.#deps.isBackend?.() === true ? backendCpuMs : slowMs;
+    if (before !== undefined && nowMs - before.atMs < everyMs) return before;
+    const times = parseCpuTimes(this.#text("proc/stat"));
+    const servingUs = this.#servingUs();
+    const serving =
+      before === undefined ? 0 : (servingUs - before.servingUs) / ((nowMs - before.atMs) * 1000);
+    this.#cpu = {
+      atMs: nowMs,
+      times,
+      servingUs,
+      figures: {
+        cpuBusy: before === undefined ? 0 : Math.round(busyShare(before.times, times) * 100),
+        servingLoad: Math.max(0, Math.round(serving * 100)),
+      },
+    };
+    return this.#cpu;
   }
 
   #servingUs(): number {

@@ -106,6 +106,7 @@ export class ClusterMember {
     this.#sampler = new LoadSampler({
       read: deps.readKernelFile ?? ((path) => files.read(`/${path}`)),
       jobs: () => this.#placement.ownJobs(),
+      isBackend: () => members.byId(own.id)?.serves === true,
     });
     const users = new UserNames();
     this.#host = serveJobs({

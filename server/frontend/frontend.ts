@@ -137,8 +137,8 @@ export class Frontend {
       this.#connections = new Map();
       return;
     }
+    await this.loadLink.exchange(sumByNode(observed.servers, "requestsPerSecond"));
     this.#updateUsage(observed);
-    this.loadLink.publish(sumByNode(observed.servers, "requestsPerSecond"));
     await this.#steer(observed);
   }
 

@@ -4,30 +4,39 @@ import type { BackendLoads, RequestRates } from "../../common/request-rates.ts";
 /** Load that is older than this no longer affects weights. */
 const maxAgeMs = 5000;
 
+/** A later reply is used in the next round. */
+const replyWaitMs = 50;
+
 /** Exchanges figures with the head's agent, which takes part in gossip: it gets request rates and returns the load of those nodes. */
 export class LoadLink {
   #send: ((message: RequestRates) => void) | undefined;
   #loads: ReadonlyMap<number, KnownLoad> = new Map();
   #receivedAtMs = 0;
-  /** Nothing more is sent to an agent that hangs. */
-  #isWaiting = false;
+  /** Set until the agent replies, so that nothing more is sent to one that hangs. */
+  #onReply: (() => void) | undefined;
 
   /** `send` is undefined while the agent does not run. */
   connect(send: ((message: RequestRates) => void) | undefined): void {
     this.#send = send;
-    this.#isWaiting = false;
+    this.#onReply = undefined;
   }
 
-  publish(requestRates: ReadonlyMap<number, number>): void {
-    if (this.#send === undefined || this.#isWaiting) return;
-    this.#isWaiting = true;
+  /** Resolves when the agent has replied, or after a short time. */
+  async exchange(requestRates: ReadonlyMap<number, number>): Promise<void> {
+    if (this.#send === undefined || this.#onReply !== undefined) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = setTimeout(resolve, replyWaitMs);
+    this.#onReply = resolve;
     this.#send({ requestRates: [...requestRates] });
+    await promise;
+    clearTimeout(timer);
   }
 
   /** Takes a line of the agent's output. Returns false if it is not for the front end. */
   receive(line: string): boolean {
     if (!line.startsWith('{"backendLoads":')) return false;
-    this.#isWaiting = false;
+    this.#onReply?.();
+    this.#onReply = undefined;
     try {
       const { backendLoads } = JSON.parse(line) as BackendLoads;
       this.#loads = new Map(backendLoads.map((load) => [load.id, load]));

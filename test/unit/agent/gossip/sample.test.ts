@@ -64,6 +64,18 @@ test("processor time is counted between samples a second apart, that of services
   assert.deepEqual([cpuBusy, servingLoad], [50, 50]);
 });
 
+test("a backend reports batch work after a quarter of a second, and swapping for a whole second", () => {
+  const machine = files();
+  const sampler = new LoadSampler({ read: (path) => machine[path], jobs: () => jobs, isBackend: () => true });
+  sampler.sample(0);
+  machine["proc/meminfo"] = machine["proc/meminfo"]?.replace("900000", "800000") ?? "";
+  sampler.sample(1000);
+  machine["proc/stat"] = "cpu  200 0 100 1800 0 0 0 0 0 0";
+  machine["sys/fs/cgroup/system.slice/cpu.stat"] = "usage_usec 5125000";
+  const { cpuBusy, servingLoad, swapping } = sampler.sample(1250);
+  assert.deepEqual([cpuBusy, servingLoad, swapping], [100, 50, true]);
+});
+
 test("the CPU time of Slurm's jobs does not count as serving", () => {
   const machine = files();
   const sampler = new LoadSampler({ read: (path) => machine[path], jobs: () => jobs });

@@ -1,0 +1,25 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { LoadLink } from "../../../server/frontend/load-link.ts";
+
+const rates = new Map([[7, 120]]);
+const reply = JSON.stringify({ backendLoads: [{ id: 7, state: "alive", ageMs: 0, cpuBusy: 90 }] });
+
+test("an exchange ends with the loads of the agent's reply", async () => {
+  const link = new LoadLink();
+  link.connect(() => setTimeout(() => link.receive(reply), 1));
+  await link.exchange(rates);
+  assert.equal(link.loadOf(7)?.cpuBusy, 90);
+});
+
+test("an agent that hangs is asked once, and again after it has replied", async () => {
+  const link = new LoadLink();
+  let asked = 0;
+  link.connect(() => (asked += 1));
+  await link.exchange(rates);
+  await link.exchange(rates);
+  assert.equal(asked, 1);
+  link.receive(reply);
+  await link.exchange(rates);
+  assert.equal(asked, 2);
+});
