@@ -46,8 +46,8 @@ type Listener = (type: number, payload: Buffer) => void;
 export class Native {
   /** Resolves when mexecd is ready, rejects when it cannot be. */
   readonly ready: Promise<void>;
-  /** Resolves when it has ended. */
-  readonly ended: Promise<void>;
+  /** Resolves when it has ended, with the reason and the number of jobs that ended with it. */
+  readonly ended: Promise<{ reason: string; lostJobs: number }>;
   readonly #options: NativeOptions;
   readonly #child: ChildProcess;
   readonly #socket: Socket;
@@ -66,15 +66,15 @@ export class Native {
     });
     this.#socket = this.#child.stdio[3] as Socket;
     const ready = Promise.withResolvers<void>();
-    const ended = Promise.withResolvers<void>();
+    const ended = Promise.withResolvers<Awaited<Native["ended"]>>();
     this.ready = ready.promise;
     this.ended = ended.promise;
     // Callers that do not await this are notified of the exit instead.
     ready.promise.catch(() => undefined);
     const end = (reason: string): void => {
       ready.reject(new Error(reason));
+      ended.resolve({ reason, lostJobs: this.#jobs.size });
       this.#lose();
-      ended.resolve();
     };
     this.#child.once("error", (error) => end(`cannot start ${options.program}: ${error.message}`));
     this.#child.once("exit", (status, signal) => end(`mexecd exited (${signal ?? status})`));

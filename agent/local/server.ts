@@ -57,8 +57,8 @@ export class LocalServer {
         await native.ready;
         this.#native = native;
         failures = 0;
-        await native.ended;
-        if (!signal.aborted) say("mexecd exited; all jobs on this machine were lost");
+        const { reason, lostJobs } = await native.ended;
+        if (!signal.aborted) say(`${reason}; jobs lost: ${lostJobs}`);
       } catch (error) {
         failures += 1;
         const line = `cannot run jobs on this machine: ${error instanceof Error ? error.message : String(error)}`;

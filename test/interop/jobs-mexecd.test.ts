@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { symlinkSync, writeFileSync } from "node:fs";
+import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { after, it } from "node:test";
@@ -34,6 +34,26 @@ it("nobody is no user, and no group: what the kernel takes for `as it is` would 
       output: "",
       error: "cannot start the job: Invalid argument",
     });
+});
+
+it("its end is reported with the signal and the number of jobs lost", async () => {
+  const program = join(place, "with-pid");
+  writeFileSync(program, `#!/bin/bash\necho $$ >${place}/pid\nexec -a mexecd ${mexec} "$@"\n`, {
+    mode: 0o755,
+  });
+  for (const lostJobs of [0, 2]) {
+    const agent = new Native({
+      program,
+      socket: join(place, "ending.sock"),
+      onConnection: () => undefined,
+      say: console.error,
+    });
+    await agent.ready;
+    await startJob(agent, ["/bin/true"]).ended;
+    for (let count = 0; count < lostJobs; count += 1) startJob(agent, ["/bin/sleep", "10"]);
+    process.kill(Number(readFileSync(join(place, "pid"), "utf8")), "SIGTERM");
+    assert.deepEqual(await agent.ended, { reason: "mexecd exited (SIGTERM)", lostJobs });
+  }
 });
 
 it("a job has a keyring of its own, and the keys of its user", { timeout: 60_000 }, async (test) => {
