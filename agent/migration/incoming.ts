@@ -184,7 +184,7 @@ export class IncomingMove {
     await this.#pageServer?.done;
     const server = this.#context.criu.pageServer(this.#images(), this.#channel);
     this.#pageServer = server;
-    // The source freezes the job when it is told, so the server's start must be over.
+    // The source freezes the job on this message, so the server must have started.
     await Promise.race([server.ready, server.done]);
     this.#channel.send(moveMessage.listening, noBytes);
     await server.done;

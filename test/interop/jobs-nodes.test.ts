@@ -154,7 +154,7 @@ describe("a command on another node", () => {
   });
 
   it("has a terminal that follows the user's in size", async () => {
-    // stty sets rows and columns in two steps, and the job may be told of each.
+    // stty sets rows and columns in two steps, and the job may get a signal for each.
     const onResize = `[ "$(stty size)" != "40 100" ] || exit 4`;
     const job = `stty size; trap '${onResize}' WINCH; echo ready; while :; do sleep 0.01; done`;
     const result = await inTerminal(

@@ -209,7 +209,15 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
   "agent/gossip": ["server.ts", "socket.ts"],
   "agent/local": ["native.ts"],
   "agent/jobs": ["machine.ts"],
-  "agent/migration": ["criu.ts", "image-store.ts", "job-group.ts", "main.ts", "outgoing.ts", "requests.ts"],
+  "agent/migration": [
+    "criu.ts",
+    "image-store.ts",
+    "job-group.ts",
+    "main.ts",
+    "outgoing.ts",
+    "proc-reader.ts",
+    "requests.ts",
+  ],
   "agent/placement": [],
   "agent/peers": ["acknowledged.ts", "link.ts", "mesh.ts"],
   "agent/storage": [

@@ -33,7 +33,13 @@ async function offer(fields: Partial<Offer>): Promise<[reply: string, slots: num
   };
   const job = { owner: { uid: 1000, gid: 1000, groups: [] }, detached: true, cores: 1, memoryMiB: 0 };
   const history = { moves: 0, balancingMoves: 0, cpuSeconds: 0 };
-  const usual = { job, history, needs: { cores: 1, memoryMiB: 500 }, cpu: cpu("sse4_2 hypervisor") };
+  const usual = {
+    job,
+    history,
+    initFile: "",
+    needs: { cores: 1, memoryMiB: 500 },
+    cpu: cpu("sse4_2 hypervisor"),
+  };
   const [source, target] = loopback(testMember(1));
   void new IncomingMove(context as Context, { ...usual, ...fields } as Offer, target, testMember(1));
   const reply = await new Promise<string>((resolve) => {
