@@ -5,9 +5,10 @@ import { LoadLink } from "../../../server/frontend/load-link.ts";
 const rates = new Map([[7, 120]]);
 const reply = JSON.stringify({ backendLoads: [{ id: 7, state: "alive", ageMs: 0, cpuBusy: 90 }] });
 
-test("an exchange ends with the loads of the agent's reply", async () => {
+test("an exchange ends with the loads of the agent's reply", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
   const link = new LoadLink();
-  link.connect(() => setTimeout(() => link.receive(reply), 1));
+  link.connect(() => setImmediate(() => link.receive(reply)));
   await link.exchange(rates);
   assert.equal(link.loadOf(7)?.cpuBusy, 90);
 });
