@@ -9,7 +9,7 @@ export type NodeUsage = {
   batch: number;
   /** Cores in use by services, averaged over `smoothingMs`. */
   servingCores: number;
-  /** The recent peak of requests in progress. Gossip is older, so the current number would be too low after a burst. */
+  /** The recent peak of requests in progress. The gossiped load lags, so the current number would be too low after a burst. */
   requests: number;
   atMs: number;
 };
