@@ -13,13 +13,13 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execa } from "execa";
+import { hostArchitecture as architecture } from "../server/model/image-architecture.ts";
 import { installationRoot } from "../server/paths.ts";
 import { readRequirements, type Requirement } from "../server/system/requirements.ts";
 import { servicePrograms } from "../server/system/service-programs.ts";
 import { type Release, writeDebianTree } from "./debian-tree.ts";
 
 const controlDirectory = join(installationRoot, "packaging/debian");
-const architecture = process.arch === "arm64" ? "arm64" : "amd64";
 
 /** Builds the package for this machine's architecture in `directory`, and returns its path. `fast` trades size for time. */
 export async function buildDebianPackage(

@@ -1,8 +1,9 @@
 import path from "node:path";
 import { AppError } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
+import type { ImageArchitecture } from "../model/image-architecture.ts";
 import type { ImageVersion } from "../model/image.ts";
-import { type ImageArchitecture, type ImageDefinition, readDefinition } from "./definition.ts";
+import { type ImageDefinition, readDefinition } from "./definition.ts";
 import { changesOnly, finishVersion, publishVersion, storedVersion } from "./finish.ts";
 import { type Inputs, inputsDigest } from "./inputs.ts";
 import { type Manifest, versionFiles } from "./manifest.ts";

@@ -4,6 +4,7 @@ import { z } from "zod";
 import { decodeText } from "../lib/decode-text.ts";
 import { AppError, errnoOf, messageOf, type ValidationError } from "../lib/errors.ts";
 import { parsePlacedYaml } from "../lib/placed-yaml.ts";
+import { type ImageArchitecture, imageArchitectures } from "../model/image-architecture.ts";
 import { kernelArgumentError } from "../model/kernel-arguments.ts";
 
 /** The contents of `image.yaml` in an image definition directory. */
@@ -32,8 +33,6 @@ export type InitrdContents = { modules: readonly string[]; drivers: readonly str
 /** systemd's, where a definition does not say another. */
 export const systemdInit = "/usr/lib/systemd/systemd";
 
-export type ImageArchitecture = "amd64" | "arm64";
-
 /** File names of a definition's directory. */
 export const definitionFile = "image.yaml";
 export const customizeScript = "customize.sh";
@@ -51,7 +50,7 @@ export const initrdName = word(
   "the name of a dracut module or kernel driver",
 );
 export const suiteName = word(/^[a-z][a-z0-9-]*$/, "the name of a Debian suite or component");
-const architecture = z.enum(["amd64", "arm64"]);
+const architecture = z.enum(imageArchitectures);
 
 export const imageName = word(
   /^[a-z0-9](?:[a-z0-9.-]{0,61}[a-z0-9])?$/,

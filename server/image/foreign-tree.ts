@@ -10,7 +10,8 @@ import {
 } from "node:fs";
 import path from "node:path";
 import type { ValidationError } from "../lib/errors.ts";
-import { type ImageArchitecture, type ImageDefinition, systemdInit } from "./definition.ts";
+import type { ImageArchitecture } from "../model/image-architecture.ts";
+import { type ImageDefinition, systemdInit } from "./definition.ts";
 import { elfArchitecture } from "./node-binary.ts";
 
 /** What a tree that somebody else has made says of itself. */

@@ -3,14 +3,10 @@ import { chmodSync, rmSync } from "node:fs";
 import path from "node:path";
 import { AppError } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
+import type { ImageArchitecture } from "../model/image-architecture.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { kernelVersionOf } from "./build.ts";
-import {
-  customizeScript,
-  type ImageArchitecture,
-  type ImageDefinition,
-  readDefinition,
-} from "./definition.ts";
+import { customizeScript, type ImageDefinition, readDefinition } from "./definition.ts";
 import { lastWords } from "./failure.ts";
 import { changesOnly, finishVersion, publishVersion } from "./finish.ts";
 import { inspectTree } from "./foreign-tree.ts";

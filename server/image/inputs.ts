@@ -3,7 +3,7 @@ import { closeSync, createReadStream, lstatSync, openSync, readlinkSync, readSyn
 import path from "node:path";
 import { pipeline } from "node:stream/promises";
 import { AppError } from "../lib/errors.ts";
-import type { ImageArchitecture } from "./definition.ts";
+import type { ImageArchitecture } from "../model/image-architecture.ts";
 import { entriesBelow } from "./walk.ts";
 
 /** Goes up when the same definition is built into something else than before. */

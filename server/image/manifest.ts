@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { imageArchitectures } from "../model/image-architecture.ts";
 
 /** The format of manifests and tag histories. Data without `formatVersion` has version 1. */
 export const imageFormatVersion = 1;
@@ -14,7 +15,7 @@ export const manifestSchema = z.object({
   formatVersion: z.literal(imageFormatVersion).exactOptional(),
   name: z.string(),
   version: z.string(),
-  architecture: z.enum(["amd64", "arm64"]),
+  architecture: z.enum(imageArchitectures),
   suite: z.string(),
   /** Where an image came from that no definition made, or what a shell was started in: `tar /srv/node.tar.zst`. */
   source: z.string().exactOptional(),

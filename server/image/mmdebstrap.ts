@@ -3,7 +3,8 @@ import path from "node:path";
 import { execa } from "execa";
 import { AppError, errnoOf } from "../lib/errors.ts";
 import { shellQuoted } from "../lib/shell-quote.ts";
-import { type ImageArchitecture, type ImageDefinition, customizeScript } from "./definition.ts";
+import type { ImageArchitecture } from "../model/image-architecture.ts";
+import { type ImageDefinition, customizeScript } from "./definition.ts";
 import { failureHint, lastWords } from "./failure.ts";
 import { proxyVariables } from "./inside.ts";
 

@@ -1,7 +1,11 @@
 import { closeSync, openSync, readSync } from "node:fs";
 import { execa } from "execa";
 import { AppError, messageOf } from "../lib/errors.ts";
-import type { ImageArchitecture } from "./definition.ts";
+import {
+  architectureNames,
+  type ImageArchitecture,
+  imageArchitectures,
+} from "../model/image-architecture.ts";
 import { fileDigest } from "./inputs.ts";
 
 /** What is known of the Node runtime that goes into an image. */
@@ -31,9 +35,7 @@ export function elfArchitecture(bytes: Uint8Array): ImageArchitecture | undefine
   const magic = [0x7f, 0x45, 0x4c, 0x46];
   if (bytes.length < headerBytes || magic.some((byte, index) => bytes[index] !== byte)) return undefined;
   const machine = (bytes[18] ?? 0) | ((bytes[19] ?? 0) << 8); // little-endian, as both are
-  if (machine === 62) return "amd64";
-  if (machine === 183) return "arm64";
-  return undefined;
+  return imageArchitectures.find((each) => architectureNames[each].elfMachine === machine);
 }
 
 const headerBytes = 20;

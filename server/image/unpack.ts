@@ -2,7 +2,7 @@ import { existsSync, lstatSync, mkdirSync, renameSync, rmSync, statSync } from "
 import path from "node:path";
 import { execa } from "execa";
 import { AppError, errnoOf } from "../lib/errors.ts";
-import type { ImageArchitecture } from "./definition.ts";
+import type { ImageArchitecture } from "../model/image-architecture.ts";
 import { lastWords } from "./failure.ts";
 import { needsConversion } from "./oci-layout.ts";
 import { entriesBelow } from "./walk.ts";

@@ -51,14 +51,15 @@ export function createImageCatalog(store: string): ImageCatalog {
             };
           });
         }),
-    find: (reference) => {
+    find: (reference, architecture) => {
       const wanted = parseReference(reference);
       if (wanted === undefined) return undefined;
       const directory = path.join(store, wanted.name);
       const listing = listings.read(directory);
       const version = wanted.version ?? listing.tags.get(wanted.tag ?? currentTag);
       if (version === undefined || !listing.versions.has(version)) return undefined;
-      return imageOf(path.join(directory, version), manifests, tagsOf(listing, version));
+      const image = imageOf(path.join(directory, version), manifests, tagsOf(listing, version));
+      return architecture === undefined || image?.architecture === architecture ? image : undefined;
     },
   };
 }

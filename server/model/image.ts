@@ -1,10 +1,12 @@
+import type { ImageArchitecture } from "./image-architecture.ts";
+
 /** One immutable version of a node image in the image store. All paths are absolute. */
 export type ImageVersion = {
   /** `debian-13` */
   name: string;
   /** `20261122-3f9a1c04`: the day it was built and the start of its inputs' digest. */
   version: string;
-  architecture: "amd64" | "arm64";
+  architecture: ImageArchitecture;
   /** Directory of the root file system, exported read-only. */
   root: string;
   kernel: string;
@@ -31,8 +33,11 @@ export type ImageVersion = {
 
 /** What the boot path needs of the image store. Reads the disk, so never on a DHCP packet's way. */
 export type ImageCatalog = {
-  /** `reference`: `name` (its current version), `name@version` or `name:tag`. */
-  find: (reference: string) => ImageVersion | undefined;
+  /**
+   * Resolves `name` (its current version), `name@version` or `name:tag`. With `architecture`, it returns only a version for
+   * that architecture. Without it, a tag that has several resolves to the version for this machine.
+   */
+  find: (reference: string, architecture?: ImageArchitecture) => ImageVersion | undefined;
   list: () => readonly ImageVersion[];
   /** Returns the versions that `find` and `list` leave out because of their manifests. */
   unreadable: () => readonly UnreadableImage[];

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { execa } from "execa";
 import { AppError } from "../lib/errors.ts";
 import { shellQuoted } from "../lib/shell-quote.ts";
+import { architectureNames } from "../model/image-architecture.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { makeDirectory, replaceFile } from "./files.ts";
 import type { SlurmLayout } from "./layout.ts";
@@ -15,17 +16,12 @@ export type RunSlurm = (command: string, ...args: string[]) => Promise<string>;
 
 export type SlurmImageRoot = Pick<ImageVersion, "root" | "architecture">;
 
-const platforms = {
-  amd64: { libraries: "usr/lib/x86_64-linux-gnu", loader: "ld-linux-x86-64.so.2" },
-  arm64: { libraries: "usr/lib/aarch64-linux-gnu", loader: "ld-linux-aarch64.so.1" },
-} as const;
-
 const commandTimeoutMs = 30_000;
 
 function loaderCommand({ root, architecture }: SlurmImageRoot): { words: string[]; plugins: string } {
-  const libraries = join(root, platforms[architecture].libraries);
+  const libraries = join(root, "usr/lib", architectureNames[architecture].triplet);
   const plugins = join(libraries, "slurm-wlm");
-  const loader = join(libraries, platforms[architecture].loader);
+  const loader = join(libraries, architectureNames[architecture].dynamicLoader);
   return { words: [loader, "--library-path", `${libraries}:${plugins}`], plugins };
 }
 

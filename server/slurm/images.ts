@@ -1,5 +1,6 @@
 import { naturalOrder } from "../../common/natural-order.ts";
 import { manifestOf } from "../image/versions.ts";
+import { hostArchitecture } from "../model/image-architecture.ts";
 import type { ImageCatalog, ImageVersion } from "../model/image.ts";
 import { type SlurmImage, slurmPackages } from "../model/slurm.ts";
 
@@ -18,9 +19,8 @@ export function inspectImages(references: Iterable<string>, catalog: ImageCatalo
 
 /** Returns the image with the newest Slurm that this machine can run. Slurm supports nodes that are older than the controller, but not newer ones. */
 export function controllerImage(images: readonly ImageVersion[]): ControllerImage | undefined {
-  const architecture = process.arch === "arm64" ? "arm64" : "amd64";
   return images
-    .filter((image) => image.architecture === architecture)
+    .filter((image) => image.architecture === hostArchitecture)
     .flatMap((image) => {
       const installed = manifestOf(image)?.packages ?? {};
       const isComplete = slurmPackages.every((name) => installed[name] !== undefined);

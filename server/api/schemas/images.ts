@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { imageArchitectures } from "../../model/image-architecture.ts";
 import type * as answers from "../../model/responses.ts";
 import { schemaFor } from "../schema-for.ts";
 import { flag, number, optionalNumber, optionalText, text, texts } from "./fields.ts";
@@ -7,7 +8,7 @@ export const imageSchema = schemaFor<answers.ImageResponse>("Image")(
   z.strictObject({
     name: text,
     version: text,
-    architecture: z.enum(["amd64", "arm64"]),
+    architecture: z.enum(imageArchitectures),
     root: text,
     kernel: text,
     initrd: text,

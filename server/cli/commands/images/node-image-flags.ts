@@ -1,6 +1,10 @@
 import { type Command, InvalidArgumentError } from "commander";
-import type { ImageArchitecture } from "../../../image/definition.ts";
 import { findDefinition, noSuchDefinition } from "../../../image/find-definition.ts";
+import {
+  hostArchitecture,
+  type ImageArchitecture,
+  parseArchitecture,
+} from "../../../model/image-architecture.ts";
 import { currentTag, isTagName } from "../../../model/image-reference.ts";
 import { imageDefinitions, pinnedNode } from "../../../paths.ts";
 import { imageStoreOf } from "./image-store.ts";
@@ -37,7 +41,8 @@ function tagOf(value: string): string {
 }
 
 function architectureOf(value: string): ImageArchitecture {
-  if (value === "amd64" || value === "arm64") return value;
+  const architecture = parseArchitecture(value);
+  if (architecture !== undefined) return architecture;
   throw new InvalidArgumentError("Expected amd64 or arm64.");
 }
 
@@ -55,7 +60,7 @@ export function flagSettings(run: Run<NodeImageFlags>): NodeImageSettings {
   return {
     store: options.imageStore ?? imageStoreOf(run),
     nodeBinary: options.nodeBinary ?? pinnedNode,
-    architecture: options.architecture ?? (process.arch === "arm64" ? "arm64" : "amd64"),
+    architecture: options.architecture ?? hostArchitecture,
     tag: options.tag ?? currentTag,
     environment: context.env,
   };
