@@ -1,5 +1,7 @@
 /** The cluster membership that the head sends to the agents. Part of the contract (contract.ts). */
 
+import type { ProcessorArchitecture } from "./architecture.ts";
+
 /** What each user of the cluster may do: `uids` may start jobs; 0 only where `rootJobs` of a member allows it. */
 export type UserRule = { uidMin: number; uidMax: number };
 
@@ -10,6 +12,8 @@ export type Member = {
   address: string;
   groups: readonly string[];
   role: "node" | "head";
+  /** As its agent last reported it; the head's own until then. Older heads omit it. */
+  architecture?: ProcessorArchitecture;
   /** Takes jobs of others. */
   guests: boolean;
   /** Takes no new jobs of others. */
@@ -42,8 +46,8 @@ export type Membership = {
 /** The present version, in the head's answer to every report: a member that has another asks for the list. */
 export const membersHeader = "Provision-Members";
 
-/** `publicKey`: the member's own, made in this boot. P-256, SPKI in PEM. */
-export type CertificateRequest = { publicKey: string };
+/** `publicKey`: the member's own, made in this boot. P-256, SPKI in PEM. Older agents omit `architecture`. */
+export type CertificateRequest = { publicKey: string; architecture?: ProcessorArchitecture };
 
 /** PEM. */
 export type CertificateResponse = { certificate: string; authority: string };

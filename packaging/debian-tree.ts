@@ -64,8 +64,13 @@ export async function writeDebianTree(tree: string, release: Release): Promise<v
   copy("packaging/debian/lintian-overrides", "usr/share/lintian/overrides/provision");
   write("usr/share/bash-completion/completions/provision", `${bashCompletion(commandTree())}\n`);
   write("usr/share/bash-completion/completions/mon", monCompletion());
+  for (const name of ["mexec", "mpmake"])
+    copy("packaging/jobs-completion.bash", `usr/share/bash-completion/completions/${name}`);
   write("usr/share/zsh/vendor-completions/_provision", `${zshCompletion(commandTree())}\n`);
-  write("usr/share/zsh/vendor-completions/_provision_jobs", "#compdef mon mexec mps mkill\n_gnu_generic\n");
+  write(
+    "usr/share/zsh/vendor-completions/_provision_jobs",
+    "#compdef mon mexec mps mkill mpmake\n_gnu_generic\n",
+  );
   for (const [path, page] of manPages(
     `Provision ${release.version}`,
     release.date.toISOString().slice(0, 10),

@@ -6,10 +6,7 @@ import { helpTopics } from "../server/cli/help-topics.ts";
 /** `body` is roff. */
 type Page = { name: string; section: number; summary: string; body: string };
 
-const mpmakeHelp = `Usage: mpmake [MAKE-ARGUMENT...]
-
-Runs GNU make and spreads the recipes over the nodes of the cluster. The working directory must be shared with the nodes.
-mpmake takes the arguments of make and has no options of its own.
+const mpmakeHelp = `${nativeHelp("mpmake").trim()}
 
 Environment:
 ${Object.entries(mpmakeVariables)

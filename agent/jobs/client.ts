@@ -59,11 +59,12 @@ export function placementRequest(
   names: readonly string[] | null,
   uid: number,
 ): PlacementRequest {
-  const { cores, memoryMiB, best } = request;
+  const { cores, memoryMiB, best, architecture } = request;
   return {
     cores,
     ...(memoryMiB === undefined ? {} : { memoryMiB }),
     ...(names === null ? {} : { nodes: names }),
+    ...(architecture === undefined ? {} : { architecture }),
     best,
     uid,
     home: homeRule(request),

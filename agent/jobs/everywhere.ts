@@ -46,6 +46,7 @@ export async function runEverywhere(
     const wanted = {
       cores: request.cores,
       nodes: [name],
+      architecture: request.architecture ?? "any",
       best: true,
       uid: job.owner.uid,
       home: "allow",

@@ -13,7 +13,7 @@ import {
   placementRequest,
 } from "./client.ts";
 import { type HeldPlace, type JobHost, noPlace } from "./host.ts";
-import { MemberRangeError, namesInRange } from "./member-range.ts";
+import { MemberRangeError } from "./member-range.ts";
 import type { LazyMigration } from "./migration.ts";
 import { decodeProcessSpec } from "./process-spec.ts";
 import {
@@ -24,6 +24,7 @@ import {
   sendJob,
   type StartedPlace,
 } from "./sending.ts";
+import { type Selection, selectMembers } from "./selection.ts";
 import { parseRunRequest, type RunRequest } from "./run-request.ts";
 
 /** Rejects when the signal aborts. */
@@ -73,13 +74,16 @@ export class JobHome {
     words: LocalRequest,
     all: (request: RunRequest, names: readonly string[], job: JobWords) => void,
   ): void {
-    const request = parseRunRequest(words);
-    if ("faults" in request) {
-      refuse(connection, `invalid request: ${request.faults.join("; ")}`);
+    const parsed = parseRunRequest(words);
+    if ("faults" in parsed) {
+      refuse(connection, `invalid request: ${parsed.faults.join("; ")}`);
       return;
     }
-    const names = this.#names(connection, request);
-    if (names === undefined) return;
+    const selection = this.#select(connection, parsed);
+    if (selection === undefined) return;
+    const { names, architecture, note } = selection;
+    const request = { ...parsed, architecture };
+    if (note !== undefined) connection.send(frame.note, `mexec: ${note}\n`);
     if (request.only) {
       void this.#why(connection, request, names);
       return;
@@ -91,14 +95,14 @@ export class JobHome {
       try {
         const spec = decodeProcessSpec(bytes);
         const job: JobWords = { owner: connection.caller, spec, bytes };
-        if (request.all) all(request, this.#allNames(names), job);
+        if (request.all) all(request, names ?? [], job);
         else if (request.migratable)
           void answer(
-            () => this.#deps.migration.load().submit(connection, request, names, job),
+            () => this.#deps.migration.load().submit(connection, request, selection, job),
             connection,
             words,
           );
-        else void this.#submit(connection, request, names, job);
+        else void this.#submit(connection, request, selection, job);
       } catch (error) {
         if (!(error instanceof FrameError)) throw error;
         refuse(connection, error.message);
@@ -124,25 +128,16 @@ export class JobHome {
     }
   }
 
-  /** Names of the nodes to choose from; null: every one. Undefined: a refusal, which has been said. */
-  #names(connection: LocalConnection, { nodes, exclude }: RunRequest): readonly string[] | null | undefined {
+  /** Returns undefined after it has refused the request. */
+  #select(connection: LocalConnection, request: RunRequest): Selection | undefined {
+    const { node, members, allMembers } = this.#deps;
     try {
-      const members = this.#deps.members();
-      if (nodes === undefined && exclude.length === 0) return null;
-      const names =
-        nodes === undefined
-          ? members.map(({ name }) => name)
-          : namesInRange(nodes, members, this.#deps.allMembers());
-      return names.filter((name) => !exclude.includes(name));
+      return selectMembers(request, { home: node, live: members(), all: allMembers() });
     } catch (error) {
       if (!(error instanceof MemberRangeError)) throw error;
       refuse(connection, error.message);
       return undefined;
     }
-  }
-
-  #allNames(names: readonly string[] | null): readonly string[] {
-    return names ?? this.#deps.members().flatMap(({ role, name }) => (role === "node" ? [name] : []));
   }
 
   async #why(
@@ -163,12 +158,12 @@ export class JobHome {
   async #submit(
     connection: LocalConnection,
     request: RunRequest,
-    names: readonly string[] | null,
+    { names, runsAtHome }: Selection,
     job: JobWords,
   ): Promise<void> {
     const { isShared, node } = this.#deps;
     const { directory, command } = job.spec;
-    if (names === null && !request.best && !isShared(directory)) {
+    if (names === null && runsAtHome && !request.best && !isShared(directory)) {
       goHome(connection, `${directory} is not shared with other nodes`);
       return;
     }
@@ -184,7 +179,7 @@ export class JobHome {
       const options = {
         signal,
         command: name,
-        directory: { path: directory, required: request.nodes === undefined && !request.best },
+        directory: { path: directory, required: request.nodes === undefined && runsAtHome && !request.best },
         ...(request.verbose ? { waits } : {}),
       };
       const place = await orRefused(this.#deps.place(wanted, options), { connection, signal });
@@ -195,7 +190,7 @@ export class JobHome {
       }
       if (request.why && tried === 1) connection.send(frame.note, `${place.why().join("\n")}\n`);
       if (place.kind === "nowhere") {
-        if (names === null) goHome(connection, place.message);
+        if (names === null && runsAtHome) goHome(connection, place.message);
         else refuse(connection, place.message);
         return;
       }

@@ -4,6 +4,7 @@ import type { LocalRequest } from "../local/server.ts";
 import type { Channel } from "../peers/channel.ts";
 import type { JobRecord } from "./job-record.ts";
 import type { RunRequest } from "./run-request.ts";
+import type { Selection } from "./selection.ts";
 import type { JobWords } from "./sending.ts";
 
 /** The interface of agent/migration, which is a separate bundle so that an agent without migratable jobs does not load it. */
@@ -11,7 +12,7 @@ export type Migration = {
   submit: (
     connection: LocalConnection,
     request: RunRequest,
-    names: readonly string[] | null,
+    selection: Selection,
     job: JobWords,
   ) => Promise<void>;
   /** Takes a channel of kind `migration`. */

@@ -1,3 +1,4 @@
+import { type JobArchitecture, parseJobArchitecture } from "../../common/architecture.ts";
 import type { LocalRequest } from "../local/server.ts";
 
 /** What mexec asks for, besides the process. */
@@ -6,6 +7,7 @@ export type RunRequest = {
   nodes?: string;
   /** Names of nodes that have died under it. */
   exclude: readonly string[];
+  architecture?: JobArchitecture;
   cores: number;
   memoryMiB?: number;
   best: boolean;
@@ -51,7 +53,11 @@ export function parseRunRequest(request: LocalRequest): RunRequest | { faults: s
   const target = text("target");
   const command = text("command");
   const memoryMiB = number("memoryMiB", memoryMostMiB);
+  const architecture = parseJobArchitecture(request["architecture"]);
+  if (architecture === undefined && request["architecture"] !== undefined)
+    faults.push("architecture: expected amd64, arm64 or any");
   const parsed: RunRequest = {
+    ...(architecture === undefined ? {} : { architecture }),
     ...(nodes === undefined ? {} : { nodes }),
     ...(target === undefined ? {} : { target }),
     ...(command === undefined ? {} : { command }),

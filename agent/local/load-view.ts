@@ -8,6 +8,8 @@ export type LoadView<M extends { id: number }> = {
   atMs: number;
   /** Name of the member that was asked. */
   own: string;
+  /** For mpmake on the head: the architecture of the nodes, if none of them has the head's. */
+  nodeArchitecture?: string;
   members: readonly (M | (M & KnownLoad))[];
 };
 

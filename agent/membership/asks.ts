@@ -1,3 +1,4 @@
+import { type JobArchitecture, parseJobArchitecture } from "../../common/architecture.ts";
 import type { Channel, Peers } from "../peers/channel.ts";
 import {
   decodeReply,
@@ -10,7 +11,7 @@ import {
 import type { Reply, JobAsk } from "../placement/reserve.ts";
 
 /** Kinds of message on a channel `ask` (placement/ask-codec.ts). */
-const kinds = { ask: 1, answer: 2, release: 3 } as const;
+const kinds = { ask: 1, answer: 2, release: 3, architecture: 4 } as const;
 
 /** So long a question waits for its connection, or what others have promised meanwhile would run out (reservationMs). The next may find it there. */
 const connectionLimitMs = 3000;
@@ -33,6 +34,9 @@ export type AskDeps = {
 
 type Asked = { resolve: (answer: Reply) => void; reject: (error: Error) => void };
 
+/** `architecture` comes from the message before this one. */
+type Message = { kind: number; bytes: Uint8Array; architecture: JobArchitecture | undefined };
+
 /** One channel to a member, for all questions to it. */
 type Conversation = { channel: Promise<Channel>; asked: Map<number, Asked>; usedMs: number };
 
@@ -46,7 +50,12 @@ export class Asks {
     this.#deps = deps;
     deps.peers.handle("ask", (channel, _hello, from) => {
       channel.awaited = false;
-      channel.onMessage = (kind, bytes) => this.#heard(channel, from.id, kind, bytes);
+      let architecture: JobArchitecture | undefined;
+      channel.onMessage = (kind, bytes) => {
+        if (kind !== kinds.architecture) this.#heard(channel, from.id, { kind, bytes, architecture });
+        architecture =
+          kind === kinds.architecture ? parseJobArchitecture(Buffer.from(bytes).toString()) : undefined;
+      };
     });
   }
 
@@ -67,6 +76,7 @@ export class Asks {
       if (!asked.has(number)) return;
       cancel();
       opened.awaited = true;
+      if (ask.architecture !== undefined) opened.send(kinds.architecture, Buffer.from(ask.architecture));
       opened.send(kinds.ask, question);
       cancel = within(answerLimitMs, "response");
     };
@@ -145,7 +155,7 @@ export class Asks {
     else if (reply.answer.kind === "accepted") this.release(member, reply.answer.reservation);
   }
 
-  #heard(channel: Channel, from: number, kind: number, bytes: Uint8Array): void {
+  #heard(channel: Channel, from: number, { kind, bytes, architecture }: Message): void {
     if (kind === kinds.release) {
       const reservation = decodeRelease(bytes);
       if (reservation !== undefined) this.#deps.release(reservation, from);
@@ -153,7 +163,7 @@ export class Asks {
     }
     const asked = kind === kinds.ask ? decodeAsk(bytes) : undefined;
     if (asked === undefined) return;
-    const answer = this.#deps.answer(asked.ask, from);
+    const answer = this.#deps.answer({ ...asked.ask, ...(architecture && { architecture }) }, from);
     // Without a reply the requester would wait for its timeout.
     if (answer === undefined) channel.destroy("the node has not measured its load yet");
     else channel.send(kinds.answer, encodeReply(asked.number, answer));

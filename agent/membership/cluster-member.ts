@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Asks } from "./asks.ts";
+import { architectureOfMember, canRun } from "../../common/architecture.ts";
 import type { JobsReport, KnownLoad } from "../../common/contract.ts";
 import type { RequestRates } from "../../common/request-rates.ts";
 import { bootClockMs } from "../gossip/clock.ts";
@@ -15,7 +16,7 @@ import { ProcessWatch, UserNames } from "../jobs/machine.ts";
 import { serveJobs } from "../jobs/service.ts";
 import { followLoad, type LoadView, loadView } from "../local/load-view.ts";
 import type { LocalConnection } from "../local/native.ts";
-import type { LocalServer } from "../local/server.ts";
+import type { LocalRequest, LocalServer } from "../local/server.ts";
 import type { Member, Membership } from "../../common/membership.ts";
 import { loadMigration } from "./load-migration.ts";
 import type { Members, OwnIdentity } from "./members.ts";
@@ -128,9 +129,7 @@ export class ClusterMember {
       migration: (placement) => this.#lazyMigration(placement, users),
     });
     this.#rates = new RequestRateTable(peers, bootClockMs);
-    local.handle("load", (connection, request) =>
-      this.#followLoad(connection, request["requestRates"] === true),
-    );
+    local.handle("load", (connection, request) => this.#followLoad(connection, request));
     this.#startGossip();
     this.#unsubscribe = members.onChange(() => {
       this.#identityChanged();
@@ -162,10 +161,11 @@ export class ClusterMember {
     this.#gossip?.server.stop({ leaving });
   }
 
-  async #followLoad(connection: LocalConnection, withRates: boolean): Promise<void> {
+  /** mpmake sets `ownArchitecture`, to count only the members that may run its recipes. */
+  async #followLoad(connection: LocalConnection, request: LocalRequest): Promise<void> {
     const { own, members } = this.#deps;
     const needsRates = (): boolean =>
-      withRates &&
+      request["requestRates"] === true &&
       members.byId(own.id)?.role === "node" &&
       members.current?.members.some(({ serves }) => serves === true) === true;
     if (needsRates()) {
@@ -177,12 +177,15 @@ export class ClusterMember {
     const view = (): LoadView<Member> => {
       if (needsRates()) void this.#rates.refresh();
       const loads = this.#gossip?.server.table().entries(bootClockMs()) ?? [];
-      return loadView(
-        Date.now(),
-        own.name,
-        withRequestRates(members.current?.members ?? [], this.#rates.current()),
-        loads,
-      );
+      const all = members.current?.members ?? [];
+      const architecture =
+        request["ownArchitecture"] === true ? architectureOfMember(members.byId(own.id)) : "any";
+      const shown = all.filter((member) => canRun(member, architecture));
+      const view = loadView(Date.now(), own.name, withRequestRates(shown, this.#rates.current()), loads);
+      const nodes = shown.length === all.length ? [] : this.#alive().filter(({ role }) => role === "node");
+      const [first] = nodes;
+      const isAlone = first !== undefined && !nodes.some((node) => canRun(node, architecture));
+      return isAlone ? { nodeArchitecture: architectureOfMember(first), ...view } : view;
     };
     followLoad(connection, view, (ms, step) => {
       const timer = setInterval(step, ms);

@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { savePrivate } from "../session/credential.ts";
 import type { HeadResponse, HeadClient } from "../session/head-client.ts";
 import type { Members, OwnIdentity } from "./members.ts";
+import { ownArchitecture } from "../../common/architecture.ts";
 import type { CertificateResponse, Membership } from "../../common/membership.ts";
 import { readIdentity } from "../peers/verify.ts";
 
@@ -50,7 +51,7 @@ export class Joining {
   async #identify(secret: string): Promise<void> {
     const { head, members, say } = this.#deps;
     const { privateKey, publicKey } = this.#openKey(secret);
-    const answer = await head.post("/certificate", secret, { publicKey });
+    const answer = await head.post("/certificate", secret, { publicKey, architecture: ownArchitecture });
     const { certificate, authority } = parsed(answer, "/certificate") as CertificateResponse;
     const identity = readIdentity(new X509Certificate(certificate).subjectAltName);
     if (identity === undefined)

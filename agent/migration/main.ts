@@ -69,7 +69,7 @@ export function startMigration(deps: MigrationDeps): Migration {
   }
 
   return {
-    submit: (connection, request, names, job) => submissions.submit(connection, request, names, job),
+    submit: (connection, request, selection, job) => submissions.submit(connection, request, selection, job),
     take: (channel, hello, from) => take(channel, parseHello(hello) as Hello, from),
     answer: (channel, hello) => requests.answer(channel, hello),
     migrate: (connection, request) => requests.migrate(connection, request),

@@ -1,3 +1,4 @@
+import { architectureOfMember, canRun } from "../../common/architecture.ts";
 import type { Member } from "../../common/membership.ts";
 import { type Estimate, estimateOf } from "../placement/estimate.ts";
 import { costOnTarget } from "./balance.ts";
@@ -35,15 +36,22 @@ export async function currentBlocker(context: Context, job: HostedJob): Promise<
   return job.group && blockerOf(await job.group.resources(), context.isShared);
 }
 
-/** Returns some of the nodes that accept jobs. */
+/** Returns some of the nodes that accept jobs and have this node's architecture. */
 export function candidates(context: Context): { id: number; member: Member; estimate: Estimate }[] {
-  const members = new Map(context.allMembers().map((member) => [member.id, member]));
-  return context.someLoads(consideredMost).flatMap((load) => {
-    const member = members.get(load.id);
-    const open = load.state === "alive" && !load.draining && !load.blocked && !load.leaving;
-    if (!open || member?.guests !== true || member.drained) return [];
-    return [{ id: member.id, member, estimate: estimateOf(load, [], 0) }];
-  });
+  const all = context.allMembers();
+  const architecture = architectureOfMember(context.own());
+  const members = new Map(
+    all.flatMap((member) => (canRun(member, architecture) ? [[member.id, member]] : [])),
+  );
+  // The sample is drawn from all members, so it must be larger for a rare architecture.
+  return context
+    .someLoads(Math.ceil((consideredMost * all.length) / Math.max(1, members.size)))
+    .flatMap((load) => {
+      const member = members.get(load.id);
+      const open = load.state === "alive" && !load.draining && !load.blocked && !load.leaving;
+      if (!open || member?.guests !== true || member.drained) return [];
+      return [{ id: member.id, member, estimate: estimateOf(load, [], 0) }];
+    });
 }
 
 /** Moves jobs away from this node, one at a time. */

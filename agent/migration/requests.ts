@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { architectureOfMember } from "../../common/architecture.ts";
 import { escapeControls } from "../../common/escape-controls.ts";
 import type { Member } from "../../common/membership.ts";
 import { abortOnClose } from "../jobs/client.ts";
@@ -165,6 +166,8 @@ export class JobRequests {
     const targets = node === undefined ? undefined : members().filter(({ name }) => name === node);
     if (targets?.length === 0) return failure(`${node} is not up`);
     if (targets?.[0]?.role === "head") return failure("the head does not accept remote jobs");
+    const [here, there] = [architectureOfMember(own()), architectureOfMember(targets?.[0] ?? own())];
+    if (here !== there) return failure(`${node} is ${there}, and the job runs on ${here}`);
     const request = {
       cause: "request",
       dryRun,

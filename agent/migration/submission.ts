@@ -10,6 +10,7 @@ import {
 } from "../jobs/client.ts";
 import { groupRefusal, type HeldPlace, noPlace, withAllowedGroups } from "../jobs/host.ts";
 import type { RunRequest } from "../jobs/run-request.ts";
+import type { Selection } from "../jobs/selection.ts";
 import type { JobListener, JobPort, JobWords, StartedPlace } from "../jobs/sending.ts";
 import { encodeSpawn, frame, twoTexts } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
@@ -45,22 +46,22 @@ export class Submissions {
     else relay.attach(move, channel);
   }
 
-  /** `asked`: the nodes that the user selected; null for any. */
   async submit(
     connection: LocalConnection,
     request: RunRequest,
-    asked: readonly string[] | null,
+    { names: asked, runsAtHome }: Selection,
     job: JobWords,
   ): Promise<void> {
     const asker = { connection, signal: abortOnClose(connection) };
     const { name } = this.#context.own();
-    let names = asked ?? this.#defaultNames(request, job);
+    let names = asked ?? (runsAtHome ? this.#defaultNames(request, job) : null);
+    const required = request.nodes === undefined && runsAtHome && !request.best;
     for (let tried = 1; ; tried += 1) {
-      const place = await this.#place(asker, request, names, job);
+      const place = await this.#place(asker, request, { names, required }, job);
       if (place === undefined) return;
       if (request.why && tried === 1) connection.send(frame.note, `${place.why().join("\n")}\n`);
       if (place.kind === "nowhere") {
-        if (asked !== null || names?.[0] === name) return refuse(connection, place.message);
+        if (asked !== null || !runsAtHome || names?.[0] === name) return refuse(connection, place.message);
         names = [name];
         continue;
       }
@@ -107,11 +108,17 @@ export class Submissions {
       : null;
   }
 
-  async #place(asker: Asker, request: RunRequest, names: readonly string[] | null, job: JobWords) {
+  /** `required`: the node must share the job's directory. */
+  async #place(
+    asker: Asker,
+    request: RunRequest,
+    { names, required }: { names: readonly string[] | null; required: boolean },
+    job: JobWords,
+  ) {
     const { connection, signal } = asker;
     const waits = (line: string): void => connection.send(frame.note, `mexec: ${line}\n`);
     const wanted = placementRequest(request, names, job.owner.uid);
-    const directory = { path: job.spec.directory, required: request.nodes === undefined && !request.best };
+    const directory = { path: job.spec.directory, required };
     const options = { signal, directory, ...(request.verbose ? { waits } : {}) };
     const place = await orRefused(this.#context.place(wanted, options), asker);
     if (place === undefined || !signal.aborted) return place;

@@ -16,6 +16,7 @@ struct run_loss {
 
 struct run_options {
   const char *nodes;      /* a range, or NULL */
+  const char *architecture; /* NULL: that of this machine */
   const char *directory;  /* NULL: the present one */
   const char *output;     /* of a detached command; NULL: by its name */
   const char *target;     /* of make, or NULL */
@@ -47,7 +48,7 @@ int mexec_main(int argc, char **argv);
 int mps_main(int argc, char **argv);
 int mkill_main(int argc, char **argv);
 
-extern const char mexec_help[], mps_help[], mkill_help[];
+extern const char mexec_help[], mps_help[], mkill_help[], mpmake_help[];
 
 _Noreturn void usage_fault(const char *program, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

@@ -14,8 +14,11 @@ const char mexec_help[] =
     "  -n, --nodes NODES     run on one of these nodes: n003, n[001-004], n001,n007, n[1-9/2], @GROUP,\n"
     "                        'all,!n005', '@A&@B'\n"
     "  -b, --best            run on the best node, with no preference for this machine\n"
-    "  -a, --all             run on every node, or on every node in --nodes. Identical output is printed\n"
-    "                        once, under the names of the nodes that produced it. Standard input is not read\n"
+    "  -a, --all             run on every node of this machine's architecture, or on every node in --nodes.\n"
+    "                        Identical output is printed once, under the names of the nodes that produced it.\n"
+    "                        Standard input is not read\n"
+    "      --architecture ARCH  run on nodes of this architecture: amd64, arm64 or any. The default is this\n"
+    "                        machine's, unless --nodes selects only nodes of another\n"
     "  -m, --memory SIZE     require and reserve this much free memory: 500M, 2G\n"
     "      --cores N         number of cores the command uses (default: 1)\n"
     "      --why             show which nodes were considered and why one was selected; without a command,\n"
@@ -95,3 +98,14 @@ const char mkill_help[] =
     "\n"
     "Exit status: 0 all jobs were signalled, 1 some were not (the reason is printed), 2 usage error,\n"
     "255 failure.\n";
+
+const char mpmake_help[] =
+    "Usage: mpmake [--architecture ARCH] [MAKE-ARGUMENT...]\n"
+    "\n"
+    "Runs GNU make and spreads the recipes over the nodes that have this machine's architecture. The working\n"
+    "directory must be shared with the nodes. All other arguments are passed to make.\n"
+    "\n"
+    "Options:\n"
+    "      --architecture ARCH  amd64 or arm64: build on the nodes of this architecture. If this machine has\n"
+    "                        another, make itself runs on one of those nodes. any: use all nodes, for recipes\n"
+    "                        whose results do not depend on the architecture\n";

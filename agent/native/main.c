@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "architecture.h"
 #include "client.h"
 #include "job-init.h"
 #include "owner-access.h"
@@ -73,7 +74,7 @@ static char **chosen_environment(char **words, size_t count) {
 
 /* --- mexec --------------------------------------------------------------------------------------------------------- */
 
-enum long_option { OPTION_CORES = 256, OPTION_RETRY, OPTION_WHY, OPTION_MIGRATABLE, OPTION_MIGRATE };
+enum long_option { OPTION_CORES = 256, OPTION_RETRY, OPTION_WHY, OPTION_MIGRATABLE, OPTION_MIGRATE, OPTION_ARCHITECTURE };
 
 static const struct option mexec_options[] = {
     {"nodes", required_argument, NULL, 'n'},   {"best", no_argument, NULL, 'b'},
@@ -84,8 +85,9 @@ static const struct option mexec_options[] = {
     {"retry", required_argument, NULL, OPTION_RETRY}, {"detach", no_argument, NULL, 'd'},
     {"output", required_argument, NULL, 'o'},  {"verbose", no_argument, NULL, 'v'},
     {"migratable", no_argument, NULL, OPTION_MIGRATABLE}, {"migrate", no_argument, NULL, OPTION_MIGRATE},
-    /* This abbreviation of --memory predates the two options above. */
-    {"m", required_argument, NULL, 'm'},
+    {"architecture", required_argument, NULL, OPTION_ARCHITECTURE},
+    /* These abbreviations of --memory and --all predate the three options above. */
+    {"m", required_argument, NULL, 'm'},       {"a", no_argument, NULL, 'a'},
     {"help", no_argument, NULL, 'h'},          {NULL, 0, NULL, 0}};
 
 static void check_together(const struct run_options *options) {
@@ -131,6 +133,7 @@ int mexec_main(int argc, char **argv) {
       case 'a': options.all = true; break;
       case 'm': options.memory_mib = memory_size(optarg); break;
       case OPTION_CORES: options.cores = (unsigned)whole_number("mexec", "--cores", optarg, 4095); break;
+      case OPTION_ARCHITECTURE: options.architecture = architecture_parse("mexec", optarg); break;
       case OPTION_WHY: options.why = true; break;
       case OPTION_MIGRATABLE: options.migratable = true; break;
       case OPTION_MIGRATE: return migrate_main(argc, argv);

@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -11,11 +12,12 @@
 /* Each is a process of the kernel's here that waits. */
 #define PLACES_MOST 2048
 
-int view_begin(void) {
+int view_begin(bool any_architecture) {
   struct buffer request = {0}, words = {0};
   const int file = connect_agent();
   if (file < 0) return -1;
   json_text(&request, "kind", "load");
+  json_flag(&request, "ownArchitecture", !any_architecture);
   buffer_add8(&request, '}');
   add_frame(&words, FRAME_REQUEST, buffer_bytes(&request), request.length);
   const bool sent = send(file, buffer_bytes(&words), words.length, MSG_NOSIGNAL) == (ssize_t)words.length;
@@ -24,6 +26,17 @@ int view_begin(void) {
   if (sent) return file;
   close(file);
   return -1;
+}
+
+/* The agent puts this key first if no node has the architecture of this machine. */
+static void warn_of_architecture(struct driver *driver, const char *json, size_t length) {
+  static const char key[] = "{\"nodeArchitecture\":\"";
+  const size_t at = sizeof key - 1;
+  if (driver->warned_of_architecture || length <= at || memcmp(json, key, at) != 0) return;
+  const char *name = json + at, *end = memchr(name, '"', length - at);
+  if (end == NULL) return;
+  driver->warned_of_architecture = true;
+  fprintf(stderr, "mpmake: warning: building locally: no available node has this machine's architecture; use --architecture %.*s to build on the nodes\n", (int)(end - name), name);
 }
 
 void view_read(struct driver *driver) {
@@ -43,6 +56,7 @@ void view_read(struct driver *driver) {
     const size_t length = read32(bytes);
     if (view->length < HEADER_BYTES + length) return;
     if (bytes[4] == FRAME_TEXT) driver->slots.away = slots_away_in((const char *)bytes + HEADER_BYTES, length, driver->slots.away_busy);
+    if (bytes[4] == FRAME_TEXT) warn_of_architecture(driver, (const char *)bytes + HEADER_BYTES, length);
     if (driver->slots.away > PLACES_MOST) driver->slots.away = PLACES_MOST;
     buffer_take(view, HEADER_BYTES + length);
   }

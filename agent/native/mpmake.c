@@ -29,6 +29,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "architecture.h"
+#include "client.h"
 #include "make-arguments.h"
 #include "mpmake.h"
 #include "signals.h"
@@ -300,9 +302,45 @@ static bool shell_path(char *path, size_t size) {
   return access(path, X_OK) == 0 && strpbrk(path, " \t$#\\'\"") == NULL;
 }
 
+/* Removes mpmake's own option from the arguments, and returns its value or NULL. No option of make begins with --ar. */
+static const char *take_architecture(int *argc, char **argv) {
+  const char *architecture = NULL;
+  int kept = 1, at = 1;
+  for (; at < *argc && strcmp(argv[at], "--") != 0; at++) {
+    const char *word = argv[at];
+    const size_t length = strcspn(word, "=");
+    if (strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0) dprintf(STDOUT_FILENO, "%s\n", mpmake_help);
+    if (length < 4 || strncmp(word, "--architecture", length) != 0) argv[kept++] = argv[at];
+    else if (word[length] == '=') architecture = architecture_parse("mpmake", word + length + 1);
+    else if (++at < *argc) architecture = architecture_parse("mpmake", argv[at]);
+    else usage_fault("mpmake", "--architecture requires a value: amd64, arm64 or any");
+  }
+  while (at < *argc) argv[kept++] = argv[at++];
+  argv[*argc = kept] = NULL;
+  return architecture;
+}
+
+/* Runs the whole build on a node: $(shell …) and the recipes that stay with make would otherwise run on the wrong architecture. */
+static int build_elsewhere(const char *architecture, char **argv) {
+  if (getenv(RECIPE_SOCKET) != NULL) usage_fault("mpmake", "--architecture %s cannot be used in a recipe of another mpmake", architecture);
+  size_t count = 0, kept = 0;
+  while (environ[count] != NULL) count++;
+  char **environment = must(calloc(count + 1, sizeof *environment));
+  /* The mpmake on the node must use the node's own agent. */
+  for (size_t i = 0; i < count; i++)
+    if (strncmp(environ[i], "PROVISION_AGENT_SOCKET=", 23) != 0) environment[kept++] = environ[i];
+  argv[0] = "mpmake";
+  return run_command(&(struct run_options){.arguments = argv, .architecture = architecture, .environment = environment});
+}
+
 int mpmake_main(int argc, char **argv) {
   static struct driver driver;
   char shell[PATH_MAX], first[64], name[80];
+  const char *architecture = take_architecture(&argc, argv);
+  if (architecture_is_foreign(architecture)) return build_elsewhere(architecture, argv);
+  const bool any_architecture = architecture != NULL && strcmp(architecture, "any") == 0;
+  if (any_architecture) setenv(RECIPE_ANY_ARCHITECTURE, "1", 1);
+  else if (architecture != NULL || getenv(RECIPE_SOCKET) == NULL) unsetenv(RECIPE_ANY_ARCHITECTURE);
   struct make_arguments arguments = make_arguments_read(argc, argv);
   const char *places = getenv("MPMAKE_SLOTS");
   arguments.words[0] = getenv("MPMAKE_MAKE") != NULL ? getenv("MPMAKE_MAKE") : "make";
@@ -313,7 +351,7 @@ int mpmake_main(int argc, char **argv) {
     argv[0] = arguments.words[0];
     become_make(argv);
   }
-  driver.agent = places == NULL ? view_begin() : -1;
+  driver.agent = places == NULL ? view_begin(any_architecture) : -1;
   if (places != NULL) driver.slots.away = (unsigned)strtoul(places, NULL, 10);
   if (!shell_path(shell, sizeof shell) || (driver.agent < 0 && driver.slots.away == 0)) {
     char jobs[16];

@@ -38,12 +38,12 @@ struct driver {
   unsigned done_here, done_away;
   struct news news;
   double began, busy_seconds, shown;
-  bool progress, warned_of_program;
+  bool progress, warned_of_program, warned_of_architecture;
   struct rlimit files_before;
 };
 
 /* Asks the agent for the load, which it tells from then on. Returns its socket, or -1 where there is none. */
-int view_begin(void);
+int view_begin(bool any_architecture);
 /* Takes what has come, and from it how many recipes may be elsewhere; none where the agent has gone. */
 void view_read(struct driver *driver);
 

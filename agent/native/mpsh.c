@@ -261,6 +261,7 @@ static void clean_environment(void) {
   unsetenv(RECIPE_MAKEFILES);
   unsetenv(RECIPE_HELD);
   unsetenv(RECIPE_TOP);
+  unsetenv(RECIPE_ANY_ARCHITECTURE);
   unsetenv(RECIPE_NODE_SHELL);
 }
 
@@ -295,13 +296,14 @@ static void run_away(const struct line *line, const struct recipe *recipe, const
   words[at] = (char *)line->script;
   struct stat seen;
   const bool was_there = stat(line->target, &seen) == 0;
+  const char *architecture = getenv(RECIPE_ANY_ARCHITECTURE) == NULL ? NULL : "any";
   clean_environment();
   name_programs(recipe);
   /* The child tells of it. */
   struct run_loss *loss = mmap(NULL, sizeof *loss, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   if (loss == MAP_FAILED) abort();
   /* Which of many recipes has it nobody knows, and mexec would take more of it than the line reads. */
-  const struct run_options options = {.arguments = words, .target = line->target, .command = recipe->command, .loss = loss, .recipe = true, .no_stdin = true};
+  const struct run_options options = {.arguments = words, .architecture = architecture, .target = line->target, .command = recipe->command, .loss = loss, .recipe = true, .no_stdin = true};
   for (int tries = 0; tries < TRIES_AWAY; tries++) {
     status = run_and_wait(NULL, &options);
     coherence_after_here(line->target, line->script);

@@ -61,6 +61,7 @@ enum recipe_answer { ANSWER_HERE = 'H', ANSWER_AWAY = 'A' };
 #define RECIPE_HOME "MPMAKE_HOME"         /* the user's: patterns of targets that stay */
 #define RECIPE_NODE_SHELL "MPMAKE_NODE_SHELL" /* our shell on the other nodes, where it is not in its usual place */
 #define RECIPE_PROGRAMS "MPMAKE_PROGRAMS"     /* programs of the line that the home node has, one per line */
+#define RECIPE_ANY_ARCHITECTURE "MPMAKE_ANY_ARCHITECTURE" /* set by mpmake --architecture any */
 #define RECIPE_TOP "MPMAKE_TOP"               /* where mpmake was started */
 #define RECIPE_MAKEFILES "MPMAKE_FILES"   /* what MAKEFILES was */
 

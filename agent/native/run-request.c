@@ -77,6 +77,7 @@ void run_add_request(const struct run *run, struct buffer *request) {
   const struct run_options *options = run->options;
   json_text(request, "kind", "run");
   if (options->nodes != NULL) json_text(request, "nodes", options->nodes);
+  if (options->architecture != NULL) json_text(request, "architecture", options->architecture);
   if (options->memory_mib > 0) json_number(request, "memoryMiB", options->memory_mib);
   if (options->cores > 0) json_number(request, "cores", options->cores);
   if (options->target != NULL) json_text(request, "target", options->target);

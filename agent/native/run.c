@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "architecture.h"
 #include "run.h"
 #include "signals.h"
 #include "terminal.h"
@@ -144,7 +145,7 @@ int run_command(const struct run_options *options) {
   signals_catch();
   do {
     if (!begin(&run, ignored, blocked)) {
-      if (options->nodes != NULL || options->all || options->why || options->migratable) {
+      if (options->nodes != NULL || options->all || options->why || options->migratable || architecture_is_foreign(options->architecture)) {
         say("cannot reach other nodes: no agent is running on this machine: %s", strerror(errno));
         return STATUS_FAILED;
       }

@@ -9,10 +9,12 @@ import type { Reply, JobAsk } from "./reserve.ts";
  *     2 ANSWER   number u32 · refusal u8 (0: accepted) · reservation u32 · estimate: runnable f32, cores u32, speed f32, memory and
  *                free memory MiB u32, serving f32, guests u32
  *     3 RELEASE  reservation u32
+ *     4 ARCHITECTURE  text: what the job of the next ASK may run on. It is a message of its own because older agents drop an ASK of
+ *                another length, and ignore unknown kinds.
  */
 const refusals: readonly Refusal[] = [
   ...(["unheard", "silent", "dead", "left", "blocked", "draining", "leaving"] as const),
-  ...(["full", "memory", "swapping", "user"] as const),
+  ...(["full", "memory", "swapping", "user", "architecture"] as const),
 ];
 
 const askBytes = 16;

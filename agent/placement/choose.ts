@@ -1,3 +1,4 @@
+import { canRun, type JobArchitecture, type ProcessorArchitecture } from "../../common/architecture.ts";
 import type { MemberState } from "../../common/contract.ts";
 import { type Estimate, estimateOf, fits, type NodeLoad, strained } from "./estimate.ts";
 import type { InFlight } from "./in-flight.ts";
@@ -8,6 +9,7 @@ import { type Cost, costOf } from "./score.ts";
 export type NodeView = {
   id: number;
   name: string;
+  architecture?: ProcessorArchitecture;
   /** False: the administrator lets it take no jobs of others. */
   guests: boolean;
   drained: boolean;
@@ -49,6 +51,7 @@ export type Decision =
 
 export type Choice = {
   needs: JobNeeds;
+  architecture: JobArchitecture;
   /** Best first. */
   ranked: readonly Candidate[];
   excluded: readonly Excluded[];
@@ -80,18 +83,27 @@ export function guestLimit(cores: number, jobLimit: number | undefined): number 
 /** Ranks what is known of the cluster, and decides whom to ask. Pure; throws nothing. */
 export function choose(request: PlacementRequest, view: Iterable<NodeView>, chooser: Chooser): Choice {
   const needs = needsOf(request);
+  const { architecture = "any" } = request;
   const named = request.nodes === undefined ? undefined : new Set(request.nodes);
   const ranked: Candidate[] = [];
   const excluded: Excluded[] = [];
   for (const node of view) {
     if (named !== undefined && !named.has(node.name)) continue;
-    const candidate = candidateOf(node, request, needs, chooser);
+    const candidate = canRun(node, architecture)
+      ? candidateOf(node, request, needs, chooser)
+      : "architecture";
     if (typeof candidate === "string") excluded.push({ id: node.id, name: node.name, refusal: candidate });
     else ranked.push(candidate);
   }
   shuffle(ranked, chooser.chance);
   ranked.sort((left, right) => left.score - right.score);
-  return { needs, ranked, excluded, decision: decide(request, needs, ranked, excluded, chooser) };
+  return {
+    needs,
+    architecture,
+    ranked,
+    excluded,
+    decision: decide(request, needs, ranked, excluded, chooser),
+  };
 }
 
 function decide(

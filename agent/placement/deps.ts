@@ -5,7 +5,7 @@ import type { Reply, JobAsk, RunningJob } from "./reserve.ts";
 /** What the head says of a member, as far as placement needs it. */
 export type PlacementMember = Pick<
   NodeView,
-  "id" | "name" | "guests" | "drained" | "jobLimit" | "rootJobs" | "serves"
+  "id" | "name" | "guests" | "drained" | "jobLimit" | "rootJobs" | "serves" | "architecture"
 > & {
   /** Whether remote jobs running there are killed. */
   evicts?: boolean;

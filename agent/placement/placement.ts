@@ -1,3 +1,4 @@
+import { architectureOfMember, canRun } from "../../common/architecture.ts";
 import type { JobsReport, KnownLoad } from "../../common/contract.ts";
 import type { LocalJobsReport, Placed, PlacementMember, PlacementDeps, PlaceOptions } from "./deps.ts";
 import {
@@ -32,6 +33,9 @@ const lookedAt = 32;
 /** Nodes that a job is confined to are all looked at where they are a smaller share of the cluster: a draw from everybody has too few of them. */
 const drawnShare = 1 / 4;
 
+/** Limits the nodes that a job may run on. */
+type Scope = Pick<PlacementRequest, "nodes" | "architecture">;
+
 type ViewDeps = Pick<PlacementDeps, "own" | "members" | "member" | "load" | "some"> & {
   /** What this node is like now, by what it has promised. */
   estimate: (load: KnownLoad, nowMs: number) => Estimate;
@@ -45,17 +49,18 @@ class ClusterView {
     this.#parts = parts;
   }
 
-  /** The own node and some others, chosen at random. None: there are so few, or so few of these names, that all are looked at. */
-  some(nowMs: number, names?: readonly string[]): NodeView[] {
+  /** The own node and some others, chosen at random. None: there are so few, or so few in the scope, that all are looked at. */
+  some(nowMs: number, { nodes: names, architecture = "any" }: Scope): NodeView[] {
     const { own, members, member, load, some } = this.#parts;
     const size = members().length;
     if (size <= lookedAt) return [];
     if (names !== undefined && names.length <= Math.max(lookedAt, size * drawnShare)) return [];
     const loads = [load(own, nowMs) ?? [], some(lookedAt, nowMs)].flat();
-    return loads.flatMap((known) => {
+    const views = loads.flatMap((known) => {
       const of = member(known.id);
       return of === undefined ? [] : this.#viewOf(of, known, nowMs);
     });
+    return views.filter((view) => canRun(view, architecture)).length < views.length * drawnShare ? [] : views;
   }
 
   /** Everybody, or everybody of these names. */
@@ -67,10 +72,11 @@ class ClusterView {
   }
 
   /** What a node could give to a job at most, in MiB; `enoughMiB` where one has as much. */
-  largestRoomMiB(enoughMiB: number, nowMs: number, names?: readonly string[]): number {
+  largestRoomMiB(enoughMiB: number, nowMs: number, { nodes, architecture = "any" }: Scope): number {
     let largestMiB = 0;
-    for (const { load } of this.all(nowMs, names)) {
-      if (load === undefined) continue;
+    for (const view of this.all(nowMs, nodes)) {
+      const { load } = view;
+      if (load === undefined || !canRun(view, architecture)) continue;
       largestMiB = Math.max(largestMiB, load.memoryTotalMiB - headroomMiB(load.memoryTotalMiB));
       // Mostly the first: nobody else need be looked at.
       if (largestMiB >= enoughMiB) return enoughMiB;
@@ -116,7 +122,8 @@ export class Placement {
 
   /** Waits for as long as somebody may take the job later; rejects only when the signal aborts. */
   async place(request: PlacementRequest, options: PlaceOptions): Promise<Placed> {
-    const sized = this.#sized(request, options.command);
+    const architecture = request.architecture ?? architectureOfMember(this.#parts.member(this.#parts.own));
+    const sized = this.#sized({ ...request, architecture }, options.command);
     const untilMs = this.#parts.nowMs() + patienceMs;
     let patient = request.home === "avoid";
     let amongAll = false;
@@ -142,7 +149,13 @@ export class Placement {
   /** What this node answers to another. */
   answer(ask: JobAsk, from: number): Reply | undefined {
     const host = this.#host();
-    return host && this.#reservations.ask(ask, from, host, this.#parts.nowMs());
+    if (host === undefined) return undefined;
+    const architecture = ask.architecture ?? architectureOfMember(this.#parts.member(from));
+    const reply = this.#reservations.ask({ ...ask, architecture }, from, host, this.#parts.nowMs());
+    // An agent that sends no architecture cannot decode that refusal, and would keep asking.
+    const isUnknown =
+      reply.kind === "refused" && reply.refusal === "architecture" && ask.architecture === undefined;
+    return isUnknown ? { ...reply, refusal: "blocked" } : reply;
   }
 
   release(reservation: number, from: number): void {
@@ -193,7 +206,7 @@ export class Placement {
   #choose(request: PlacementRequest, amongAll: boolean): Choice {
     const { own, chance, nowMs } = this.#parts;
     const chooser = { home: own, inFlight: this.inFlight, nowMs: nowMs(), chance };
-    const some = amongAll ? [] : this.#view.some(chooser.nowMs, request.nodes);
+    const some = amongAll ? [] : this.#view.some(chooser.nowMs, request);
     const choice = choose(request, some, chooser);
     if (choice.ranked.some(({ home }) => !home))
       return { ...choice, unseen: this.#parts.members().length - some.length };
@@ -217,7 +230,7 @@ export class Placement {
   }
 
   #largestMiB(request: PlacementRequest, enoughMiB: number): number {
-    return this.#view.largestRoomMiB(enoughMiB, this.#parts.nowMs(), request.nodes);
+    return this.#view.largestRoomMiB(enoughMiB, this.#parts.nowMs(), request);
   }
 
   #couldFit({ needs }: Choice, request: PlacementRequest): boolean {
@@ -225,7 +238,7 @@ export class Placement {
   }
 
   async #carryOut(request: PlacementRequest, choice: Choice): Promise<Placed> {
-    const { decision, needs } = choice;
+    const { decision, needs, architecture } = choice;
     const answers = new Map<number, NodeReply>();
     if (decision.kind === "home") {
       const job = this.startOwn(needs);
@@ -237,7 +250,12 @@ export class Placement {
     // Who has refused is not asked again; those who come next are.
     for (let first = 0; first < choice.ranked.length; first += askedAtOnce) {
       const asked = choice.ranked.slice(first, first + askedAtOnce);
-      const winner = await this.#askAll({ asked, home }, { ...needs, uid: request.uid }, request, answers);
+      const winner = await this.#askAll(
+        { asked, home },
+        { ...needs, uid: request.uid, architecture },
+        request,
+        answers,
+      );
       if (winner === undefined) continue;
       const { job, end } = winner;
       if (job)

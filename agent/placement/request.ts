@@ -1,3 +1,5 @@
+import type { JobArchitecture } from "../../common/architecture.ts";
+
 /** What is asked of the cluster for one job. */
 export type PlacementRequest = {
   /** Processors it keeps busy, 1 or more. */
@@ -6,6 +8,8 @@ export type PlacementRequest = {
   memoryMiB?: number;
   /** Names of the only nodes to consider; absent: all. */
   nodes?: readonly string[];
+  /** The default is the architecture of the home node. */
+  architecture?: JobArchitecture;
   /** The best node even when home would do. */
   best: boolean;
   uid: number;
@@ -36,7 +40,8 @@ export type Refusal =
   | "full"
   | "memory"
   | "swapping"
-  | "user";
+  | "user"
+  | "architecture";
 
 /** For people: after the name of the node. */
 export const refusalText: Readonly<Record<Refusal, string>> = {
@@ -51,6 +56,7 @@ export const refusalText: Readonly<Record<Refusal, string>> = {
   memory: "does not have enough free memory",
   swapping: "is low on memory and swapping",
   user: "does not accept jobs from this user",
+  architecture: "has another architecture",
 };
 
 /** Reasons that may pass by themselves while somebody waits. */

@@ -1,3 +1,4 @@
+import { canRun, type JobArchitecture, type ProcessorArchitecture } from "../../common/architecture.ts";
 import { guestLimit } from "./choose.ts";
 import {
   type Estimate,
@@ -10,7 +11,8 @@ import {
 } from "./estimate.ts";
 import type { JobNeeds, Refusal } from "./request.ts";
 
-export type JobAsk = JobNeeds & { uid: number };
+/** Without `architecture`, the job needs that of the member that asks. */
+export type JobAsk = JobNeeds & { uid: number; architecture?: JobArchitecture };
 
 /** `estimate`: what the node is like before this job, so that the requester can compare several replies. */
 export type Reply =
@@ -21,6 +23,7 @@ export type Reply =
 export type Host = {
   /** As it was last told to gossip, in the call of `told` before. */
   load: NodeLoad;
+  architecture?: ProcessorArchitecture;
   guests: boolean;
   drained: boolean;
   leaving: boolean;
@@ -135,6 +138,7 @@ export class Reservations {
   }
 
   #refusal(ask: JobAsk, host: Host, estimate: Estimate): Refusal | undefined {
+    if (ask.architecture !== undefined && !canRun(host, ask.architecture)) return "architecture";
     if (host.leaving) return "leaving";
     if (host.drained) return "draining";
     if (!host.guests) return "blocked";

@@ -1,4 +1,4 @@
-import type { Choice } from "./choose.ts";
+import type { Choice, Excluded } from "./choose.ts";
 import type { Reply } from "./reserve.ts";
 import { passingRefusals, refusalText } from "./request.ts";
 
@@ -48,16 +48,25 @@ export function whyTable(choice: Choice, outcome: Outcome): string[] {
   return [
     ...columns([head, ...rows]),
     ...(choice.ranked.length > shown ? [`and ${choice.ranked.length - shown} more`] : []),
-    ...choice.excluded
+    ...exclusions(choice)
       .slice(0, shown)
       .map(({ name, refusal }) => `excluded ${name}: it ${refusalText[refusal]}`),
     ...(choice.excluded.length > shown ? [`and ${choice.excluded.length - shown} more excluded`] : []),
     ...(choice.unseen === undefined
       ? []
       : [`${choice.unseen} more not considered: large clusters are sampled at random`]),
+    ...(choice.excluded.some(({ refusal }) => refusal === "architecture")
+      ? [`required architecture: ${choice.architecture}; --architecture selects another`]
+      : []),
     `assumed job requirements: ${choice.needs.cores} ${choice.needs.cores === 1 ? "core" : "cores"}, ${choice.needs.memoryMiB} MiB`,
     outcome.winner === undefined ? "no node selected: none can accept this job" : outcome.winner.reason,
   ];
+}
+
+/** The nodes of another architecture come last, because they explain least why a job does not run. */
+function exclusions({ excluded }: Choice): Excluded[] {
+  const rank = ({ refusal }: Excluded): number => Number(refusal === "architecture");
+  return excluded.toSorted((left, right) => rank(left) - rank(right));
 }
 
 function answerText(answer: NodeReply | undefined): string {
@@ -109,7 +118,7 @@ export function nowhereText(choice: Choice, answers: Replies): string {
   });
   const reasons = [
     ...refused,
-    ...choice.excluded.map(({ name, refusal }) => `${name} ${refusalText[refusal]}`),
+    ...exclusions(choice).map(({ name, refusal }) => `${name} ${refusalText[refusal]}`),
   ];
   if (reasons.length === 0) return "no node matches the request";
   const more = reasons.length > 3 ? `, and ${reasons.length - 3} more` : "";

@@ -54,7 +54,8 @@ export function renderCliPage(): string {
     "## Other programs",
     ...Object.entries(programs).flatMap(([name, text]) => [`### ${name}`, codeBlock("text", text)]),
     "### mpmake",
-    "`mpmake` takes the arguments of GNU make and has no options of its own. It reads these environment variables:",
+    codeBlock("text", nativeHelp("mpmake")),
+    "`mpmake` reads these environment variables:",
     table(
       ["Variable", "Effect"],
       Object.entries(mpmakeVariables).map(([name, effect]) => [`\`${name}\``, effect]),

@@ -1,10 +1,12 @@
+import { architectures, ownArchitecture } from "../../common/architecture.ts";
+
 /** The processor architectures that nodes and heads can have, by Debian's names. */
-export const imageArchitectures = ["amd64", "arm64"] as const;
+export const imageArchitectures = architectures;
 
 export type ImageArchitecture = (typeof imageArchitectures)[number];
 
 /** The architecture of this machine. */
-export const hostArchitecture: ImageArchitecture = process.arch === "arm64" ? "arm64" : "amd64";
+export const hostArchitecture: ImageArchitecture = ownArchitecture;
 
 /** What other programs call an architecture. */
 type ArchitectureNames = {

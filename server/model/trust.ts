@@ -1,3 +1,4 @@
+import type { ProcessorArchitecture } from "../../common/architecture.ts";
 import type { ClusterKey } from "../../common/membership.ts";
 import type { ClusterNode } from "./node.ts";
 
@@ -13,6 +14,8 @@ export type MemberBinding = {
   boot: number;
   credentialDigest: string;
   publicKey: string;
+  /** Absent if the agent is too old to report it. */
+  architecture?: ProcessorArchitecture;
   given?: Pick<ClusterNode, "name" | "ip">;
 };
 

@@ -1,5 +1,12 @@
 import { createHash, createPublicKey, generateKeyPairSync, type KeyObject, randomBytes } from "node:crypto";
-import type { CertificateResponse, Member, Membership, UserRule } from "../../common/membership.ts";
+import { architectureOfMember, ownArchitecture } from "../../common/architecture.ts";
+import type {
+  CertificateRequest,
+  CertificateResponse,
+  Member,
+  Membership,
+  UserRule,
+} from "../../common/membership.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import type { JobRules } from "../model/job-rules.ts";
 import type { ClusterNode } from "../model/node.ts";
@@ -39,6 +46,8 @@ const lastMember = 65_535;
 /** Who is certified. */
 type Holder = Pick<ClusterNode, "id" | "name" | "ip">;
 
+type KeyToCertify = CertificateRequest & { credentialDigest: string; nowMs: number };
+
 /** All that the version is of; `staleAtMs`: when a key in it is not taken any more. */
 type Known = {
   revision: number;
@@ -76,14 +85,11 @@ export class Registry {
    * the request succeeds, but a different key is rejected. The head is certified as member 0. Returns undefined if
    * rejected.
    */
-  async certify(
-    node: Holder,
-    { credentialDigest, publicKey, nowMs }: { credentialDigest: string; publicKey: string; nowMs: number },
-  ): Promise<CertificateResponse | undefined> {
+  async certify(node: Holder, request: KeyToCertify): Promise<CertificateResponse | undefined> {
     // One at a time for a node, or two keys that come at once would both be the first.
     const turn = (this.#certifying.get(node.id) ?? Promise.resolve())
       .catch(() => {})
-      .then(() => this.#bind(node, { credentialDigest, publicKey, nowMs }));
+      .then(() => this.#bind(node, request));
     this.#certifying.set(node.id, turn);
     const binding = await turn.finally(() => {
       if (this.#certifying.get(node.id) === turn) this.#certifying.delete(node.id);
@@ -92,7 +98,7 @@ export class Registry {
     const authority = this.#authority as Authority;
     const { name } = binding.given ?? node;
     const holder = { id: node.id, name, boot: binding.boot };
-    return { certificate: certify(holder, publicKey, authority), authority: authority.certificate };
+    return { certificate: certify(holder, request.publicKey, authority), authority: authority.certificate };
   }
 
   /** Returns the certificate of the cluster's authority, in PEM. */
@@ -161,28 +167,28 @@ export class Registry {
     return this.#deps.revision() + this.#given;
   }
 
-  async #bind(
-    node: Holder,
-    { credentialDigest, publicKey, nowMs }: { credentialDigest: string; publicKey: string; nowMs: number },
-  ): Promise<MemberBinding | undefined> {
+  async #bind(node: Holder, { nowMs, ...certified }: KeyToCertify): Promise<MemberBinding | undefined> {
     const { id: nodeId, name, ip } = node;
+    const { credentialDigest, publicKey } = certified;
     const known = this.#bindings.get(nodeId);
     if (known?.credentialDigest === credentialDigest)
       return known.publicKey === publicKey ? known : undefined;
     if (!isMemberKey(publicKey) || nodeId > lastMember) return undefined;
     // Newer than all before, even where the clock was set back.
     const boot = Math.max(Math.floor(nowMs / 1000), (known?.boot ?? 0) + 1);
-    const binding = { nodeId, boot, credentialDigest, publicKey, given: { name, ip } };
+    const binding = { nodeId, boot, ...certified, given: { name, ip } };
     await this.#deps.store.saveBinding(binding);
     this.#give(node, binding);
     return binding;
   }
 
   #give(node: Holder, binding: MemberBinding): void {
-    const before = this.#bindings.get(node.id)?.given ?? node;
+    const former = this.#bindings.get(node.id);
+    const before = former?.given ?? node;
+    const isOtherMachine = architectureOfMember(former) !== architectureOfMember(binding);
     this.#bindings.set(node.id, binding);
     // Not for every node that boots: the list is long.
-    if (before.name !== node.name || before.ip !== node.ip) this.#given += 1;
+    if (before.name !== node.name || before.ip !== node.ip || isOtherMachine) this.#given += 1;
   }
 
   #members(): Member[] {
@@ -190,7 +196,16 @@ export class Registry {
     const backends = this.#deps.backends?.();
     const owners = new Map(nodes().map(({ id, name }) => [name, id]));
     return [
-      { id: 0, ...head, groups: [], role: "head", guests: false, drained: false, rootJobs },
+      {
+        id: 0,
+        ...head,
+        groups: [],
+        role: "head",
+        architecture: ownArchitecture,
+        guests: false,
+        drained: false,
+        rootJobs,
+      },
       ...nodes()
         .filter(({ id }) => id <= lastMember)
         .map((node): Member => {
@@ -201,7 +216,19 @@ export class Registry {
           const address = given.ip;
           const jobs = jobsOfMember(jobRules(id));
           const serves = backends?.has(id) === true ? { serves: true } : {};
-          return { id, name, address, groups: groupsOf(node), role: "node", ...jobs, ...serves, rootJobs };
+          // An agent that does not report its architecture can run jobs only with the head's own mexec.
+          const architecture = architectureOfMember(this.#bindings.get(id));
+          return {
+            id,
+            name,
+            address,
+            groups: groupsOf(node),
+            role: "node",
+            architecture,
+            ...jobs,
+            ...serves,
+            rootJobs,
+          };
         }),
     ];
   }

@@ -14,6 +14,7 @@ export type JobClusterOptions = {
   nodes: number;
   policy: Policy;
   seed: number;
+  architecture?: (id: number) => "amd64" | "arm64";
   machine?: (id: number) => Partial<SimulatedMachineOptions>;
 };
 
@@ -41,7 +42,7 @@ export class JobCluster {
   readonly #never = new AbortController().signal;
   #round = 0;
 
-  constructor({ nodes, policy, seed, machine = () => ({}) }: JobClusterOptions) {
+  constructor({ nodes, policy, seed, architecture, machine = () => ({}) }: JobClusterOptions) {
     this.#policy = policy;
     this.chance = randomFrom(seed + 7919);
     const load = (id: number, nowMs: number) => this.#load(id, nowMs);
@@ -51,6 +52,7 @@ export class JobCluster {
     this.#members = ids.map((id) => ({
       id,
       name: `n${id}`,
+      ...(architecture && { architecture: architecture(id) }),
       guests: true,
       drained: false,
       rootJobs: false,

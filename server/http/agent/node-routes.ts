@@ -106,9 +106,9 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
     const { node, proof, bearer } = senderOf(deps, request);
     if (proof !== "credential")
       throw refusal(deps, request, node, "a credential that does not match the node's current boot");
-    const { publicKey } = checked(certificateRequestSchema, request.body);
+    const sent = checked(certificateRequestSchema, request.body);
     const credentialDigest = createHash("sha256").update(bearer).digest("hex");
-    const asked = { credentialDigest, publicKey, nowMs: deps.clock.nowMs() };
+    const asked = { ...sent, credentialDigest, nowMs: deps.clock.nowMs() };
     const certified = await deps.registry.certify(node, asked);
     if (certified === undefined)
       throw refusal(

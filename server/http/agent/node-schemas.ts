@@ -1,3 +1,4 @@
+import { architectures } from "../../../common/architecture.ts";
 import type { CertificateRequest } from "../../../common/membership.ts";
 import { z } from "zod";
 import {
@@ -24,6 +25,7 @@ export const phaseReportSchema: z.ZodType<PhaseReport> = z.strictObject({
 
 export const certificateRequestSchema: z.ZodType<CertificateRequest> = z.strictObject({
   publicKey: z.string().max(1000),
+  architecture: z.enum(architectures).exactOptional(),
 });
 
 export const credentialRequestSchema: z.ZodType<CredentialRequest> = z.strictObject({

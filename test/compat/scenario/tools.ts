@@ -52,6 +52,7 @@ export const tools: Step[] = [
   exec("mexec -a -n head true"),
   exec("mexec --all -n head true"),
   exec("mexec --why"),
+  exec("mexec --architecture any -n head true"),
   fails(exec("mexec -n head sh -c 'exit 7'")),
   fails(exec("mexec -n head no-such-program")),
   fails(exec("mexec -n missing true")),

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { generateKeyPairSync, X509Certificate } from "node:crypto";
 import { test } from "node:test";
+import { ownArchitecture } from "../../../common/architecture.ts";
+import type { CertificateRequest } from "../../../common/membership.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
 import type { JobRules } from "../../../server/model/job-rules.ts";
 import type { ClusterNode } from "../../../server/model/node.ts";
@@ -198,4 +200,30 @@ test("what is no key of the curve is refused, and nothing is told before it is o
   store.full = false;
   assert.notEqual(await ask(freshKey()), undefined);
   assert.equal((await registry.membership(1)).keys.length, 1);
+});
+
+test("the list has the architecture that a node reported, and the head's for an agent that reports none", async () => {
+  const store = disk();
+  const nodes = [nodeOf(1), nodeOf(2)];
+  const registry = await headOf(store, nodes);
+  const other = ownArchitecture === "amd64" ? "arm64" : "amd64";
+  const boot = async (id: number, reported: Pick<CertificateRequest, "architecture">): Promise<string> => {
+    await registry.certify(nodeOf(id), {
+      credentialDigest: freshKey(),
+      publicKey: freshKey(),
+      nowMs: 1,
+      ...reported,
+    });
+    return await registry.version(1);
+  };
+  const first = await boot(1, {});
+  assert.equal(await boot(2, { architecture: ownArchitecture }), first);
+  const mixed = await boot(2, { architecture: other });
+  assert.notEqual(mixed, first);
+  assert.equal(await boot(2, { architecture: other }), mixed);
+  const { members } = await (await headOf(store, nodes)).membership(1);
+  assert.deepEqual(
+    members.map(({ architecture }) => architecture),
+    [ownArchitecture, ownArchitecture, other],
+  );
 });

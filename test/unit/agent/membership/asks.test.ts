@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { Asks } from "../../../../agent/membership/asks.ts";
-import type { Reply } from "../../../../agent/placement/reserve.ts";
+import type { JobAsk, Reply } from "../../../../agent/placement/reserve.ts";
 import { peerPair, testMember } from "../../../support/peer-pair.ts";
 
 const ask = { cores: 1, memoryMiB: 10, uid: 1000 };
@@ -17,7 +17,7 @@ const estimate = {
 };
 
 /** Members 1 and 2; the second answers by `answer`. */
-function pair(answer: () => Reply | undefined) {
+function pair(answer: (asked: JobAsk) => Reply | undefined) {
   const { first, second, muxes } = peerPair(testMember(1), testMember(2));
   const released: number[] = [];
   /** `overMs`: what is waited for this long comes too late. */
@@ -139,4 +139,17 @@ test("a member that was not asked for a minute is left, so that its connection c
   assert.deepEqual(await channels(118_000), [1, 1]);
   assert.deepEqual(await channels(120_000), [0, 0]);
   assert.deepEqual(await asks.ask(2, ask), accepted);
+});
+
+test("an architecture applies to the one question that follows it", async () => {
+  const refused: Reply = { kind: "refused", refusal: "architecture", estimate };
+  const heard: JobAsk[] = [];
+  const { asks } = pair((asked) => {
+    heard.push(asked);
+    return refused;
+  });
+  const questions: JobAsk[] = [{ ...ask, architecture: "arm64" }, ask, { ...ask, architecture: "any" }];
+  for (const reply of await Promise.all(questions.map((each) => asks.ask(2, each))))
+    assert.deepEqual(reply, refused);
+  assert.deepEqual(heard, questions);
 });

@@ -4,15 +4,17 @@ import type { Context } from "../../../../agent/migration/context.ts";
 import type { HostedJob } from "../../../../agent/migration/hosted-job.ts";
 import type { Mover, MoveRequest } from "../../../../agent/migration/mover.ts";
 import { Supervisor } from "../../../../agent/migration/supervisor.ts";
+import { ownArchitecture } from "../../../../common/architecture.ts";
+import type { Member } from "../../../../common/membership.ts";
 import { testMember } from "../../../support/peer-pair.ts";
 import { until } from "../../../support/until.ts";
 
 /** n001 has four runnable tasks, n002 one and n003 none; n004 is idle but drained. Every move is refused. */
-function supervise(drained: boolean) {
+function supervise(drained: boolean, third: Partial<Member> = {}) {
   const members = [
     testMember(1, { drained }),
     testMember(2),
-    testMember(3),
+    testMember(3, third),
     testMember(4, { drained: true }),
   ];
   const machine = { cores: 1, speed: 100, memoryTotalMiB: 4096, memoryAvailableMiB: 4000, servingLoad: 0 };
@@ -62,4 +64,13 @@ test("a drain waits for a job submitted on the node only until an attempt to mov
   assert.equal(supervisor.evacuating, 1);
   await until("the drain stops waiting", () => supervisor.evacuating === 0);
   assert.equal(requests[0]?.cause, "drain");
+});
+
+test("a job is not offered to a node of another architecture", async () => {
+  const { requests } = supervise(false, { architecture: ownArchitecture === "amd64" ? "arm64" : "amd64" });
+  await until("a move is requested", () => requests.length > 0);
+  assert.deepEqual(
+    requests[0]?.targets?.map(({ id }) => id),
+    [2],
+  );
 });

@@ -1,0 +1,13 @@
+/* The option --architecture of mexec and mpmake. */
+#ifndef PROVISION_ARCHITECTURE_H
+#define PROVISION_ARCHITECTURE_H
+
+#include <stdbool.h>
+
+/* Returns "amd64", "arm64" or "any". The names of uname -m are accepted too; anything else is a usage error of `program`. */
+const char *architecture_parse(const char *program, const char *text);
+
+/* Whether a job for this architecture cannot run on this machine. NULL stands for the default. */
+bool architecture_is_foreign(const char *architecture);
+
+#endif
