@@ -158,11 +158,11 @@ function networkServiceParts(core: Core, dhcp: DhcpServer | undefined, searchPat
   ];
 }
 
-function imageBuildPart({ config, services }: Core, log: Log): Part {
+function imageBuildPart({ config, catalog, services }: Core, log: Log): Part {
   const builds = Object.entries(config.images).map(([name, { schedule }]) => `${name} (${schedule})`);
   return {
     name: "image-builds",
-    ...createImageSchedules({ config, log, images: services.images, build: buildByCommand(config) }),
+    ...createImageSchedules({ config, log, catalog, images: services.images, build: buildByCommand(config) }),
     status: () => ({ detail: builds.length === 0 ? "none scheduled" : builds.join(", ") }),
   };
 }

@@ -20,6 +20,7 @@ import { systemClock as clock } from "./lib/clock.ts";
 import { AppError, messageOf } from "./lib/errors.ts";
 import { type Log, withoutRepeatedErrors } from "./lib/log.ts";
 import { JournalStore } from "./logs/store.ts";
+import { hostArchitecture } from "./model/image-architecture.ts";
 import type { ImageVersion } from "./model/image.ts";
 import { inherited } from "./model/inherited.ts";
 import type { NfsNodes } from "./nfs/clients.ts";
@@ -125,8 +126,11 @@ async function compose(config: Config, database: Database, log: Log, searchPath:
   const accounts = config.accounts.enabled ? new HeadAccounts(config, log) : undefined;
   if (accounts !== undefined) state.nodeFiles.addSource(accountSource(accounts));
   state.nodeFiles.addSource(state.slurm.fileSource);
+  const desk = createBootScriptService(state);
   const liveUpdates = new LiveUpdates({
     ...state,
+    planOf: (node) => desk.planOf(node),
+    bootedImage: (node) => tracker.bootFactsOf(node).image,
     phaseOf: (node) => tracker.stateOf(node).phase,
     authority: () => registry.authorityCertificate(),
   });
@@ -139,10 +143,14 @@ async function compose(config: Config, database: Database, log: Log, searchPath:
     ...state,
     inventory,
     frontend,
-    desk: createBootScriptService(state),
+    desk,
+    crossPrograms: state.nodeFiles.crossPrograms,
     loaderFor: (node) => inherited("loader", node, directory, config).value,
     liveUpdates,
-    overlay: async (node, token) => liveUpdates.forBoot(node, await overlay(node, token)),
+    overlay: async (node, token, given) => {
+      const image = given ?? (token === undefined ? desk.planOf(node).image : desk.scriptedImage(node));
+      return liveUpdates.forBoot(node, await overlay(node, token, image), image);
+    },
     labDriver: labDriverOf(config),
     running: () => running,
   };
@@ -176,7 +184,15 @@ async function compose(config: Config, database: Database, log: Log, searchPath:
 /** The stores and their in-memory views, not yet loaded. */
 type State = Omit<
   ServiceDeps,
-  "inventory" | "frontend" | "desk" | "loaderFor" | "overlay" | "running" | "liveUpdates" | "labDriver"
+  | "inventory"
+  | "frontend"
+  | "desk"
+  | "loaderFor"
+  | "overlay"
+  | "running"
+  | "liveUpdates"
+  | "labDriver"
+  | "crossPrograms"
 > &
   Pick<Core, "credentials" | "access" | "addresses" | "refusals" | "urls6"> & {
     directory: LiveDirectory;
@@ -345,12 +361,18 @@ function createBootScriptService({
   access,
   urls,
   urls6,
+  nodeFiles,
 }: State): BootScriptService {
   const loaderTemplates = (name: string) => createTemplates(templateDirectory(name), `templates/${name}`);
   return new BootScriptService({
     directory,
     nodeSeenAt: (mac) => tracker.nodeSeenAt(mac),
     firmwareOf: (node, mac) => tracker.firmwareOf(node, mac),
+    bootFactsOf: (node) => tracker.bootFactsOf(node),
+    // The compiler runs while the machine fetches its kernel and initrd.
+    onBoot: ({ architecture }) => {
+      if (architecture !== hostArchitecture) void nodeFiles.crossPrograms.of(architecture);
+    },
     catalog,
     credentials,
     access,
@@ -386,8 +408,9 @@ function createOverlayRenderer({
   credentials,
   wipeOrders,
 }: State): ServiceDeps["overlay"] {
-  return async (node, token) =>
+  return async (node, token, image) =>
     nodeFiles.of(node, directory, {
+      ...(image && { image }),
       token: token ?? "0".repeat(64),
       sshHostKey: await nodeStore.sshHostKey(node.id),
       logToken: credentials.logToken(node),

@@ -54,9 +54,11 @@ export const editImageScript: string = join(imageDefinitions, "edit.sh");
 /** C sources of mexec, mps, mkill, mpmake and mexecd. */
 export const nativeSources: string = join(root, "agent/native");
 
-/** Those sources, compiled. Only the Debian package has this file. */
-export const prebuiltNativeProgram: string | undefined =
-  installation === "deb" ? join(root, "bundle/native/bin/mexec") : undefined;
+/** Returns those sources, compiled, if the Debian package has them. `subdirectory` is empty, or names another architecture. */
+export function prebuiltNativeProgram(subdirectory: string): string | undefined {
+  const file = join(root, "bundle/native", subdirectory, "bin/mexec");
+  return installation === "deb" && existsSync(file) ? file : undefined;
+}
 
 /** The library that signs NFS-Ganesha's file handles, compiled. Only the Debian package has this file. */
 export const prebuiltHandleSigner: string | undefined =

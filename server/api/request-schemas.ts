@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { AppError } from "../lib/errors.ts";
+import { imageArchitectures } from "../model/image-architecture.ts";
 import type { ApplyRequest, PlanRequest, RollbackRequest } from "../model/plan-responses.ts";
 import type {
   CollectImagesRequest,
@@ -119,19 +120,28 @@ export const groupFlagsSchema: z.ZodType<GroupFlags> = z.strictObject({
   ...settings,
 });
 
+/** Limits a request about an image to one of its architectures. */
+export const architecture = z.enum(imageArchitectures).exactOptional();
+
 export const promoteImageSchema: z.ZodType<PromoteImageRequest> = z.strictObject({
   reference: text,
   tag: text.exactOptional(),
+  architecture,
   dryRun,
 });
 
 export const rollbackImageSchema: z.ZodType<RollbackImageRequest> = z.strictObject({
   name: text,
   tag: text.exactOptional(),
+  architecture,
   dryRun,
 });
 
-export const removeImageSchema: z.ZodType<RemoveImageRequest> = z.strictObject({ reference: text, dryRun });
+export const removeImageSchema: z.ZodType<RemoveImageRequest> = z.strictObject({
+  reference: text,
+  architecture,
+  dryRun,
+});
 
 export const collectImagesSchema: z.ZodType<CollectImagesRequest> = z.strictObject({
   name: text.exactOptional(),

@@ -1,19 +1,37 @@
 import { processorOf } from "../model/arch.ts";
 import type { HeadFault } from "../model/head-fault.ts";
-import type { ImageVersion } from "../model/image.ts";
+import { type ImageArchitecture, parseArchitecture } from "../model/image-architecture.ts";
+import { currentTag, parseReference } from "../model/image-reference.ts";
 import type { ClusterNode } from "../model/node.ts";
+import type { BootPlan } from "./boot-plan.ts";
 
-/** Returns a fault if a machine with this firmware type cannot run the image. An unknown firmware type is no fault. */
+/** Returns the architecture of the images that a machine with this firmware type runs, if the type determines one. */
+export function architectureOfFirmware(firmware: string | undefined): ImageArchitecture | undefined {
+  return firmware === undefined ? undefined : parseArchitecture(processorOf(firmware) ?? "");
+}
+
+/** Returns the command that gives an image reference a version for an architecture. */
+export function buildCommand(reference: string, architecture: ImageArchitecture): string {
+  const { name = reference, tag = currentTag } = parseReference(reference) ?? {};
+  return `provision build-image ${name} --architecture ${architecture}${tag === currentTag ? "" : ` --tag ${tag}`}`;
+}
+
+/** Returns a fault if a machine with this firmware type cannot run the plan's image. An unknown firmware type is no fault. */
 export function architectureFault(
   node: ClusterNode,
-  image: ImageVersion | undefined,
+  { reference, image }: Pick<BootPlan, "reference" | "image">,
   firmware: string | undefined,
 ): HeadFault | undefined {
   const processor = firmware === undefined ? undefined : processorOf(firmware);
   if (image === undefined || processor === undefined || processor === image.architecture) return undefined;
+  const architecture = parseArchitecture(processor);
+  // A fixed version has one architecture, so no build helps a node that is pinned to it.
+  const canBuild = architecture !== undefined && parseReference(reference)?.version === undefined;
   return {
     stops: "script",
     message: `image ${image.name} is built for ${image.architecture}, but the machine is ${processor} (firmware type ${firmware})`,
-    fix: `provision set-node ${node.name} --image IMAGE    (an image for ${processor}; see provision list-images)`,
+    fix: canBuild
+      ? buildCommand(reference, architecture)
+      : `provision set-node ${node.name} --image IMAGE    (an image for ${processor}; see provision list-images)`,
   };
 }

@@ -1,3 +1,4 @@
+import type { ImageArchitecture } from "../model/image-architecture.ts";
 import { kernelArgumentError } from "../model/kernel-arguments.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
 import type { Directory } from "../model/directory.ts";
@@ -14,22 +15,34 @@ export type BootPlan = {
   image?: ImageVersion;
   /** Where its root is: on the head, or in its memory. */
   root: RootPlace;
+  /** The architecture of the machine, if it is known. */
+  architecture?: ImageArchitecture;
 };
 
 export type RootPlace = "nfs" | "ram";
 
-/** Resolves which image a node boots and where its root file system is. */
+/**
+ * Resolves which image a node boots and where its root file system is. If the image lacks the machine's `architecture`, the
+ * plan has the version that exists, and `architectureFault` explains why it cannot boot.
+ */
 export function planBoot(
   node: ClusterNode,
   directory: Directory,
   catalog: Pick<ImageCatalog, "find">,
   fallback: string,
+  architecture?: ImageArchitecture,
 ): BootPlan {
   const { value: reference, from } = inherited("image", node, directory, { image: fallback });
   const root = effectiveSettings(node, directory).root ?? "nfs";
-  const found = catalog.find(reference);
+  const found = (architecture && catalog.find(reference, architecture)) ?? catalog.find(reference);
   const image = root === "ram" && found?.squashfs === undefined ? undefined : found;
-  return { reference, from, root, ...(image === undefined ? {} : { image }) };
+  return {
+    reference,
+    from,
+    root,
+    ...(image === undefined ? {} : { image }),
+    ...(architecture && { architecture }),
+  };
 }
 
 /** Explains why a plan has no image. */

@@ -2,10 +2,11 @@ import { parseMac, type Mac } from "../lib/mac.ts";
 import type { LoaderKind } from "../model/arch.ts";
 import { identityOf } from "../model/boot-identity.ts";
 import type { Directory } from "../model/directory.ts";
-import type { ImageCatalog, ImageVersion } from "../model/image.ts";
+import { imageArchitectures } from "../model/image-architecture.ts";
+import { cachedFind, type ImageCatalog, type ImageVersion } from "../model/image.ts";
 import { inherited } from "../model/inherited.ts";
 import type { ClusterNode } from "../model/node.ts";
-import { kernelArguments, planBoot } from "./boot-plan.ts";
+import { type BootPlan, kernelArguments, planBoot } from "./boot-plan.ts";
 import { fileUrl } from "./boot-script.ts";
 import type { BootFile, BootUrls } from "./boot-urls.ts";
 import { commandLineLength } from "./command-line.ts";
@@ -35,13 +36,8 @@ export function commandLineMeter({
   urls,
   rootArgument,
 }: MeterDeps): (node: ClusterNode, directory: Directory) => number {
-  const images = new Map<string, ImageVersion | undefined>();
-  const find = (reference: string): ImageVersion | undefined => {
-    if (!images.has(reference)) images.set(reference, catalog.find(reference));
-    return images.get(reference);
-  };
-  return (node, directory) => {
-    const plan = planBoot(node, directory, { find }, site.image);
+  const find = cachedFind(catalog);
+  const measure = (node: ClusterNode, directory: Directory, plan: BootPlan): number => {
     const image = plan.image ?? { name: plan.reference, version: unbuilt.version, kernelArguments: [] };
     const machine = identityOf(node.macs[0] ?? anyMac, node);
     const onNfs = plan.image === undefined ? unbuilt.rootArgument : rootArgument(plan.image);
@@ -58,5 +54,13 @@ export function commandLineMeter({
     const url = (file: BootFile): string =>
       fileUrl({ dialect, via: "http" }, urls, machine, { nonce: anyBootId, image }, file);
     return commandLineLength(list, { dialect, mac: machine.mac, url });
+  };
+  // The machine may be of any architecture that the image has, so the longest command line counts.
+  return (node, directory) => {
+    const plan = planBoot(node, directory, { find }, site.image);
+    const others = imageArchitectures
+      .filter((each) => each !== plan.image?.architecture && find(plan.reference, each) !== undefined)
+      .map((each) => planBoot(node, directory, { find }, site.image, each));
+    return Math.max(...[plan, ...others].map((each) => measure(node, directory, each)));
   };
 }

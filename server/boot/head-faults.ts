@@ -3,12 +3,15 @@ import { join } from "node:path";
 import { errnoOf } from "../lib/errors.ts";
 import { grub, type LoaderKind, placesOfLoader, pxelinux, shim } from "../model/arch.ts";
 import type { HeadFault } from "../model/head-fault.ts";
+import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
 import { imageNameOf, parseReference } from "../model/image-reference.ts";
 import { type BootPlan, lacking } from "./boot-plan.ts";
 
 const bios = { file: "undionly.kpxe", debianPackage: "ipxe" };
 const uefi = { file: "snponly.efi", debianPackage: "ipxe" };
-const files: Readonly<Record<LoaderKind, readonly { file: string; debianPackage: string }[]>> = {
+type LoaderFiles = Readonly<Record<LoaderKind, readonly { file: string; debianPackage: string }[]>>;
+
+const amd64Files: LoaderFiles = {
   ipxe: [bios, uefi],
   grub: [bios, { file: grub.x64, debianPackage: "grub-efi-amd64-bin" }],
   pxelinux: [
@@ -23,6 +26,18 @@ const files: Readonly<Record<LoaderKind, readonly { file: string; debianPackage:
   ],
 };
 
+const arm64Ipxe = [{ file: "ipxe-arm64.efi", debianPackage: "ipxe" }];
+const arm64Grub = [
+  {
+    file: grub.arm64,
+    debianPackage: hostArchitecture === "arm64" ? "grub-efi-arm64-bin" : "grub-efi-arm64-bin:arm64",
+  },
+];
+const files: Readonly<Record<ImageArchitecture, LoaderFiles>> = {
+  amd64: amd64Files,
+  arm64: { ipxe: arm64Ipxe, pxelinux: arm64Ipxe, grub: arm64Grub, shim: arm64Grub },
+};
+
 /**
  * Returns the missing or unreadable files on the head that would stop a node with this plan from booting. Runs only for
  * `provision why`. `loaderPlaces` lists the directories from which loaders are served.
@@ -30,20 +45,18 @@ const files: Readonly<Record<LoaderKind, readonly { file: string; debianPackage:
 export function diskFaults(plan: BootPlan, loaderPlaces: readonly string[], loader: LoaderKind): HeadFault[] {
   const faults: HeadFault[] = [];
   const { image, reference } = plan;
-  const name = imageNameOf(reference);
+  const architecture = image?.architecture ?? plan.architecture ?? hostArchitecture;
+  const build = `provision build-image ${imageNameOf(reference)}${architecture === hostArchitecture ? "" : ` --architecture ${architecture}`}`;
   if (image === undefined) {
     return [
       {
         stops: "script",
         message: lacking(plan),
-        fix:
-          parseReference(reference)?.tag === undefined
-            ? `provision build-image ${name}`
-            : "provision list-images",
+        fix: parseReference(reference)?.tag === undefined ? build : "provision list-images",
       },
     ];
   }
-  const rebuild = `provision build-image ${name} --force`;
+  const rebuild = `${build} --force`;
   for (const step of ["kernel", "initrd"] as const) {
     const problem = unreadable(image[step]);
     if (problem !== undefined)
@@ -57,14 +70,21 @@ export function diskFaults(plan: BootPlan, loaderPlaces: readonly string[], load
       message: `the root file system ${plan.root === "ram" ? root : image.root} ${rootProblem}`,
       fix: rebuild,
     });
-  for (const { file, debianPackage } of files[loader]) {
+  for (const { file, debianPackage } of files[plan.architecture ?? image.architecture][loader]) {
     const paths = placesOfLoader(file, loaderPlaces).map((place) => join(place.directory, place.file));
     const problems = paths.map(unreadable);
     if (problems.includes(undefined)) continue;
     const message = `the boot loader ${paths[0]} ${problems[0]}`;
-    faults.push({ stops: "loader", message, fix: `apt-get install ${debianPackage}` });
+    faults.push({ stops: "loader", message, fix: installCommand(debianPackage) });
   }
   return faults;
+}
+
+/** apt finds a package of another architecture only after dpkg has been told about that architecture. */
+function installCommand(debianPackage: string): string {
+  const [, foreign] = debianPackage.split(":");
+  const prepare = foreign === undefined ? "" : `dpkg --add-architecture ${foreign} && apt-get update && `;
+  return `${prepare}apt-get install ${debianPackage}`;
 }
 
 function unreadable(path: string): string | undefined {

@@ -5,13 +5,15 @@ import type { Mac } from "../lib/mac.ts";
 import type { Record as RecordEvent } from "../model/boot-event.ts";
 import { type BootIdentity, identityOf, nodeOfIdentity, subjectOf } from "../model/boot-identity.ts";
 import type { Directory } from "../model/directory.ts";
-import type { ImageCatalog, ImageVersion } from "../model/image.ts";
+import type { ImageArchitecture } from "../model/image-architecture.ts";
+import { cachedFind, type ImageCatalog, type ImageVersion } from "../model/image.ts";
 import type { ClusterNode } from "../model/node.ts";
+import type { Phase } from "../model/phase.ts";
 import { bootsLocally } from "../model/settings/local-boot.ts";
 import type { Templates } from "../template/engine.ts";
 import { type BootAccess, denialText } from "./access.ts";
 import type { Admission } from "./admission.ts";
-import { architectureFault } from "./architecture-fault.ts";
+import { architectureFault, architectureOfFirmware } from "./architecture-fault.ts";
 import { type BootPlan, kernelArguments, lacking, planBoot, type RootPlace } from "./boot-plan.ts";
 import { type Asker, ipxeAsker, type ScriptResponse, scriptView } from "./boot-script.ts";
 import type { BootFile, BootUrls, Dialect, IpFamily } from "./boot-urls.ts";
@@ -24,6 +26,14 @@ export type BootScriptServiceDeps = {
   nodeSeenAt: (mac: Mac) => ClusterNode | undefined;
   /** Returns the firmware type in the latest boot request from a NIC of a node. */
   firmwareOf?: (node: ClusterNode, mac: Mac) => string | undefined;
+  /** Returns the firmware type in a node's latest boot request, the version that it fetched last, and its phase. */
+  bootFactsOf?: (node: ClusterNode) => {
+    firmware: string | undefined;
+    image: string | undefined;
+    phase: Phase;
+  };
+  /** Is called when a boot of this version begins. */
+  onBoot?: (image: ImageVersion) => void;
   catalog: ImageCatalog;
   credentials: Credentials;
   access: BootAccess;
@@ -51,6 +61,12 @@ const placeholder = randomBytes(20).toString("hex");
 /** Stands in a script that is only shown. */
 const previewNumber = "0".repeat(placeholder.length);
 
+/** In these phases, a node has fetched the kernel of its current boot and may still fetch its overlay. */
+const loadingPhases: ReadonlySet<Phase> = new Set(["kernel", "initrd", "overlay", "starting"]);
+
+/** In these phases, the machine has proven that it can run the version that it fetched. */
+const runningPhases: ReadonlySet<Phase> = new Set(["root", "up", "lost", "down"]);
+
 /** Decides what each machine boots and renders its boot script, for both HTTP and TFTP. */
 export class BootScriptService {
   readonly #deps: BootScriptServiceDeps;
@@ -60,6 +76,9 @@ export class BootScriptService {
   readonly #templates = new Map<string, (view: object) => string>();
   /** The last image of each reference, kept as the same object for as long as it is the same. */
   readonly #lastImages = new Map<string, ImageVersion>();
+
+  /** The version that each node's latest script named, by node ID. */
+  readonly #scripted = new Map<number, ImageVersion>();
 
   constructor(deps: BootScriptServiceDeps) {
     this.#deps = deps;
@@ -73,8 +92,44 @@ export class BootScriptService {
     return isKnown ? node : nodeSeenAt(asked.mac);
   }
 
-  planOf(node: ClusterNode): BootPlan {
-    return planBoot(node, this.#deps.directory, this.#deps.catalog, this.#deps.image);
+  /** Returns what the node would boot now. `architecture` overrides what is known of its machine. */
+  planOf(node: ClusterNode, architecture?: ImageArchitecture): BootPlan {
+    return this.#plan(node, this.#deps.catalog.find, architecture);
+  }
+
+  /** Returns a `planOf` for many nodes, which looks up each image only once. */
+  planner(): (node: ClusterNode) => BootPlan {
+    const find = cachedFind(this.#deps.catalog);
+    return (node) => this.#plan(node, find);
+  }
+
+  /** Returns the version that the node's latest script named. A tag may have moved since. */
+  scriptedImage(node: ClusterNode): ImageVersion | undefined {
+    // After a restart of the head, the kernel that the node has fetched in this boot shows the version.
+    return (
+      this.#scripted.get(node.id) ??
+      this.#fetchedImage(node, loadingPhases, this.#deps.catalog.find) ??
+      this.planOf(node).image
+    );
+  }
+
+  #plan(node: ClusterNode, find: ImageCatalog["find"], given?: ImageArchitecture): BootPlan {
+    const { directory, image, bootFactsOf } = this.#deps;
+    const architecture =
+      given ??
+      this.#fetchedImage(node, runningPhases, find)?.architecture ??
+      architectureOfFirmware(bootFactsOf?.(node).firmware);
+    return planBoot(node, directory, { find }, image, architecture);
+  }
+
+  /** Returns the version that the node fetched last, if the node is in one of these phases. */
+  #fetchedImage(
+    node: ClusterNode,
+    phases: ReadonlySet<Phase>,
+    find: ImageCatalog["find"],
+  ): ImageVersion | undefined {
+    const facts = this.#deps.bootFactsOf?.(node);
+    return facts?.image !== undefined && phases.has(facts.phase) ? find(facts.image) : undefined;
   }
 
   /** `machine`: whose root image it is that it fetches, where its root is in memory. */
@@ -111,14 +166,15 @@ export class BootScriptService {
         asker,
       );
     }
-    const plan = this.#currentPlan(node);
+    const firmware = this.#deps.firmwareOf?.(node, machine.mac);
+    const plan = this.#plan(node, this.#findThisTurn, architectureOfFirmware(firmware));
     const { reference, image, root } = plan;
     if (image === undefined) {
       const text = this.#tell({ kind: "no-image", machine, node, reference }, asker);
       record({ kind: "refused", ...subject, atMs: clock.nowMs(), step: "script", message: lacking(plan) });
       return text;
     }
-    const reason = architectureFault(node, image, this.#deps.firmwareOf?.(node, machine.mac))?.message;
+    const reason = architectureFault(node, plan, firmware)?.message;
     if (reason !== undefined) {
       const text = this.#tell({ kind: "wrong-architecture", machine, node, reason }, asker);
       record({ kind: "refused", ...subject, atMs: clock.nowMs(), step: "script", message: reason });
@@ -130,6 +186,8 @@ export class BootScriptService {
       return this.#busy(machine, node, turn.before, asker);
     }
     const nonce = credentials.beginBoot(node, clock.nowMs());
+    this.#scripted.set(node.id, image);
+    this.#deps.onBoot?.(image);
     const { text, bytes } = this.#bootScript({ machine, node, image, root, nonce }, asker);
     record({ kind: "script", ...subject, atMs: clock.nowMs(), bytes, known: true });
     return text;
@@ -154,22 +212,22 @@ export class BootScriptService {
   }
 
   /** Returns the script that this machine would receive, without starting a boot or taking a download slot. */
-  peek(asked: BootIdentity, asker: Asker = ipxeAsker): string {
+  peek(asked: BootIdentity, asker: Asker = ipxeAsker, architecture?: ImageArchitecture): string {
     const node = this.#nodeOf(asked);
     if (node === undefined) return this.#render({ kind: "wait", machine: asked }, asker);
     const machine = identityOf(asked.mac, node);
     if (bootsLocally(node, this.#deps.directory))
       return this.#render({ kind: "local", machine, node }, asker);
-    const { reference, image, root } = this.planOf(node);
+    const { reference, image, root } = this.planOf(node, architecture);
     if (image === undefined) return this.#render({ kind: "no-image", machine, node, reference }, asker);
     return this.#bootScript({ machine, node, image, root, nonce: previewNumber }, asker).text;
   }
 
   /** The script as this node would be given it. */
-  preview(node: ClusterNode, asker: Asker): string {
+  preview(node: ClusterNode, asker: Asker, architecture?: ImageArchitecture): string {
     const [mac] = node.macs;
     if (mac === undefined) return `# ${node.name} has no MAC address, so its boot script cannot be shown\n`;
-    return this.peek({ mac }, asker);
+    return this.peek({ mac }, asker, architecture);
   }
 
   /** The node has taken a piece of kernel, initrd, overlay or root. */
@@ -264,23 +322,20 @@ export class BootScriptService {
     return urls[family] ?? urls.ipv4;
   }
 
-  #currentPlan(node: ClusterNode): BootPlan {
-    const find = (reference: string): ImageVersion | undefined => {
-      if (!this.#images.has(reference)) {
-        this.#forgetNextTurn();
-        this.#images.set(reference, this.#sameImage(reference));
-      }
-      return this.#images.get(reference);
-    };
-    return planBoot(node, this.#deps.directory, { find }, this.#deps.image);
-  }
+  readonly #findThisTurn: ImageCatalog["find"] = (reference, architecture) => {
+    const key = `${reference} ${architecture}`;
+    if (!this.#images.has(key)) {
+      this.#forgetNextTurn();
+      this.#images.set(key, this.#sameImage(key, this.#deps.catalog.find(reference, architecture)));
+    }
+    return this.#images.get(key);
+  };
 
-  #sameImage(reference: string): ImageVersion | undefined {
-    const found = this.#deps.catalog.find(reference);
-    const last = this.#lastImages.get(reference);
-    if (found === undefined) this.#lastImages.delete(reference);
-    else if (!isDeepStrictEqual(found, last)) this.#lastImages.set(reference, found);
-    return this.#lastImages.get(reference);
+  #sameImage(key: string, found: ImageVersion | undefined): ImageVersion | undefined {
+    const last = this.#lastImages.get(key);
+    if (found === undefined) this.#lastImages.delete(key);
+    else if (!isDeepStrictEqual(found, last)) this.#lastImages.set(key, found);
+    return this.#lastImages.get(key);
   }
 
   #template(kind: ScriptResponse["kind"], dialect: Dialect): (view: object) => string {

@@ -3,6 +3,7 @@ import path from "node:path";
 import { foldNames } from "../../common/fold-names.ts";
 import type { Clock } from "../lib/clock.ts";
 import { AppError, errnoOf } from "../lib/errors.ts";
+import { hostArchitecture, type ImageArchitecture, imageArchitectures } from "../model/image-architecture.ts";
 import type { ImageChangeResponse as ImageChange } from "../model/responses.ts";
 import type { ImageCatalog, ImageUsers, ImageVersion } from "../model/image.ts";
 import { currentTag, imageNameOf, isTagName, parseReference } from "../model/image-reference.ts";
@@ -12,29 +13,28 @@ import { collectable } from "./retention.ts";
 import {
   checkHistoryReaches,
   earlierVersions,
+  linkFor,
   moveTag,
   readHistory,
   removeTag,
-  taggedVersion,
+  tagLinks,
+  type TagLink,
   type TagMove,
 } from "./tags.ts";
-import { findUnreadable } from "./versions.ts";
+import { findAll, findUnreadable, tagOfLink } from "./versions.ts";
 
 export type LibraryDeps = {
   store: string;
   catalog: ImageCatalog;
   clock: Clock;
-  /**
-   * Who uses which version, by `name@version`, and who names which reference, as it is written. Tags may be moved while this is
-   * found out, so they are looked at after it.
-   */
-  uses: () => Promise<ImageUses>;
+  /** Returns who uses which version and who names which reference. */
+  uses: () => ImageUses;
 };
 
 export type ImageUses = {
   ofVersion: (image: ImageVersion) => ImageUsers;
-  /** Who names a tag: `group canary`, `site`. */
-  ofReference: (reference: string) => ImageUsers;
+  /** Who names a tag: `group canary`, `site`. With `architecture`: the nodes of that architecture that boot it. */
+  ofReference: (reference: string, architecture?: ImageArchitecture) => ImageUsers;
 };
 
 /** Administrative operations on image versions. Every method validates before it changes anything. */
@@ -45,45 +45,73 @@ export class ImageLibrary {
     this.#deps = deps;
   }
 
-  /** Points `tag` at the version that `reference` resolves to. */
-  promote(reference: string, tag: string, dryRun: boolean): ImageChange {
+  /** Points `tag` at the versions that `reference` resolves to: that of every architecture, unless one is given. */
+  promote(reference: string, tag: string, dryRun: boolean, architecture?: ImageArchitecture): ImageChange {
     if (!isTagName(tag)) {
       throw new AppError("invalid", `${JSON.stringify(tag)} is not a valid tag`, {
         hint: "a tag of lower-case letters, digits and hyphens that starts with a letter and does not end with a hyphen, such as canary",
       });
     }
-    const image = this.#find(reference);
-    checkWhole(image);
-    return this.#move(image, { atMs: this.#deps.clock.nowMs(), tag, version: image.version }, dryRun);
+    const { store, clock } = this.#deps;
+    const { name } = this.#find(reference, architecture);
+    const images =
+      architecture === undefined ? this.#findAll(reference) : [this.#find(reference, architecture)];
+    for (const image of images) checkWhole(image);
+    const left = tagLinks(store, name, tag).filter(
+      (link) =>
+        link.architecture !== undefined && images.every((image) => image.architecture !== link.architecture),
+    );
+    const isMixed = images.length + left.length > 1;
+    const changes = images.map((image) =>
+      this.#move(image, { atMs: clock.nowMs(), tag }, { dryRun, isMixed }),
+    );
+    return {
+      dryRun,
+      lines: [
+        ...changes.flatMap(({ lines }) => lines),
+        ...left.map((link) => `${name}:${tag} (${link.architecture}): stays at ${link.version}`),
+      ],
+      changed: changes.flatMap(({ changed }) => changed),
+      freedBytes: 0,
+    };
   }
 
   /** Points a tag back at its previous version. Each call goes back one more version. */
-  rollback(name: string, tag: string, dryRun: boolean): ImageChange {
-    const { store, catalog, clock } = this.#deps;
+  rollback(name: string, tag: string, dryRun: boolean, architecture?: ImageArchitecture): ImageChange {
+    const { store, clock } = this.#deps;
     this.#checkName(name);
-    // It may name what is no version any more: then, above all, it has to go back.
-    const now = taggedVersion(store, name, tag);
-    if (now === undefined) this.#find(`${name}:${tag}`);
-    checkHistoryReaches(store, name, tag);
-    const earlier = earlierVersions(readHistory(store, name), tag, now);
-    const image = earlier.flatMap((version) => catalog.find(`${name}@${version}`) ?? [])[0];
+    // A link may name what is no version any more: then, above all, it has to go back.
+    const links = tagLinks(store, name, tag);
+    const isMixed = links.length > 1;
+    if (isMixed && architecture === undefined) {
+      const message = `${name}:${tag} has a version for ${imageArchitectures.join(" and for ")}; specify which to roll back`;
+      throw new AppError("invalid", message, {
+        hint: `provision rollback-image ${name}${tag === currentTag ? "" : ` --tag ${tag}`} --architecture ${imageArchitectures.join("|")}`,
+      });
+    }
+    const link = architecture === undefined ? links[0] : linkFor(links, architecture);
+    if (link === undefined) throw this.#notFound(`${name}:${tag}`, architecture);
+    checkHistoryReaches(store, name, link.link);
+    const earlier = earlierVersions(readHistory(store, name), link.link, link.version);
+    const image = this.#firstStored(name, earlier, architecture ?? link.architecture);
     if (image === undefined) {
+      const removed = earlier.find((version) => this.#deps.catalog.find(`${name}@${version}`) === undefined);
       const gone =
-        earlier.length === 0
+        removed === undefined
           ? "the tag has no earlier version"
-          : `its previous version ${earlier[0]} has been removed`;
+          : `its previous version ${removed} has been removed`;
       throw new AppError("conflict", `cannot roll back ${name}:${tag}: ${gone}`, {
         hint: `provision promote-image ${name}@VERSION (provision list-images shows the versions)`,
       });
     }
     checkWhole(image);
-    return this.#move(image, { atMs: clock.nowMs(), tag, version: image.version, back: true }, dryRun);
+    return this.#move(image, { atMs: clock.nowMs(), tag, back: true }, { dryRun, isMixed });
   }
 
-  /** Removes an unused version or, given `name:tag`, only the tag. */
-  async remove(reference: string, dryRun: boolean): Promise<ImageChange> {
+  /** Removes an unused version or, given `name:tag`, only the tag: for every architecture, unless one is given. */
+  async remove(reference: string, dryRun: boolean, architecture?: ImageArchitecture): Promise<ImageChange> {
     const wanted = parseReference(reference);
-    if (wanted?.tag !== undefined) return await this.#removeTag(wanted.name, wanted.tag, dryRun);
+    if (wanted?.tag !== undefined) return this.#removeTag(wanted.name, wanted.tag, dryRun, architecture);
     if (wanted !== undefined && wanted.version === undefined) {
       throw new AppError(
         "invalid",
@@ -93,8 +121,8 @@ export class ImageLibrary {
         },
       );
     }
-    const uses = await this.#deps.uses();
-    const image = this.#find(reference);
+    const uses = this.#deps.uses();
+    const image = this.#find(reference, architecture);
     const users = usersText(uses.ofVersion(image));
     const tags = image.tags.map((tag) => `tag ${tag}`);
     const reasons = [...tags, ...users];
@@ -109,11 +137,11 @@ export class ImageLibrary {
     return await this.#removeAll([image], dryRun);
   }
 
-  /** Removes unused versions of one image or of all, except the newest `keep` untagged versions of each. */
+  /** Removes unused versions of one image or of all, except the newest `keep` untagged versions of each image and architecture. */
   async collect(name: string | undefined, keep: number, dryRun: boolean): Promise<ImageChange> {
     const { store, catalog } = this.#deps;
     if (name !== undefined) this.#checkName(name);
-    const uses = await this.#deps.uses();
+    const uses = this.#deps.uses();
     const images = catalog.list().filter((image) => name === undefined || image.name === name);
     const ways = new Set(
       [...new Set(images.map((image) => image.name))].flatMap((each) => this.#waysBack(each)),
@@ -130,22 +158,39 @@ export class ImageLibrary {
 
   /** For each tag of an image, the version that a rollback would go to. */
   #waysBack(name: string): string[] {
-    const { store, catalog } = this.#deps;
+    const { store } = this.#deps;
     const history = readHistory(store, name);
-    return [...new Set(history.map(({ tag }) => tag))].flatMap((tag) => {
-      const now = taggedVersion(store, name, tag);
-      if (now === undefined) return []; // taken away
-      const earlier = earlierVersions(history, tag, now);
-      const version = earlier.find((each) => catalog.find(`${name}@${each}`) !== undefined);
-      return version === undefined ? [] : [`${name}@${version}`];
-    });
+    const tags = new Set(history.map(({ tag }) => tagOfLink(tag)));
+    return [...tags]
+      .flatMap((tag) => tagLinks(store, name, tag))
+      .flatMap(
+        ({ link, version, architecture }) =>
+          this.#firstStored(name, earlierVersions(history, link, version), architecture) ?? [],
+      )
+      .map(nameOf);
   }
 
-  #move(image: ImageVersion, move: TagMove & { version: string }, dryRun: boolean): ImageChange {
+  /** Earlier releases moved one link between architectures, so a history can have versions of both. */
+  #firstStored(
+    name: string,
+    versions: readonly string[],
+    architecture: ImageArchitecture | undefined,
+  ): ImageVersion | undefined {
+    return versions.flatMap(
+      (version) => this.#deps.catalog.find(`${name}@${version}`, architecture) ?? [],
+    )[0];
+  }
+
+  /** With `isMixed`, the tag has several architectures, and the line names the one that moves. */
+  #move(
+    image: ImageVersion,
+    move: TagMove,
+    { dryRun, isMixed }: { dryRun: boolean; isMixed: boolean },
+  ): ImageChange {
     const { store } = this.#deps;
-    const before = taggedVersion(store, image.name, move.tag);
-    const lines = [`${image.name}:${move.tag}: ${before ?? "none"} -> ${image.version}`];
-    if (before === image.version) {
+    const { name, version, architecture } = image;
+    const before = linkFor(tagLinks(store, name, move.tag), architecture)?.version;
+    if (before === version) {
       return {
         dryRun,
         lines: [`${nameOf(image)} is already tagged ${move.tag}`],
@@ -153,15 +198,23 @@ export class ImageLibrary {
         freedBytes: 0,
       };
     }
-    if (!dryRun) moveTag(store, image.name, move);
-    return { dryRun, lines, changed: [nameOf(image)], freedBytes: 0 };
+    if (!dryRun) moveTag(store, name, { ...move, version });
+    const line = `${name}:${move.tag}${isMixed ? ` (${architecture})` : ""}: ${before ?? "none"} -> ${version}`;
+    return { dryRun, lines: [line], changed: [nameOf(image)], freedBytes: 0 };
   }
 
-  async #removeTag(name: string, tag: string, dryRun: boolean): Promise<ImageChange> {
-    const { store, clock } = this.#deps;
-    const uses = await this.#deps.uses();
-    const image = this.#find(`${name}:${tag}`);
-    if (tag === currentTag) {
+  #removeTag(
+    name: string,
+    tag: string,
+    dryRun: boolean,
+    architecture: ImageArchitecture | undefined,
+  ): ImageChange {
+    const { store, clock, uses } = this.#deps;
+    this.#find(`${name}:${tag}`, architecture);
+    const all = tagLinks(store, name, tag);
+    const links = all.filter((link) => architecture === undefined || link.architecture === architecture);
+    const isWhole = links.length === all.length;
+    if (isWhole && tag === currentTag) {
       throw new AppError(
         "conflict",
         `cannot remove the tag ${name}:${tag}: every image needs a current version`,
@@ -170,17 +223,19 @@ export class ImageLibrary {
         },
       );
     }
-    const users = usersText(uses.ofReference(`${name}:${tag}`));
+    const users = usersText(uses().ofReference(`${name}:${tag}`, isWhole ? undefined : architecture));
     if (users.length > 0) {
       throw new AppError("conflict", `${name}:${tag} is in use: ${users.join("; ")}`, {
         hint: "first select another image wherever this tag is used (provision set-group, provision set-node)",
       });
     }
-    if (!dryRun) removeTag(store, name, tag, clock.nowMs());
+    if (!dryRun) for (const { link } of links) removeTag(store, name, link, clock.nowMs());
+    const label = (link: TagLink): string =>
+      all.length > 1 && link.architecture !== undefined ? ` (${link.architecture})` : "";
     return {
       dryRun,
-      lines: [`${name}:${tag}: ${image.version} -> none`],
-      changed: [nameOf(image)],
+      lines: links.map((link) => `${name}:${tag}${label(link)}: ${link.version} -> none`),
+      changed: links.map(({ version }) => `${name}@${version}`),
       freedBytes: 0,
     };
   }
@@ -192,20 +247,32 @@ export class ImageLibrary {
     return { dryRun, lines: images.map(nameOf), changed: images.map(nameOf), freedBytes };
   }
 
-  #find(reference: string): ImageVersion {
+  #find(reference: string, architecture?: ImageArchitecture): ImageVersion {
+    const image = this.#deps.catalog.find(reference, architecture);
+    if (image === undefined) throw this.#notFound(reference, architecture);
+    return image;
+  }
+
+  /** @throws AppError if the version of one architecture is damaged, so that no promotion leaves it out unnoticed */
+  #findAll(reference: string): ImageVersion[] {
+    const { catalog } = this.#deps;
+    if (findUnreadable(catalog, reference) !== undefined) throw this.#notFound(reference, undefined);
+    return findAll(catalog, reference);
+  }
+
+  #notFound(reference: string, architecture: ImageArchitecture | undefined): AppError {
     const wanted = parseReference(reference);
     if (wanted === undefined) {
-      throw new AppError("invalid", `${JSON.stringify(reference)} is not a valid image reference`, {
+      return new AppError("invalid", `${JSON.stringify(reference)} is not a valid image reference`, {
         hint: "NAME, NAME@VERSION or NAME:TAG, such as debian-13:canary",
       });
     }
-    const image = this.#deps.catalog.find(reference);
-    if (image !== undefined) return image;
     const unreadable = findUnreadable(this.#deps.catalog, reference);
     if (unreadable !== undefined)
-      throw new AppError("environment", unreadable.message, { hint: unreadable.hint });
+      return new AppError("environment", unreadable.message, { hint: unreadable.hint });
     this.#checkName(wanted.name);
-    throw new AppError("not-found", `image ${reference} not found in the image store`, {
+    const which = architecture === undefined ? "" : ` for ${architecture}`;
+    return new AppError("not-found", `image ${reference}${which} not found in the image store`, {
       hint: "provision list-images",
     });
   }
@@ -248,7 +315,10 @@ function checkWhole(image: ImageVersion): void {
       throw new AppError(
         "conflict",
         `${nameOf(image)} is incomplete: ${file} ${errnoOf(error) === "ENOENT" ? "is missing" : "cannot be read"}`,
-        { hint: `provision build-image ${image.name} --force`, cause: error },
+        {
+          hint: `provision build-image ${image.name} --force${image.architecture === hostArchitecture ? "" : ` --architecture ${image.architecture}`}`,
+          cause: error,
+        },
       );
     }
   }

@@ -13,8 +13,13 @@ import path from "node:path";
 import { z } from "zod";
 import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
 import { newerFormatError } from "../lib/newer-format.ts";
+import { type ImageArchitecture, parseArchitecture } from "../model/image-architecture.ts";
 import { isVersionName } from "../model/image-reference.ts";
-import { newerFormatOf } from "./manifest.ts";
+import { newerFormatOf, versionFiles } from "./manifest.ts";
+import { linkNames, manifestOf, tagOfLink } from "./versions.ts";
+
+// Each architecture of a tag has its own link and its own history. Only `moveTag` and `tagLinks` take the name of a tag; in the
+// other functions and in the history, `tag` is the name of a link.
 
 /** One move of a tag; `version` absent: taken away. `back`: to where it was before, so what it left is not come back to. */
 export type TagMove = { atMs: number; tag: string; version?: string | undefined; back?: boolean | undefined };
@@ -29,11 +34,50 @@ const moveSchema: z.ZodType<TagMove> = z.object({
 /** Beside the versions: a line of JSON for each move, oldest first. */
 export const historyFile = "history.jsonl";
 
+/** One link of a tag. `architecture` is undefined if neither the link's name nor a readable manifest gives it. */
+export type TagLink = { link: string; version: string; architecture: ImageArchitecture | undefined };
+
+/** Returns the links that a tag has. */
+export function tagLinks(store: string, name: string, tag: string): TagLink[] {
+  return linkNames(tag).flatMap((link) => {
+    const version = taggedVersion(store, name, link);
+    if (version === undefined) return [];
+    const architecture =
+      parseArchitecture(link.slice(tag.length + 1)) ?? architectureOf(store, name, version);
+    return { link, version, architecture };
+  });
+}
+
+/** Returns the link that serves an architecture. A link to a damaged version serves the architecture that no other link has. */
+export function linkFor(
+  links: readonly TagLink[],
+  architecture: ImageArchitecture | undefined,
+): TagLink | undefined {
+  return (
+    links.find((each) => each.architecture === architecture) ??
+    links.find((each) => each.architecture === undefined)
+  );
+}
+
+function architectureOf(store: string, name: string, version: string): ImageArchitecture | undefined {
+  return manifestOf({ root: path.join(store, name, version, versionFiles.root) })?.architecture;
+}
+
+/** Points a tag at a version, for that version's architecture only. The first architecture gets the link that earlier releases read. */
+export function moveTag(store: string, name: string, move: TagMove & { version: string }): void {
+  const { tag } = move;
+  const architecture = architectureOf(store, name, move.version);
+  const links = tagLinks(store, name, tag);
+  const isTaken = architecture !== undefined && links.some(({ link }) => link === tag);
+  const link = linkFor(links, architecture)?.link ?? (isTaken ? `${tag}.${architecture}` : tag);
+  moveLink(store, name, { ...move, tag: link });
+}
+
 /**
  * Lets a tag name this version from now on, in one step: a tag that is there is never away for a moment. The history has the
  * move first, so whatever a tag names, it is known how it came there.
  */
-export function moveTag(store: string, name: string, move: TagMove & { version: string }): void {
+function moveLink(store: string, name: string, move: TagMove & { version: string }): void {
   const directory = path.join(store, name);
   const now = taggedVersion(store, name, move.tag);
   if (now === move.version) return;
@@ -53,7 +97,7 @@ export function moveTag(store: string, name: string, move: TagMove & { version: 
     rmSync(link, { force: true });
     throw new AppError(
       "environment",
-      `cannot tag ${name}@${move.version} as ${move.tag}: ${messageOf(error)}`,
+      `cannot tag ${name}@${move.version} as ${tagOfLink(move.tag)}: ${messageOf(error)}`,
       {
         cause: error,
       },
@@ -69,9 +113,13 @@ export function removeTag(store: string, name: string, tag: string, atMs: number
     rmSync(path.join(directory, tag), { force: true });
     flushDirectory(directory);
   } catch (error) {
-    throw new AppError("environment", `cannot remove the tag ${name}:${tag}: ${messageOf(error)}`, {
-      cause: error,
-    });
+    throw new AppError(
+      "environment",
+      `cannot remove the tag ${name}:${tagOfLink(tag)}: ${messageOf(error)}`,
+      {
+        cause: error,
+      },
+    );
   }
 }
 
@@ -88,9 +136,13 @@ export function checkHistoryReaches(store: string, name: string, tag: string): v
   const previous = lines.findLastIndex((move, index) => index < last && move?.tag === tag);
   if (previous !== -1 || !lines.includes(undefined)) return;
   const file = path.join(store, name, historyFile);
-  throw new AppError("environment", `cannot roll back ${name}:${tag}: its history ${file} is damaged`, {
-    hint: `provision promote-image ${name}@VERSION (provision list-images shows the versions)`,
-  });
+  throw new AppError(
+    "environment",
+    `cannot roll back ${name}:${tagOfLink(tag)}: its history ${file} is damaged`,
+    {
+      hint: `provision promote-image ${name}@VERSION (provision list-images shows the versions)`,
+    },
+  );
 }
 
 /** Returns undefined for each damaged line. @throws AppError if the file is unreadable or from a newer version */

@@ -2,6 +2,7 @@ import { type Dirent, readFileSync, readdirSync, readlinkSync, statSync } from "
 import path from "node:path";
 import { errnoOf, messageOf } from "../lib/errors.ts";
 import { newerFormatError } from "../lib/newer-format.ts";
+import { hostArchitecture, imageArchitectures } from "../model/image-architecture.ts";
 import type { ImageCatalog, ImageVersion, UnreadableImage } from "../model/image.ts";
 import {
   currentTag,
@@ -16,8 +17,8 @@ import { type Manifest, manifestSchema, newerFormatOf, versionFiles } from "./ma
 /**
  * Reads the image store. Versions are
  * `<store>/<name>/<version>/{rootfs/,rootfs.squashfs,vmlinuz,initrd.img,manifest.json}`, and tags are symbolic links
- * `<store>/<name>/<tag>`. A reference without a tag or version resolves to `current`. Other entries, such as partial
- * builds and logs, are ignored.
+ * `<store>/<name>/<tag>`. A tag's second architecture has the link `<tag>.<architecture>`. A reference without a tag or
+ * version resolves to `current`. Other entries, such as partial builds and logs, are ignored.
  */
 export function createImageCatalog(store: string): ImageCatalog {
   const manifests = new ManifestCache();
@@ -56,12 +57,35 @@ export function createImageCatalog(store: string): ImageCatalog {
       if (wanted === undefined) return undefined;
       const directory = path.join(store, wanted.name);
       const listing = listings.read(directory);
-      const version = wanted.version ?? listing.tags.get(wanted.tag ?? currentTag);
-      if (version === undefined || !listing.versions.has(version)) return undefined;
-      const image = imageOf(path.join(directory, version), manifests, tagsOf(listing, version));
-      return architecture === undefined || image?.architecture === architecture ? image : undefined;
+      const versions =
+        wanted.version === undefined
+          ? linkNames(wanted.tag ?? currentTag).flatMap((link) => listing.links.get(link) ?? [])
+          : [wanted.version];
+      const images = versions
+        .filter((version) => listing.versions.has(version))
+        .flatMap(
+          (version) => imageOf(path.join(directory, version), manifests, tagsOf(listing, version)) ?? [],
+        );
+      const match = images.find((image) => image.architecture === (architecture ?? hostArchitecture));
+      return architecture === undefined ? (match ?? images[0]) : match;
     },
   };
+}
+
+/** Returns the names of the links that a tag can have. If two are for one architecture, the first counts. */
+export function linkNames(tag: string): string[] {
+  return [tag, ...imageArchitectures.map((architecture) => `${tag}.${architecture}`)];
+}
+
+/** Returns the tag that a link belongs to. */
+export function tagOfLink(link: string): string {
+  const [tag = ""] = link.split(".");
+  return linkNames(tag).includes(link) ? tag : link;
+}
+
+/** Returns the version that a reference resolves to for each architecture that has one. */
+export function findAll(catalog: Pick<ImageCatalog, "find">, reference: string): ImageVersion[] {
+  return imageArchitectures.flatMap((architecture) => catalog.find(reference, architecture) ?? []);
 }
 
 /** Undefined for what no build has finished. What somebody took away later is for the boot path to complain of. */
@@ -95,11 +119,12 @@ function imageOf(
   };
 }
 
-/** What an image's directory holds; `tags`: the version that each link names. A link to anywhere else is not followed. */
-type Listing = { versions: ReadonlySet<string>; tags: ReadonlyMap<string, string> };
+/** What an image's directory holds; `links`: the version that each link names. A link to anywhere else is not followed. */
+type Listing = { versions: ReadonlySet<string>; links: ReadonlyMap<string, string> };
 
-function tagsOf({ tags }: Listing, version: string): string[] {
-  return [...tags].flatMap(([tag, tagged]) => (tagged === version ? [tag] : [])).sort();
+function tagsOf({ links }: Listing, version: string): string[] {
+  const tags = [...links].flatMap(([link, tagged]) => (tagged === version ? [tagOfLink(link)] : []));
+  return [...new Set(tags)].sort();
 }
 
 /**
@@ -127,14 +152,14 @@ const tickMs = 50;
 function listingOf(directory: string): Listing {
   const entries = entriesOf(directory);
   const versions = entries.filter((entry) => entry.isDirectory() && isVersionName(entry.name));
-  const links = entries.filter((entry) => entry.isSymbolicLink() && isTagName(entry.name));
+  const links = entries.filter((entry) => entry.isSymbolicLink() && isTagName(tagOfLink(entry.name)));
   return {
     versions: new Set(versions.map(({ name }) => name)),
-    tags: new Map(links.flatMap(({ name }) => tagOf(directory, name))),
+    links: new Map(links.flatMap(({ name }) => readLink(directory, name))),
   };
 }
 
-function tagOf(directory: string, name: string): [tag: string, version: string][] {
+function readLink(directory: string, name: string): [link: string, version: string][] {
   try {
     return [[name, readlinkSync(path.join(directory, name))]];
   } catch {

@@ -24,6 +24,14 @@ export type NodeState = {
   lastHeartbeatMs?: number | undefined;
 };
 
+/** What a node's stored events say about its machine. */
+export type BootFacts = {
+  /** The firmware type in its latest boot request, and the NIC that sent it. */
+  firmware: { mac: Mac; name: string } | undefined;
+  /** The image version (`name@version`) whose kernel or initrd it fetched last. */
+  image: string | undefined;
+};
+
 /** An event to be written, with the boot that it begins. */
 export type WrittenEvent = RecordedEvent & { begun: Boot | undefined };
 

@@ -43,6 +43,16 @@ export type ImageCatalog = {
   unreadable: () => readonly UnreadableImage[];
 };
 
+/** Returns a `find` that reads the disk once for each question. Use a new one for each request or change. */
+export function cachedFind(catalog: Pick<ImageCatalog, "find">): ImageCatalog["find"] {
+  const images = new Map<string, ImageVersion | undefined>();
+  return (reference, architecture) => {
+    const key = `${reference} ${architecture}`;
+    if (!images.has(key)) images.set(key, catalog.find(reference, architecture));
+    return images.get(key);
+  };
+}
+
 /** A version whose manifest is missing, damaged or from a newer Provision. */
 export type UnreadableImage = {
   name: string;

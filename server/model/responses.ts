@@ -2,6 +2,7 @@ import type { BondReport, Hardware, Load, NodeProblem, StorageReport } from "../
 import type { ErrorDetail, Reason, ValidationError } from "../lib/errors.ts";
 import type { LoaderKind } from "./arch.ts";
 import type { BootEvent } from "./boot-event.ts";
+import type { ImageArchitecture } from "./image-architecture.ts";
 import type { ImageUsers, ImageVersion, UnreadableImage } from "./image.ts";
 import type { NodeJobsResponse } from "./job-rules.ts";
 import type { NodeUpdates } from "./node-updates.ts";
@@ -138,10 +139,20 @@ export type BriefNodeResponse = Pick<
 };
 
 /** `reference`: `name@version` or `name:tag`; `tag`: what is moved to it (default: current). */
-export type PromoteImageRequest = { reference: string; tag?: string; dryRun?: boolean };
-export type RollbackImageRequest = { name: string; tag?: string; dryRun?: boolean };
+export type PromoteImageRequest = {
+  reference: string;
+  tag?: string;
+  architecture?: ImageArchitecture;
+  dryRun?: boolean;
+};
+export type RollbackImageRequest = {
+  name: string;
+  tag?: string;
+  architecture?: ImageArchitecture;
+  dryRun?: boolean;
+};
 /** `name:tag` takes away the tag only. */
-export type RemoveImageRequest = { reference: string; dryRun?: boolean };
+export type RemoveImageRequest = { reference: string; architecture?: ImageArchitecture; dryRun?: boolean };
 /** `keep`: untagged versions that stay of each image (default: 3). */
 export type CollectImagesRequest = { name?: string; keep?: number; dryRun?: boolean };
 

@@ -2,9 +2,10 @@ import { createHash, randomUUID } from "node:crypto";
 import { copyFile, mkdir, mkdtempDisposable, readdir, readFile, rename, rm, symlink } from "node:fs/promises";
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, dirname, join } from "node:path";
+import { basename, dirname, isAbsolute, join } from "node:path";
 import { execa } from "execa";
 import { AppError, messageOf } from "../lib/errors.ts";
+import { architectureNames, hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
 import { nativeSources, prebuiltNativeProgram } from "../paths.ts";
 
 /** Static, as nodes have other libraries than the head. */
@@ -23,19 +24,26 @@ const libraryOptions = [
 ];
 
 /**
- * Puts the program of agent/native (mexec and its aliases) for this machine's architecture into `directory` and returns its
- * path. It is compiled unless the package brings it, and cached by the hash of its inputs; older builds are removed.
+ * Puts the program of agent/native (mexec and its aliases) into `parent`, or for another architecture than this machine's into
+ * a directory below it, and returns its path. It is compiled unless the package brings it, and cached by the hash of its
+ * inputs; older builds are removed.
  * @throws AppError "environment"
  */
-export async function nativeProgram(directory: string): Promise<string> {
-  const inputs = prebuiltNativeProgram === undefined ? await sourceFiles() : [prebuiltNativeProgram];
+export async function nativeProgram(
+  parent: string,
+  architecture: ImageArchitecture = hostArchitecture,
+): Promise<string> {
+  const subdirectory = subdirectoryOf(architecture);
+  const directory = join(parent, subdirectory);
+  const prebuilt = prebuiltNativeProgram(subdirectory);
+  const inputs = prebuilt === undefined ? await sourceFiles() : [prebuilt];
   const digest = createHash("sha256").update([...options, ...libraryOptions].join(" "));
   for (const file of inputs) digest.update(`${basename(file)}\0`).update(await readFile(file));
   const program = join(directory, `mexec-${digest.digest("hex").slice(0, 16)}`);
   if (existsSync(program) && existsSync(join(directory, "bin"))) return program;
   await mkdir(directory, { recursive: true });
   const made = join(directory, `.${randomUUID()}`);
-  await (prebuiltNativeProgram === undefined ? compile(inputs, made) : copyFile(prebuiltNativeProgram, made));
+  await (prebuilt === undefined ? compile(inputs, made, architecture) : copyFile(prebuilt, made));
   await rename(made, program);
   await link(directory, "mpmake/sh", program);
   for (const name of userNames) await link(directory, `bin/${name}`, program);
@@ -46,6 +54,27 @@ export async function nativeProgram(directory: string): Promise<string> {
   return program;
 }
 
+function subdirectoryOf(architecture: ImageArchitecture): string {
+  return architecture === hostArchitecture ? "" : architecture;
+}
+
+function crossCompiler(architecture: ImageArchitecture): string {
+  return `${architectureNames[architecture].triplet}-gcc`;
+}
+
+/** Returns the Debian packages that this machine lacks to provide mexec for another architecture. */
+export async function missingCrossPackages(architecture: ImageArchitecture): Promise<string[]> {
+  if (architecture === hostArchitecture || prebuiltNativeProgram(architecture) !== undefined) return [];
+  const compiler = `gcc-${architectureNames[architecture].triplet.replace("_", "-")}`;
+  const library = `libc6-dev-${architecture}-cross`;
+  const { failed, stdout } = await execa(crossCompiler(architecture), ["-print-file-name=libc.a"], {
+    reject: false,
+  });
+  if (failed) return [compiler, library];
+  // The compiler prints the bare name of a library that it cannot find.
+  return isAbsolute(stdout) ? [] : [library];
+}
+
 async function sourceFiles(): Promise<string[]> {
   const names = await readdir(nativeSources, { recursive: true });
   return names
@@ -54,14 +83,29 @@ async function sourceFiles(): Promise<string[]> {
     .map((name) => join(nativeSources, name));
 }
 
-async function compile(sources: readonly string[], output: string): Promise<void> {
+async function compile(
+  sources: readonly string[],
+  output: string,
+  architecture: ImageArchitecture,
+): Promise<void> {
+  const missing = await missingCrossPackages(architecture);
+  if (missing.length > 0) {
+    throw new AppError(
+      "environment",
+      `cannot compile mexec for ${architecture}: the head lacks ${missing.join(" and ")}`,
+      {
+        hint: `apt-get install ${missing.join(" ")}`,
+      },
+    );
+  }
+  const compiler = architecture === hostArchitecture ? "cc" : crossCompiler(architecture);
   await using scratch = await mkdtempDisposable(join(tmpdir(), "provision-native-"));
   try {
     const library = ["-o", join(scratch.path, "owner-access.so"), "owner-access.c"];
-    await execa("cc", [...libraryOptions, ...library], { cwd: join(nativeSources, "preload") });
+    await execa(compiler, [...libraryOptions, ...library], { cwd: join(nativeSources, "preload") });
     const files = sources.filter((file) => dirname(file) === nativeSources && file.endsWith(".c"));
     const words = [...options, `-Wa,-I${scratch.path}`, "-o", output, ...files.map((file) => basename(file))];
-    await execa("cc", words, { cwd: nativeSources });
+    await execa(compiler, words, { cwd: nativeSources });
   } catch (error) {
     await rm(output, { force: true });
     throw new AppError("environment", `cannot compile mexec: ${messageOf(error)}`, {

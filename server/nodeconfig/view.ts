@@ -3,6 +3,7 @@ import { AppError, type ValidationError } from "../lib/errors.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import { atOnce, eachInSteps, type Steps } from "../lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
+import type { ImageVersion } from "../model/image.ts";
 import { type NamedAddress, namedAddresses } from "../model/node-names.ts";
 import type { HeadExport } from "../model/mounts.ts";
 import { type ClusterNode, isNodeName, nameClash, type SshHostKey } from "../model/node.ts";
@@ -19,6 +20,8 @@ export type OverlayInput = {
   node: ClusterNode;
   /** What holds for it after all inheritance. */
   settings: EffectiveSettings;
+  /** The image version that the node boots or runs. It is absent if the store has none, and while an inventory is validated. */
+  image?: ImageVersion;
   sshHostKey: SshHostKey;
   /** The whole inventory, in the order in which files shall list it. */
   nodes: readonly ClusterNode[];

@@ -8,7 +8,7 @@ import type { JournalStore } from "../logs/store.ts";
 import type { LoaderKind } from "../model/arch.ts";
 import type { Directory } from "../model/directory.ts";
 import type { HeadFault } from "../model/head-fault.ts";
-import type { ImageCatalog } from "../model/image.ts";
+import type { ImageCatalog, ImageVersion } from "../model/image.ts";
 import type { ClusterNode, Lease } from "../model/node.ts";
 import type { PowerDriver } from "../model/power.ts";
 import type { OverlayFile } from "../nodeconfig/overlay-file.ts";
@@ -23,6 +23,7 @@ import type { TokenStore } from "../store/token-store.ts";
 import type { WipeOrders } from "../store/wipe-orders.ts";
 import type { StorageWatch } from "../tracker/storage-watch.ts";
 import type { Tracker } from "../tracker/tracker.ts";
+import type { CrossPrograms } from "./cross-programs.ts";
 import type { LiveUpdates } from "./live-updates.ts";
 
 /** State that exists only while the head's network servers run. */
@@ -62,8 +63,12 @@ export type ServiceDeps = {
   frontend: Frontend;
   /** Returns the loader of a node, or the one for unknown machines. */
   loaderFor: (node: ClusterNode | undefined) => LoaderKind;
-  /** Renders a node's overlay. Without a boot token the result is a preview that cannot be booted. */
-  overlay: (node: ClusterNode, token?: string) => Promise<readonly OverlayFile[]>;
+  /**
+   * Renders a node's overlay. Without a boot token the result is a preview that cannot be booted. `image` defaults to the
+   * version that the node's script named or, in a preview, would name.
+   */
+  overlay: (node: ClusterNode, token?: string, image?: ImageVersion) => Promise<readonly OverlayFile[]>;
+  crossPrograms: CrossPrograms;
   /** Loads the power driver for the machines of a lab. Undefined unless this is the head of a lab. */
   labDriver: (() => Promise<PowerDriver>) | undefined;
   /** Returns undefined when a command has opened the store because no head is running. */

@@ -108,13 +108,15 @@ export class DiagnoseService {
     const request = events.findLast((event) => event.kind === "offered" && event.client !== "system");
     const mismatch = architectureFault(
       node,
-      plan.image,
+      plan,
       request?.kind === "offered" ? request.firmware : undefined,
     );
+    // The damaged version of another architecture does not concern this machine.
+    const hasImage = plan.image !== undefined && mismatch === undefined;
     return [
       ...(mismatch === undefined ? [] : [mismatch]),
       ...ofServers,
-      ...unreadableImageFaults(this.#deps, node),
+      ...(hasImage ? [] : unreadableImageFaults(this.#deps, node)),
       ...diskFaults(plan, [config.loaderDirectory, ...debianLoaderDirectories], loaderFor(node)),
     ];
   }

@@ -1,20 +1,17 @@
 import type { ImageUses } from "../image/library.ts";
-import type { ImageUsers, ImageVersion } from "../model/image.ts";
+import { cachedFind, type ImageUsers, type ImageVersion } from "../model/image.ts";
 import { parseReference, currentTag } from "../model/image-reference.ts";
 import type { Phase } from "../model/phase.ts";
 import type { ServiceDeps } from "./deps.ts";
 
-export type ImageUseDeps = Pick<ServiceDeps, "config" | "directory" | "tracker" | "bootStore" | "catalog">;
+export type ImageUseDeps = Pick<ServiceDeps, "config" | "directory" | "tracker" | "catalog" | "desk">;
 
 /** A node in one of these has let go of its image; one that is lost may only be silent. */
 const ended: ReadonlySet<Phase> = new Set(["new", "down", "failed", "local"]);
 
 /** Who uses which image: what the site, groups and nodes name, and what the record of boots says that nodes have booted. */
-export async function imageUses(deps: ImageUseDeps): Promise<ImageUses> {
-  const { config, directory, tracker, bootStore, catalog } = deps;
-  await tracker.flush();
-  const booted = await bootStore.bootedImages();
-  // From here on nobody else has a turn: settings are as they are when this is answered.
+export function imageUses(deps: ImageUseDeps): ImageUses {
+  const { config, directory, tracker, catalog } = deps;
   const named = new Map<string, ImageUsers>();
   const note = (reference: string | undefined, add: (users: ImageUsers) => Partial<ImageUsers>): void => {
     if (reference === undefined) return;
@@ -34,14 +31,22 @@ export async function imageUses(deps: ImageUseDeps): Promise<ImageUses> {
   for (const [image, some] of bySetting) note(image, () => ({ nodes: some.map(({ name }) => name) }));
   const running = Map.groupBy(
     nodes.filter((node) => !ended.has(tracker.stateOf(node).phase)),
-    (node) => booted.get(node.id),
+    (node) => tracker.bootFactsOf(node).image,
   );
-  const resolved = new Map([...named].map(([reference]) => [reference, catalog.find(reference)]));
+  const find = cachedFind(catalog);
   return {
-    ofReference: (reference) => named.get(canonical(reference)) ?? nobody,
+    ofReference: (reference, architecture) => {
+      if (architecture === undefined) return named.get(canonical(reference)) ?? nobody;
+      const planOf = deps.desk.planner();
+      const booting = nodes.filter((node) => {
+        const plan = planOf(node);
+        return plan.architecture === architecture && canonical(plan.reference) === canonical(reference);
+      });
+      return { ...nobody, nodes: booting.map(({ name }) => name) };
+    },
     ofVersion: (image) => {
       const users = [...named].flatMap(([reference, each]) =>
-        isSame(resolved.get(reference), image) ? [each] : [],
+        isSame(find(reference, image.architecture), image) ? [each] : [],
       );
       return {
         site: users.some(({ site }) => site),

@@ -31,8 +31,8 @@ export class ImageService {
   }
 
   /** Returns every version with the groups and nodes that use it. */
-  async list(): Promise<ImageResponse[]> {
-    const uses = await imageUses(this.#deps);
+  list(): ImageResponse[] {
+    const uses = imageUses(this.#deps);
     return this.#deps.catalog.list().map((image) => ({ ...image, users: uses.ofVersion(image) }));
   }
 
@@ -42,18 +42,28 @@ export class ImageService {
   }
 
   /** Moves a tag to a version. */
-  promote({ reference, tag = currentTag, dryRun = false }: PromoteImageRequest): ImageChangeResponse {
-    return this.#library.promote(reference, tag, dryRun);
+  promote({
+    reference,
+    tag = currentTag,
+    dryRun = false,
+    architecture,
+  }: PromoteImageRequest): ImageChangeResponse {
+    return this.#library.promote(reference, tag, dryRun, architecture);
   }
 
   /** Moves a tag back to its previous version. */
-  rollback({ name, tag = currentTag, dryRun = false }: RollbackImageRequest): ImageChangeResponse {
-    return this.#library.rollback(name, tag, dryRun);
+  rollback({
+    name,
+    tag = currentTag,
+    dryRun = false,
+    architecture,
+  }: RollbackImageRequest): ImageChangeResponse {
+    return this.#library.rollback(name, tag, dryRun, architecture);
   }
 
   /** Removes an image, a version or a tag. */
-  remove({ reference, dryRun = false }: RemoveImageRequest): Promise<ImageChangeResponse> {
-    return this.#library.remove(reference, dryRun);
+  remove({ reference, dryRun = false, architecture }: RemoveImageRequest): Promise<ImageChangeResponse> {
+    return this.#library.remove(reference, dryRun, architecture);
   }
 
   /** Removes old versions that are neither tagged nor in use. */

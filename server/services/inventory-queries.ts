@@ -1,5 +1,4 @@
 import type { StorageReport } from "../../common/contract.ts";
-import { type BootPlan, planBoot } from "../boot/boot-plan.ts";
 import { type LazyList, lazyList } from "../lib/lazy-list.ts";
 import { type Caller, hasRole } from "../model/access.ts";
 import type {
@@ -8,7 +7,6 @@ import type {
   NodeResponse,
   NodeOriginsResponse,
 } from "../model/responses.ts";
-import type { ImageVersion } from "../model/image.ts";
 import { inherited } from "../model/inherited.ts";
 import { nodeNamed, nodesOfRange } from "../model/node-lookup.ts";
 import type { NodeUpdates } from "../model/node-updates.ts";
@@ -25,7 +23,7 @@ type Deps = Pick<
   | "config"
   | "directory"
   | "tracker"
-  | "catalog"
+  | "desk"
   | "storage"
   | "wipeOrders"
   | "jobRules"
@@ -114,20 +112,14 @@ export class InventoryQueryService {
 
 /** Looks up each image only once, because the catalog reads the disk. */
 async function nodeResponses(deps: Deps, nodes: readonly ClusterNode[]): Promise<NodeResponse[]> {
-  const { catalog, config, directory, tracker } = deps;
-  const images = new Map<string, ImageVersion | undefined>();
-  const find = (reference: string): ImageVersion | undefined => {
-    if (!images.has(reference)) images.set(reference, catalog.find(reference));
-    return images.get(reference);
-  };
+  const { config, directory, tracker } = deps;
   const hardware = await tracker.hardwareOf(nodes.map((node) => node.id));
   const reports = new Map<number, StorageReport>();
   for (const { id } of nodes) {
     const report = await deps.storage.reportOf(id);
     if (report !== undefined) reports.set(id, report);
   }
-  const planOf = (node: ClusterNode): BootPlan =>
-    planBoot(node, directory, { ...catalog, find }, config.image);
+  const planOf = deps.desk.planner();
   const updates = new Map<number, NodeUpdates | undefined>();
   for (const node of nodes.filter((each) => deps.liveUpdates.tracks(each)))
     updates.set(node.id, await deps.liveUpdates.stateOf(node, planOf(node)));

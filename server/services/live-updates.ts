@@ -6,12 +6,12 @@ import {
   installedFile,
   type UpdatesReport,
 } from "../../common/updates.ts";
-import { type BootPlan, planBoot } from "../boot/boot-plan.ts";
+import type { BootPlan } from "../boot/boot-plan.ts";
 import type { Config } from "../config/config.ts";
 import { messageOf } from "../lib/errors.ts";
 import { pacer } from "../lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
-import type { ImageCatalog } from "../model/image.ts";
+import type { ImageCatalog, ImageVersion } from "../model/image.ts";
 import type { NodeUpdates } from "../model/node-updates.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { Phase } from "../model/phase.ts";
@@ -26,6 +26,9 @@ export type LiveUpdateDeps = {
   directory: Directory & { revision: () => number };
   catalog: ImageCatalog;
   nodeFiles: NodeFiles;
+  planOf: (node: ClusterNode) => BootPlan;
+  /** Returns the version (`name@version`) that a node fetched last. */
+  bootedImage: (node: ClusterNode) => string | undefined;
   phaseOf: (node: ClusterNode) => Phase;
   /** Returns the certificate of the cluster's authority. */
   authority: () => string;
@@ -54,9 +57,13 @@ export class LiveUpdates {
   }
 
   /** Completes the overlay of a boot with the merged accounts, and with the record of its files from which updates start. */
-  forBoot(node: ClusterNode, overlay: readonly OverlayFile[]): OverlayFile[] {
-    const { config, directory, catalog, authority } = this.#deps;
-    const plan = planBoot(node, directory, catalog, config.image);
+  forBoot(
+    node: ClusterNode,
+    overlay: readonly OverlayFile[],
+    image: ImageVersion | undefined,
+  ): OverlayFile[] {
+    const { planOf, authority } = this.#deps;
+    const plan = { ...planOf(node), ...(image && { image }) };
     const accounts = plan.image === undefined ? undefined : bootAccounts(overlay, plan.image.root);
     // Accounts that could not be merged here are left to the first update.
     const files = overlay.filter(({ path }) => accounts !== undefined || path !== accountsFile);
@@ -93,10 +100,10 @@ export class LiveUpdates {
 
   /** Renders a node's live files. @throws if live updates are off or the overlay cannot be rendered */
   async update(node: ClusterNode): Promise<Update> {
-    const { config, nodeFiles, directory } = this.#deps;
+    const { config, directory } = this.#deps;
     if (!config.liveUpdates) throw new Error("live updates are turned off");
     return this.#queued(async () => {
-      const { files, keep } = await nodeFiles.current(directory.byId(node.id) ?? node, directory);
+      const { files, keep } = await this.#currentFiles(directory.byId(node.id) ?? node);
       return updateOf(files, keep);
     });
   }
@@ -126,8 +133,8 @@ export class LiveUpdates {
   }
 
   #wanted(node: ClusterNode, tracked: Tracked): Promise<Wanted> {
-    const { directory, nodeFiles } = this.#deps;
-    const revision = `${directory.revision()} ${nodeFiles.revision()}`;
+    const { directory, nodeFiles, bootedImage } = this.#deps;
+    const revision = `${directory.revision()} ${nodeFiles.revision()} ${bootedImage(node)}`;
     if (tracked.wanted?.revision === revision) return tracked.wanted.value;
     const value = this.#queued(() => this.#render(directory.byId(node.id) ?? node));
     void value.then((wanted) => this.#settled.set(value, wanted));
@@ -135,10 +142,15 @@ export class LiveUpdates {
     return value;
   }
 
+  /** Renders the node's files for the version that it runs, which need not be the one that it would boot now. */
+  #currentFiles(node: ClusterNode): ReturnType<NodeFiles["current"]> {
+    const { directory, nodeFiles, catalog, bootedImage, planOf } = this.#deps;
+    return nodeFiles.current(node, directory, catalog.find(bootedImage(node) ?? "") ?? planOf(node).image);
+  }
+
   async #render(node: ClusterNode): Promise<Wanted> {
-    const { directory, nodeFiles } = this.#deps;
     try {
-      const { files, keep, errors } = await nodeFiles.current(node, directory);
+      const { files, keep, errors } = await this.#currentFiles(node);
       return { version: updateOf(files, keep).manifest.version, boot: bootFileDigests(files), errors };
     } catch (error) {
       return { errors: [`cannot render the node's files: ${messageOf(error)}`] };

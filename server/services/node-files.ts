@@ -7,6 +7,8 @@ import { ntpServersOf, resolverOf } from "../dhcp/option-settings.ts";
 import { inSlices, mapInSteps, pollSockets } from "../lib/steps.ts";
 import type { Owner } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
+import { hostArchitecture } from "../model/image-architecture.ts";
+import type { ImageVersion } from "../model/image.ts";
 import { similarityKey } from "../model/inventory-errors.ts";
 import { namesText } from "../model/names-text.ts";
 import { effectiveSettings, settingOrigins } from "../model/settings/effective.ts";
@@ -23,10 +25,11 @@ import { storageConfig } from "../nodeconfig/storage.ts";
 import { listedNodes, nodeView, type NodeView, type OverlayInput } from "../nodeconfig/view.ts";
 import { templateDirectory } from "../paths.ts";
 import { createTemplates, type Templates } from "../template/engine.ts";
+import { CrossPrograms } from "./cross-programs.ts";
 import { RenderInputs } from "./render-inputs.ts";
 
 /** What is one node's alone, and one boot's. */
-type OverlayIdentity = Pick<OverlayInput, "token" | "sshHostKey" | "programs"> & {
+type OverlayIdentity = Pick<OverlayInput, "token" | "sshHostKey" | "programs" | "image"> & {
   storage: Parameters<typeof storageConfig>[1];
   logToken?: string;
 };
@@ -86,6 +89,7 @@ export class NodeFiles {
   readonly #common = new ClusterFiles();
   readonly #sources: FileSource[] = [];
   readonly #inputs: RenderInputs;
+  readonly crossPrograms: CrossPrograms;
   #programs: Promise<Programs> | undefined;
 
   /** `url`: the head's, by HTTP. */
@@ -95,6 +99,7 @@ export class NodeFiles {
     this.#sharedMount = sharedMount(exportsOf(config));
     this.#own = config.templates === undefined ? undefined : createTemplates(config.templates);
     this.#inputs = new RenderInputs(config, this.#own);
+    this.crossPrograms = new CrossPrograms(join(config.stateDirectory, "native"));
   }
 
   /** Registers a feature that contributes files to nodes. */
@@ -105,12 +110,13 @@ export class NodeFiles {
   /** Returns another value whenever `current` may return other files for an unchanged inventory. */
   revision(): string {
     this.#inputs.refresh();
-    return [this.#inputs, ...this.#sources].map((each) => each.revision()).join(" ");
+    return [this.#inputs, this.crossPrograms, ...this.#sources].map((each) => each.revision()).join(" ");
   }
 
   /** Renders the overlay of a running node, without the secrets of a boot. A template or source that fails affects only the files that it produces. */
-  async current(node: ClusterNode, directory: Directory): Promise<RenderedFiles> {
-    const input = this.#input(node, directory, withoutSecrets(node, await this.programs()));
+  async current(node: ClusterNode, directory: Directory, image?: ImageVersion): Promise<RenderedFiles> {
+    const own = withoutSecrets(node, await this.#programsFor(image));
+    const input = this.#input(node, directory, { ...own, ...(image && { image }) });
     const view = await this.#prepareCommon(input);
     const sources = contributedFiles(this.#sources, node, directory);
     const broken = new Map<string, string>();
@@ -139,7 +145,7 @@ export class NodeFiles {
     own: Omit<OverlayIdentity, "programs">,
   ): Promise<readonly OverlayFile[]> {
     this.#inputs.refresh();
-    const input = this.#input(node, directory, { ...own, programs: await this.programs() });
+    const input = this.#input(node, directory, { ...own, programs: await this.#programsFor(own.image) });
     const prepared =
       input.nodes.length > nodesAtOnce
         ? await this.#prepareOwn(input, await this.#prepareCommon(input))
@@ -185,6 +191,15 @@ export class NodeFiles {
 
   /** Made once. A head without a C compiler boots its nodes all the same, but without mexec. */
   programs = (): Promise<Programs> => (this.#programs ??= makePrograms(this.#config.stateDirectory));
+
+  /** Returns the programs with mexec for the image's architecture. Without a cross compiler, mexec is left out. */
+  async #programsFor(image: ImageVersion | undefined): Promise<NodePrograms> {
+    const programs = await this.programs();
+    if (image === undefined || image.architecture === hostArchitecture) return programs;
+    const { mexec: _ofHead, ...scripts } = programs;
+    const { mexec } = await this.crossPrograms.of(image.architecture);
+    return { ...scripts, ...(mexec && { mexec }) };
+  }
 
   /** What could not be made for some nodes of a proposed inventory, each fault once, with all nodes that have it. Packets are answered meanwhile. */
   async faults(nodes: readonly ClusterNode[], directory: Directory): Promise<readonly ValidationError[]> {

@@ -1,4 +1,3 @@
-import { planBoot } from "../boot/boot-plan.ts";
 import { settingsOf } from "../dhcp/option-settings.ts";
 import { optionNameAndText } from "../dhcp/option-text.ts";
 import type { NodeOriginsResponse, OriginResponse } from "../model/responses.ts";
@@ -11,7 +10,7 @@ import { pathText, shapeAt } from "../model/settings/path.ts";
 import { settingText } from "../model/settings/text.ts";
 import type { ServiceDeps } from "./deps.ts";
 
-type Deps = Pick<ServiceDeps, "config" | "directory" | "catalog">;
+type Deps = Pick<ServiceDeps, "config" | "directory" | "desk">;
 
 /** Returns every effective value of a node and the level that sets it. */
 export function nodeOrigins(deps: Deps, node: ClusterNode): NodeOriginsResponse {
@@ -19,9 +18,9 @@ export function nodeOrigins(deps: Deps, node: ClusterNode): NodeOriginsResponse 
 }
 
 function valuesOf(deps: Deps, node: ClusterNode): OriginResponse[] {
-  const { config, directory, catalog } = deps;
+  const { config, directory, desk } = deps;
   const loader = inherited("loader", node, directory, config);
-  const plan = planBoot(node, directory, catalog, config.image);
+  const plan = desk.planOf(node);
   return [
     said("ip", node.ip, "node"),
     ...node.macs.map((mac) => said("mac", mac, "node")),

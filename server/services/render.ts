@@ -1,9 +1,12 @@
 import { isUtf8 } from "node:buffer";
+import { buildCommand } from "../boot/architecture-fault.ts";
 import { type Asker, ipxeAsker } from "../boot/boot-script.ts";
 import { previewOptions, previewProxy } from "../dhcp/preview.ts";
+import { AppError } from "../lib/errors.ts";
 import { formatSubnet } from "../lib/ipv4.ts";
 import { parseMac } from "../lib/mac.ts";
 import type { LoaderKind } from "../model/arch.ts";
+import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
 import { networkOf } from "../model/network.ts";
 import { nodeNamed } from "../model/node-lookup.ts";
 import type { ClusterNode } from "../model/node.ts";
@@ -11,6 +14,11 @@ import type { RenderResponse } from "../model/responses.ts";
 import type { ServiceDeps } from "./deps.ts";
 
 type Deps = Pick<ServiceDeps, "config" | "directory" | "desk" | "urls" | "loaderFor" | "overlay">;
+
+const previewedFirmware: Readonly<Record<ImageArchitecture, readonly string[]>> = {
+  amd64: ["bios", "uefi-x64"],
+  arm64: ["uefi-arm64"],
+};
 
 /** Previews what a node receives when it boots. */
 export class RenderService {
@@ -20,20 +28,29 @@ export class RenderService {
     this.#deps = deps;
   }
 
-  /** Returns the DHCP options, boot script, kernel arguments and overlay files of a node. @throws AppError("not-found") */
-  async node(name: string): Promise<RenderResponse> {
+  /**
+   * Returns the DHCP options, boot script, kernel arguments and overlay files of a node. `wanted` overrides the architecture of
+   * its machine.
+   * @throws AppError("not-found")
+   */
+  async node(name: string, wanted?: ImageArchitecture): Promise<RenderResponse> {
     const deps = this.#deps;
     const { directory, desk } = deps;
     const node = nodeNamed(name, directory);
-    const { reference, image, root } = desk.planOf(node);
+    const { reference, image, root, architecture } = desk.planOf(node, wanted);
+    if (wanted !== undefined && image !== undefined && image.architecture !== wanted) {
+      throw new AppError("not-found", `image ${reference} has no version for ${wanted}`, {
+        hint: buildCommand(reference, wanted),
+      });
+    }
     const [mac = parseMac("00:00:00:00:00:00") ?? ("" as never)] = node.macs;
-    const files = await deps.overlay(node);
+    const files = await deps.overlay(node, undefined, image);
     return {
       node: node.name,
       image: image === undefined ? reference : `${image.name}@${image.version}`,
       ...networkText(node, deps),
-      dhcp: dhcpPreviews(node, deps),
-      bootScript: desk.preview(node, askerOf(deps.loaderFor(node))),
+      dhcp: dhcpPreviews(node, deps, architecture ?? image?.architecture ?? hostArchitecture),
+      bootScript: desk.preview(node, askerOf(deps.loaderFor(node)), architecture),
       kernelArguments: image === undefined ? "" : desk.argumentsOf({ mac }, node, { image, root }).join(" "),
       files: files.map((file) => ({
         path: file.place === "root" ? file.path : `initrd:${file.path}`,
@@ -70,15 +87,16 @@ function networkText(node: ClusterNode, { config }: Deps): { network?: string } 
 }
 
 /**
- * What DHCP gives to each client of a node: both kinds of PC firmware, iPXE, and, where the head gives out addresses, the
+ * What DHCP gives to each client of a node: the usual firmware of its architecture, iPXE, and, where the head gives out addresses, the
  * running system.
  */
 function dhcpPreviews(
   node: ClusterNode,
   { config, urls, loaderFor, directory }: Deps,
+  architecture: ImageArchitecture,
 ): RenderResponse["dhcp"] {
   const site = { ...config, urls, loaderFor };
-  const [bios = [], uefi = []] = ["bios", "uefi-x64"].map((firmware) =>
+  const previews = previewedFirmware[architecture].map((firmware) =>
     (config.dhcp.mode === "proxy"
       ? previewProxy(node, site, firmware)
       : previewOptions(node, { site, directory }, firmware)
@@ -91,5 +109,6 @@ function dhcpPreviews(
       })),
     })),
   );
-  return [...bios.slice(0, 1), ...uefi];
+  // The clients after the firmware are shown once.
+  return previews.flatMap((clients, at) => (at === previews.length - 1 ? clients : clients.slice(0, 1)));
 }

@@ -1,11 +1,9 @@
-import { planBoot } from "../boot/boot-plan.ts";
 import { pollSockets } from "../lib/steps.ts";
-import type { ImageVersion } from "../model/image.ts";
 import type { NodeUpdates } from "../model/node-updates.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { ServiceDeps } from "./deps.ts";
 
-type Deps = Pick<ServiceDeps, "config" | "directory" | "catalog" | "liveUpdates">;
+type Deps = Pick<ServiceDeps, "directory" | "desk" | "liveUpdates">;
 
 /** Nodes that one call of `advance` checks, and that it checks between two polls of the sockets. */
 const nodesPerCall = 100;
@@ -33,20 +31,15 @@ export class UpdateSurvey {
   /** Checks the next nodes, unless an earlier call is still at work. */
   async advance(): Promise<void> {
     if (this.#isBusy) return;
-    const { directory, catalog, config, liveUpdates } = this.#deps;
+    const { directory, desk, liveUpdates } = this.#deps;
     const all = directory.nodes();
     const from = this.#next < all.length ? this.#next : 0;
     this.#next = from + nodesPerCall;
-    // The catalog reads the disk.
-    const images = new Map<string, ImageVersion | undefined>();
-    const find = (reference: string): ImageVersion | undefined => {
-      if (!images.has(reference)) images.set(reference, catalog.find(reference));
-      return images.get(reference);
-    };
+    const planOf = desk.planner();
     this.#isBusy = true;
     try {
       for (const [index, node] of all.slice(from, this.#next).entries()) {
-        const plan = liveUpdates.tracks(node) ? planBoot(node, directory, { find }, config.image) : undefined;
+        const plan = liveUpdates.tracks(node) ? planOf(node) : undefined;
         this.#store(node, plan && (await liveUpdates.stateOf(node, plan)));
         if (index % nodesPerPoll === 0) await pollSockets();
       }

@@ -1,9 +1,10 @@
+import { type RawBuilder, sql } from "kysely";
 import type { Hardware } from "../../common/contract.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import type { Mac } from "../lib/mac.ts";
 import { pacer } from "../lib/steps.ts";
 import type { BootEvent } from "../model/boot-event.ts";
-import type { Boot, NodeState, RecordedEvent, TrackerBatch } from "../model/boot-record.ts";
+import type { Boot, BootFacts, NodeState, RecordedEvent, TrackerBatch } from "../model/boot-record.ts";
 import type { RelayPort, Uuid } from "../model/machine-identity.ts";
 import type { DiscoveredMachine } from "../model/node.ts";
 import type { Phase } from "../model/phase.ts";
@@ -35,11 +36,24 @@ const saveMachine = upsertInto("discovered", "mac", [
 const forgetMachine = "delete from discovered where mac = ?";
 /** With their events. What a node booted by the same port before is the node's. */
 const forgetBoots = "delete from boots where mac = ? and node_id is null";
-/** The one that says which image the node runs (`bootedImages`) stays, however many scripts have been asked for since. */
+/** The one that says which image the node runs (`lastImage`) stays, however many scripts have been asked for since. */
 const forgetOldBoots = `delete from boots where mac = ? and id <=
   (select id from boots where mac = ? order by id desc limit 1 offset ?)
   and id is not (select fetched.id from boots as fetched join boot_events on boot_id = fetched.id
     where fetched.node_id = boots.node_id and kind in ('kernel', 'initrd') order by fetched.id desc limit 1)`;
+
+/** Selects a value from the newest event of a node that meets a condition. A damaged event is passed over. */
+function ofLastEvent(value: string, condition: string): RawBuilder<string | null> {
+  return sql.raw(`(select ${value} from boots as own join boot_events on boot_events.boot_id = own.id
+    where own.node_id = node_states.node_id and ${condition} order by own.id desc, sequence desc limit 1)`);
+}
+const lastImage = ofLastEvent("event ->> 'file'", "kind in ('kernel', 'initrd') and json_valid(event)");
+const lastFirmware = ofLastEvent(
+  "boot_events.mac || ' ' || (event ->> 'firmware')",
+  "kind = 'offered' and json_valid(event) and event ->> 'client' <> 'system'",
+);
+
+type StoredState = { state: NodeState; boot: Boot | undefined; facts: BootFacts };
 
 /** Rows read at once. */
 const rowsAtOnce = 5000;
@@ -56,7 +70,7 @@ export class BootStore {
   }
 
   async load(): Promise<{
-    states: { state: NodeState; boot: Boot | undefined }[];
+    states: StoredState[];
     discovered: { machine: DiscoveredMachine; boot: Boot | undefined }[];
     lastBootId: number;
     lastSequence: number;
@@ -109,52 +123,23 @@ export class BootStore {
   }
 
   /**
-   * The image that each node fetched something of last, `name@version`. A boot of which there is only a script is passed over: anybody
-   * can ask for one while the node runs.
+   * A boot of which there is only a script does not count for the node's image, because any client can request one while the
+   * node runs.
    */
-  async bootedImages(): Promise<Map<number, string>> {
-    const found = new Map<number, string>();
-    for (let last = 0; ;) {
-      const rows = await this.#database.db
-        .selectFrom("node_states")
-        .select((each) => [
-          "node_states.node_id",
-          each
-            .selectFrom("boots")
-            .innerJoin("boot_events", "boot_events.boot_id", "boots.id")
-            .select("boot_events.event")
-            .whereRef("boots.node_id", "=", "node_states.node_id")
-            .where("boot_events.kind", "in", ["kernel", "initrd"])
-            .orderBy("boots.id", "desc")
-            .orderBy("boot_events.sequence", "desc")
-            .limit(1)
-            .as("event"),
-        ])
-        .where("node_states.node_id", ">", last)
-        .orderBy("node_states.node_id")
-        .limit(rowsAtOnce)
-        .execute();
-      for (const { node_id: nodeId, event } of rows) {
-        if (event !== null) found.set(nodeId, (this.#database.parse(event) as { file: string }).file);
-      }
-      if (rows.length < rowsAtOnce) return found;
-      last = rows.at(-1)?.node_id ?? last;
-    }
-  }
-
-  async #states(): Promise<{ state: NodeState; boot: Boot | undefined }[]> {
-    const states: { state: NodeState; boot: Boot | undefined }[] = [];
+  async #states(): Promise<StoredState[]> {
+    const states: StoredState[] = [];
     for (let last = 0; ;) {
       const rows = await this.#database.db
         .selectFrom("node_states")
         .leftJoin("boots", "boots.id", "node_states.boot_id")
         .selectAll("node_states")
-        .select(["boots.mac", "boots.started_at_ms"])
+        .select(["boots.mac", "boots.started_at_ms", lastImage.as("image"), lastFirmware.as("firmware")])
         .where("node_states.node_id", ">", last)
         .orderBy("node_states.node_id")
         .limit(rowsAtOnce)
         .execute();
-      for (const row of rows) states.push({ state: stateFromRow(row), boot: bootOf(row, row.node_id) });
+      for (const row of rows)
+        states.push({ state: stateFromRow(row), boot: bootOf(row, row.node_id), facts: factsFromRow(row) });
       if (rows.length < rowsAtOnce) return states;
       last = rows.at(-1)?.node_id ?? last;
     }
@@ -263,6 +248,14 @@ function stateFromRow(row: Tables["node_states"]): NodeState {
     phaseSinceMs: row.phase_since_ms,
     bootId: row.boot_id ?? undefined,
     lastHeartbeatMs: row.last_heartbeat_ms ?? undefined,
+  };
+}
+
+function factsFromRow(row: { image: string | null; firmware: string | null }): BootFacts {
+  const [mac, name] = row.firmware?.split(" ") ?? [];
+  return {
+    image: row.image ?? undefined,
+    firmware: name === undefined ? undefined : { mac: mac as Mac, name },
   };
 }
 

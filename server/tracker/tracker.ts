@@ -10,7 +10,7 @@ import type { Clock } from "../lib/clock.ts";
 import type { Log } from "../lib/log.ts";
 import type { Mac } from "../lib/mac.ts";
 import type { BootEvent, Subject } from "../model/boot-event.ts";
-import type { Boot, NodeState, RecordedEvent, TrackerBatch } from "../model/boot-record.ts";
+import type { Boot, BootFacts, NodeState, RecordedEvent, TrackerBatch } from "../model/boot-record.ts";
 import { nodeOfSeen } from "../model/boot-identity.ts";
 import type { Directory } from "../model/directory.ts";
 import type { HeardJobs } from "../model/job-rules.ts";
@@ -44,7 +44,7 @@ import {
 export type TrackerStore = {
   load: () => Promise<{
     /** With the boot each node is in. */
-    states: { state: NodeState; boot: Boot | undefined }[];
+    states: { state: NodeState; boot: Boot | undefined; facts?: BootFacts }[];
     /** With the last boot of each, in the order last seen. */
     discovered: { machine: DiscoveredMachine; boot: Boot | undefined }[];
     lastBootId: number;
@@ -65,20 +65,19 @@ type TrackerDeps = {
 };
 
 /** A node's place, and what it said of itself last. */
-type NodeBootState = BootState & {
-  lastHeartbeatMs: number | undefined;
-  load: Load | undefined;
-  /** As reported last in this boot. */
-  bonds: readonly BondReport[] | undefined;
-  /** Described ports that it has not, as reported last. */
-  missingPorts: readonly string[];
-  problems: readonly NodeProblem[];
-  wait: BootWait | undefined;
-  /** Its jobs, as reported last. */
-  jobs: HeardJobs | undefined;
-  /** The firmware type in its latest boot request, and the NIC that sent it. */
-  firmware: { mac: Mac; name: string } | undefined;
-};
+type NodeBootState = BootState &
+  BootFacts & {
+    lastHeartbeatMs: number | undefined;
+    load: Load | undefined;
+    /** As reported last in this boot. */
+    bonds: readonly BondReport[] | undefined;
+    /** Described ports that it has not, as reported last. */
+    missingPorts: readonly string[];
+    problems: readonly NodeProblem[];
+    wait: BootWait | undefined;
+    /** Its jobs, as reported last. */
+    jobs: HeardJobs | undefined;
+  };
 
 function newNodeBootState(phaseSinceMs: number): NodeBootState {
   return {
@@ -91,6 +90,7 @@ function newNodeBootState(phaseSinceMs: number): NodeBootState {
     wait: undefined,
     jobs: undefined,
     firmware: undefined,
+    image: undefined,
   };
 }
 
@@ -147,10 +147,11 @@ export class Tracker {
       if (boot !== undefined) bootState.phase = "offered";
       this.#remember(bootState);
     }
-    for (const { state, boot } of loaded.states) {
+    for (const { state, boot, facts } of loaded.states) {
       const { nodeId, phase, phaseSinceMs, lastHeartbeatMs } = state;
       const bootState = {
         ...newNodeBootState(phaseSinceMs),
+        ...facts,
         phase,
         boot,
         lastHeartbeatMs,
@@ -251,6 +252,14 @@ export class Tracker {
     const firmware = this.#nodes.get(node.id)?.firmware;
     // The machine may have been added to the inventory while it waited in its loader.
     return firmware?.mac === mac ? firmware.name : this.#unknownMachines.get(mac)?.machine.firmware;
+  }
+
+  /** Returns the firmware type in a node's latest boot request, and the image version that it fetched last. */
+  bootFactsOf(node: ClusterNode): { firmware: string | undefined; image: string | undefined; phase: Phase } {
+    const { firmware, image, phase = "new" } = this.#nodes.get(node.id) ?? {};
+    const waiting = (): string | undefined =>
+      node.macs.map((mac) => this.machineAt(mac)?.firmware).find((name) => name !== undefined);
+    return { firmware: firmware?.name ?? waiting(), image, phase };
   }
 
   loadOf(node: ClusterNode): Load | undefined {
@@ -375,6 +384,7 @@ export class Tracker {
     const step = stepOf(bootState, event);
     if (event.kind === "offered" && event.client !== "system")
       bootState.firmware = { mac: event.mac, name: event.firmware };
+    if (event.kind === "kernel" || event.kind === "initrd") bootState.image = event.file;
     // A running system that renews its address.
     if (!step.begins && bootState.boot === undefined && event.kind === "offered") return;
     if (!isWithinRate(bootState, event, step)) return;

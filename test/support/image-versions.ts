@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 /** Writes minimal, untagged versions of debian-13 to an image store, oldest first. */
-export function writeImageVersions(store: string, versions: readonly string[]): void {
+export function writeImageVersions(store: string, versions: readonly string[], architecture = "amd64"): void {
   for (const [index, version] of versions.entries()) {
     const place = join(store, "debian-13", version);
     mkdirSync(join(place, "rootfs/usr"), { recursive: true });
@@ -12,7 +12,7 @@ export function writeImageVersions(store: string, versions: readonly string[]): 
       JSON.stringify({
         name: "debian-13",
         version,
-        architecture: "amd64",
+        architecture,
         suite: "trixie",
         kernelVersion: "6.12.1",
         kernelArguments: [],

@@ -1,6 +1,6 @@
 import { AppError } from "../../lib/errors.ts";
 import { addNodesSchema, removeNodesSchema, updateNodesSchema } from "../../model/change-requests.ts";
-import { nameSchema, rangeFilterSchema } from "../request-schemas.ts";
+import { architecture, nameSchema, rangeFilterSchema } from "../request-schemas.ts";
 import { jsonRoute, pageRoute, type RouteTable } from "../route.ts";
 import { renderSchema } from "../schemas/boots.ts";
 import { changeResultSchema } from "../schemas/changes.ts";
@@ -75,8 +75,8 @@ export const nodeRoutes = {
   "GET /api/v1/nodes/:name/render": jsonRoute({
     summary: "Preview the DHCP options, boot script and files that a node receives",
     role: "admin",
-    request: nameSchema,
+    request: nameSchema.extend({ architecture }),
     response: renderSchema,
-    handler: ({ name }, { render }) => render.node(name),
+    handler: (request, { render }) => render.node(request.name, request.architecture),
   }),
 } satisfies RouteTable;

@@ -167,7 +167,7 @@ export const unversionedRoutes = {
   "GET /api/images": jsonRoute({
     ...accessOf(imageRoutes["GET /api/v1/images"]),
     response: imagesSchema,
-    handler: async (_, { images }) => ({ images: await images.list(), unreadable: images.unreadable() }),
+    handler: (_, { images }) => ({ images: images.list(), unreadable: images.unreadable() }),
   }),
   "POST /api/images/promote": imageRoutes["POST /api/v1/images/promote"],
   "POST /api/images/rollback": imageRoutes["POST /api/v1/images/rollback"],
@@ -224,8 +224,8 @@ export const unversionedRoutes = {
   }),
   "GET /api/render/:name": jsonRoute({
     ...accessOf(nodeRoutes["GET /api/v1/nodes/:name/render"]),
-    request: requests.namePathSchema,
+    request: requests.namePathSchema.extend({ architecture: requests.architecture }),
     response: renderSchema,
-    handler: ({ name }, { render }) => render.node(name),
+    handler: ({ name, architecture }, { render }) => render.node(name, architecture),
   }),
 } satisfies RouteTable;

@@ -38,6 +38,8 @@ export type Action = {
   verb: string;
   /** The field that names what it acts on. `range` may also be given as a selection in the node list. */
   subject: string;
+  /** Further values of the button that the plan passes on when it is applied. */
+  carries?: readonly string[];
   /** Returns the heading of the dialog. Default: the verb and the subject. */
   title?: (values: Values) => string;
   isDestructive?: boolean;

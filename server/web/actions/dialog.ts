@@ -99,7 +99,12 @@ function titleOf({ action, values }: Request): string {
 /** Returns the variables of every dialog. `hidden` carries the named fields to the next step. */
 function frameOf(request: Request, carried: readonly string[]): object {
   const { name, action, values } = request;
-  const names = [action.subject, ...(action.fields ?? []).map((field) => `was.${field.name}`), ...carried];
+  const names = [
+    action.subject,
+    ...(action.carries ?? []),
+    ...(action.fields ?? []).map((field) => `was.${field.name}`),
+    ...carried,
+  ];
   return {
     name,
     title: titleOf(request),

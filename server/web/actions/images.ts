@@ -1,3 +1,4 @@
+import { parseArchitecture } from "../../model/image-architecture.ts";
 import type { Action } from "./action.ts";
 
 export const imageActions: Readonly<Record<string, Action>> = {
@@ -14,8 +15,14 @@ export const imageActions: Readonly<Record<string, Action>> = {
     route: "POST /api/v1/images/rollback",
     verb: "Roll back",
     subject: "name",
+    carries: ["architecture"],
     run: async (values, { services, dryRun }) => {
-      const { lines } = services.images.rollback({ name: values("name"), dryRun });
+      const architecture = parseArchitecture(values("architecture"));
+      const { lines } = services.images.rollback({
+        name: values("name"),
+        ...(architecture && { architecture }),
+        dryRun,
+      });
       return { lines, failed: [], notes: ["Nodes load this version at their next boot."] };
     },
   },

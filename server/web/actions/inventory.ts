@@ -19,11 +19,16 @@ const image: Field = {
   name: "image",
   label: "Image",
   help: "NAME, NAME:TAG or NAME@VERSION. Without one, the image is inherited.",
-  choices: async ({ images }) =>
-    (await images.list()).flatMap(({ name, version, tags }) => [
-      ...tags.map((tag) => (tag === "current" ? name : `${name}:${tag}`)),
-      `${name}@${version}`,
-    ]),
+  choices: async ({ images }) => [
+    ...new Set(
+      images
+        .list()
+        .flatMap(({ name, version, tags }) => [
+          ...tags.map((tag) => (tag === "current" ? name : `${name}:${tag}`)),
+          `${name}@${version}`,
+        ]),
+    ),
+  ],
 };
 
 const editFields: readonly Field[] = [

@@ -1,4 +1,5 @@
 import { clipped } from "../../lib/limits.ts";
+import { imageArchitectures } from "../../model/image-architecture.ts";
 import { namesText } from "../../model/names-text.ts";
 import type { ImageResponse } from "../../model/responses.ts";
 import type { Page } from "./page.ts";
@@ -9,10 +10,10 @@ export const imagesPage: Page = {
   section: "Images",
   isSlow: true,
   view: async ({ services }) => {
-    const byName = Map.groupBy(await services.images.list(), ({ name }) => name);
+    const byName = Map.groupBy(services.images.list(), ({ name }) => name);
     const images = [...byName].map(([name, versions]) => ({
       name,
-      canRollBack: versions.length > 1,
+      rollbacks: rollbacksOf(name, versions),
       versions: versions.toSorted((a, b) => b.builtAtMs - a.builtAtMs).map(versionRow),
     }));
     return {
@@ -22,6 +23,17 @@ export const imagesPage: Page = {
     };
   },
 };
+
+/** Returns a button for each architecture that has more than one version. It names the architecture if the image has several. */
+function rollbacksOf(
+  name: string,
+  versions: readonly ImageResponse[],
+): { name: string; architecture: string; suffix: string }[] {
+  const groups = Map.groupBy(versions, ({ architecture }) => architecture);
+  return imageArchitectures
+    .filter((architecture) => (groups.get(architecture)?.length ?? 0) > 1)
+    .map((architecture) => ({ name, architecture, suffix: groups.size > 1 ? ` ${architecture}` : "" }));
+}
 
 function versionRow({ users, ...image }: ImageResponse): object {
   const chosenBy = [

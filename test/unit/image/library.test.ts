@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { describe, it, type TestContext } from "node:test";
-import { setImmediate as turn } from "node:timers/promises";
 import { ImageLibrary } from "../../../server/image/library.ts";
 import { moveTag } from "../../../server/image/tags.ts";
 import { createImageCatalog } from "../../../server/image/versions.ts";
@@ -25,7 +24,7 @@ function libraryFor(t: TestContext, users: Readonly<Record<string, Partial<Image
     store,
     catalog,
     clock: { nowMs: () => (nowMs += 1) },
-    uses: async () => ({
+    uses: () => ({
       ofVersion: ({ version }) => ({ ...nobody, ...users[version] }),
       ofReference: (reference) => ({ ...nobody, ...users[reference] }),
     }),
@@ -176,18 +175,15 @@ describe("collect", () => {
     );
   });
 
-  it("keeps what is tagged while it finds out who uses what, and lets nobody tag what goes", async (t) => {
+  it("decides and removes in one step, so that nothing can be tagged in between", async (t) => {
     const { library, catalog } = libraryFor(t);
     const collecting = library.collect(undefined, 0, false);
-    library.promote(`debian-13@${c}`, "canary", false);
-    assert.deepEqual((await collecting).changed, [`debian-13@${d}`]);
-
-    const other = libraryFor(t);
-    const both = other.library.collect(undefined, 0, false);
-    while (other.catalog.find(`debian-13@${d}`) !== undefined) await turn();
-    assert.equal(other.catalog.find(`debian-13@${c}`), undefined, "they go at once");
-    await both;
-    assert.equal(catalog.find("debian-13:canary")?.version, c);
+    assert.equal(catalog.find(`debian-13@${d}`), undefined);
+    assert.throws(
+      () => library.promote(`debian-13@${c}`, "canary", false),
+      refusal("not-found", /not found/),
+    );
+    await collecting;
   });
 
   it("clears away removals that were cut short", async (t) => {

@@ -1,12 +1,21 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { moveTag } from "../../../server/image/tags.ts";
+import { createImageCatalog } from "../../../server/image/versions.ts";
+import { hostArchitecture } from "../../../server/model/image-architecture.ts";
 import { createImageSchedules } from "../../../server/services/image-schedule.ts";
 import { type Log, silentLog } from "../../../server/lib/log.ts";
+import { writeImageVersions } from "../../support/image-versions.ts";
+import { temporaryDirectory } from "../../support/temporary.ts";
 
 const nightly = { schedule: "0 3 * * *", tag: "canary", keep: 2 };
 
-function scheduled(build: (name: string, tag: string, signal: AbortSignal) => Promise<void>) {
+function scheduled(
+  build: (name: string, tag: string, signal: AbortSignal) => Promise<void>,
+  store = "/nonexistent",
+) {
   const told: string[] = [];
+  const architectures: string[] = [];
   const tasks = new Map<string, () => Promise<void>>();
   const log: Log = { ...silentLog, error: (fields) => void told.push(`error ${JSON.stringify(fields)}`) };
   const schedules = createImageSchedules({
@@ -17,8 +26,10 @@ function scheduled(build: (name: string, tag: string, signal: AbortSignal) => Pr
         return { dryRun: false, lines: [], changed: [], freedBytes: 0 };
       },
     },
-    build: async (name, tag, signal) => {
+    catalog: createImageCatalog(store),
+    build: async (name, tag, signal, architecture) => {
       told.push(`build ${name} ${tag}`);
+      architectures.push(`${name} ${architecture}`);
       await build(name, tag, signal);
       told.push(`built ${name}`);
     },
@@ -28,7 +39,7 @@ function scheduled(build: (name: string, tag: string, signal: AbortSignal) => Pr
       return { destroy: () => void tasks.delete(expression) };
     },
   });
-  return { schedules, told, tasks };
+  return { schedules, told, tasks, architectures };
 }
 
 describe("scheduled builds", () => {
@@ -56,6 +67,22 @@ describe("scheduled builds", () => {
     await Promise.all([...tasks.values()].map((task) => task()));
     assert.match(told[1] ?? "", /^error .*the mirror is away/);
     assert.deepEqual(told.slice(2), ["build tiny canary", "built tiny", "collect tiny 2"]);
+    await schedules.stop();
+  });
+
+  it("cover every architecture of the image, even after one has failed", async (t) => {
+    const store = temporaryDirectory(t);
+    for (const [version, architecture] of [
+      ["20260101-aaaaaaaa", "amd64"],
+      ["20260101-bbbbbbbb", "arm64"],
+    ] as const) {
+      writeImageVersions(store, [version], architecture);
+      moveTag(store, "debian-13", { atMs: 1, tag: "current", version });
+    }
+    const { schedules, tasks, architectures } = scheduled(() => Promise.reject(new Error("failed")), store);
+    await schedules.start();
+    await Promise.all([...tasks.values()].map((task) => task()));
+    assert.deepEqual(architectures, ["debian-13 amd64", "debian-13 arm64", `tiny ${hostArchitecture}`]);
     await schedules.stop();
   });
 

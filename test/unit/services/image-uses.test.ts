@@ -6,13 +6,13 @@ import { openBootRack } from "../../support/boot-rack.ts";
 test("an image is used by whom it is set for, and by nodes from their kernel to their end", async (t) => {
   const rack = await openBootRack(t);
   t.after(rack.close);
-  const { base, image, images, node, tracker, inventory, directory, store: bootStore, catalog } = rack;
+  const { base, image, images, node, tracker, inventory, directory, catalog } = rack;
   const canary = { ...image, version: "20260202-00000000", current: false, tags: ["canary"] };
   images.set("debian-13:current", image);
   images.set("debian-13:canary", canary);
   const config = { image: "debian-13" };
   const users = async (of = image) => {
-    const uses = await imageUses({ config, tracker, directory, bootStore, catalog } as never);
+    const uses = imageUses({ config, tracker, directory, catalog } as never);
     return uses.ofVersion(of);
   };
   assert.deepEqual(await users(), { site: true, groups: [], nodes: [], running: [] });
@@ -32,18 +32,9 @@ test("an image is used by whom it is set for, and by nodes from their kernel to 
   await inventory.setNodes({ range: "n1", groups: ["few"] });
   assert.deepEqual((await users()).running, ["n1"], "it runs what it has booted");
   assert.deepEqual(await users(canary), { site: false, groups: ["few"], nodes: [], running: [] });
-  const uses = await imageUses({ config, tracker, directory, bootStore, catalog } as never);
+  const uses = imageUses({ config, tracker, directory, catalog } as never);
   assert.deepEqual(uses.ofReference("debian-13:canary").groups, ["few"]);
   assert.equal(uses.ofReference("debian-13").site, true);
-
-  const slowStore = {
-    bootedImages: async () => {
-      await inventory.setNodes({ range: "n1", image: "debian-13:canary" });
-      return await bootStore.bootedImages();
-    },
-  };
-  const late = await imageUses({ config, tracker, directory, bootStore: slowStore, catalog } as never);
-  assert.deepEqual(late.ofVersion(canary).nodes, ["n1"], "it was set while the record was read");
 
   tracker.record({ kind: "stopping", ...subject, atMs: Date.now() });
   assert.deepEqual((await users()).running, [], "it has shut down");

@@ -5,7 +5,7 @@ import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "remove unused image versions",
-  description: `Removes unused versions from the image store. A version is kept if it has a tag, if the configuration file, a group or a node refers to it, if a node is running it, or if rollback-image would return to it. The newest untagged versions of each image are also kept (see --keep).`,
+  description: `Removes unused versions from the image store. A version is kept if it has a tag, if the configuration file, a group or a node refers to it, if a node is running it, or if rollback-image would return to it. The newest untagged versions of each image and architecture are also kept (see --keep).`,
   examples: [
     ["provision collect-images --dry-run", "list the versions that would be removed"],
     ["provision collect-images debian-13 --keep 0", "remove every unused version of debian-13"],
@@ -16,7 +16,11 @@ const text: CommandText = {
 export function addCollectImages(program: Command, context: CliContext): void {
   const command = define(program, "collect-images", text)
     .argument("[image]", "image name (default: all images)")
-    .option("--keep <count>", "number of untagged versions to keep per image (default: 3)", countOf);
+    .option(
+      "--keep <count>",
+      "number of untagged versions to keep per image and architecture (default: 3)",
+      countOf,
+    );
   act<{ keep?: number }>(command, text, "changes", context, async (run, name) => {
     const { keep } = run.options;
     const request = {

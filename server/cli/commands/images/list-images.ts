@@ -12,7 +12,7 @@ const text: CommandText = {
   summary: "list node images and their versions",
   description: `Lists the image versions in the image store with their tags and users. USED BY shows whether the configuration file ("site"), groups (@NAME) or nodes refer to a version, and which nodes are running it. IN RAM is the size of the compressed root file system that a node with its root in RAM downloads.
 
-An image is referred to as NAME (the version tagged "current"), NAME:TAG (the version with that tag) or NAME@VERSION (one fixed version, as listed here).`,
+An image is referred to as NAME (the version tagged "current"), NAME:TAG (the version with that tag) or NAME@VERSION (one fixed version, as listed here). A tag has one version for each architecture, and a machine boots the one for its own.`,
   examples: [
     ["provision list-images", "list all versions"],
     ["provision set-node n001 --image debian-13@20261122-3f9a1c04", "pin n001 to one version"],

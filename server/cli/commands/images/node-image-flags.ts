@@ -1,12 +1,9 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { findDefinition, noSuchDefinition } from "../../../image/find-definition.ts";
-import {
-  hostArchitecture,
-  type ImageArchitecture,
-  parseArchitecture,
-} from "../../../model/image-architecture.ts";
+import { hostArchitecture, type ImageArchitecture } from "../../../model/image-architecture.ts";
 import { currentTag, isTagName } from "../../../model/image-reference.ts";
 import { imageDefinitions, pinnedNode } from "../../../paths.ts";
+import { architectureFlag } from "./architecture-flag.ts";
 import { imageStoreOf } from "./image-store.ts";
 import type { Run } from "../../run.ts";
 
@@ -24,7 +21,7 @@ export function addNodeImageFlags(command: Command): Command {
     .option(
       "--architecture <name>",
       "amd64 or arm64 (default: the architecture of this machine)",
-      architectureOf,
+      architectureFlag,
     )
     .option(
       "--node-binary <file>",
@@ -38,12 +35,6 @@ function tagOf(value: string): string {
   throw new InvalidArgumentError(
     "Expected lower-case letters, digits and hyphens, starting with a letter and not ending with a hyphen, such as canary.",
   );
-}
-
-function architectureOf(value: string): ImageArchitecture {
-  const architecture = parseArchitecture(value);
-  if (architecture !== undefined) return architecture;
-  throw new InvalidArgumentError("Expected amd64 or arm64.");
 }
 
 export type NodeImageSettings = {

@@ -1,11 +1,14 @@
 import type { Command } from "commander";
 import { act, type CommandText, define } from "../../define.ts";
+import { architectureFlag, architectureOf, type ArchitectureOption } from "./architecture-flag.ts";
 import { dryRunOf, reportImageChange } from "./image-changes.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "point a tag at another image version",
   description: `Atomically points a tag at the given version. Nodes that use the tag get this version at their next boot; running nodes are not affected. The default tag is "current", which nodes boot when their image is given without a tag or version. Use rollback-image to undo a promotion.
+
+A tag has one version for each architecture. NAME:TAG promotes all of them; NAME@VERSION moves the tag only for the architecture of that version.
 
 For a canary rollout, build with --tag canary and boot a few nodes from it (add-group canary --image debian-13:canary, then set-node n001 --group canary,compute). If they work, promote debian-13:canary.`,
   examples: [
@@ -22,11 +25,27 @@ For a canary rollout, build with --tag canary and boot a few nodes from it (add-
 export function addPromoteImage(program: Command, context: CliContext): void {
   const command = define(program, "promote-image", text)
     .argument("<image>", "version to promote: NAME@VERSION or NAME:TAG")
-    .option("--tag <name>", "tag to point at the version (default: current)");
-  act<{ tag?: string }>(command, text, "changes", context, async (run, reference = "") => {
-    const { tag } = run.options;
-    const request = { reference, ...(tag === undefined ? {} : { tag }), ...dryRunOf(run) };
-    const answer = await run.head((head) => head.call("POST /api/images/promote", request));
-    reportImageChange(run, "move", answer);
-  });
+    .option("--tag <name>", "tag to point at the version (default: current)")
+    .option(
+      "--architecture <name>",
+      "promote only the version for amd64 or arm64 (default: every architecture of the tag)",
+      architectureFlag,
+    );
+  act<{ tag?: string } & ArchitectureOption>(
+    command,
+    text,
+    "changes",
+    context,
+    async (run, reference = "") => {
+      const { tag } = run.options;
+      const request = {
+        reference,
+        ...(tag === undefined ? {} : { tag }),
+        ...architectureOf(run.options),
+        ...dryRunOf(run),
+      };
+      const answer = await run.head((head) => head.call("POST /api/images/promote", request));
+      reportImageChange(run, "move", answer);
+    },
+  );
 }

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { act, type CommandText, define } from "../../define.ts";
+import { architectureFlag, architectureOf, type ArchitectureOption } from "./architecture-flag.ts";
 import { dryRunOf, reportImageChange } from "./image-changes.ts";
 import type { CliContext } from "../../run.ts";
 
@@ -11,18 +12,25 @@ A version cannot be removed while it has a tag, while the configuration file, a 
   examples: [
     ["provision remove-image debian-13@20261122-3f9a1c04", "remove one version"],
     ["provision remove-image debian-13:canary", "remove the tag and keep the version"],
+    [
+      "provision remove-image debian-13:current --architecture arm64",
+      "stop offering the image to arm64 machines",
+    ],
     ["provision collect-images --dry-run", "list the unused versions"],
   ],
 };
 
 /** `provision remove-image` */
 export function addRemoveImage(program: Command, context: CliContext): void {
-  const command = define(program, "remove-image", text).argument(
-    "<image>",
-    "version or tag: NAME@VERSION or NAME:TAG",
-  );
-  act(command, text, "changes", context, async (run, reference = "") => {
-    const request = { reference, ...dryRunOf(run) };
+  const command = define(program, "remove-image", text)
+    .argument("<image>", "version or tag: NAME@VERSION or NAME:TAG")
+    .option(
+      "--architecture <name>",
+      "remove a tag only for amd64 or arm64 (default: for every architecture)",
+      architectureFlag,
+    );
+  act<ArchitectureOption>(command, text, "changes", context, async (run, reference = "") => {
+    const request = { reference, ...architectureOf(run.options), ...dryRunOf(run) };
     const answer = await run.head((head) => head.call("DELETE /api/images", request));
     reportImageChange(run, "remove", answer);
   });

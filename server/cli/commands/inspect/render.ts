@@ -5,6 +5,7 @@ import type { RenderResponse, RenderedFile } from "../../../model/responses.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 import type { Terminal } from "../../output/terminal.ts";
+import { architectureFlag, architectureOf, type ArchitectureOption } from "../images/architecture-flag.ts";
 
 const text: CommandText = {
   summary: "print the boot configuration and files of a node",
@@ -18,9 +19,17 @@ const text: CommandText = {
 
 /** `provision render` */
 export function addRender(program: Command, context: CliContext): void {
-  const command = define(program, "render", text).argument("<node>", "name of a node");
-  act(command, text, "reads", context, async (run, node = "") => {
-    const answer = await run.head((head) => head.call("GET /api/render/:name", { name: node }));
+  const command = define(program, "render", text)
+    .argument("<node>", "name of a node")
+    .option(
+      "--architecture <name>",
+      "render for an amd64 or arm64 machine (default: the architecture that the node last booted with)",
+      architectureFlag,
+    );
+  act<ArchitectureOption>(command, text, "reads", context, async (run, node = "") => {
+    const answer = await run.head((head) =>
+      head.call("GET /api/render/:name", { name: node, ...architectureOf(run.options) }),
+    );
     if (run.options.json === true) run.json(answer);
     else run.terminal.out(sections(answer, run.terminal.paint).join("\n\n"));
   });

@@ -1,0 +1,16 @@
+import { InvalidArgumentError } from "commander";
+import { type ImageArchitecture, parseArchitecture } from "../../../model/image-architecture.ts";
+
+export type ArchitectureOption = { architecture?: ImageArchitecture };
+
+/** Parses the value of --architecture. */
+export function architectureFlag(value: string): ImageArchitecture {
+  const architecture = parseArchitecture(value);
+  if (architecture !== undefined) return architecture;
+  throw new InvalidArgumentError("Expected amd64 or arm64.");
+}
+
+/** Returns the field of a request for --architecture. */
+export function architectureOf({ architecture }: ArchitectureOption): ArchitectureOption {
+  return architecture === undefined ? {} : { architecture };
+}
