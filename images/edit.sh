@@ -1,10 +1,24 @@
 #!/bin/sh
-# Changes a copy of a built image. Runs inside the copy (inside.sh), and needs only a POSIX shell there.
+# Changes a copy of an image. Runs inside the copy (inside.sh), and needs only a POSIX shell there.
 #
 #   edit.sh derive         applies the files that server/image/derive-inputs.ts has put beside this script
+#   edit.sh install        applies only the repositories and packages, to a container image that cannot boot yet
+#   edit.sh customize      applies the rest, after the head has made that container image bootable
 #   edit.sh shell COMMAND  runs COMMAND with the package manager ready for use
 #
 # Lines that start with "==> " are progress reports for server/image/derive.ts.
+#
+# packages.sh beside this script is the file of images/packages/ for the image's package manager. It defines these functions:
+#
+#   packages_prepare                 runs before anything else
+#   packages_prepare_shell           makes the package manager usable in a shell
+#   packages_copy_settings           copies the definition's settings for the package manager, and its certificates
+#   packages_enable_component NAME   enables a part of the distribution's own repositories
+#   packages_add_repositories        adds the definition's repositories, and reads the package lists
+#   packages_install PACKAGE...      installs packages without those that they only recommend
+#   packages_install_headers KERNEL  installs what DKMS needs to build for exactly this kernel
+#   packages_replace_kernel OLD NEW  removes the packages of the kernel OLD
+#   packages_clean                   removes caches, and the repositories that exist only during the build
 set -eu
 umask 022
 here=$(dirname "$0")
@@ -17,36 +31,33 @@ fail() {
     exit 1
 }
 has() { command -v "$1" >/dev/null; }
-kernels() { ls /usr/lib/modules; }
-apt_install() { DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends "$@" </dev/null; }
 
-# Keeps packages from starting their services and from building an initrd.
+# shellcheck source=/dev/null
+. "$here/packages.sh"
+
+# Headers, prebuilt modules and removed kernels can leave a directory for a kernel that is not installed.
+kernels() {
+    for directory in /lib/modules/*; do
+        [ -z "$(find "$directory/kernel" -name '*.ko*' 2>/dev/null | head -n 1)" ] || echo "${directory##*/}"
+    done
+}
+
 prepare() {
-    export INITRD=No APT_CONFIG=/run/apt.conf
+    # These keep kernel packages from building an initrd: the first is for Debian's hooks, the second for kernel-install(8).
+    export INITRD=No KERNEL_INSTALL_BYPASS=1
     [ -e /etc/hosts ] || [ -L /etc/hosts ] || ln -s /run/hosts /etc/hosts
-    has apt-get || return 0
-    cat >"$APT_CONFIG" <<CONFIG
-APT::Cmd::Pattern-Only "true";
-Dpkg::Use-Pty "false";
-Dpkg::Options:: "--force-confold";
-CONFIG
-    mkdir -p /var/lib/apt/lists/partial /var/cache/apt/archives/partial /var/log/apt
-    if [ ! -e /usr/sbin/policy-rc.d ]; then
-        printf '#!/bin/sh\nexit 101\n' >/run/policy-rc.d
-        chmod 0755 /run/policy-rc.d
-        ln -s /run/policy-rc.d /usr/sbin/policy-rc.d
-    fi
+    packages_prepare
 }
 
 # Removes build leftovers, and the keys that packages generate: every machine on the node network can read an image.
 clean() {
-    for link in /etc/hosts /etc/resolv.conf /usr/sbin/policy-rc.d; do
-        case $(readlink "$link" || true) in /run/hosts | /run/resolv.conf | /run/policy-rc.d) rm "$link" ;; esac
+    packages_clean
+    for link in /etc/hosts /etc/resolv.conf; do
+        case $(readlink "$link" || true) in /run/hosts | /run/resolv.conf) rm "$link" ;; esac
     done
-    rm -rf /var/cache/apt /var/lib/apt/lists /var/cache/debconf/*-old /var/lib/dpkg/*-old /var/cache/ldconfig/aux-cache \
-        /etc/passwd- /etc/group- /etc/shadow- /etc/gshadow- /etc/.pwd.lock /etc/apt/sources.list.d/provision-build-*.sources \
-        /etc/ssh/ssh_host_* /etc/munge/munge.key /var/lib/dkms/mok.key /var/lib/dbus/machine-id
-    [ ! -d /var/log ] || find /var/log/ -type f -exec rm {} +
+    rm -f /var/cache/ldconfig/aux-cache /etc/passwd- /etc/group- /etc/shadow- /etc/gshadow- /etc/.pwd.lock \
+        /etc/ssh/ssh_host_* /etc/munge/munge.key /var/lib/dkms/mok.key /var/lib/shim-signed/mok/MOK.priv /var/lib/dbus/machine-id
+    if [ -d /var/log ] && has find; then find /var/log/ -type f -exec rm {} +; fi
     if [ -f /etc/machine-id ]; then
         : >/etc/machine-id
         touch /etc/.updated /var/.updated # see ConditionNeedsUpdate= in systemd.unit(5)
@@ -68,24 +79,11 @@ copy_files() {
 }
 
 add_repositories() {
-    copy_files /etc/apt
-    copy_files /usr/local/share/ca-certificates
-    if [ -s "$here/components" ]; then
-        [ -f /etc/apt/sources.list ] || fail "components requires /etc/apt/sources.list in the base image; use repositories instead"
-        while read -r component; do
-            sed -i "/^deb /{/ $component\( \|\$\)/!s/\$/ $component/}" /etc/apt/sources.list
-        done <"$here/components"
-    fi
-    if grep -qs '^URIs: https:' "$here"/apt/sources.list.d/*; then
-        if has update-ca-certificates; then
-            update-ca-certificates
-        else
-            apt-get update
-            apt_install ca-certificates
-        fi
-    fi
-    [ ! -d "$here/apt" ] || cp -R "$here/apt" /etc/
-    apt-get update --error-on=any
+    [ -s "$here/packages" ] || [ -s "$here/components" ] || [ -d "$here/etc" ] || return 0
+    step "reading package lists"
+    packages_copy_settings
+    while read -r component; do packages_enable_component "$component"; done <"$here/components"
+    packages_add_repositories
 }
 
 # Packages enable these services, which fail on nodes that do not get a key and a configuration from the head.
@@ -101,33 +99,39 @@ disable_new_cluster_units() {
     done
 }
 
-# An image has one kernel. A newly installed kernel replaces that of the base image.
+# An image has one kernel. A newly installed kernel replaces the one that the image had.
 remove_replaced_kernel() {
-    [ "$(kernels | wc -l)" -gt 1 ] && has apt-get && [ -d "/usr/lib/modules/$base_kernel" ] || return 0
+    [ -n "$KERNEL_VERSION" ] && [ -d "/lib/modules/$KERNEL_VERSION" ] || return 0
+    new_kernel=$(kernels | grep -Fvx "$KERNEL_VERSION" | head -n 1)
+    [ -n "$new_kernel" ] || return 0
     step "removing the kernel of the base image"
-    DEBIAN_FRONTEND=noninteractive apt-get purge --yes "linux-image-$base_kernel" </dev/null
-    rm -rf "/usr/lib/modules/${base_kernel:?}"
+    packages_replace_kernel "$KERNEL_VERSION" "$new_kernel"
+    rm -rf "/lib/modules/${KERNEL_VERSION:?}"
 }
 
 # DKMS defaults to the running kernel, which is the head's. This builds every registered module for the image's kernel.
 build_dkms_modules() {
-    has dkms || return 0
-    modules=$(dkms status | sed -n 's|^\([^ ,:]*/[^ ,:]*\)[,:].*|\1|p' | sort -u)
-    for module in $modules; do
+    has dkms && [ -n "$KERNEL_VERSION" ] || return 0
+    for source in /var/lib/dkms/*/*/source; do
+        module=${source#/var/lib/dkms/}
+        module=${module%/source}
+        # DKMS links kernel-VERSION to the build for that kernel.
+        [ -d "$source" ] && [ ! -L "/var/lib/dkms/$module" ] || continue
         ! dkms status -k "$KERNEL_VERSION" "$module" | grep -q ': installed' || continue
         step "building kernel modules"
         install_kernel_headers
-        if ! dkms install -k "$KERNEL_VERSION" "$module"; then
-            tail -n 12 "/var/lib/dkms/$module/build/make.log" >&2 || true
-            fail "DKMS failed to build $module for the kernel $KERNEL_VERSION"
-        fi
+        dkms install -k "$KERNEL_VERSION" "$module" || fail "DKMS failed to build $module for the kernel $KERNEL_VERSION"
     done
 }
 
 install_kernel_headers() {
-    [ ! -e "/usr/lib/modules/$KERNEL_VERSION/build" ] && has apt-get || return 0
-    [ -n "$(find /var/lib/apt/lists -name '*_Packages*')" ] || apt-get update
-    apt_install "linux-headers-$KERNEL_VERSION" || fail "cannot install the headers of the kernel $KERNEL_VERSION"
+    [ ! -e "/lib/modules/$KERNEL_VERSION/build" ] || return 0
+    # Without this file, Debian's headers run DKMS themselves, and a broken module makes their installation fail.
+    switch=/etc/dkms/no-autoinstall
+    mkdir -p /etc/dkms
+    if [ -e "$switch" ]; then switch=; else : >"$switch"; fi
+    packages_install_headers "$KERNEL_VERSION" || fail "cannot install the headers of the kernel $KERNEL_VERSION"
+    [ -z "$switch" ] || rm "$switch"
 }
 
 settle_kernel() {
@@ -136,29 +140,54 @@ settle_kernel() {
     build_dkms_modules
 }
 
-# Prints a checksum of the files that can affect the initrd: kernel, modules, firmware, and the settings of dracut and modprobe.
-initrd_inputs() {
-    {
-        find /usr/lib/modules -name '*.ko*' -exec stat -c '%n %s %Y' {} +
-        find /boot /usr/lib/firmware /etc/modprobe.d /usr/lib/modprobe.d /etc/dracut.conf /etc/dracut.conf.d /usr/lib/dracut \
-            /usr/lib/provision/initrd-drivers -type f -exec stat -c '%n %s %Y' {} + || true
-    } 2>/dev/null | sort | md5sum
+# fingerprint PATH...: prints a checksum of the names, sizes and times of the files below these paths.
+fingerprint() { { find "$@" -type f -exec stat -c '%n %s %Y' {} + || true; } 2>/dev/null | sort | md5sum; }
+modules_fingerprint() { fingerprint /lib/modules/ -name '*.ko*'; }
+
+# The head adds the kernel's modules and firmware to /boot/initrd-common.img. An image without that file has them in dracut's output.
+initrd_fingerprint() {
+    fingerprint /etc/dracut.conf /etc/dracut.conf.d /usr/lib/dracut
+    [ ! -e /boot/initrd-common.img ] || return 0
+    modules_fingerprint
+    fingerprint /boot /usr/lib/firmware /etc/modprobe.d /usr/lib/modprobe.d /usr/lib/provision/initrd-drivers
 }
 
-derive() {
-    inputs_before=$(initrd_inputs)
-    if [ -s "$here/packages" ] || [ -s "$here/components" ] || [ -d "$here/apt" ]; then
-        step "reading package lists"
-        add_repositories
+update_modules() {
+    if has depmod && [ -n "$KERNEL_VERSION" ] && [ "$(modules_fingerprint)" != "$modules_before" ]; then depmod "$KERNEL_VERSION"; fi
+}
+
+update_initrd() {
+    # An image without dracut uses the initrd of another image.
+    has dracut && [ "$(initrd_fingerprint)" != "$initrd_before" ] || return 0
+    if [ ! -e /usr/lib/provision/build-initrd ]; then
+        [ -e /boot/initrd-common.img ] || fail "the base image was built by an earlier release, and cannot rebuild its initrd"
+        return 0
     fi
-    if [ -s "$here/packages" ]; then
-        step "installing packages"
-        set --
-        while read -r package; do set -- "$@" "$package"; done <"$here/packages"
-        apt_install "$@"
-        disable_new_cluster_units
-        settle_kernel
-    fi
+    step "building the initrd"
+    # The sandbox may not create device files.
+    DRACUT_NO_MKNOD=1 bash /usr/lib/provision/build-initrd warn
+}
+
+add_drivers() {
+    [ -s "$here/drivers" ] || return 0
+    while read -r driver; do
+        modprobe --set-version "$KERNEL_VERSION" --show-depends "$driver" >/dev/null || fail "the kernel $KERNEL_VERSION has no driver $driver"
+    done <"$here/drivers"
+    cat "$here/drivers" >>/usr/lib/provision/initrd-drivers
+}
+
+install_packages() {
+    add_repositories
+    [ -s "$here/packages" ] || return 0
+    step "installing packages"
+    set --
+    while read -r package; do set -- "$@" "$package"; done <"$here/packages"
+    packages_install "$@"
+    disable_new_cluster_units
+    settle_kernel
+}
+
+customize() {
     copy_files /
     if [ -e "$here/script" ]; then
         step "running the script"
@@ -166,36 +195,37 @@ derive() {
             fail "the script $(cat "$here/script") exited with status $?"
     fi
     settle_kernel
-    if [ -s "$here/drivers" ]; then
-        while read -r driver; do
-            modprobe --set-version "$KERNEL_VERSION" --show-depends "$driver" >/dev/null ||
-                { depmod "$KERNEL_VERSION" && modprobe --set-version "$KERNEL_VERSION" --show-depends "$driver" >/dev/null; } ||
-                fail "the kernel $KERNEL_VERSION has no driver $driver"
-        done <"$here/drivers"
-        cat "$here/drivers" >>/usr/lib/provision/initrd-drivers
-    fi
-    # An image without dracut uses the initrd of another image.
-    if has dracut && [ "$(initrd_inputs)" != "$inputs_before" ]; then
-        step "building the initrd"
-        [ -e /usr/lib/provision/build-initrd ] || fail "the base image was built by an earlier release, and cannot rebuild its initrd"
-        # The sandbox may not create device files.
-        DRACUT_NO_MKNOD=1 bash /usr/lib/provision/build-initrd warn
-    fi
+    update_modules
+    add_drivers
+    update_initrd
 }
 
-shell() {
-    if has apt-get; then
-        echo "provision: reading package lists" >&2
-        apt-get update -qq -o Acquire::Retries=0 -o Acquire::http::Timeout=10 </dev/null >&2 || true
-    fi
+KERNEL_VERSION=$(kernels | head -n 1)
+export KERNEL_VERSION
+base_units=$(installed_cluster_units)
+modules_before=$(modules_fingerprint)
+initrd_before=$(initrd_fingerprint)
+prepare
+case $mode in
+derive)
+    install_packages
+    customize
+    ;;
+install)
+    install_packages
+    update_modules
+    ;;
+customize)
+    # The script can install packages, and the first run has removed the package lists.
+    [ ! -e "$here/script" ] || add_repositories
+    customize
+    ;;
+shell)
+    packages_prepare_shell
     "$@"
     disable_new_cluster_units
     settle_kernel >&2
-}
-
-base_kernel=$(kernels | head -n 1)
-base_units=$(installed_cluster_units)
-export KERNEL_VERSION="$base_kernel"
-prepare
-"$mode" "$@"
+    update_modules >&2
+    ;;
+esac
 clean

@@ -51,6 +51,11 @@ export const insideImageScript: string = join(imageDefinitions, "inside.sh");
 /** Script that installs packages, files and kernel modules inside a copy of an image. */
 export const editImageScript: string = join(imageDefinitions, "edit.sh");
 
+/** Returns the script with that script's functions for one package manager. */
+export function packageManagerScript(manager: string): string {
+  return join(imageDefinitions, "packages", `${manager}.sh`);
+}
+
 /** C sources of mexec, mps, mkill, mpmake and mexecd. */
 export const nativeSources: string = join(root, "agent/native");
 

@@ -10,16 +10,30 @@ import {
   writeFileSync,
 } from "node:fs";
 import path from "node:path";
-import { editImageScript } from "../paths.ts";
-import type { DerivedDefinition, Repository } from "./derived-definition.ts";
+import { editImageScript, packageManagerScript } from "../paths.ts";
+import type { DerivedDefinition } from "./derived-definition.ts";
 import { sharedPlace } from "./inside.ts";
+import { packageFileFormat } from "./package-names.ts";
+import type { PackageManager } from "./packages.ts";
+import { aptRepositoryFiles, dnfRepositoryFiles } from "./repository-files.ts";
 import { entriesBelow } from "./walk.ts";
 
 /** Location of the definition's directory inside the sandbox. */
 export const sharedDefinition = `${sharedPlace}/definition`;
 
+/** Copies images/edit.sh and its functions for one package manager into `shared`. */
+export function copyEditScripts(shared: string, manager: PackageManager): void {
+  copyFileSync(editImageScript, path.join(shared, "edit.sh"));
+  copyFileSync(packageManagerScript(manager), path.join(shared, "packages.sh"));
+}
+
 /** Creates `shared` with images/edit.sh and the files that it reads. */
-export function writeDeriveInputs(shared: string, name: string, definition: DerivedDefinition): void {
+export function writeDeriveInputs(
+  shared: string,
+  name: string,
+  definition: DerivedDefinition,
+  manager: PackageManager,
+): void {
   const { directory, files, script } = definition;
   const write = (file: string, content: string | Buffer): void => {
     mkdirSync(path.dirname(path.join(shared, file)), { recursive: true });
@@ -27,21 +41,22 @@ export function writeDeriveInputs(shared: string, name: string, definition: Deri
   };
   const writeLines = (file: string, lines: readonly string[]): void =>
     write(file, lines.map((line) => `${line}\n`).join(""));
+  const inSandbox = (entry: string): string => `${sharedDefinition}/${realEntry(directory ?? "", entry)}`;
   mkdirSync(shared);
-  copyFileSync(editImageScript, path.join(shared, "edit.sh"));
+  copyEditScripts(shared, manager);
   writeLines("components", definition.components);
   writeLines("drivers", definition.drivers);
+  const filesOf = manager === "dnf" ? dnfRepositoryFiles : aptRepositoryFiles;
   for (const [index, repository] of definition.repositories.entries()) {
-    for (const [file, content] of repositoryFiles(`${name}-${index + 1}`, repository, directory))
-      write(`apt/${file}`, content);
+    const url = repository.url.startsWith("./")
+      ? encodeURI(`file://${inSandbox(repository.url)}`)
+      : repository.url;
+    for (const [file, content] of filesOf({ ...repository, url, id: `${name}-${index + 1}` }))
+      write(`etc/${file}`, content);
   }
   writeLines(
     "packages",
-    definition.packages.map((entry) =>
-      directory !== undefined && entry.endsWith(".deb")
-        ? `${sharedDefinition}/${realEntry(directory, entry)}`
-        : entry,
-    ),
+    definition.packages.map((entry) => (packageFileFormat(entry) === undefined ? entry : inSandbox(entry))),
   );
   if (directory !== undefined) {
     const copy = path.join(shared, "definition");
@@ -63,27 +78,6 @@ export function writeDeriveInputs(shared: string, name: string, definition: Deri
 /** Returns the path of an entry relative to the definition's directory, without symbolic links. */
 function realEntry(directory: string, entry: string): string {
   return path.relative(realpathSync(directory), realpathSync(path.resolve(directory, entry)));
-}
-
-/** Returns a repository's files, relative to /etc/apt (sources.list(5)). Its key is trusted for no other repository. */
-function repositoryFiles(
-  id: string,
-  { url, suite, components, key }: Repository,
-  directory = "",
-): [file: string, content: string | Buffer][] {
-  const isLocal = url.startsWith("./");
-  const keyFile = `keyrings/provision-${id}.${key?.armored === true ? "asc" : "gpg"}`;
-  const lines = [
-    "Types: deb",
-    `URIs: ${isLocal ? encodeURI(`file:${sharedDefinition}/${realEntry(directory, url)}`) : url}`,
-    `Suites: ${suite}`,
-    ...(components.length === 0 ? [] : [`Components: ${components.join(" ")}`]),
-    ...(key === undefined ? [] : [`Signed-By: /etc/apt/${keyFile}`]),
-  ];
-  // edit.sh deletes the sources of local repositories, which exist only during the build.
-  const sources = `sources.list.d/provision-${isLocal ? "build" : "image"}-${id}.sources`;
-  const files: [string, string | Buffer][] = [[sources, `${lines.join("\n")}\n`]];
-  return key === undefined ? files : [...files, [keyFile, key.bytes]];
 }
 
 /** Modes in the image must not depend on the umask, and APT reads repositories as an unprivileged user. */

@@ -12,14 +12,14 @@ import {
   kernelArgument,
   parseDefinitionWith,
   readDefinitionText,
-  suiteName,
 } from "./definition.ts";
+import { isPackageName, packageFileFormat } from "./package-names.ts";
 
-/** An APT repository. */
+/** A repository for APT or dnf. */
 export type Repository = {
   /** An HTTP or HTTPS URL, or a directory of the definition such as `./repo`. */
   url: string;
-  /** `./` for a flat repository. */
+  /** `./` for a flat APT repository, and for dnf. */
   suite: string;
   components: readonly string[];
   /** The OpenPGP public key that signs it. Without one, it must be signed by a key that the base image trusts. */
@@ -33,7 +33,7 @@ export type DerivedDefinition = {
   from: string;
   /** Package names, and package files of the definition such as `./tool.deb`. */
   packages: readonly string[];
-  /** Additional components of Debian's archive. */
+  /** Parts of the distribution's own repositories to enable: components for APT, repository IDs for dnf. */
   components: readonly string[];
   repositories: readonly Repository[];
   /** Subdirectory whose contents are copied to the image's root. */
@@ -44,13 +44,6 @@ export type DerivedDefinition = {
   /** Additional drivers for the initrd. */
   drivers: readonly string[];
 };
-
-/** Returns true for `NAME`, `NAME:ARCH`, `NAME=VERSION` and `NAME/SUITE`. apt-get would remove a name that ends with a hyphen. */
-export function isPackageName(text: string): boolean {
-  return /^[a-z0-9][a-z0-9+.-]*[a-z0-9+](?::[a-z0-9]+)?(?:=[0-9][\w.+:~-]*(?<!-)|\/[a-z][a-z0-9-]*(?<!-))?$/.test(
-    text,
-  );
-}
 
 /** Returns true unless a definition has `suite` and no `from`, and so builds its image from scratch. */
 export function isDerivedDefinition(directory: string): boolean {
@@ -121,7 +114,9 @@ function schemaFor(directory: string, name: string) {
         "expected NAME, NAME:TAG or NAME@VERSION, such as debian-13",
       ),
     packages: z.array(checked((text) => packageError(directory, text))).default([]),
-    components: z.array(suiteName).default([]),
+    components: z
+      .array(z.string().regex(/^\w[\w.-]*$/, "expected a name such as contrib or crb"))
+      .default([]),
     repositories: z.array(repository).default([]),
     files: checked((entry) => entryError(directory, entry, "directory")).exactOptional(),
     script: checked((entry) => entryError(directory, entry, "file")).exactOptional(),
@@ -131,10 +126,10 @@ function schemaFor(directory: string, name: string) {
 }
 
 function packageError(directory: string, text: string): string | undefined {
-  if (text.endsWith(".deb")) return entryError(directory, text, "file");
+  if (packageFileFormat(text) !== undefined) return entryError(directory, text, "file");
   return isPackageName(text)
     ? undefined
-    : "expected a Debian package name, or a .deb file in the definition's directory";
+    : "expected a package name, or a .deb or .rpm file in the definition's directory";
 }
 
 /** The build sees only a copy of the definition's directory, so an entry must be inside it, also after following links. */

@@ -15,19 +15,31 @@ export function derivedFailureHint(lines: readonly string[], base: string): stri
     ],
     [/^E: the kernel \S+ has no driver/m, "check dracut.drivers in image.yaml"],
     [
-      /no_pubkey|not signed|missing key|signature verification failed/i,
-      "check the repository's key in image.yaml: the repository is not signed with it",
+      /no_pubkey|not signed|missing key|signature verification failed|(?:gpg|openpgp) check|public key .*is not installed/i,
+      "check the repository's key in image.yaml: the repository or its packages are not signed with it",
     ],
     [/does not have a Release file/, "check the repository's url and suite in image.yaml"],
     [
-      /unable to locate package|has no installation candidate|was not found/i,
-      "check the package's name and version; if it is not in Debian's main component, add its component or repository to an image definition",
+      /failed to download metadata|cannot download repomd\.xml|usable url not found/i,
+      "check the repository's url, and this machine's network, DNS and http_proxy",
+    ],
+    [/^E: the base image has no repository/m, "check components in image.yaml"],
+    [
+      /no match for argument|unable to find a match|(?:module or group|group) .* is not available/i,
+      "check the package's name and version; if it is in CRB or EPEL, add the package epel-release",
     ],
     [
-      /unmet dependencies|unable to correct problems/i,
+      /unable to locate package|has no installation candidate|was not found/i,
+      "check the package's name and version; if it is not in the main component, add its component or repository to an image definition",
+    ],
+    [
+      /unmet dependencies|unable to correct problems|nothing provides|conflicting requests|conflicts with file/i,
       "check the packages: they cannot be installed together",
     ],
-    [/failed to fetch/i, "check the repository's address and this machine's network, DNS and http_proxy"],
+    [
+      /failed to fetch|error downloading packages|failed to download packages/i,
+      "check the repository's address and this machine's network, DNS and http_proxy",
+    ],
   ];
   const text = lines.join("\n");
   const found = specific.find(([pattern]) => pattern.test(text));

@@ -3,7 +3,6 @@ import {
   existsSync,
   linkSync,
   lstatSync,
-  readFileSync,
   readdirSync,
   realpathSync,
   renameSync,
@@ -15,7 +14,7 @@ import { AppError } from "../lib/errors.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { resolveInside } from "./foreign-tree.ts";
 import { imageFormatVersion, type Manifest, versionFiles, versionName } from "./manifest.ts";
-import { installedPackages } from "./packages.ts";
+import { packagesOf } from "./packages.ts";
 import { type BuildProgress, packingFrom, sealingFrom } from "./progress.ts";
 import { packSquashfs } from "./squashfs.ts";
 import { moveTag } from "./tags.ts";
@@ -52,6 +51,7 @@ export async function finishVersion(
       hint: "set init in image.yaml to another program, or install it in customize.sh",
     });
   }
+  const packages = await packagesOf(root, { signal, environment });
   const phase = "normalizing timestamps and computing checksums";
   const measure = await sealTree(
     root,
@@ -72,14 +72,8 @@ export async function finishVersion(
     rootDigest: measure.digest,
     bytes: measure.bytes,
     squashfsBytes,
-    packages: packagesOf(root),
+    packages,
   };
-}
-
-/** Of Debian's kind; of others nothing is known here. */
-function packagesOf(root: string): Record<string, string> {
-  const status = path.join(root, "var/lib/dpkg/status");
-  return existsSync(status) && isInside(root, status) ? installedPackages(readFileSync(status, "utf8")) : {};
 }
 
 /** Wraps a progress callback so that repeated values are dropped. */

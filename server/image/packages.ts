@@ -1,6 +1,105 @@
+import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { AppError } from "../lib/errors.ts";
+import { lastWords } from "./failure.ts";
+import { resolveInside } from "./foreign-tree.ts";
+import { runInside } from "./inside.ts";
+
+/** The format of the packages that a tree is made of. */
+export type PackageFormat = "deb" | "rpm";
+
+/** Each has a file in images/packages/. */
+export type PackageManager = "apt" | "dnf" | "none";
+
+const distributions: Readonly<Record<PackageFormat, readonly string[]>> = {
+  deb: ["debian", "ubuntu"],
+  rpm: ["rhel", "centos", "fedora", "suse"],
+};
+
+/** The files of rpm's three database formats, in its old and its new directory. */
+const rpmDatabases = ["/var/lib/rpm", "/usr/lib/sysimage/rpm"].flatMap((directory) =>
+  ["rpmdb.sqlite", "Packages", "Packages.db"].map((file) => `${directory}/${file}`),
+);
+
+/** Returns the values of ID and ID_LIKE in a tree's os-release(5), such as `rocky`, `rhel`, `centos` and `fedora`. */
+export function distributionIds(root: string): string[] {
+  const text = textInside(root, "/etc/os-release") || textInside(root, "/usr/lib/os-release");
+  return [...text.matchAll(/^ID(?:_LIKE)?=(.*)$/gm)].flatMap(([, value]) => value?.match(/[\w.-]+/g) ?? []);
+}
+
+/** A tree can have the tools of both formats, so its distribution decides. For an unknown distribution, the databases do. */
+export function packageFormatOf(root: string): PackageFormat | undefined {
+  const ids = distributionIds(root);
+  const declared = (["deb", "rpm"] as const).find((format) =>
+    distributions[format].some((id) => ids.includes(id)),
+  );
+  if (declared !== undefined) return declared;
+  if (Object.keys(dpkgPackages(root)).length > 0) return "deb";
+  return rpmDatabases.some((file) => has(root, file)) ? "rpm" : undefined;
+}
+
+/** Returns the program that installs packages into a tree. */
+export function packageManagerOf(root: string): PackageManager {
+  const format = packageFormatOf(root);
+  if (format === "rpm") return has(root, "/usr/bin/dnf5") || hasFullDnf(root) ? "dnf" : "none";
+  return has(root, "/usr/bin/apt-get") ? "apt" : "none";
+}
+
+/** Minimal container images can link dnf to microdnf, which has few of dnf's commands and options. */
+function hasFullDnf(root: string): boolean {
+  const program = resolveInside(root, "/usr/bin/dnf");
+  return program !== undefined && path.basename(program) !== "microdnf";
+}
+
+/**
+ * Returns the names and versions of a tree's packages. Only the tree's own rpm is sure to read its database, and it writes lock files
+ * there, so call this before the tree is sealed.
+ */
+export async function packagesOf(
+  root: string,
+  { signal, environment }: { signal: AbortSignal; environment: Readonly<Record<string, string | undefined>> },
+): Promise<Record<string, string>> {
+  if (packageFormatOf(root) !== "rpm") return dpkgPackages(root);
+  if (!has(root, "/usr/bin/rpm") && !has(root, "/bin/rpm")) return {};
+  const shared = mkdtempSync(path.join(tmpdir(), "provision-rpm-"));
+  const result = await runInside(
+    {
+      root,
+      shared,
+      command: ["rpm", "--query", "--all", "--queryformat", "%{NAME} %{EVR}\\n"],
+      network: false,
+      terminal: false,
+      path: environment["PATH"],
+      environment: { HOME: "/root" },
+    },
+    { stdin: "ignore", cancelSignal: signal, killSignal: "SIGKILL" },
+  );
+  rmSync(shared, { recursive: true });
+  signal.throwIfAborted();
+  if (result.failed) {
+    const reason = lastWords(result.stderr.split("\n")).map((line) => `  ${line}`);
+    throw new AppError("invalid", ["the image's rpm cannot list its packages:", ...reason].join("\n"), {
+      hint: "repair the database in the source with rpm --rebuilddb",
+    });
+  }
+  return sortedByName(
+    [...result.stdout.matchAll(/^(\S+) (\S+)$/gm)]
+      .map(([, name = "", version = ""]): Entry => [name, version])
+      // rpm stores imported keys as packages of this name.
+      .filter(([name]) => name !== "gpg-pubkey"),
+  );
+}
+
+type Entry = [name: string, version: string];
+
+function dpkgPackages(root: string): Record<string, string> {
+  return installedPackages(textInside(root, "/var/lib/dpkg/status"));
+}
+
 /** Names and versions of the packages that are installed, from the text of /var/lib/dpkg/status (deb-control(5)). */
 export function installedPackages(status: string): Record<string, string> {
-  const packages: [name: string, version: string][] = [];
+  const packages: Entry[] = [];
   for (const paragraph of status.split(/\n\n+/)) {
     const field = (name: string): string | undefined => {
       return new RegExp(`^${name}: (.*)$`, "m").exec(paragraph)?.[1];
@@ -12,5 +111,18 @@ export function installedPackages(status: string): Record<string, string> {
     if (name === undefined || version === undefined || !installed) continue;
     packages.push([name, version]);
   }
-  return Object.fromEntries(packages.sort(([left], [right]) => (left < right ? -1 : 1)));
+  return sortedByName(packages);
+}
+
+function sortedByName(packages: readonly Entry[]): Record<string, string> {
+  return Object.fromEntries(packages.toSorted(([left], [right]) => (left < right ? -1 : 1)));
+}
+
+function has(root: string, file: string): boolean {
+  return resolveInside(root, file) !== undefined;
+}
+
+function textInside(root: string, file: string): string {
+  const place = resolveInside(root, file);
+  return place !== undefined && statSync(place).isFile() ? readFileSync(place, "utf8") : "";
 }

@@ -92,8 +92,7 @@ const editSteps: Readonly<Record<string, number>> = {
 export function createEditProgressReader(): (line: string) => BuildProgress | undefined {
   let phase = "";
   let percent = 0;
-  let packages = 0;
-  let ticks = 0;
+  const readApt = createAptReader();
   return (line) => {
     const step = line.slice("==> ".length);
     if (line.startsWith("==> ") && Object.hasOwn(editSteps, step)) {
@@ -102,11 +101,31 @@ export function createEditProgressReader(): (line: string) => BuildProgress | un
       return { phase, percent };
     }
     if (phase !== "installing packages") return undefined;
+    const share = readApt(line) ?? dnfShare(line);
+    if (share === undefined) return undefined;
+    percent = Math.max(percent, Math.floor(20 + 40 * Math.min(1, share)));
+    return { phase, percent };
+  };
+}
+
+/** Returns the share of an installation that apt-get has done. It prints three lines for each package. */
+function createAptReader(): (line: string) => number | undefined {
+  let packages = 0;
+  let ticks = 0;
+  return (line) => {
     const counted = /^(\d+) upgraded, (\d+) newly installed/.exec(line);
     if (counted !== null) packages = Number(counted[1]) + Number(counted[2]);
     if (packages === 0 || !/^(?:Get:\d+|Unpacking|Setting up) /.test(line)) return undefined;
     ticks += 1;
-    percent = Math.max(percent, Math.floor(20 + 40 * Math.min(1, ticks / (packages * 3))));
-    return { phase, percent };
+    return ticks / (packages * 3);
   };
+}
+
+/** dnf 4 ends the line of each installed package with `3/40`, and dnf5 starts it with `[ 3/40]`. */
+function dnfShare(line: string): number | undefined {
+  const [, done, total] =
+    /^ +(?:Installing|Upgrading) +: .* (\d+)\/(\d+) *$/.exec(line) ??
+    /^\[ *(\d+)\/(\d+)\] (?:Installing|Upgrading) /.exec(line) ??
+    [];
+  return done === undefined ? undefined : Number(done) / Number(total);
 }

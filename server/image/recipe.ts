@@ -1,5 +1,6 @@
 import { AppError } from "../lib/errors.ts";
 import type { ImageVersion } from "../model/image.ts";
+import type { ImageArchitecture } from "../model/image-architecture.ts";
 import { imageNameOf, isImageName, parseReference } from "../model/image-reference.ts";
 import { imageDefinitions } from "../paths.ts";
 import { readDefinition } from "./definition.ts";
@@ -18,7 +19,12 @@ export type BuildRequest = {
   removedPackages?: readonly string[] | undefined;
 };
 
-export type RecipeContext = { store: string; siteDirectory: string; tag: string | undefined };
+export type RecipeContext = {
+  store: string;
+  siteDirectory: string;
+  tag: string | undefined;
+  architecture?: ImageArchitecture;
+};
 
 /** How to build an image. At least one of `bootstrap` and `derived` is set. */
 export type Recipe = {
@@ -95,13 +101,18 @@ export function resolveRecipe(request: BuildRequest, context: RecipeContext): Re
   return { name, derived, ...additions };
 }
 
-/** Returns the newer of the current version and the version that has the tag. */
-function previousVersion(name: string, { store, tag }: RecipeContext): ImageVersion | undefined {
+/** Returns the newer of the current version and the version that has the tag. An image's first build for an architecture follows its other one. */
+function previousVersion(
+  name: string,
+  { store, tag, architecture }: RecipeContext,
+): ImageVersion | undefined {
   if (!isImageName(name)) return undefined;
   const catalog = createImageCatalog(store);
-  return [name, ...(tag === undefined ? [] : [`${name}:${tag}`])]
-    .flatMap((reference) => catalog.find(reference) ?? [])
-    .toSorted((left, right) => right.builtAtMs - left.builtAtMs)[0];
+  const newest = (wanted?: ImageArchitecture): ImageVersion | undefined =>
+    [name, ...(tag === undefined ? [] : [`${name}:${tag}`])]
+      .flatMap((reference) => catalog.find(reference, wanted) ?? [])
+      .toSorted((left, right) => right.builtAtMs - left.builtAtMs)[0];
+  return newest(architecture) ?? newest();
 }
 
 function addedPackages(

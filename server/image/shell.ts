@@ -1,11 +1,13 @@
-import { copyFileSync, cpSync, rmSync } from "node:fs";
+import { cpSync, rmSync } from "node:fs";
 import path from "node:path";
 import { AppError } from "../lib/errors.ts";
 import type { ImageVersion } from "../model/image.ts";
-import { editImageScript } from "../paths.ts";
+import { copyEditScripts } from "./derive-inputs.ts";
+import { dkmsFailure } from "./dkms-failure.ts";
 import { resolveInside } from "./foreign-tree.ts";
 import { adoptTree, type ImportOptions } from "./import.ts";
 import { proxyVariables, runInside, sharedPlace } from "./inside.ts";
+import { packageManagerOf } from "./packages.ts";
 import { manifestOf } from "./versions.ts";
 import { copyRoot } from "./workspace.ts";
 
@@ -44,7 +46,8 @@ export async function shellImage(options: ShellOptions): Promise<ImageVersion | 
           await copyRoot(image, root, signal);
           const shared = path.join(workspace, ".shell");
           cpSync(options.definitionDirectory, shared, { recursive: true });
-          copyFileSync(editImageScript, path.join(shared, "edit.sh"));
+          copyEditScripts(shared, packageManagerOf(root));
+          const startedAtMs = Date.now();
           const ended = await runInside(
             {
               root,
@@ -78,9 +81,12 @@ export async function shellImage(options: ShellOptions): Promise<ImageVersion | 
           signal.throwIfAborted();
           rmSync(shared, { recursive: true });
           if (ended.exitCode !== 0) {
+            const dkms = dkmsFailure(root, path.join(options.store, image.name), startedAtMs);
+            const discarded = `the shell exited with status ${ended.exitCode ?? "unknown"}; changes discarded`;
             throw new AppError(
               "conflict",
-              `the shell exited with status ${ended.exitCode ?? "unknown"}; changes discarded`,
+              dkms === undefined ? discarded : `${discarded}\n${dkms.message}`,
+              dkms?.hint === undefined ? {} : { hint: dkms.hint },
             );
           }
           if (!(await options.confirm())) throw declined;

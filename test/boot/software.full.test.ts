@@ -8,35 +8,27 @@ import express from "express";
 import type { ImageVersion } from "../../server/model/image.ts";
 import { buildPackage, signedRepository, writeFiles } from "../support/apt-repository.ts";
 import { bootLab, expectSuccess } from "../support/boot-lab.ts";
+import { dkmsModule } from "../support/dkms-module.ts";
 import { privateStore } from "../support/private-store.ts";
 
 const { lab, on, waitForPhase } = bootLab(`software-${process.pid}`);
 const images = await privateStore("debian-13");
 const definition = join(images.files, "vendor");
 
-const driver = {
-  name: "greeter-dkms",
+const driver = (name: string, answer?: string) => ({
+  name: `${name}-dkms`,
   depends: "dkms",
   files: {
-    "usr/src/greeter-1.0/greeter.c": `#include <linux/module.h>
-static int answer = 42;
-module_param(answer, int, 0444);
-MODULE_DESCRIPTION("Test module");
-MODULE_LICENSE("GPL");
-`,
-    "usr/src/greeter-1.0/Makefile": "obj-m := greeter.o\n",
-    "usr/src/greeter-1.0/dkms.conf":
-      "PACKAGE_NAME=greeter\nPACKAGE_VERSION=1.0\nBUILT_MODULE_NAME[0]=greeter\nDEST_MODULE_LOCATION[0]=/updates/dkms\nAUTOINSTALL=yes\n",
+    ...dkmsModule(name, answer),
     // The command that dh_dkms puts into a package.
-    "DEBIAN/postinst":
-      "#!/bin/sh\nset -e\n/usr/lib/dkms/common.postinst greeter 1.0 /usr/share/greeter-dkms '' \"$2\"\n",
+    "DEBIAN/postinst": `#!/bin/sh\nset -e\n/usr/lib/dkms/common.postinst ${name} 1.0 /usr/share/${name}-dkms '' "$2"\n`,
   },
-};
+});
 
 const tool = (name: string) => ({ name, files: { [`usr/bin/${name}`]: `#!/bin/sh\necho ${name}\n` } });
 
 writeFiles(definition, {
-  "vendor.asc": await signedRepository(join(images.files, "served"), driver, "armored"),
+  "vendor.asc": await signedRepository(join(images.files, "served"), driver("greeter"), "armored"),
   "local.gpg": await signedRepository(join(definition, "repo"), tool("from-directory"), "binary"),
   "rootfs/etc/modules-load.d/greeter.conf": "greeter\n",
   "setup.sh": '#!/bin/sh\nfrom-file >/etc/script-ran\necho "$KERNEL_VERSION" >>/etc/script-ran\n',
@@ -76,6 +68,23 @@ test("a repository that is signed by another key is refused", { timeout: 300_000
   assert.match(stderr, /check the repository's key/);
   assert.deepEqual(readdirSync(join(images.store, "vendor")), ["build.log"]);
 });
+
+for (const [when, headers] of [
+  ["the build installs the headers", ""],
+  ["a package's own script runs DKMS", "linux-headers-generic"],
+]) {
+  test(`a DKMS module that does not compile is named if ${when}`, { timeout: 900_000 }, async () => {
+    const broken = join(images.files, "broken");
+    await buildPackage(broken, driver("broken", "no_such_symbol"));
+    writeFiles(broken, { "image.yaml": `from: debian-13\npackages: [./broken-dkms.deb, ${headers}]\n` });
+    const { exitCode, stderr } = await images.run(["build-image", "broken", "--definition", broken]);
+    const log = join(images.store, "broken/dkms-broken-1.0.log");
+    assert.equal(exitCode, 1, stderr);
+    assert.match(stderr, /DKMS failed to build broken\/1\.0 for the kernel \d.*:\n.*error: .no_such_symbol/);
+    assert.ok(stderr.includes(log), stderr);
+    assert.match(readFileSync(log, "utf8"), /no_such_symbol/);
+  });
+}
 
 test("a node loads a DKMS module from a signed repository", { timeout: 1_200_000 }, async () => {
   const { version } = await images.create(define("vendor.asc"));

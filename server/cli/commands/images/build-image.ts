@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
 import type { BuildResult } from "../../../image/build.ts";
 import type { BuildRequest } from "../../../image/recipe.ts";
+import { isPackageName, packageFileFormat } from "../../../image/package-names.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { AppError } from "../../../lib/errors.ts";
 import { parseReference } from "../../../model/image-reference.ts";
@@ -61,7 +62,7 @@ type Options = NodeImageFlags & {
 export function addBuildImage(program: Command, context: CliContext): void {
   const command = define(program, "build-image", text)
     .argument("<image>", "name of a new or existing image")
-    .option("--package <names>", "install Debian packages; comma-separated, repeatable", collectList)
+    .option("--package <names>", "install packages with apt or dnf; comma-separated, repeatable", collectList)
     .option(
       "--remove-package <names>",
       "leave out packages that --package added to an earlier build",
@@ -75,7 +76,7 @@ export function addBuildImage(program: Command, context: CliContext): void {
     .option("--force", "build even if the definition has not changed");
   addNodeImageFlags(command);
   act<Options>(command, text, "changes", context, async (run, name = "") => {
-    const request = await requestOf(run, name);
+    const request = requestOf(run, name);
     const settings = {
       ...flagSettings(run),
       siteDirectory: siteDefinitionsOf(run),
@@ -88,15 +89,14 @@ export function addBuildImage(program: Command, context: CliContext): void {
   });
 }
 
-async function requestOf({ options }: Run<Options>, name: string): Promise<BuildRequest> {
+function requestOf({ options }: Run<Options>, name: string): BuildRequest {
   const { from, definition } = options;
-  const { isPackageName } = await import("../../../image/derived-definition.ts");
   const faults = [
     ...(options.package ?? [])
-      .filter((entry) => !isPackageName(entry) || entry.endsWith(".deb"))
+      .filter((entry) => !isPackageName(entry))
       .map((entry) => ({
         path: ["--package"],
-        message: `${JSON.stringify(entry)} is not a Debian package name${entry.endsWith(".deb") ? "; list package files in an image definition" : ""}`,
+        message: `${JSON.stringify(entry)} is not a package name${packageFileFormat(entry) === undefined ? "" : "; list package files in an image definition"}`,
       })),
     ...(from === undefined || parseReference(from) !== undefined
       ? []

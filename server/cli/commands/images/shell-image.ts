@@ -11,7 +11,7 @@ const text: CommandText = {
   summary: "modify a copy of an image in a shell and save it as a new version",
   description: `Starts a shell in a copy of an image version. The shell shares this machine's network but is otherwise isolated from it. If the shell exits with status 0 and you confirm, the copy is saved as a new version and tagged. Otherwise, or if you press Ctrl-C at the prompt, the copy is discarded. If standard input is not a terminal, the shell reads its commands from it and --yes is required.
 
-apt-get install works in the shell: the package lists are up to date, and packages do not start their services. DKMS modules are built for the image's kernel when the shell exits.
+apt-get install or dnf install works in the shell, and packages do not start their services. DKMS modules are built for the image's kernel when the shell exits.
 
 The next build-image does not include changes made here. Make permanent changes with build-image --package or an image definition.`,
   examples: [

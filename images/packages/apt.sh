@@ -1,0 +1,74 @@
+# shellcheck shell=sh disable=SC2154
+# The package interface of edit.sh for Debian and Ubuntu.
+
+apt_get() { DEBIAN_FRONTEND=noninteractive apt-get --yes "$@" </dev/null; }
+
+packages_prepare() {
+    export APT_CONFIG=/run/apt.conf
+    cat >"$APT_CONFIG" <<CONFIG
+APT::Cmd::Pattern-Only "true";
+Dpkg::Use-Pty "false";
+Dpkg::Options:: "--force-confold";
+CONFIG
+    mkdir -p /var/lib/apt/lists/partial /var/cache/apt/archives/partial /var/log/apt
+    # This policy keeps packages from starting their services.
+    if [ ! -e /usr/sbin/policy-rc.d ]; then
+        printf '#!/bin/sh\nexit 101\n' >/run/policy-rc.d
+        chmod 0755 /run/policy-rc.d
+        ln -s /run/policy-rc.d /usr/sbin/policy-rc.d
+    fi
+}
+
+packages_prepare_shell() {
+    echo "provision: reading package lists" >&2
+    apt_get update -qq -o Acquire::Retries=0 -o Acquire::http::Timeout=10 >&2 || true
+}
+
+# Ubuntu 24.04 and Debian's container images list their archive in the deb822 format of sources.list(5).
+packages_enable_component() {
+    found=
+    for file in /etc/apt/sources.list /etc/apt/sources.list.d/debian.sources /etc/apt/sources.list.d/ubuntu.sources; do
+        grep -Eqs '^(deb|Components:) ' "$file" || continue
+        sed -Ei "/^(deb|Components:) /{/ $1( |\$)/!s/\$/ $1/}" "$file"
+        found=yes
+    done
+    [ -n "$found" ] || fail "components requires the distribution's archive in /etc/apt/sources.list; use repositories instead"
+}
+
+packages_copy_settings() {
+    copy_files /etc/apt
+    copy_files /usr/local/share/ca-certificates
+}
+
+packages_add_repositories() {
+    if grep -qs '^URIs: https:' "$here"/etc/apt/sources.list.d/*; then
+        if has update-ca-certificates; then
+            update-ca-certificates
+        else
+            apt_get update
+            packages_install ca-certificates
+        fi
+    fi
+    [ ! -d "$here/etc" ] || cp -R "$here/etc" /
+    apt_get update --error-on=any
+}
+
+packages_install() { apt_get install --no-install-recommends "$@"; }
+
+packages_install_headers() {
+    [ -n "$(find /var/lib/apt/lists -name '*_Packages*')" ] || apt_get update
+    packages_install "linux-headers-$1"
+}
+
+# Ubuntu keeps the modules in packages of their own. A kernel that the script installed may have no package.
+packages_replace_kernel() {
+    old=$(dpkg-query --show --showformat '${db:Status-Status} ${Package}\n' "linux-image-*$1" "linux-image-$1-unsigned" "linux-modules-*$1" 2>/dev/null |
+        sed -n 's/^installed //p')
+    # shellcheck disable=SC2086
+    [ -z "$old" ] || apt_get purge $old
+}
+
+packages_clean() {
+    [ "$(readlink /usr/sbin/policy-rc.d)" != /run/policy-rc.d ] || rm /usr/sbin/policy-rc.d
+    rm -rf /var/cache/apt /var/lib/apt/lists /var/cache/debconf/*-old /var/lib/dpkg/*-old /etc/apt/sources.list.d/provision-build-*.sources
+}

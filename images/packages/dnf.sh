@@ -1,0 +1,79 @@
+# shellcheck shell=sh disable=SC2154
+# The package interface of edit.sh for Enterprise Linux and Fedora. It uses only what dnf 4 and dnf5 have in common.
+
+dnf_program=$(command -v dnf || command -v dnf5)
+run_dnf() { "$dnf_program" --assumeyes "$@" </dev/null; }
+
+packages_prepare() {
+    # AlmaLinux's container images have no /boot, and the kernel's scriptlets write there.
+    mkdir -p /boot /etc/rpm
+    # This plugin of rpm 4.20 runs scriptlets in new namespaces, which the sandbox may not create.
+    echo '%__transaction_unshare %{nil}' >/etc/rpm/macros.provision-build
+}
+
+# dnf downloads its metadata when it needs it.
+packages_prepare_shell() { :; }
+
+repository_files() { grep -ls "^\[$1\]" /etc/yum.repos.d/*.repo; }
+
+# config-manager is a plugin that an image may lack, and its syntax differs in dnf5.
+packages_enable_component() {
+    files=$(repository_files "$1") ||
+        fail "the base image has no repository $1; it has: $(sed -n 's/^\[\(.*\)\].*/\1/p' /etc/yum.repos.d/*.repo 2>/dev/null |
+            grep -Ev -e '-(debug|debuginfo|source)$' | tr '\n' ' ')"
+    echo "$files" | while read -r file; do
+        sed -i -e "/^\[$1\]/,/^\[/{/^enabled *=/d}" -e "/^\[$1\]/a enabled=1" "$file"
+    done
+}
+
+packages_copy_settings() {
+    for directory in /etc/dnf /etc/yum.repos.d /etc/pki; do copy_files "$directory"; done
+    [ ! -d "$here/files/etc/pki/ca-trust" ] || update-ca-trust
+}
+
+packages_add_repositories() {
+    [ ! -d "$here/etc" ] || cp -R "$here/etc" /
+    run_dnf makecache
+}
+
+# Like apt-get, this replaces conflicting packages, such as the curl-minimal of container images.
+dnf_install() { run_dnf install --allowerasing --setopt=install_weak_deps=False "$@"; }
+
+# A package such as epel-release defines a repository, which dnf reads only at its next start.
+packages_install() {
+    for package; do
+        case ${package##*/} in
+        *-release | *-release-[0-9]* | *-release-latest-*) dnf_install "$package" ;;
+        esac
+        case ${package##*/} in
+        epel-release*)
+            # EPEL's packages depend on those of CRB, which EL 8 calls PowerTools.
+            for id in crb powertools; do
+                ! repository_files "$id" >/dev/null || packages_enable_component "$id"
+            done
+            ;;
+        esac
+    done
+    dnf_install "$@"
+}
+
+# The package's name depends on the kernel's variant, but each of them provides this.
+packages_install_headers() { dnf_install "kernel-devel-uname-r = $1"; }
+
+# dkms and kernel-devel-matched pull in the newest kernel-core without kernel-modules, which has most NIC drivers.
+# The new kernel therefore gets every module package that the old one had.
+packages_replace_kernel() {
+    for name in $(rpm --query --all --queryformat '%{NAME} %{VERSION}-%{RELEASE}.%{ARCH}\n' 'kernel*-modules*' |
+        while read -r name version; do [ "$version" != "${1%+*}" ] || echo "$name"; done); do
+        rpm --quiet --query "$name-${2%+*}" || [ -z "$(run_dnf --quiet repoquery "$name-${2%+*}")" ] || dnf_install "$name-${2%+*}"
+    done
+    old=$(for place in "/lib/modules/$1" "/lib/modules/$1/kernel" "/lib/modules/$1/vmlinuz"; do
+        if owners=$(rpm --query --file "$place" 2>/dev/null); then echo "$owners"; fi
+    done)
+    # shellcheck disable=SC2086
+    [ -z "$old" ] || run_dnf remove --setopt=protect_running_kernel=False --setopt=clean_requirements_on_remove=False $old
+}
+
+packages_clean() {
+    rm -rf /var/cache/dnf/* /var/cache/libdnf5/* /var/tmp/dnf-* /etc/yum.repos.d/provision-build-*.repo /etc/rpm/macros.provision-build
+}
