@@ -1,11 +1,9 @@
 import { z } from "zod";
 import type { ChangeResponse } from "./change-requests.ts";
+import type { ImageArchitecture } from "./image-architecture.ts";
 
 /** What `slurm enable` stores. `allNodes` is the default of the setting `slurm.enabled`. `mungeKey` is in base64. */
 export type SlurmSetup = { allNodes: boolean; mungeKey: string };
-
-/** Debian packages that the image of a Slurm node needs. The head runs the controller from that image too. */
-export const slurmPackages: readonly string[] = ["munge", "slurm-client", "slurmctld", "slurmd"];
 
 const range = z.string().max(100_000);
 const flag = z.boolean().exactOptional();
@@ -18,8 +16,13 @@ export const disableSlurmSchema = z.strictObject({ range: range.exactOptional(),
 export type EnableSlurmRequest = z.output<typeof enableSlurmSchema>;
 export type DisableSlurmRequest = z.output<typeof disableSlurmSchema>;
 
-/** An image that Slurm nodes boot. `version` is absent if the store lacks the image. */
-export type SlurmImage = { reference: string; version?: string; missingPackages: readonly string[] };
+/** An image that Slurm nodes boot or the controller needs. `version` is absent if the store lacks it for that architecture. */
+export type SlurmImage = {
+  reference: string;
+  architecture: ImageArchitecture;
+  version?: string;
+  missingPackages: readonly string[];
+};
 
 /** `images`: those of the nodes that the request is about. */
 export type SlurmChangeResponse = ChangeResponse & { images: readonly SlurmImage[] };

@@ -13,7 +13,7 @@ import type {
   SlurmChangeResponse,
   SlurmStatusResponse,
 } from "../model/slurm.ts";
-import { inspectImages } from "../slurm/images.ts";
+import { inspectImages, lackingControllerImage } from "../slurm/images.ts";
 import { nodeStates, type SlurmNodeState, unfinishedJobs } from "../slurm/queries.ts";
 import type { Author } from "../store/history-store.ts";
 import type { ServiceDeps } from "./deps.ts";
@@ -46,9 +46,14 @@ export class SlurmService {
 
   /** The ranges `all` and `@GROUP` also cover nodes that are added later. */
   async enable({ range, dryRun = false }: EnableSlurmRequest, author: Author): Promise<SlurmChangeResponse> {
-    const { directory, slurm } = this.#deps;
+    const { directory, slurm, catalog } = this.#deps;
     const nodes = nodesOfRange(range, directory);
     const response = this.#response(nodes, (node) => !slurm.isMember(node), dryRun);
+    const ofMembers = inspectImages(
+      slurm.members().map((node) => slurm.imageOf(node)),
+      catalog,
+    );
+    const images = [...response.images, ...lackingControllerImage([...response.images, ...ofMembers])];
     const lines = await this.#setEnabled(range, true, { author, dryRun });
     const allNodes = range === "all" || slurm.setup?.allNodes === true;
     if (!dryRun && slurm.setup?.allNodes !== allNodes) {
@@ -57,7 +62,7 @@ export class SlurmService {
         mungeKey: slurm.setup?.mungeKey ?? randomBytes(mungeKeyBytes).toString("base64"),
       });
     }
-    return { ...response, lines };
+    return { ...response, images, lines };
   }
 
   async disable(
@@ -114,8 +119,8 @@ export class SlurmService {
       problems: [
         ...(slurm.confError === undefined || slurm.confError === controller.detail ? [] : [slurm.confError]),
         ...incomplete.map(
-          ({ reference, missingPackages }) =>
-            `the image ${reference} lacks the packages ${missingPackages.join(", ")}`,
+          ({ reference, architecture, missingPackages }) =>
+            `the image ${reference} (${architecture}) lacks the packages ${missingPackages.join(", ")}`,
         ),
         ...(config.accounts.enabled
           ? []

@@ -12,7 +12,6 @@ Description=Provision Slurm node
 ConditionPathExists=/usr/sbin/slurmd
 Wants=munge.service slurmd.service
 Before=munge.service slurmd.service
-PropagatesStopTo=munge.service slurmd.service
 
 [Service]
 Type=oneshot
@@ -21,8 +20,12 @@ ExecStart=/usr/bin/install -o munge -g munge -m 0400 ${keyFile} /etc/munge/munge
 ExecStop=/bin/rm -f /etc/munge/munge.key
 `;
 
-const slurmdDropIn = `[Unit]
-After=munge.service
+/** Stops a service together with the unit. PropagatesStopTo= in the unit would need systemd 249, and EL 8 has 239. */
+const partOfUnit = `[Unit]
+PartOf=${unit}
+`;
+
+const slurmdDropIn = `${partOfUnit}After=munge.service
 # The head lets Slurm use a rebooted node as soon as its agent reports.
 Before=provision-agent.service
 StartLimitIntervalSec=0
@@ -40,6 +43,7 @@ export function slurmNodeFiles(conf: Uint8Array, mungeKey: Uint8Array): Contribu
       { path: "/etc/slurm/cgroup.conf", content: "ConstrainCores=yes\n", reload: "slurmd.service" },
       { path: keyFile, content: mungeKey, secret: true, reload: unit },
       { path: `/usr/lib/systemd/system/${unit}`, content: unitText },
+      { path: "/etc/systemd/system/munge.service.d/provision.conf", content: partOfUnit },
       { path: "/etc/systemd/system/slurmd.service.d/provision.conf", content: slurmdDropIn },
     ],
     services: [unit],

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Accounts, noAccounts } from "../../common/accounts.ts";
 import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
+import { hostArchitecture } from "../model/image-architecture.ts";
 import type { ImageCatalog } from "../model/image.ts";
 import type { JobRules } from "../model/job-rules.ts";
 import type { ClusterNode } from "../model/node.ts";
@@ -111,7 +112,7 @@ export class SlurmSupervisor {
       const reason =
         nodes.length === 0
           ? "there are no Slurm nodes"
-          : "no image of the Slurm nodes has Slurm's packages; run provision slurm enable again";
+          : `no image of the Slurm nodes has Slurm's packages for ${hostArchitecture}, the head's architecture; run provision slurm enable again`;
       cluster.confError = nodes.length === 0 ? undefined : reason;
       this.#configuredFor = "";
       cluster.drains.reset({ hasController: false });
@@ -143,7 +144,9 @@ export class SlurmSupervisor {
   }
 
   #currentSource(): ControllerImage | undefined {
-    const images = this.#members.references.flatMap((reference) => this.#deps.catalog.find(reference) ?? []);
+    const images = this.#members.references.flatMap(
+      (reference) => this.#deps.catalog.find(reference, hostArchitecture) ?? [],
+    );
     const key = images.map(({ root }) => root).join("\n");
     if (key !== this.#source?.key) this.#source = { key, value: controllerImage(images) };
     return this.#source.value;

@@ -7,6 +7,7 @@ import {
 } from "../../model/slurm.ts";
 import { jsonRoute, type RouteTable } from "../route.ts";
 import { schemaFor } from "../schema-for.ts";
+import { imageArchitectures } from "../../model/image-architecture.ts";
 import { flag, text } from "../schemas/fields.ts";
 
 const texts = z.array(text);
@@ -19,7 +20,12 @@ const changeSchema = schemaFor<SlurmChangeResponse>()(
     failed: z.array(z.strictObject({ name: text, message: text })),
     lines: texts,
     images: z.array(
-      z.strictObject({ reference: text, version: text.exactOptional(), missingPackages: texts }),
+      z.strictObject({
+        reference: text,
+        architecture: z.enum(imageArchitectures),
+        version: text.exactOptional(),
+        missingPackages: texts,
+      }),
     ),
   }),
 );

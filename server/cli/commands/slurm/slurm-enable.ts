@@ -17,7 +17,7 @@ import { addInstallOptions, type InstallOptions, runSession } from "../setup/ins
 
 const enableText: CommandText = {
   summary: "add nodes to Slurm, and start the controller",
-  description: `Adds Debian's Slurm and MUNGE packages to the images of the nodes, starts the controller on the head, and installs srun, sbatch, sinfo and the other commands in /usr/local/bin. The head runs them from the nodes' image, so the versions always match and no package or account is added to the head.
+  description: `Adds the distribution's Slurm and MUNGE packages to the images of the nodes (on Enterprise Linux, from EPEL), starts the controller on the head, and installs srun, sbatch, sinfo and the other commands in /usr/local/bin. The head runs them from the nodes' image, so the versions always match and no package or account is added to the head.
 
 With the range all or @GROUP, nodes that are added later join too. Running nodes need one reboot if their image lacked Slurm. Slurm nodes accept no mexec jobs from other nodes unless their setting slurm.allowMexec is true. Put your own Slurm settings, such as partitions, in /etc/provision/slurm.conf.
 
@@ -52,8 +52,14 @@ export function addSlurmEnable(slurm: Command, context: CliContext): void {
   act<InstallOptions>(addInstallOptions(command), enableText, "changes", context, async (run, range = "") => {
     const { dryRun = false, json = false } = run.options;
     requireLocalRoot(run);
-    const plan = await run.head((head) => head.call("POST /api/v1/slurm/enable", { range, dryRun: true }));
-    const { additionBuilds, runBuilds } = await import("./slurm-images.ts");
+    const readPlan = (): Promise<SlurmChangeResponse> =>
+      run.head((head) => head.call("POST /api/v1/slurm/enable", { range, dryRun: true }));
+    const { additionBuilds, firstBuilds, runBuilds } = await import("./slurm-images.ts");
+    let plan = await readPlan();
+    // The names of Slurm's packages depend on the distribution, which is known only when the image exists.
+    const first = firstBuilds(run, plan.images);
+    await runBuilds(run, first);
+    if (first.length > 0) plan = await readPlan();
     const builds = additionBuilds(plan.images);
     await runBuilds(run, builds);
     const answer = dryRun

@@ -1,68 +1,113 @@
 import { buildRequested } from "../../../image/build-recipe.ts";
+import { findDefinition } from "../../../image/find-definition.ts";
 import type { BuildRequest } from "../../../image/recipe.ts";
 import { createImageCatalog, manifestOf } from "../../../image/versions.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { AppError } from "../../../lib/errors.ts";
+import { hostArchitecture, type ImageArchitecture } from "../../../model/image-architecture.ts";
 import { currentTag, parseReference } from "../../../model/image-reference.ts";
-import { type SlurmImage, slurmPackages } from "../../../model/slurm.ts";
+import type { SlurmImage } from "../../../model/slurm.ts";
+import { imageDefinitions } from "../../../paths.ts";
+import { slurmPackagesAmong } from "../../../slurm/installation.ts";
 import { createProgressReport } from "../../output/progress.ts";
 import type { Run } from "../../run.ts";
 import { siteDefinitionsOf } from "../images/image-store.ts";
 import { flagSettings } from "../images/node-image-flags.ts";
 
 /** A build that adds Slurm's packages to the image that `reference` selects, or removes them. */
-export type ImageBuild = { reference: string; tag: string; request: BuildRequest };
+export type ImageBuild = {
+  reference: string;
+  tag: string;
+  architecture: ImageArchitecture;
+  request: BuildRequest;
+};
+
+/**
+ * Returns the builds of images that are defined, but not in the store for the wanted architecture.
+ * @throws AppError if the controller needs an image for the head's architecture that cannot be built
+ */
+export function firstBuilds(run: Run, images: readonly SlurmImage[]): ImageBuild[] {
+  const catalog = createImageCatalog(flagSettings(run).store);
+  return images
+    .filter(({ version }) => version === undefined)
+    .flatMap(({ reference, architecture }) => {
+      const { name = reference, tag = currentTag, version } = parseReference(reference) ?? {};
+      const other = catalog.find(reference);
+      const from = other === undefined ? undefined : manifestOf(other)?.additions?.from;
+      const isDefined =
+        [siteDefinitionsOf(run), imageDefinitions].some((each) => findDefinition(each, name) !== undefined) ||
+        (from !== undefined && parseReference(from)?.version === undefined);
+      if (isDefined && version === undefined) return [{ reference, tag, architecture, request: { name } }];
+      if (other === undefined) return [];
+      throw new AppError(
+        "conflict",
+        `the head runs Slurm's controller from the nodes' image, but ${reference} exists only for ${other.architecture}`,
+        {
+          hint:
+            version === undefined
+              ? `provision import-image ${name} SOURCE --architecture ${architecture} --tag ${tag}, with the same distribution`
+              : `set the nodes' image to ${name} or ${name}:TAG, which can have both architectures`,
+        },
+      );
+    });
+}
 
 /** Returns the builds that add the missing packages. @throws AppError if nodes are pinned to a version that lacks them */
 export function additionBuilds(images: readonly SlurmImage[]): ImageBuild[] {
   return images
     .filter(({ missingPackages }) => missingPackages.length > 0)
-    .map(({ reference, version: found, missingPackages }) => {
+    .map(({ reference, architecture, version: found, missingPackages }) => {
       const { name = reference, tag = currentTag, version } = parseReference(reference) ?? {};
       if (version !== undefined) {
         throw new AppError(
           "conflict",
           `the nodes boot the fixed version ${reference}, which ${found === undefined ? "does not exist" : "lacks Slurm"}`,
           {
-            hint: `set their image to ${name}, or to a version with the packages ${slurmPackages.join(", ")}`,
+            hint: `set their image to ${name}, or to a version with the packages ${missingPackages.join(", ")}`,
           },
         );
       }
-      return { reference, tag, request: { name, packages: missingPackages } };
+      return { reference, tag, architecture, request: { name, packages: missingPackages } };
     });
 }
 
 /** Returns the builds that remove Slurm's packages where they are not part of the image's definition. */
 export function removalBuilds(images: readonly SlurmImage[], store: string): ImageBuild[] {
   const catalog = createImageCatalog(store);
-  return images.flatMap(({ reference }) => {
+  return images.flatMap(({ reference, architecture }) => {
     const { name = reference, tag = currentTag, version } = parseReference(reference) ?? {};
-    const image = version === undefined ? catalog.find(reference) : undefined;
+    const image = version === undefined ? catalog.find(reference, architecture) : undefined;
     const added = image === undefined ? [] : (manifestOf(image)?.additions?.packages ?? []);
-    const removedPackages = added.filter((each) => slurmPackages.includes(each));
-    return removedPackages.length === 0 ? [] : [{ reference, tag, request: { name, removedPackages } }];
+    const removedPackages = slurmPackagesAmong(added);
+    return removedPackages.length === 0
+      ? []
+      : [{ reference, tag, architecture, request: { name, removedPackages } }];
   });
+}
+
+function describe({ reference, architecture, request }: ImageBuild, dryRun: boolean): string {
+  const { packages, removedPackages } = request;
+  const image = `the image ${reference}${architecture === hostArchitecture ? "" : ` (${architecture})`}`;
+  if (packages === undefined && removedPackages === undefined)
+    return `${dryRun ? "would build" : "building"} the image ${reference} for ${architecture}`;
+  const change =
+    packages === undefined ? `without ${removedPackages?.join(", ")}` : `with ${packages.join(", ")}`;
+  return `${dryRun ? "would rebuild" : "rebuilding"} ${image} ${change}`;
 }
 
 /** Runs the builds, unless this is a dry run, and prints a line for each. */
 export async function runBuilds(run: Run, builds: readonly ImageBuild[]): Promise<void> {
   const { json = false, dryRun = false } = run.options;
-  const settings = flagSettings(run);
-  for (const { reference, tag, request } of builds) {
-    const change =
-      request.packages === undefined
-        ? `without ${request.removedPackages?.join(", ")}`
-        : `with ${request.packages.join(", ")}`;
-    if (!json)
-      run.terminal.out(`${dryRun ? "would rebuild" : "rebuilding"} the image ${reference} ${change}`);
+  for (const build of builds) {
+    const { tag, architecture, request } = build;
+    if (!json) run.terminal.out(describe(build, dryRun));
     if (dryRun) continue;
     const report = createProgressReport(run.terminal, systemClock);
     const timer = setInterval(report.tick, 1000);
     try {
       await buildRequested(request, {
-        ...settings,
-        architecture:
-          createImageCatalog(settings.store).find(reference)?.architecture ?? settings.architecture,
+        ...flagSettings(run),
+        architecture,
         siteDirectory: siteDefinitionsOf(run),
         tag,
         force: false,
