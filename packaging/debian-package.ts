@@ -13,7 +13,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execa } from "execa";
-import { hostArchitecture as architecture } from "../server/model/image-architecture.ts";
+import { hostArchitecture as architecture, imageArchitectures } from "../server/model/image-architecture.ts";
 import { installationRoot } from "../server/paths.ts";
 import { readRequirements, type Requirement } from "../server/system/requirements.ts";
 import { servicePrograms } from "../server/system/service-programs.ts";
@@ -57,7 +57,7 @@ async function writeControlFiles(tree: string, { version, maintainer }: Release)
     Architecture: architecture,
     Maintainer: maintainer,
     "Installed-Size": String(kibibytes),
-    ...relations(readRequirements()),
+    ...relations(readRequirements(imageArchitectures)),
   };
   const control = readFileSync(join(controlDirectory, "control"), "utf8");
   mkdirSync(join(tree, "DEBIAN"));
@@ -81,6 +81,11 @@ function relations(
     Depends: [...of("head"), of("nfs").join(" | ")].join(", "),
     Recommends: [...of("nat"), ...of("images")].join(", "),
     // chrony replaces the machine's time daemon, so nothing installs it automatically.
-    Suggests: [...of("frontend"), ...of("lab"), servicePrograms.ntp.debianPackage].join(", "),
+    Suggests: [
+      ...of("frontend"),
+      ...of("lab"),
+      ...imageArchitectures.flatMap(of),
+      servicePrograms.ntp.debianPackage,
+    ].join(", "),
   };
 }

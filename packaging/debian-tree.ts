@@ -5,9 +5,11 @@ import { completionScript as monCompletion } from "../agent/mon/options.ts";
 import { commandTree } from "../docs/generator/cli-page.ts";
 import { bashCompletion } from "../server/cli/commands/help/completion-script.ts";
 import { zshCompletion } from "../server/cli/commands/help/zsh-completion.ts";
+import { imageArchitectures } from "../server/model/image-architecture.ts";
 import { compileHandleSigner } from "../server/nfs/handle-signing.ts";
 import { nativeProgram } from "../server/nodeconfig/native-program.ts";
 import { installationRoot, pinnedNode } from "../server/paths.ts";
+import { missingCrossPackages } from "../server/system/cross-compiler.ts";
 import { writeBundle } from "./bundle.ts";
 import { copyrightFiles } from "./copyright.ts";
 import { manPages } from "./man-pages.ts";
@@ -19,6 +21,7 @@ const commands = ["provision", "mon", "mexec", "mps", "mkill", "mpmake"];
 
 /** What the bundle reads at run time, as paths from the top of the checkout. */
 const runtimeFiles = [
+  "agent/native",
   "images",
   "templates",
   "vagrant",
@@ -45,7 +48,11 @@ export async function writeDebianTree(tree: string, release: Release): Promise<v
 
   const home = join(tree, "usr/lib/provision");
   const bundled = await writeBundle(join(home, "bundle"));
-  await nativeProgram(join(home, "bundle/native"));
+  for (const architecture of imageArchitectures) {
+    // Without a cross compiler here, the head compiles that binary from the sources in the package.
+    if ((await missingCrossPackages(architecture)).length === 0)
+      await nativeProgram(join(home, "bundle/native"), architecture);
+  }
   const handleSigner = join(home, "bundle/native/sign-handles.so");
   await compileHandleSigner(handleSigner);
   chmodSync(handleSigner, 0o644);

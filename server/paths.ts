@@ -48,6 +48,9 @@ export const imageDefinitions: string = join(root, "images");
 /** Script that runs a command inside an image's root file system. */
 export const insideImageScript: string = join(imageDefinitions, "inside.sh");
 
+/** Script that runs a command with emulation of another architecture. */
+export const emulationScript: string = join(imageDefinitions, "emulate.pl");
+
 /** Script that installs packages, files and kernel modules inside a copy of an image. */
 export const editImageScript: string = join(imageDefinitions, "edit.sh");
 

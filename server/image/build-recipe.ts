@@ -3,10 +3,11 @@ import type { ImageVersion } from "../model/image.ts";
 import { currentTag, isImageName } from "../model/image-reference.ts";
 import { imageDefinitions } from "../paths.ts";
 import { buildImage, type BuildOptions, type BuildResult, builtVersion, versionWithDigest } from "./build.ts";
+import { prepareArchitecture, withNodeFor } from "./cross-build.ts";
 import { checkBase, derivationDigest, deriveImage } from "./derive.ts";
 import { findDefinition } from "./find-definition.ts";
 import { type BuildRequest, type Recipe, resolveRecipe } from "./recipe.ts";
-import { createImageCatalog, findUnreadable } from "./versions.ts";
+import { createImageCatalog, findUnreadable, manifestOf } from "./versions.ts";
 
 export type RequestOptions = Omit<BuildOptions, "definitionDirectory"> & {
   /** Directory of the site's own definitions. */
@@ -17,7 +18,8 @@ type PlanOptions = Pick<RequestOptions, "store" | "siteDirectory" | "tag" | "arc
 
 /** Builds and tags an image. A base image that is defined but has never been built is built first. */
 export async function buildRequested(request: BuildRequest, options: RequestOptions): Promise<BuildResult> {
-  return await buildRecipe(resolveRecipe(request, options), options, []);
+  const recipe = resolveRecipe(request, options);
+  return await buildRecipe(recipe, await prepareArchitecture(options), []);
 }
 
 /** Validates a request. Returns the existing version with identical inputs, or undefined if a build is needed. */
@@ -26,7 +28,7 @@ export async function findRequested(
   options: PlanOptions & { force?: boolean },
 ): Promise<ImageVersion | undefined> {
   const recipe = resolveRecipe(request, options);
-  return options.force === true ? undefined : await findBuilt(recipe, options, []);
+  return options.force === true ? undefined : await findBuilt(recipe, withNodeFor(options), []);
 }
 
 /** `dependents` are the images that wait for this one. */
@@ -91,17 +93,8 @@ function findBase(
 ): ImageVersion | Recipe {
   const { store, siteDirectory, architecture } = options;
   const catalog = createImageCatalog(store);
-  const base = catalog.find(from);
-  if (base?.architecture === architecture) return base;
-  if (base !== undefined) {
-    throw new AppError(
-      "invalid",
-      `the base image ${from} is built for ${base.architecture}, not ${architecture}`,
-      {
-        hint: `--architecture ${base.architecture}`,
-      },
-    );
-  }
+  const base = catalog.find(from, architecture);
+  if (base !== undefined) return base;
   const unreadable = findUnreadable(catalog, from);
   if (unreadable !== undefined)
     throw new AppError("environment", unreadable.message, { hint: unreadable.hint });
@@ -111,11 +104,19 @@ function findBase(
       `images are built from each other: ${[...dependents, name, from].join(" from ")}`,
     );
   }
-  if (
-    isImageName(from) &&
-    [siteDirectory, imageDefinitions].some((each) => findDefinition(each, from) !== undefined)
-  ) {
-    return resolveRecipe({ name: from }, { ...options, tag: currentTag });
+  const other = catalog.find(from);
+  const isDefined = (): boolean =>
+    [siteDirectory, imageDefinitions].some((each) => findDefinition(each, from) !== undefined) ||
+    (other !== undefined && manifestOf(other)?.additions?.from !== undefined);
+  if (isImageName(from) && isDefined()) return resolveRecipe({ name: from }, { ...options, tag: currentTag });
+  if (other !== undefined) {
+    throw new AppError(
+      "invalid",
+      `the base image ${from} is built for ${other.architecture}, not ${architecture}`,
+      {
+        hint: `--architecture ${other.architecture}, or first build or import the base with --architecture ${architecture}`,
+      },
+    );
   }
   throw new AppError("not-found", `the base image ${from} of ${name} was not found in ${store}`, {
     hint: "provision list-images",

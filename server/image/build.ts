@@ -1,7 +1,7 @@
 import path from "node:path";
 import { AppError } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
-import type { ImageArchitecture } from "../model/image-architecture.ts";
+import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { type ImageDefinition, readDefinition } from "./definition.ts";
 import { changesOnly, finishVersion, publishVersion, storedVersion } from "./finish.ts";
@@ -162,13 +162,13 @@ export function kernelVersionOf(
   { store, architecture }: Pick<BuildOptions, "store" | "architecture">,
 ): ImageVersion | undefined {
   if (kernelOf === undefined) return undefined;
-  const version = createImageCatalog(store).find(kernelOf);
-  if (version?.architecture === architecture) return version;
+  const version = createImageCatalog(store).find(kernelOf, architecture);
+  if (version !== undefined) return version;
   throw new AppError(
     "not-found",
     `${name} uses the kernel of image ${kernelOf}, but ${store} has no current ${architecture} version of it`,
     {
-      hint: `provision build-image ${kernelOf}`,
+      hint: `provision build-image ${kernelOf}${architecture === hostArchitecture ? "" : ` --architecture ${architecture}`}`,
     },
   );
 }

@@ -6,6 +6,7 @@ import type { Log } from "../lib/log.ts";
 import type { ImageArchitecture } from "../model/image-architecture.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { kernelVersionOf } from "./build.ts";
+import { prepareArchitecture } from "./cross-build.ts";
 import { customizeScript, type ImageDefinition, readDefinition } from "./definition.ts";
 import { lastWords } from "./failure.ts";
 import { changesOnly, finishVersion, publishVersion } from "./finish.ts";
@@ -46,7 +47,8 @@ export type TreeSource = {
 };
 
 /** Imports a root file system as a new image version, adds what a node needs, and tags it. */
-export async function importImage(options: ImportOptions): Promise<ImageVersion> {
+export async function importImage(given: ImportOptions): Promise<ImageVersion> {
+  const options = await prepareArchitecture(given);
   const { signal, onProgress, architecture } = options;
   const source = parseSource(options.source);
   return await adoptTree(options, {

@@ -3,6 +3,7 @@ import path from "node:path";
 import { execa, type Options } from "execa";
 import { shellQuoted } from "../lib/shell-quote.ts";
 import { insideImageScript } from "../paths.ts";
+import { architectureOfTree, emulationPrefix } from "./emulation.ts";
 
 /** Where a command inside finds what it was given. */
 export const sharedPlace = "/run/provision-shared";
@@ -64,6 +65,7 @@ export function runInside<Given extends Options>(run: InsideRun, options: Given)
   const { root, shared, command, network, terminal, service } = run;
   const namespaces = ["--mount", "--pid", "--ipc", "--uts", ...(network ? [] : ["--net"])];
   const words = [
+    ...emulationPrefix(architectureOfTree(root)),
     "setpriv",
     "--pdeathsig",
     "KILL",
@@ -77,7 +79,7 @@ export function runInside<Given extends Options>(run: InsideRun, options: Given)
     shared,
     ...command,
   ];
-  const line = words.map(shellQuoted).join(" ");
+  const line = `exec ${words.map(shellQuoted).join(" ")}`;
   const [file = "", ...args] = terminal
     ? ["script", "--quiet", "--return", "--command", line, "/dev/null"]
     : words;

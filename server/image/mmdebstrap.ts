@@ -3,8 +3,9 @@ import path from "node:path";
 import { execa } from "execa";
 import { AppError, errnoOf } from "../lib/errors.ts";
 import { shellQuoted } from "../lib/shell-quote.ts";
-import type { ImageArchitecture } from "../model/image-architecture.ts";
+import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
 import { type ImageDefinition, customizeScript } from "./definition.ts";
+import { emulationPrefix } from "./emulation.ts";
 import { failureHint, lastWords } from "./failure.ts";
 import { proxyVariables } from "./inside.ts";
 
@@ -36,7 +37,7 @@ const endTimeoutMs = 15_000;
 /** Runs mmdebstrap to its end. When the signal is aborted it is ended, and this rejects after it is gone. */
 export async function runMmdebstrap(run: MmdebstrapRun): Promise<void> {
   const [file = "", ...args] = [
-    ...(run.isolated ? isolation : []),
+    ...(run.isolated ? [...emulationPrefix(run.architecture), ...isolation] : []),
     "mmdebstrap",
     ...mmdebstrapArguments(run),
   ];
@@ -97,6 +98,8 @@ export function mmdebstrapArguments(
     "--format=directory",
     `--variant=${definition.variant}`,
     `--architectures=${architecture}`,
+    // The emulator is already checked and loaded; mmdebstrap would copy it into the tree.
+    ...(architecture === hostArchitecture ? [] : ["--skip=check/qemu"]),
     `--components=${definition.components.join(",")}`,
     // The tree is thrown away when the machine fails meanwhile.
     "--dpkgopt=force-unsafe-io",

@@ -7,13 +7,34 @@ import {
   imageArchitectures,
 } from "../model/image-architecture.ts";
 import { fileDigest } from "./inputs.ts";
+import type { NodePackage } from "./node-download.ts";
 
 /** What is known of the Node runtime that goes into an image. */
 export type NodeBinary = { sha256: string; version?: string };
 
+/** The SHA-256 of `bin/node` in the npm packages that package.json pins. A test keeps both in step. */
+const pinnedDigests: Readonly<Record<ImageArchitecture, string>> = {
+  amd64: "ab9c8eecf9f82d6693cdc3accced17034065c8d96213b0aa76a7e803d20ae1da",
+  arm64: "71b004f18a82f3ea8f26109798564a12e5e4c7989a4c35b93851830b5815dd03",
+};
+const pinnedVersion = "26.10.0";
+
+export function pinnedNodePackage(architecture: ImageArchitecture): NodePackage {
+  const name = `node-linux-${architectureNames[architecture].node}`;
+  return { name, version: pinnedVersion, sha256: pinnedDigests[architecture] };
+}
+
+/** Returns where the head caches the pinned Node of another architecture. */
+export function downloadedNode(architecture: ImageArchitecture): string {
+  return `/var/cache/provision/node/${pinnedVersion}-${architecture}`;
+}
+
 /** Looks at the binary; throws when it cannot run in an image of that architecture. */
 export async function inspectNodeBinary(file: string, architecture: ImageArchitecture): Promise<NodeBinary> {
-  const found = elfArchitecture(header(file));
+  // Its digest is known, so a dry run needs no download. A build has verified the file before.
+  if (file === downloadedNode(architecture))
+    return { sha256: pinnedDigests[architecture], version: `v${pinnedVersion}` };
+  const found = programArchitecture(file);
   if (found !== architecture) {
     throw new AppError(
       "invalid",
@@ -28,6 +49,11 @@ export async function inspectNodeBinary(file: string, architecture: ImageArchite
   const result = await execa(file, ["--version"], { reject: false, timeout: 10_000, stdin: "ignore" });
   const version = result.failed ? undefined : result.stdout.trim();
   return version === undefined ? { sha256 } : { sha256, version };
+}
+
+/** Returns the architecture of an executable file, or undefined if it is not an ELF file for one of ours. */
+export function programArchitecture(file: string): ImageArchitecture | undefined {
+  return elfArchitecture(header(file));
 }
 
 /** e_machine of an ELF file's header (elf(5)); undefined for anything that is none, or of another kind. */

@@ -4,6 +4,7 @@ import { AppError } from "../lib/errors.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { copyEditScripts } from "./derive-inputs.ts";
 import { dkmsFailure } from "./dkms-failure.ts";
+import { prepareArchitecture } from "./cross-build.ts";
 import { resolveInside } from "./foreign-tree.ts";
 import { adoptTree, type ImportOptions } from "./import.ts";
 import { proxyVariables, runInside, sharedPlace } from "./inside.ts";
@@ -28,7 +29,8 @@ const shellOf = (root: string): string =>
  * Runs a shell in a copy of an image version. If it exits with 0 and the user confirms, saves the copy and returns
  * the new version. Returns undefined if the user declines.
  */
-export async function shellImage(options: ShellOptions): Promise<ImageVersion | undefined> {
+export async function shellImage(given: ShellOptions): Promise<ImageVersion | undefined> {
+  const options = await prepareArchitecture({ ...given, architecture: given.image.architecture });
   const { image, signal, terminal } = options;
   const additions = manifestOf(image)?.additions;
   const declined = new AppError("conflict", "changes discarded");

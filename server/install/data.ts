@@ -54,7 +54,7 @@ export function findData(root: SystemRoot, configFile: string): Data {
   const trees = [
     ...images.flatMap((directory) => imageFiles(root, directory)),
     ...matching(root, imageStore, /^\.building-\d+(?:-\d+)?$/),
-    ...matching(root, cacheDirectory, /^disks$/),
+    ...matching(root, cacheDirectory, /^(?:disks|node)$/),
     ...matching(root, backups, /^(?:provision-\d{4}-.*\.db(?:[.-].*)?|[0-9a-f]{16}\.unfinished.*)$/),
     ...Object.entries(generatedDirectories)
       .filter(([name, contents]) => matching(root, join(stateDirectory, name), contents).length > 0)

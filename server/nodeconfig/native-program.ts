@@ -2,11 +2,12 @@ import { createHash, randomUUID } from "node:crypto";
 import { copyFile, mkdir, mkdtempDisposable, readdir, readFile, rename, rm, symlink } from "node:fs/promises";
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, dirname, isAbsolute, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { execa } from "execa";
 import { AppError, messageOf } from "../lib/errors.ts";
-import { architectureNames, hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
+import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
 import { nativeSources, prebuiltNativeProgram } from "../paths.ts";
+import { crossCompiler, missingCrossPackages } from "../system/cross-compiler.ts";
 
 /** Static, as nodes have other libraries than the head. */
 const options = ["-std=c11", "-O2", "-Wall", "-Wextra", "-static", "-s"];
@@ -56,23 +57,6 @@ export async function nativeProgram(
 
 function subdirectoryOf(architecture: ImageArchitecture): string {
   return architecture === hostArchitecture ? "" : architecture;
-}
-
-function crossCompiler(architecture: ImageArchitecture): string {
-  return `${architectureNames[architecture].triplet}-gcc`;
-}
-
-/** Returns the Debian packages that this machine lacks to provide mexec for another architecture. */
-export async function missingCrossPackages(architecture: ImageArchitecture): Promise<string[]> {
-  if (architecture === hostArchitecture || prebuiltNativeProgram(architecture) !== undefined) return [];
-  const compiler = `gcc-${architectureNames[architecture].triplet.replace("_", "-")}`;
-  const library = `libc6-dev-${architecture}-cross`;
-  const { failed, stdout } = await execa(crossCompiler(architecture), ["-print-file-name=libc.a"], {
-    reject: false,
-  });
-  if (failed) return [compiler, library];
-  // The compiler prints the bare name of a library that it cannot find.
-  return isAbsolute(stdout) ? [] : [library];
 }
 
 async function sourceFiles(): Promise<string[]> {

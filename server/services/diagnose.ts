@@ -4,6 +4,7 @@ import { findUnreadable } from "../image/versions.ts";
 import { systemClock } from "../lib/clock.ts";
 import { AppError } from "../lib/errors.ts";
 import { type Mac, parseMac } from "../lib/mac.ts";
+import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
 import type { WhyResponse } from "../model/responses.ts";
 import { debianLoaderDirectories } from "../model/arch.ts";
 import type { BootEvent } from "../model/boot-event.ts";
@@ -32,6 +33,7 @@ type Deps = Pick<
   | "loaderFor"
   | "running"
   | "liveUpdates"
+  | "crossPrograms"
 >;
 
 /** Explains how far a boot got and why it stopped. */
@@ -89,7 +91,9 @@ export class DiagnoseService {
     if (node === undefined) return answer;
     const storage = deps.storage.stateOf(node.id);
     const findings = [...answer.findings, ...(storage === undefined ? [] : storageFindings(storage))];
-    const updates = await deps.liveUpdates.stateOf(node, deps.desk.planOf(node));
+    const plan = deps.desk.planOf(node);
+    findings.push(...(await this.#mexecFindings(plan.image?.architecture)));
+    const updates = await deps.liveUpdates.stateOf(node, plan);
     const withPower = await this.#power.withPowerState({ ...answer, findings }, node, powerOf);
     return withNodeFindings(withUpdateFindings(withPower, updates), {
       ip: node.ip,
@@ -97,6 +101,14 @@ export class DiagnoseService {
       wait: tracker.waitOf(node),
       nowMs: systemClock.nowMs(),
     });
+  }
+
+  async #mexecFindings(architecture: ImageArchitecture = hostArchitecture): Promise<string[]> {
+    if (architecture === hostArchitecture) return [];
+    const { error } = await this.#deps.crossPrograms.of(architecture);
+    if (error === undefined) return [];
+    const fix = error.hint === undefined ? "" : `; ${error.hint}, then reboot the node`;
+    return [`it cannot run jobs: ${error.message}${fix}`];
   }
 
   #faultsFor(node: ClusterNode | undefined, events: readonly BootEvent[]): HeadFault[] {

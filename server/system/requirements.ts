@@ -1,7 +1,13 @@
 import { readFileSync } from "node:fs";
+import {
+  hostArchitecture,
+  type ImageArchitecture,
+  imageArchitectures,
+  parseArchitecture,
+} from "../model/image-architecture.ts";
 import { installation, requirementsFile } from "../paths.ts";
 
-const kinds = ["head", "nfs", "nat", "images", "frontend", "lab", "compiler"] as const;
+const kinds = ["head", "nfs", "nat", "images", "frontend", "lab", "compiler", ...imageArchitectures] as const;
 
 /** A system package that Provision uses. packaging/requirements.txt explains the kinds. */
 export type Requirement = {
@@ -12,12 +18,20 @@ export type Requirement = {
   use: string;
 };
 
-/** Returns the system packages that this installation uses. The Debian package needs no compiler. */
-export function readRequirements(): readonly Requirement[] {
+/**
+ * Returns the system packages that this installation uses for nodes of the head's architecture and of `others`. The Debian
+ * package needs no compiler for the head's own.
+ */
+export function readRequirements(others: readonly ImageArchitecture[] = []): readonly Requirement[] {
   return readFileSync(requirementsFile, "utf8")
     .split("\n")
     .filter((line) => line !== "" && !line.startsWith("#"))
     .map(parseRequirement)
+    .filter(
+      ({ kind }) =>
+        parseArchitecture(kind) === undefined ||
+        others.some((each) => each === kind && each !== hostArchitecture),
+    )
     .filter(({ kind }) => kind !== "compiler" || installation !== "deb");
 }
 

@@ -25,7 +25,7 @@ export function addNodeImageFlags(command: Command): Command {
     )
     .option(
       "--node-binary <file>",
-      "Node.js binary that runs the agent on the nodes; must match --architecture (default: the one that Provision runs on)",
+      "Node.js binary that runs the agent on the nodes; must match --architecture (default: the one that Provision runs on, or the same version from npm for another architecture)",
     )
     .option("--image-store <directory>", "image store (default: imageStore in the configuration)");
 }

@@ -49,9 +49,10 @@ export function addShellImage(program: Command, context: CliContext): void {
     const { terminal } = run;
     const settings = nodeImageSettings(run, run.options.definition);
     const { createImageCatalog } = await import("../../../image/versions.ts");
-    const image = createImageCatalog(settings.store).find(reference);
+    const image = createImageCatalog(settings.store).find(reference, run.options.architecture);
     if (image === undefined) {
-      throw new AppError("not-found", `image ${reference} not found in ${settings.store}`, {
+      const which = run.options.architecture === undefined ? "" : ` for ${run.options.architecture}`;
+      throw new AppError("not-found", `image ${reference}${which} not found in ${settings.store}`, {
         hint: "provision list-images",
       });
     }

@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import type { Config } from "../../../config/config.ts";
 import { apiChecks } from "../../../doctor/api-checks.ts";
+import { architectureChecks } from "../../../doctor/architecture-checks.ts";
 import { type Check, fail } from "../../../doctor/check.ts";
 import { readHeadFacts, readMachineFacts } from "../../../doctor/facts.ts";
 import { type HeadFacts, headChecks } from "../../../doctor/head-checks.ts";
@@ -17,7 +18,7 @@ import type { Style, Terminal } from "../../output/terminal.ts";
 
 const text: CommandText = {
   summary: "check the head's machine and configuration, and suggest fixes",
-  description: `Checks the Node.js version, privileges, required programs, the configuration, the network interface and its address, boot loaders, the NFS server, TCP and UDP ports, the network services (DNS, NAT, NTP and node logs), disk space, the database, the default image, and the head itself if it is running. Ports that the head is not using are tested by binding them briefly. Nothing is changed.
+  description: `Checks the Node.js version, privileges, required programs, the configuration, the network interface and its address, boot loaders, the NFS server, TCP and UDP ports, the network services (DNS, NAT, NTP and node logs), disk space, the database, the default image, the packages for nodes of another architecture, and the head itself if it is running. Ports that the head is not using are tested by binding them briefly. Nothing is changed.
 
 Each line starts with "ok", "!" (a warning: the head can run, but something is missing) or "x" (a failure that you must fix).`,
   examples: [
@@ -60,12 +61,18 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
     return [fail("configuration", detail, error.hint ?? `edit ${run.configFile()}`)];
   }
   const [nfs, store] = await Promise.all([nfsOf(config, searchPath), storeOf(run)]);
+  const { missingEmulationPackages } = await import("../../../image/emulation.ts");
+  const { missingCrossPackages } = await import("../../../system/cross-compiler.ts");
   const isRunning = "status" in store && (store.status.running || store.status.starting === true);
   // A head that runs would take our question for a machine's.
   const others =
     run.options.probe === true && !isRunning ? { otherServers: await dhcpServersOn(config.interface) } : {};
   return [
     ...headChecks(config, await readHeadFacts(config, { nfs, store, ...others })),
+    ...(await architectureChecks("images" in store ? store.images : [], async (architecture) => [
+      ...(await missingEmulationPackages(architecture, searchPath)),
+      ...(await missingCrossPackages(architecture)),
+    ])),
     ...apiChecks(config.api, "status" in store ? store.status.api : undefined, Date.now()),
     ...(await serviceChecks(config, "status" in store ? store.status.parts : [], searchPath)),
   ];

@@ -9,6 +9,7 @@ import {
 import { act, type CommandText, define } from "../../define.ts";
 import { renderTable } from "../../output/table.ts";
 import type { CliContext, Run } from "../../run.ts";
+import { architectureFlag, type ArchitectureOption } from "../images/architecture-flag.ts";
 
 const text: CommandText = {
   summary: "install the system packages that Provision uses",
@@ -18,6 +19,7 @@ Packages are installed on Debian 12 and 13. On any other distribution, the comma
   examples: [
     ["sudo provision setup", "install everything that is missing"],
     ["sudo provision setup --without-lab", "the same on a head that does not need QEMU"],
+    ["sudo provision setup --architecture arm64", "prepare an x86-64 head for arm64 nodes"],
     ["provision setup --dry-run", "list what is missing"],
   ],
   exitStatus: [
@@ -27,21 +29,26 @@ Packages are installed on Debian 12 and 13. On any other distribution, the comma
   ],
 };
 
-type Options = { withoutLab?: boolean };
+type Options = ArchitectureOption & { withoutLab?: boolean };
 
 /** `provision setup` */
 export function addSetup(program: Command, context: CliContext): void {
-  const command = define(program, "setup", text).option(
-    "--without-lab",
-    "skip the packages that only provision lab needs",
-  );
+  const command = define(program, "setup", text)
+    .option("--without-lab", "skip the packages that only provision lab needs")
+    .option(
+      "--architecture <name>",
+      "also install the emulator and cross compiler for amd64 or arm64 nodes",
+      architectureFlag,
+    );
   act<Options>(command, text, "changes", context, async (run) => {
-    const { withoutLab = false, dryRun = false, json = false } = run.options;
+    const { withoutLab = false, dryRun = false, json = false, architecture } = run.options;
     const distribution = readDistribution();
-    const wanted = readRequirements().filter(({ kind }) => !(withoutLab && kind === "lab"));
+    const wanted = readRequirements(architecture === undefined ? [] : [architecture]).filter(
+      ({ kind }) => !(withoutLab && kind === "lab"),
+    );
     const missing = await missingRequirements(wanted, distribution, context.env["PATH"] ?? "");
     const installs = missing.length > 0 && distribution.isSupported && !dryRun;
-    if (installs) await install(missing);
+    if (installs) await install(missing, architecture);
     if (json) {
       const [installed, left] = installs ? [missing, []] : [[], missing];
       run.json({
@@ -64,11 +71,11 @@ export function addSetup(program: Command, context: CliContext): void {
   });
 }
 
-async function install(missing: readonly Requirement[]): Promise<void> {
+async function install(missing: readonly Requirement[], architecture: string | undefined): Promise<void> {
   const names = missing.map(({ debianPackage }) => debianPackage);
   if (process.getuid?.() !== 0)
     throw new AppError("forbidden", `installing ${names.join(", ")} requires root`, {
-      hint: "sudo provision setup",
+      hint: `sudo provision setup${architecture === undefined ? "" : ` --architecture ${architecture}`}`,
     });
   await installDebianPackages(names);
 }
