@@ -50,7 +50,7 @@ export async function missingEmulationPackages(
 
 /** @throws AppError "environment" if a program of this architecture cannot be started in the namespaces of a build */
 export async function checkEmulation(architecture: ImageArchitecture, searchPath: string): Promise<void> {
-  const [file = "", ...args] = [
+  const [file, ...args] = [
     ...emulationPrefix(architecture),
     "unshare",
     "--mount-proc",

@@ -160,6 +160,7 @@ const reading: Step[] = [
     "why n001",
     "why 52:54:00:ff:00:02",
     "render remote",
+    "render remote --architecture amd64",
   ].flatMap((line) => [cli(line), cli(`${line} --json`)]),
   ...[
     "list-nodes missing",
@@ -217,6 +218,9 @@ const images: Step[] = [
   cli(`promote-image base@${versions[3]} --tag test --dry-run --json`),
   cli(`promote-image base@${versions[3]} --tag canary --json`),
   cli("rollback-image base --tag canary --dry-run --json"),
+  cli("rollback-image base --tag canary --architecture amd64 --dry-run --json"),
+  cli("promote-image base:canary --architecture amd64 --dry-run --json"),
+  fails(cli("remove-image base:canary --architecture arm64")),
   cli("rollback-image base --tag canary --json"),
   fails(cli("promote-image missing")),
   fails(cli("promote-image base --tag Bad")),
