@@ -5,10 +5,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/magic.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -18,14 +21,17 @@ static unsigned made, idle_count;
 static bool divided;
 
 #define IDLE_MOST 64
+#define KILL_PASSES_MOST 100
 
-static void write_to(const char *directory, const char *name, const char *text) {
+/* False with errno set. Most callers ignore that: what the kernel does not have is not counted. */
+static bool write_to(const char *directory, const char *name, const char *text) {
   char path[PATH_MAX];
   snprintf(path, sizeof path, "%s/%s", directory, name);
   const int file = open(path, O_WRONLY | O_CLOEXEC);
-  if (file < 0) return;
-  if (write(file, text, strlen(text)) < 0) errno = 0; /* what the kernel does not have is not counted */
+  if (file < 0) return false;
+  const bool written = write(file, text, strlen(text)) >= 0;
   close(file);
+  return written;
 }
 
 /* Our own group: where cgroup v2 is mounted, and our place in it. */
@@ -46,10 +52,26 @@ static bool find_parent(void) {
   return true;
 }
 
+/* systemd's legacy mode, the default of EL 8, mounts only cgroup v1. A v2 hierarchy beside it has no controllers, but tracks processes and CPU time. */
+static bool mount_beside_v1(void) {
+  static const char path[] = "/run/provision-cgroup";
+  struct statfs legacy;
+  if (statfs("/sys/fs/cgroup/systemd", &legacy) != 0 || legacy.f_type != CGROUP_SUPER_MAGIC) return false;
+  return (mkdir(path, 0755) == 0 || errno == EEXIST) && mount("cgroup2", path, "cgroup2", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) == 0;
+}
+
+/* Older versions of systemd do not mark a delegated group. The unit of a node's agent always has Delegate=yes. */
+static bool is_delegated(const char *path) {
+  char mark[8] = "";
+  const char *name = strrchr(path, '/');
+  if (name != NULL && strcmp(name, "/provision-agent.service") == 0) return true;
+  return getxattr(path, "trusted.delegate", mark, sizeof mark - 1) > 0 && mark[0] == '1';
+}
+
 /* Processes cannot be in a group whose controllers are given to groups below it, so all of them move to one of their own. */
 static void divide_unit(void) {
-  char delegated[8] = "", path[PATH_MAX], line[64];
-  if (getxattr(parent, "trusted.delegate", delegated, sizeof delegated - 1) < 1 || delegated[0] != '1') return;
+  char path[PATH_MAX], line[64];
+  if (!is_delegated(parent)) return;
   snprintf(path, sizeof path, "%s/agent", parent);
   if (mkdir(path, 0755) != 0 && errno != EEXIST) return;
   for (int round = 0; round < 3; round++) {
@@ -67,23 +89,45 @@ static void divide_unit(void) {
   divided = true;
 }
 
-static void remove_tree(const char *path) {
+/*
+ * Replaces cgroup.kill before Linux 5.14. A process with a pending SIGKILL cannot fork, so the group is finished when a pass finds the
+ * same processes as the one before.
+ */
+static void kill_members(const char *directory) {
+  char path[PATH_MAX];
+  uint64_t digest = 0, before;
+  if ((size_t)snprintf(path, sizeof path, "%s/cgroup.procs", directory) >= sizeof path) return;
+  int passes = 0;
+  do {
+    FILE *list = fopen(path, "re");
+    if (list == NULL) return;
+    before = digest;
+    digest = 0;
+    /* A process of another PID namespace is listed as 0. */
+    for (int pid; fscanf(list, "%d", &pid) == 1; digest = 31 * digest + (uint64_t)pid)
+      if (pid > 0) kill(pid, SIGKILL);
+    fclose(list);
+  } while (digest != before && ++passes < KILL_PASSES_MOST);
+}
+
+static void remove_tree(const char *path, bool kills) {
+  if (kills) kill_members(path);
   DIR *directory = opendir(path);
   if (directory == NULL) return;
   for (struct dirent *entry = readdir(directory); entry != NULL; entry = readdir(directory)) {
     char child[PATH_MAX];
     if (entry->d_type != DT_DIR || entry->d_name[0] == '.') continue;
-    if ((size_t)snprintf(child, sizeof child, "%s/%s", path, entry->d_name) < sizeof child) remove_tree(child);
+    if ((size_t)snprintf(child, sizeof child, "%s/%s", path, entry->d_name) < sizeof child) remove_tree(child, kills);
   }
   closedir(directory);
   rmdir(path);
 }
 
 static void kill_tree(const char *path) {
-  write_to(path, "cgroup.kill", "1");
+  const bool killed = write_to(path, "cgroup.kill", "1");
   /* The dead leave at once, but for those whose disk or file server does not answer. */
   for (int i = 0; i < 50; i++) {
-    remove_tree(path);
+    remove_tree(path, !killed);
     if (access(path, F_OK) != 0) return;
     usleep(2000);
   }
@@ -103,15 +147,15 @@ static void remove_leftovers(void) {
 }
 
 const char *groups_begin(char *fault, size_t length) {
-  if (!find_parent()) {
+  if (!find_parent() && !(mount_beside_v1() && find_parent())) {
     snprintf(fault, length, "cgroup v2 is not mounted");
     return NULL;
   }
   /* A mexecd that follows another in the same unit is in the part of it that the first has made. */
   char *slash = strrchr(parent, '/');
-  char above[sizeof parent], delegated[8] = "";
+  char above[sizeof parent];
   snprintf(above, sizeof above, "%.*s", (int)(slash - parent), parent);
-  if (strcmp(slash, "/agent") == 0 && getxattr(above, "trusted.delegate", delegated, sizeof delegated - 1) > 0) *slash = '\0';
+  if (strcmp(slash, "/agent") == 0 && is_delegated(above)) *slash = '\0';
   remove_leftovers();
   divide_unit();
   snprintf(base, sizeof base, "%s/mexec.%d", parent, (int)getpid());
@@ -170,8 +214,9 @@ static struct group *make(void) {
   if (mkdir(path, 0755) == 0) {
     group->directory = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
     group->kill = openat(group->directory, "cgroup.kill", O_WRONLY | O_CLOEXEC);
+    const bool can_kill = group->kill >= 0 || errno == ENOENT;
     group->events = openat(group->directory, "cgroup.events", O_RDONLY | O_CLOEXEC);
-    if (group->directory >= 0 && group->kill >= 0 && group->events >= 0) return group;
+    if (group->directory >= 0 && can_kill && group->events >= 0) return group;
     const int error = errno;
     if (group->directory >= 0) close(group->directory);
     if (group->kill >= 0) close(group->kill);
@@ -187,7 +232,7 @@ static bool discard(struct group *group) {
   snprintf(path, sizeof path, "%s/%s", base, group->name);
   if (rmdir(path) != 0 && errno == EBUSY) return false;
   close(group->directory);
-  close(group->kill);
+  if (group->kill >= 0) close(group->kill);
   close(group->events);
   free(group);
   return true;
@@ -211,10 +256,19 @@ struct group *group_take(void) {
   return group;
 }
 
+bool group_add_process(const struct group *group, int pid) {
+  char path[PATH_MAX], text[16];
+  snprintf(path, sizeof path, "%s/%s", base, group->name);
+  snprintf(text, sizeof text, "%d", pid);
+  return write_to(path, "cgroup.procs", text);
+}
+
 void group_kill(struct group *group) {
   group->killed = true;
-  /* A kernel before 5.14 has none of it; Debian 12 has 6.1. */
-  if (write(group->kill, "1", 1) < 0) errno = 0;
+  if (group->kill >= 0 && write(group->kill, "1", 1) == 1) return;
+  char path[PATH_MAX];
+  snprintf(path, sizeof path, "%s/%s", base, group->name);
+  kill_members(path);
 }
 
 void group_return(struct group *group, uint64_t processor) {

@@ -6,7 +6,7 @@
 
 struct group {
   int directory; /* O_PATH, for clone3 */
-  int kill;
+  int kill; /* cgroup.kill; -1 before Linux 5.14 */
   int events;
   char name[24];
   uint64_t processor_before; /* µs used by the jobs before */
@@ -22,6 +22,8 @@ const char *groups_begin(char *fault, size_t length);
 
 /* NULL with errno set when the kernel refuses. */
 struct group *group_take(void);
+/* Moves a process into it. False with errno set. */
+bool group_add_process(const struct group *group, int pid);
 /* Every process in it dies now. */
 void group_kill(struct group *group);
 /* Gives it back after a job that used so many µs of processor: whatever is left in it is killed. */

@@ -86,10 +86,28 @@ void job_close_streams(const int streams[3]) {
   }
 }
 
+/* Before Linux 5.7, a process cannot be created in a control group. The child waits until it has been moved there, so that nothing that it starts escapes. */
+static pid_t fork_and_move(const struct group *group, uint64_t flags) {
+  int gate[2];
+  char go;
+  if (pipe2(gate, O_CLOEXEC) != 0) return -1;
+  /* clone(2) cannot create a time namespace. */
+  const pid_t pid = (pid_t)syscall(SYS_clone, (flags & ~(uint64_t)CLONE_NEWTIME) | SIGCHLD, NULL, NULL, NULL, NULL);
+  const bool moved = pid > 0 && group_add_process(group, pid) && write(gate[1], "", 1) == 1;
+  const int error = errno;
+  close(gate[1]);
+  if (pid == 0 && read(gate[0], &go, 1) != 1) _exit(255);
+  close(gate[0]);
+  errno = error;
+  return pid == 0 || moved ? pid : -1;
+}
+
 pid_t job_fork(const struct group *group, uint64_t flags) {
   struct clone_args arguments = {
       .flags = CLONE_INTO_CGROUP | flags, .exit_signal = SIGCHLD, .cgroup = (uint64_t)group->directory};
-  return (pid_t)syscall(SYS_clone3, &arguments, sizeof arguments);
+  const pid_t pid = (pid_t)syscall(SYS_clone3, &arguments, sizeof arguments);
+  /* Linux 5.3 to 5.6 have clone3, but reject the longer structure with E2BIG. */
+  return pid < 0 && (errno == ENOSYS || errno == E2BIG) ? fork_and_move(group, flags) : pid;
 }
 
 /* A plain fork, as a directory on a file server that is silent must hold up nobody but the child. */

@@ -11,7 +11,6 @@
 #include <string.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "control.h"
@@ -109,7 +108,7 @@ static void arrange_files(const int *files, int count, int first) {
   for (int i = 0; i < count; i++) copies[i] = fcntl(files[i], F_DUPFD, first + count);
   for (int i = 0; i < count; i++)
     if (dup2(copies[i], first + i) < 0) _exit(255);
-  syscall(SYS_close_range, (unsigned)(first + count), ~0u, 0u);
+  process_close_files(first + count);
 }
 
 static _Noreturn void become_init(const struct process *process, const struct owner *owner, const int files[4]) {
@@ -120,7 +119,7 @@ static _Noreturn void become_init(const struct process *process, const struct ow
   if (command < 0 || program < 0 || chdir("/") != 0) _exit(255);
   const int kept[] = {files[3], program};
   arrange_files(kept, 2, INIT_STATUS_FILE);
-  syscall(SYS_close_range, 0u, 2u, 0u);
+  for (int file = 0; file <= STDERR_FILENO; file++) close(file);
   fcntl(INIT_STATUS_FILE + 1, F_SETFD, FD_CLOEXEC);
   char *arguments[] = {"mexec-init", NULL}, *environment[] = {NULL};
   fexecve(INIT_STATUS_FILE + 1, arguments, environment);

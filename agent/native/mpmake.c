@@ -36,6 +36,8 @@
 #include "signals.h"
 
 #define PROGRESS_SECONDS 0.25
+/* Linux has pidfds since 5.3. Without them, the processes of lines are polled at this interval. */
+#define PROCESS_POLL_MS 10
 
 /* On a clock that nobody sets. */
 static double now_seconds(void) {
@@ -127,7 +129,7 @@ static void line_accept(struct driver *driver) {
     if (question.again) line_returned(driver, peer.pid, &question);
     line.pid = peer.pid;
     line.process = (int)syscall(SYS_pidfd_open, peer.pid, 0);
-    if (line.process >= 0 && driver->running_count + 1 < RUNNING_MOST) {
+    if ((line.process >= 0 || errno == ENOSYS) && driver->running_count + 1 < RUNNING_MOST) {
       driver->running[driver->running_count++] = line;
       return;
     }
@@ -174,7 +176,7 @@ static void line_end(struct driver *driver, unsigned index) {
     else driver->done_here++;
     count_line(driver, line, -1);
   }
-  close(line->process);
+  if (line->process >= 0) close(line->process);
   memmove(line, line + 1, (--driver->running_count - index) * sizeof *line);
 }
 
@@ -200,6 +202,9 @@ static void sum_up(const struct driver *driver) {
  * been looked up: while a makefile is read they are not, and what $(eval) does is reading. So the inner $(SHELL) is the makefiles' own. (`+=` to
  * .SHELLFLAGS would do with 4.3; 4.4.1 takes the last part alone.) MAKEFILE_LIST is emptied
  * for those that look for themselves at its first place.
+ *
+ * make 4.3, unless patched as in Debian and EL, leaves an inherited jobserver open in every line until it has run a recursive one.
+ * All lines would then look recursive and stay here, so it runs one first, to remake an optional makefile.
  */
 static void make_first_makefile(char *path, size_t size, const char *shell) {
   const int file = memfd_create("mpmake", 0);
@@ -208,6 +213,10 @@ static void make_first_makefile(char *path, size_t size, const char *shell) {
           "%%: override SHELL := %s\n"
           "%%: .SHELLFLAGS = $(if $(MPMAKE-WAS),,$(eval .mpmake: MPMAKE-WAS := $$(eval MPMAKE-WAS := $$$$(.SHELLFLAGS) --mpmake-shell $$$$(SHELL) --)))$(MPMAKE-WAS)\n"
           "%%: export " RECIPE_TARGET " = $@\n"
+          "ifeq ($(MAKE_VERSION),4.3)\n"
+          "-include " RECIPE_FIRST_TARGET "\n"
+          RECIPE_FIRST_TARGET ": ; +@true\n"
+          "endif\n"
           "MAKEFILE_LIST :=\n",
           shell);
   snprintf(path, size, "/proc/%d/fd/%d", getpid(), file);
@@ -267,6 +276,8 @@ static bool take_signal(struct driver *driver, int *status) {
   return false;
 }
 
+static bool has_ended(pid_t pid) { return kill(pid, 0) != 0 && errno == ESRCH; }
+
 static int serve(struct driver *driver) {
   static struct pollfd files[RUNNING_MOST + 3];
   int status = 0;
@@ -276,14 +287,14 @@ static int serve(struct driver *driver) {
     files[2] = (struct pollfd){.fd = driver->agent, .events = POLLIN};
     const unsigned count = driver->running_count;
     for (unsigned i = 0; i < count; i++) files[3 + i] = (struct pollfd){.fd = driver->running[i].process, .events = POLLIN};
-    if (poll(files, 3 + count, -1) < 0) continue;
+    if (poll(files, 3 + count, count > 0 && driver->running[0].process < 0 ? PROCESS_POLL_MS : -1) < 0) continue;
     if (files[1].revents != 0) {
       line_accept(driver);
       /* Lines that it comes after have ended by now, perhaps since we looked: what they wrote is news for it. */
       if (count > 0) poll(files + 3, count, 0);
     }
     for (unsigned i = count; i-- > 0;)
-      if (files[3 + i].revents != 0) line_end(driver, i);
+      if (files[3 + i].fd >= 0 ? files[3 + i].revents != 0 : has_ended(driver->running[i].pid)) line_end(driver, i);
     if (files[2].revents != 0) view_read(driver);
     lines_answer(driver);
     adjust_tokens(driver);

@@ -16,7 +16,7 @@
 
 struct running {
   int connection; /* -1 once answered */
-  int process;    /* pidfd */
+  int process;    /* pidfd; -1 if the kernel has none */
   enum recipe_place place;
   bool held;
   pid_t pid;

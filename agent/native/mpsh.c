@@ -1,7 +1,7 @@
 /*
  * The shell of mpmake's recipes: asks mpmake where a line may run, and runs it there.
  *
- * Tried with GNU make 4.3 (Debian 12) and 4.4.1 (Debian 13):
+ * Tried with GNU make 4.2.1 (EL 8), 4.3 (Debian 12) and 4.4.1 (Debian 13):
  * - `%: override SHELL := …` gives us the lines of recipes and no $(shell …) of a makefile that is being read. It goes before a makefile's own
  *   SHELL and one of the command line; a target's own SHELL goes before it, and such a target then runs here as always.
  * - `%: .SHELLFLAGS = …` goes before the makefile's own flags. Those and its SHELL, which we hide, are read by an assignment to a variable of
@@ -323,6 +323,7 @@ int mpsh_main(int argc, char **argv) {
     become(argv);
   }
   const char *name = getenv(RECIPE_SOCKET), *target = getenv(RECIPE_TARGET);
+  if (target != NULL && strcmp(target, RECIPE_FIRST_TARGET) == 0) return 0;
   if (name == NULL || target == NULL) run_here(&line);
   line.target = strdup(target);
   if (line.target == NULL) abort();

@@ -1,6 +1,7 @@
 #define _GNU_SOURCE
 #include "process.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
@@ -149,11 +150,23 @@ static void take_identity(const struct owner *owner) {
   free(groups);
 }
 
+void process_close_files(int first) {
+  if (syscall(SYS_close_range, (unsigned)first, ~0u, 0u) == 0) return;
+  /* Linux has close_range since 5.9. A job must never start with mexecd's files. */
+  DIR *files = opendir("/proc/self/fd");
+  if (files == NULL) _exit(255);
+  for (const struct dirent *entry; (entry = readdir(files)) != NULL;) {
+    const int file = atoi(entry->d_name);
+    if (file >= first && file != dirfd(files)) close(file);
+  }
+  closedir(files);
+}
+
 static void take_streams(const struct process *process, const int streams[3]) {
   for (int i = 0; i < 3; i++)
     if (dup2(streams[i], i) < 0) _exit(255);
   if (process->flags & PROCESS_TTY) ioctl(STDIN_FILENO, TIOCSCTTY, 0);
-  syscall(SYS_close_range, 3u, ~0u, 0u);
+  process_close_files(3);
 }
 
 /* systemd gives the agent a keyring, in which any process that holds it may read everything. The job's own is made as root, since a user may have 200 keys, and more jobs. */

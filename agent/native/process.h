@@ -47,4 +47,7 @@ void process_leave_keyring(void);
 /* Sets a terminal as the client's is. */
 void process_set_terminal(const struct process *process, int terminal);
 
+/* Closes every descriptor from `first`, which is at least 1, upward. */
+void process_close_files(int first);
+
 #endif

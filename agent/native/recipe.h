@@ -65,6 +65,9 @@ enum recipe_answer { ANSWER_HERE = 'H', ANSWER_AWAY = 'A' };
 #define RECIPE_TOP "MPMAKE_TOP"               /* where mpmake was started */
 #define RECIPE_MAKEFILES "MPMAKE_FILES"   /* what MAKEFILES was */
 
+/* The target of the recursive line that mpmake adds for make 4.3 (mpmake.c). No such file can exist. */
+#define RECIPE_FIRST_TARGET "/proc/self/mpmake"
+
 int mpmake_main(int argc, char **argv);
 int mpsh_main(int argc, char **argv);
 

@@ -1,0 +1,100 @@
+import assert from "node:assert/strict";
+import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { after, it, type TestContext } from "node:test";
+import { execa } from "execa";
+import { encodeSpawn, frame } from "../../agent/local/frames.ts";
+import { Native } from "../../agent/local/native.ts";
+import { root, startJob } from "../support/mexecd-job.ts";
+import { passingAgent } from "../support/passing-agent.ts";
+import { until } from "../support/until.ts";
+import { processBytes } from "../unit/agent/jobs/process-bytes.ts";
+
+/** mexecd and mpmake with the kernel interfaces and control groups of EL 8 and Debian 11. Needs root, cgroup v2, make and a C compiler. */
+const { mexec, place, stop } = await passingAgent();
+after(stop);
+const oldKernel = join(place, "old-kernel");
+await execa("cc", ["-o", oldKernel, join(import.meta.dirname, "../support/old-kernel.c")]);
+await execa("ln", ["-s", mexec, join(place, "mexecd")]);
+const mounts = await execa("findmnt", ["-n", "-t", "cgroup2", "-o", "TARGET"], { lines: true });
+
+/** Starts mexecd behind a shell command, which ends with the program that runs it. */
+async function mexecdAfter(t: TestContext, prefix: string): Promise<Native> {
+  const program = join(place, "wrapper");
+  writeFileSync(program, `#!/bin/sh\n${prefix} ${place}/mexecd "$@"\n`, { mode: 0o755 });
+  const native = new Native({
+    program,
+    socket: join(place, "old.sock"),
+    onConnection: () => undefined,
+    say: console.error,
+  });
+  t.after(async () => await native.stop());
+  await native.ready;
+  return native;
+}
+
+const shell = async (native: Native, script: string): Promise<string> => {
+  const { output, error } = await startJob(native, ["/bin/sh", "-c", script]).ended;
+  return error ?? output;
+};
+
+it("a job runs in its own control group, without mexecd's files", { timeout: 60_000 }, async (t) => {
+  const native = await mexecdAfter(t, `exec 9</dev/null; exec ${oldKernel}`);
+  assert.match(await shell(native, "cat /proc/self/cgroup"), /^0::.*\/mexec\.\d+\/1$/m);
+  assert.equal(await shell(native, "ls /proc/$$/fd"), "0\n1\n2\n");
+});
+
+it("what a job leaves running is killed, in any session", { timeout: 60_000 }, async (t) => {
+  const native = await mexecdAfter(t, `exec ${oldKernel}`);
+  const pid = await shell(native, "setsid sleep 100 >/dev/null 2>&1 & echo $!");
+  assert.match(pid, /^\d+\n$/);
+  await until("the process is gone", () => !existsSync(`/proc/${Number(pid)}`));
+});
+
+it("a migratable job starts in its own PID namespace", { timeout: 60_000 }, async (t) => {
+  const native = await mexecdAfter(t, `exec ${oldKernel}`);
+  const { promise, resolve } = Promise.withResolvers<string>();
+  const spec = processBytes({ directory: "/", command: ["/bin/sh", "-c", "echo $$"] });
+  native.create(frame.spawnMigratable, encodeSpawn(root, spec), (type, payload) => {
+    if (type === frame.stdout || type === frame.error) resolve(payload.toString());
+  });
+  assert.equal(await promise, "2\n");
+});
+
+it("jobs run on a machine that has mounted only cgroup v1", { timeout: 60_000 }, async (t) => {
+  const legacy = [
+    "umount -a -t cgroup2",
+    "mount -t tmpfs none /run",
+    "mount -t tmpfs none /sys/fs/cgroup",
+    "mkdir /sys/fs/cgroup/systemd",
+    "mount -t cgroup -o none,name=systemd none /sys/fs/cgroup/systemd",
+  ].join(" && ");
+  const native = await mexecdAfter(t, `exec unshare --mount sh -c '${legacy} && exec "$@"' -`);
+  assert.equal(await shell(native, "findmnt -n -t cgroup2 -o TARGET"), "/run/provision-cgroup\n");
+});
+
+it(
+  "the agent's unit is divided although systemd has not marked it as delegated",
+  { timeout: 60_000 },
+  async (t) => {
+    const slice = join(mounts.stdout[0] ?? "", basename(place));
+    const unit = join(slice, "provision-agent.service");
+    mkdirSync(unit, { recursive: true });
+    const native = await mexecdAfter(t, `echo $$ >${unit}/cgroup.procs; exec`);
+    t.after(() => {
+      for (const path of [join(unit, "agent"), unit, slice]) if (existsSync(path)) rmdirSync(path);
+    });
+    assert.equal(readFileSync(join(unit, "cgroup.procs"), "utf8"), "");
+    assert.match(await shell(native, "cat /proc/self/cgroup"), /provision-agent\.service\/mexec\.\d+\/1$/m);
+  },
+);
+
+it("mpmake runs no more local recipes at once than it has CPUs", { timeout: 60_000 }, async () => {
+  writeFileSync(join(place, "Makefile"), "all: a b c\na b c:\n\t@./alone\n");
+  writeFileSync(join(place, "alone"), "#!/bin/sh\nmkdir lock && sleep 0.2 && rmdir lock\n", { mode: 0o755 });
+  const { stderr } = await execa(oldKernel, ["taskset", "-c", "0", join(place, "native/bin/mpmake")], {
+    cwd: place,
+    env: { MPMAKE_SLOTS: "4", MPMAKE_HOME: "*", MPMAKE_SUMMARY: "1" },
+  });
+  assert.match(stderr, /3 recipes here/);
+});
