@@ -1,4 +1,4 @@
-import { readlinkSync } from "node:fs";
+import { readlinkSync, realpathSync } from "node:fs";
 import { readText } from "./probes/system.ts";
 
 const checkIntervalMs = 30_000;
@@ -14,11 +14,17 @@ const MADV_DONTNEED = 4;
  * page cache until the kernel needs the memory, and are mapped again on their next use.
  */
 export function releaseUnusedCode(): void {
-  const program = readlinkSync("/proc/self/exe");
+  const program = nodeProgram();
   setInterval(() => {
     const mappedKiB = Number(/^RssFile:\s+(\d+)/m.exec(readText("/proc/self/status") ?? "")?.[1]);
     if (mappedKiB > mappedLimitKiB) unmap(cleanRanges(readText("/proc/self/smaps") ?? "", program));
   }, checkIntervalMs).unref();
+}
+
+/** Returns the path of Node's executable. If Node was started as `ld.so node`, the kernel and `process.execPath` name the loader. */
+export function nodeProgram(): string {
+  const started = readlinkSync("/proc/self/exe");
+  return /\/ld-[^/]*\.so[.\d]*$/.test(started) ? realpathSync(process.argv0) : started;
 }
 
 type Range = { start: bigint; end: bigint };

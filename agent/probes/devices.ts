@@ -76,7 +76,11 @@ export type DiskFiles = {
 /** Undefined for what is no disk: virtual devices, CD and floppy drives, card readers with no card in. */
 export function diskReport(files: DiskFiles): DiskReport | undefined {
   const bytes = Number(files.size ?? 0) * 512;
-  if (!files.hasDevice || files.hidden === "1" || /^(?:sr|fd|loop|ram|zram|dm-|md)\d/.test(files.name))
+  if (
+    !files.hasDevice ||
+    files.hidden === "1" ||
+    /^(?:sr|fd|loop|ram|zram|dm-|md|mtdblock|mmcblk\d+boot)\d/.test(files.name)
+  )
     return undefined;
   if (!(bytes > 0)) return undefined;
   const [path] = files.links.toSorted();

@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, readFileSync, readlinkSync, realpathSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, readlinkSync, realpathSync, statSync } from "node:fs";
 import { release } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { FailoverCount, parseBond } from "./bonds.ts";
@@ -49,7 +49,7 @@ export class System {
   diskSequences(): { name: string; sequence: number }[] {
     return this.disks().map(({ name }) => ({
       name,
-      sequence: Number(this.#text(`sys/block/${name}/diskseq`) ?? 0),
+      sequence: diskSequence(join(this.#root, "sys/block", name)),
     }));
   }
 
@@ -82,7 +82,8 @@ export class System {
     const [uuid, vendor, product] = [
       dmi("product_uuid")?.toLowerCase(),
       dmi("sys_vendor"),
-      dmi("product_name"),
+      // A board that boots with a device tree has no DMI.
+      dmi("product_name") ?? shortText(this.#text("sys/firmware/devicetree/base/model")?.replace(/\0$/, "")),
     ];
     return {
       // /proc/cpuinfo has the frequency of this moment.
@@ -101,7 +102,8 @@ export class System {
     return names.flatMap((name) => {
       const at = `sys/devices/system/cpu/${name}/topology`;
       const socket = this.#text(`${at}/physical_package_id`);
-      const core = this.#text(`${at}/core_id`);
+      // On arm64, core_id can restart in each cluster of a socket, so a core is identified by its first thread.
+      const core = this.#text(`${at}/thread_siblings_list`)?.split(/[,-]/)[0] ?? this.#text(`${at}/core_id`);
       return socket === undefined || core === undefined
         ? []
         : [{ socket: Number(socket), core: Number(core) }];
@@ -198,6 +200,16 @@ export class System {
       return undefined;
     }
   }
+}
+
+/**
+ * Returns a number that changes when another disk appears under the same name. `directory` is the disk's in sysfs. Linux has `diskseq`
+ * since 5.15; before that, the inode number serves, because sysfs assigns them in sequence.
+ */
+export function diskSequence(directory: string): number {
+  return Number(
+    readText(join(directory, "diskseq")) ?? statSync(directory, { throwIfNoEntry: false })?.ino ?? 0,
+  );
 }
 
 /**

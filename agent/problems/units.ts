@@ -1,6 +1,7 @@
-import { existsSync, globSync, lstatSync, statSync } from "node:fs";
+import { existsSync, globSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { NodeProblem } from "../../common/contract.ts";
+import { isUnitInstalled } from "../probes/unit-files.ts";
 import { failureText, type Run } from "../storage/command.ts";
 import type { ProblemSource } from "./monitor.ts";
 
@@ -94,10 +95,6 @@ export function unitProblem({ name, reason }: FailedUnit): NodeProblem {
   return { kind: "unit", subject: name, message: reason === "" ? "failed" : `failed: ${reason}` };
 }
 
-const unitDirectories = ["etc", "run", "usr/local/lib", "usr/lib"]
-  .map((prefix) => `${prefix}/systemd/system`)
-  .concat(["", ".early", ".late"].map((suffix) => `run/systemd/generator${suffix}`));
-
 /** Reports the units that are enabled at boot but do not exist. systemd skips them without an error. */
 export function missingUnits(root = "/"): ProblemSource {
   let problems: readonly NodeProblem[] | undefined;
@@ -110,11 +107,9 @@ export function missingUnits(root = "/"): ProblemSource {
 function findMissingUnits(root: string): NodeProblem[] {
   if (!existsSync(join(root, "run/systemd/system"))) return [];
   const wants = join(root, "etc/systemd/system/multi-user.target.wants");
-  const isInstalled = (name: string): boolean =>
-    unitDirectories.some((directory) => lstatSync(join(root, directory, name), { throwIfNoEntry: false }));
   return globSync("*", { cwd: wants })
     .filter((name) => !existsSync(join(wants, name)))
-    .filter((name) => !isInstalled(name) && !isInstalled(name.replace(/@.*\./, "@.")))
+    .filter((name) => !isUnitInstalled(root, name) && !isUnitInstalled(root, name.replace(/@.*\./, "@.")))
     .sort()
     .map((name) => ({ kind: "unit", subject: name, message: "enabled, but not installed in the image" }));
 }

@@ -10,13 +10,13 @@ const longestMs = 240_000;
 /** Runs a program, without a shell. Resolves whatever its end; `status` is undefined when there is no such program or it was killed. */
 export function runProgram(
   argv: readonly string[],
-  { input = "", limitMs = longestMs } = {},
+  { input = "", limitMs = longestMs, env = {} } = {},
 ): Promise<CommandResult> {
   const { promise, resolve } = Promise.withResolvers<CommandResult>();
   const [program = "", ...args] = argv;
   const child = spawn(program, args, {
     stdio: "pipe",
-    env: { PATH: "/usr/sbin:/usr/bin:/sbin:/bin", LC_ALL: "C" },
+    env: { PATH: "/usr/sbin:/usr/bin:/sbin:/bin", LC_ALL: "C", ...env },
   });
   const limit = setTimeout(() => child.kill("SIGKILL"), limitMs);
   let [stdout, stderr] = ["", ""];
@@ -40,9 +40,9 @@ export function runProgram(
 /** @throws Error with its last words unless it ends with 0, or a status up to `accepted` */
 export async function must(
   argv: readonly string[],
-  { input = "", accepted = 0, limitMs = longestMs } = {},
+  { input = "", accepted = 0, limitMs = longestMs, env = {} } = {},
 ): Promise<string> {
-  const result = await runProgram(argv, { input, limitMs });
+  const result = await runProgram(argv, { input, limitMs, env });
   if (result.status !== undefined && result.status <= accepted) return result.stdout;
   throw new Error(failureText(argv[0] ?? "", result));
 }

@@ -39,6 +39,14 @@ export function readClaim(descriptor: number, mark: string): FoundClaim {
   );
 }
 
+/** Returns the size of an ext4 file system, from its superblock (Linux: Documentation/filesystems/ext4/super.rst). */
+export function ext4Bytes(descriptor: number): number {
+  const superblock = Buffer.from(readAt(descriptor, 1024, 1024));
+  const is64Bit = (superblock.readUInt32LE(0x60) & 0x80) !== 0;
+  const blocks = superblock.readUInt32LE(0x04) + (is64Bit ? superblock.readUInt32LE(0x150) * 2 ** 32 : 0);
+  return blocks * 1024 * 2 ** superblock.readUInt32LE(0x18);
+}
+
 /** Partitions of a making that was given up would count as this one's: their tables go first. */
 export function writeClaim(
   descriptor: number,

@@ -1,5 +1,5 @@
 import { chmodSync, existsSync, mkdirSync, realpathSync } from "node:fs";
-import { readText } from "../probes/system.ts";
+import { diskSequence, readText } from "../probes/system.ts";
 import { signatureAreas } from "./areas.ts";
 import { notBlank } from "./blank.ts";
 import { claimBytes, claimOffset, encodeClaim, madeOffset } from "./claim.ts";
@@ -48,7 +48,7 @@ export async function execute(step: Step, tools: Tools): Promise<void> {
       const { disk, partition: place, guid } = step;
       sameDisk(disk);
       const number = /\d+$/.exec(place)?.[0] ?? "";
-      return void (await must(["sfdisk", ...inUse, "--part-uuid", `/dev/${disk.name}`, number, guid]));
+      return sfdisk([...inUse, "--part-uuid", `/dev/${disk.name}`, number, guid]);
     }
     case "create": {
       for (const name of [...step.members, ...step.spares]) clear(name);
@@ -108,7 +108,7 @@ function arrayName(array: string): string {
 /** Another disk may have come in its place, with its name. */
 function sameDisk({ name, sequence, bytes }: DiskRef): void {
   const now = {
-    sequence: Number(readText(`/sys/block/${name}/diskseq`)),
+    sequence: diskSequence(`/sys/block/${name}`),
     bytes: Number(readText(`/sys/block/${name}/size`)) * 512,
   };
   if (now.sequence !== sequence || now.bytes !== bytes)
@@ -157,20 +157,17 @@ async function partition(step: Extract<Step, { kind: "partition" }>, { mark }: T
     for (const place of step.partitions) clearBetween(descriptor, place);
   });
   const sectorBytes = Number(readText(`/sys/block/${name}/queue/logical_block_size`) ?? 512);
-  const argv = [
-    "sfdisk",
-    "--quiet",
-    "--lock=yes",
-    "--wipe=always",
-    "--wipe-partitions=never",
-    `/dev/${name}`,
-  ];
-  await must(argv, { input: sfdiskScript(step, sectorBytes) });
+  await sfdisk(["--wipe=always", "--wipe-partitions=never", `/dev/${name}`], sfdiskScript(step, sectorBytes));
   await settle();
 }
 
+/** The lock keeps udev away from the disk. The variable equals `--lock=yes`, which util-linux rejects before 2.36. */
+async function sfdisk(args: readonly string[], input = ""): Promise<void> {
+  await must(["sfdisk", "--quiet", ...args], { input, env: { LOCK_BLOCK_DEVICE: "yes" } });
+}
+
 /** Of a disk whose other partitions are in use, the kernel does not read the table again: partx reports the new partitions. */
-const inUse = ["--quiet", "--lock=yes", "--no-reread", "--no-tell-kernel"];
+const inUse = ["--no-reread", "--no-tell-kernel"];
 
 async function extend(step: Extract<Step, { kind: "extend" }>, { mark }: Tools): Promise<void> {
   const { disk, partition: added, generation } = step;
@@ -184,8 +181,8 @@ async function extend(step: Extract<Step, { kind: "extend" }>, { mark }: Tools):
       throw new Error(`the unpartitioned space on ${name} contains unrecognized data`);
   });
   const sectorBytes = Number(readText(`/sys/block/${name}/queue/logical_block_size`) ?? 512);
-  const argv = ["sfdisk", ...inUse, "--append", "--wipe=never", "--wipe-partitions=never", `/dev/${name}`];
-  await must(argv, { input: `${sfdiskLine(added, sectorBytes)}\n` });
+  const args = [...inUse, "--append", "--wipe=never", "--wipe-partitions=never", `/dev/${name}`];
+  await sfdisk(args, `${sfdiskLine(added, sectorBytes)}\n`);
   await must(["partx", "--update", `/dev/${name}`]);
   await settle();
 }

@@ -1,11 +1,18 @@
 import { existsSync, readdirSync, realpathSync } from "node:fs";
 import { basename, join } from "node:path";
-import { readText, System } from "../probes/system.ts";
+import { diskSequence, readText, System } from "../probes/system.ts";
 import type { FoundClaim } from "./claim.ts";
 import { runProgram } from "./command.ts";
 import { claimInForce } from "./claim-in-force.ts";
-import { contentBeside, contentOf, readClaim, withDevice } from "./device.ts";
-import type { Observed, ObservedArray, ObservedDisk, ObservedPartition, RaidMember } from "./observed.ts";
+import { contentBeside, contentOf, ext4Bytes, readClaim, withDevice } from "./device.ts";
+import type {
+  Observed,
+  ObservedArray,
+  ObservedDisk,
+  ObservedPartition,
+  RaidMember,
+  Signature,
+} from "./observed.ts";
 import { busOf, parseMountinfo, parseRaidDisks, parseSwaps, parseWipefs } from "./parse.ts";
 import { examineMembers, type Probed, probeDevices } from "./probe.ts";
 import { undisturbed } from "./undisturbed.ts";
@@ -92,7 +99,7 @@ async function observeDisk(
   const wwid = readText(join(at, "wwid")) ?? readText(join(at, "device/wwid")) ?? "";
   return {
     ...(wwid === "" ? {} : { wwid }),
-    sequence: Number(readText(join(at, "diskseq")) ?? 0),
+    sequence: diskSequence(at),
     paths: linksTo(name),
     bus: busOf(name, realPath(join(at, "device"))),
     readOnly: readText(join(at, "ro")) !== "0",
@@ -135,7 +142,7 @@ function observePartition(disk: string, name: string, facts: Facts): ObservedPar
     bytes,
     guid,
     ...(raid === undefined ? {} : { raid }),
-    ...(signature === undefined ? {} : { signature }),
+    ...(signature === undefined ? {} : { signature: withSize(name, signature) }),
     blank: signature === undefined && isBlank(name, bytes),
   };
 }
@@ -165,11 +172,21 @@ function observeArray(name: string, facts: Facts): ObservedArray[] {
       action: read("md/sync_action") ?? "idle",
       policy: read("md/consistency_policy") ?? "unknown",
       bytes,
-      ...(signature === undefined ? {} : { signature }),
+      ...(signature === undefined ? {} : { signature: withSize(name, signature) }),
       ...(probeError === undefined ? {} : { probeError }),
       blank: signature === undefined && probeError === undefined && isBlank(name, bytes),
     },
   ];
+}
+
+/** blkid reports the size of a file system only since util-linux 2.39, and without it a grown array is never filled. */
+function withSize(name: string, signature: Signature): Signature {
+  if (signature.type !== "ext4" || signature.bytes !== undefined) return signature;
+  try {
+    return { ...signature, bytes: withDevice(name, "read", ext4Bytes) };
+  } catch {
+    return signature;
+  }
 }
 
 function isBlank(name: string, bytes: number): boolean {

@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { NodeProblem } from "../../common/contract.ts";
 import type { LiveFile } from "../../common/updates.ts";
+import { isUnitInstalled } from "../probes/unit-files.ts";
 import { failureText, type Run } from "../storage/command.ts";
 import type { FileChange } from "./install.ts";
 
@@ -49,8 +50,15 @@ export class UnitActions {
     for (const unit of started) await this.#systemctl("start", unit, "--no-block");
   }
 
+  /** EL has only sshd.service. Debian and Ubuntu have ssh.service, and the alias only while it is enabled, so not with socket activation. */
+  #installedName(unit: string): string {
+    const names = ["ssh.service", "sshd.service"];
+    if (!names.includes(unit)) return unit;
+    return [unit, ...names].find((name) => isUnitInstalled(this.#root, name)) ?? unit;
+  }
+
   async #systemctl(verb: string, unit: string, ...options: string[]): Promise<void> {
-    const result = await this.#run(["systemctl", verb, ...options, "--", unit]);
+    const result = await this.#run(["systemctl", verb, ...options, "--", this.#installedName(unit)]);
     this.#failures.delete(unit);
     if (result.status === 0) this.#say(`ran systemctl ${verb} ${unit}`);
     else this.#failures.set(unit, `after a file update, ${failureText(`systemctl ${verb}`, result)}`);

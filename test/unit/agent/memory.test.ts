@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { readFileSync, realpathSync } from "node:fs";
 import { test } from "node:test";
+import { execa } from "execa";
 import { cleanRanges } from "../../../agent/memory.ts";
 
 function mapping(range: string, mode: string, path: string, { anonymous = 0, swap = 0 } = {}): string {
@@ -16,4 +18,13 @@ test("only read-only mappings of the program without private pages are released"
     mapping("6000-7000", "r--p", ""),
   ].join("");
   assert.deepEqual(cleanRanges(smaps, "/bin/node"), [{ start: 0x1000n, end: 0x2000n }]);
+});
+
+test("Node's executable is found when the dynamic loader has started it", async () => {
+  const loader = /\/\S*\/ld-\S+$/m.exec(readFileSync("/proc/self/maps", "utf8"))?.[0] ?? assert.fail();
+  const script = `import("${import.meta.resolve("../../../agent/memory.ts")}").then((memory) => console.log(memory.nodeProgram()))`;
+  assert.equal(
+    (await execa(loader, [process.execPath, "-e", script])).stdout,
+    realpathSync(process.execPath),
+  );
 });

@@ -1,5 +1,13 @@
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { release, tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, describe, it } from "node:test";
@@ -137,6 +145,42 @@ describe("system", () => {
       disks: [],
     });
     assert.equal(system.load().cpuBusy, 0);
+  });
+
+  it("reads a board with a device tree, eMMC and two clusters of cores", () => {
+    const cores = [0, 1, 2, 3].flatMap((cpu) => [
+      [`sys/devices/system/cpu/cpu${cpu}/topology/physical_package_id`, "0"],
+      [`sys/devices/system/cpu/cpu${cpu}/topology/core_id`, String(cpu % 2)],
+      [`sys/devices/system/cpu/cpu${cpu}/topology/thread_siblings_list`, String(cpu)],
+    ]);
+    const disks = ["mmcblk0", "mmcblk0boot0", "mtdblock0"].flatMap((name) => [
+      [`sys/block/${name}/size`, "8192"],
+      [`sys/block/${name}/device/type`, ""],
+    ]);
+    const {
+      cpu,
+      product,
+      disks: found,
+    } = machine({
+      "proc/cpuinfo": cpuinfo,
+      "sys/firmware/devicetree/base/model": "Radxa ROCK 5B\0",
+      ...Object.fromEntries([...cores, ...disks]),
+    }).system.hardware();
+    assert.deepEqual([cpu.cores, product, found.map(({ name }) => name)], [4, "Radxa ROCK 5B", ["mmcblk0"]]);
+  });
+
+  it("distinguishes a disk from its replacement on a kernel without diskseq", () => {
+    const { root, system } = machine({
+      "sys/block/sda/size": "8",
+      "sys/block/sda/device/type": "",
+      "new/size": "8",
+      "new/device/type": "",
+    });
+    const before = system.diskSequences();
+    assert.deepEqual(system.diskSequences(), before);
+    renameSync(join(root, "sys/block/sda"), join(root, "old"));
+    renameSync(join(root, "new"), join(root, "sys/block/sda"));
+    assert.notDeepEqual(system.diskSequences(), before);
   });
 
   it("reads the machine it runs on", () => {

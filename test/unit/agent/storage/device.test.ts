@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
-import { closeSync, openSync, readSync } from "node:fs";
+import { closeSync, openSync, readSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
+import { execa } from "execa";
 import { claimBytes, claimOffset, encodeClaim, madeOffset } from "../../../../agent/storage/claim.ts";
 import {
   clearBetween,
   contentBetween,
+  ext4Bytes,
   readClaim,
   wasEmptied,
   writeAt,
@@ -59,4 +61,18 @@ test("a disk that is claimed has no partition table, and remembers that it was e
     { startBytes: bytes - 33 * 512, bytes: 33 * 512 },
   ])
     assert.equal(contentBetween(disk, place), "zero");
+});
+
+test("the size of an ext4 file system is read from its superblock, whatever the size of the device", async (t) => {
+  for (const options of [
+    ["-b", "1024", "-O", "^64bit"],
+    ["-b", "4096", "-O", "64bit"],
+  ]) {
+    const file = join(temporaryDirectory(t), "disk");
+    await execa("/sbin/mkfs.ext4", ["-q", ...options, file, "12M"]);
+    truncateSync(file, bytes);
+    const descriptor = openSync(file, "r");
+    t.after(() => closeSync(descriptor));
+    assert.equal(ext4Bytes(descriptor), 12 * mebibyte);
+  }
 });
