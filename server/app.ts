@@ -1,10 +1,11 @@
-import { basename, dirname, join } from "node:path";
+import { basename, dirname } from "node:path";
 import { storedErrors } from "./api/flag-adapter.ts";
 import { createApiListener } from "./api/listener.ts";
 import { createNetworkApp } from "./api/network-app.ts";
 import { createApi } from "./api/server.ts";
 import { openConfined, openLoader } from "./boot/confined-file.ts";
 import { makeGrubImages } from "./boot/grub-image.ts";
+import { builtLoaders, loaderDirectories } from "./boot/loader-directories.ts";
 import { tftpContact } from "./boot/tftp-contact.ts";
 import { createTftpFiles } from "./boot/tftp-files.ts";
 import type { Config } from "./config/config.ts";
@@ -22,7 +23,7 @@ import { messageOf, toErrorDetail } from "./lib/errors.ts";
 import { type Ip, prefixOf } from "./lib/ipv6.ts";
 import type { Log } from "./lib/log.ts";
 import type { Rope } from "./lib/rope.ts";
-import { debianLoaderDirectories } from "./model/arch.ts";
+import { nodeOfIdentity } from "./model/boot-identity.ts";
 import type { HeadFault } from "./model/head-fault.ts";
 import type { ClusterNode } from "./model/node.ts";
 import { bootsLocally } from "./model/settings/local-boot.ts";
@@ -251,7 +252,7 @@ function httpPart(core: Core, log: Log): Part {
       clock,
       log,
       record: tracker.record,
-      loaderPlaces: loaderDirectories(config),
+      loaderPlaces: (file) => loaderDirectories(config, core.catalog, file),
       overlay: overlayArchiver(core),
     },
     { ...defaultNodeFacingLimits, cacheBytes: config.boot.cacheMebibytes * 1024 * 1024 },
@@ -281,7 +282,8 @@ function httpPart(core: Core, log: Log): Part {
 /** One TFTP server for each address family. */
 function tftpPart(core: Core, log: Log): Part {
   const { config, desk, directory, tracker, credentials, catalog } = core;
-  const directories = [...loaderDirectories(config), config.raspberryPiDirectory ?? []].flat();
+  const directories = (path: string): string[] =>
+    [...loaderDirectories(config, catalog, path), config.raspberryPiDirectory ?? []].flat();
   const files = createTftpFiles({
     desk,
     directory,
@@ -291,7 +293,13 @@ function tftpPart(core: Core, log: Log): Part {
     access: core.access,
     addresses: core.addresses,
     catalog,
-    openLoader: shareOpens((path) => openLoader(directories, path), clock),
+    firmwareOf: (machine) => {
+      const node = nodeOfIdentity(machine, directory);
+      return node === undefined
+        ? tracker.machineAt(machine.mac)?.firmware
+        : tracker.firmwareOf(node, machine.mac);
+    },
+    openLoader: shareOpens((path) => openLoader(directories(path), path), clock),
     openImageFile: shareOpens((path) => openConfined(dirname(path), basename(path)), clock),
     fromBytes: fileInMemory,
     overlay: overlayArchiver(core),
@@ -432,16 +440,6 @@ function agentPart({ config, registry, programs, frontend }: Core, searchPath: s
     stop: () => agent.stop(),
     status: () => agent.status(),
   };
-}
-
-/** Returns the directory of the GRUB images that the head builds when it starts. */
-function builtLoaders({ stateDirectory }: Config): string {
-  return join(stateDirectory, "loaders");
-}
-
-/** Returns the directories that hold loaders, in search order. */
-function loaderDirectories(config: Config): string[] {
-  return [config.loaderDirectory, builtLoaders(config), ...debianLoaderDirectories];
 }
 
 function overlayArchiver({ overlay }: Core): (node: ClusterNode, token: string) => Promise<Rope> {

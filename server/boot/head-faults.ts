@@ -1,15 +1,17 @@
 import { accessSync, constants } from "node:fs";
 import { join } from "node:path";
 import { errnoOf } from "../lib/errors.ts";
-import { grub, type LoaderKind, placesOfLoader, pxelinux, shim } from "../model/arch.ts";
+import { grub, loaderImage, type LoaderKind, placesOfLoader, pxelinux, shim } from "../model/arch.ts";
 import type { HeadFault } from "../model/head-fault.ts";
 import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
 import { imageNameOf, parseReference } from "../model/image-reference.ts";
+import { buildCommand } from "./architecture-fault.ts";
 import { type BootPlan, lacking } from "./boot-plan.ts";
 
 const bios = { file: "undionly.kpxe", debianPackage: "ipxe" };
 const uefi = { file: "snponly.efi", debianPackage: "ipxe" };
-type LoaderFiles = Readonly<Record<LoaderKind, readonly { file: string; debianPackage: string }[]>>;
+/** A loader without a package comes with the arm64 image. */
+type LoaderFiles = Readonly<Record<LoaderKind, readonly { file: string; debianPackage?: string }[]>>;
 
 const amd64Files: LoaderFiles = {
   ipxe: [bios, uefi],
@@ -26,13 +28,8 @@ const amd64Files: LoaderFiles = {
   ],
 };
 
-const arm64Ipxe = [{ file: "ipxe-arm64.efi", debianPackage: "ipxe" }];
-const arm64Grub = [
-  {
-    file: grub.arm64,
-    debianPackage: hostArchitecture === "arm64" ? "grub-efi-arm64-bin" : "grub-efi-arm64-bin:arm64",
-  },
-];
+const arm64Ipxe = [{ file: "ipxe-arm64.efi" }];
+const arm64Grub = [{ file: grub.arm64 }];
 const files: Readonly<Record<ImageArchitecture, LoaderFiles>> = {
   amd64: amd64Files,
   arm64: { ipxe: arm64Ipxe, pxelinux: arm64Ipxe, grub: arm64Grub, shim: arm64Grub },
@@ -75,16 +72,13 @@ export function diskFaults(plan: BootPlan, loaderPlaces: readonly string[], load
     const problems = paths.map(unreadable);
     if (problems.includes(undefined)) continue;
     const message = `the boot loader ${paths[0]} ${problems[0]}`;
-    faults.push({ stops: "loader", message, fix: installCommand(debianPackage) });
+    const fix =
+      debianPackage === undefined
+        ? buildCommand(loaderImage.name, "arm64")
+        : `apt-get install ${debianPackage}`;
+    faults.push({ stops: "loader", message, fix });
   }
   return faults;
-}
-
-/** apt finds a package of another architecture only after dpkg has been told about that architecture. */
-function installCommand(debianPackage: string): string {
-  const [, foreign] = debianPackage.split(":");
-  const prepare = foreign === undefined ? "" : `dpkg --add-architecture ${foreign} && apt-get update && `;
-  return `${prepare}apt-get install ${debianPackage}`;
 }
 
 function unreadable(path: string): string | undefined {

@@ -21,6 +21,8 @@ import {
 export type TftpFilesDeps<File> = BootOfDeps & {
   desk: BootScriptService;
   catalog: Pick<ImageCatalog, "find">;
+  /** Returns the firmware type in a machine's latest DHCP request. */
+  firmwareOf: (machine: BootIdentity) => string | undefined;
   record: RecordEvent;
   clock: Clock;
   /** Opens a file below the loader directories and nowhere else. */
@@ -66,6 +68,8 @@ class Files<File> {
       return this.#fromText(this.#deps.desk.grubConfig(grub.machine, { via: "tftp", family }));
     const pxelinux = readPxelinuxConfig(path);
     if (pxelinux !== undefined) {
+      // U-Boot reads these files too, but it cannot load two initrds or wait in the boot queue. Without one, it goes on to GRUB.
+      if (this.#isUboot(pxelinux.machine)) return undefined;
       const asker: Asker = { dialect: "pxelinux", via: pxelinux.via, family };
       return this.#fromText(this.#deps.desk.beginBoot(pxelinux.machine, address, asker));
     }
@@ -84,6 +88,10 @@ class Files<File> {
     if (step !== "loader" && node !== undefined) desk.loaded(node, step);
     const subject = subjectOf(own.machine.mac, node);
     record({ kind: step, ...subject, atMs: clock.nowMs(), file, bytes, durationMs, via: "tftp" });
+  }
+
+  #isUboot(machine: BootIdentity): boolean {
+    return this.#deps.firmwareOf(machine)?.startsWith("uboot") === true;
   }
 
   async #openOwn({ machine, file }: OwnPath, address: string): Promise<File | undefined> {

@@ -1,4 +1,4 @@
-import { type Architecture, architectureOf, raspberryPi } from "../model/arch.ts";
+import { type Architecture, architectureNamed, architectureOf, raspberryPi, uboot } from "../model/arch.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import type { Mac } from "../lib/mac.ts";
 import {
@@ -64,6 +64,9 @@ export type ReadRequest = { kind: "request"; request: DhcpRequest } | { kind: "i
 
 /** iPXE's feature list within option 175: 19 is HTTP (ipxe/features.h). */
 const ipxeHttpFeature = 19;
+
+/** The architecture type of arm64 UEFI firmware in option 93. */
+const uefiArm64 = 11;
 
 /** RFC 951 section 3. */
 const leastMessageBytes = 300;
@@ -143,12 +146,26 @@ function readClient(packet: DhcpPacket, mac: Mac): DhcpClient {
     const http = readClientOption(packet.options, option.ipxe)?.has(ipxeHttpFeature) === true;
     return { kind: "ipxe", http, architecture: preferred(readArchitectures(packet, vendorClass)) };
   }
+  const board = readUboot(packet, vendorClass);
+  if (board !== undefined) return { kind: "firmware", transport: "tftp", architecture: board };
   if (!isHttp && !vendorClass.startsWith("PXEClient")) return { kind: "system" };
   const codes = readArchitectures(packet, vendorClass);
   if (!isHttp && isRaspberryPi(mac, codes, packet.options.get(option.machineUuid.code))) {
     return { kind: "firmware", transport: "tftp", architecture: raspberryPi };
   }
   return { kind: "firmware", transport: isHttp ? "http" : "tftp", architecture: preferred(codes) };
+}
+
+/**
+ * Returns the firmware type if the client is U-Boot on an Arm board. U-Boot first sends its own vendor class. When it then looks
+ * for an EFI program, it sends the vendor class and type of UEFI firmware, and only UNDI version 0.0 gives it away (net/bootp.c).
+ */
+function readUboot(packet: DhcpPacket, vendorClass: string): Architecture | undefined {
+  if (vendorClass === "U-Boot.armv8") return uboot;
+  if (vendorClass.startsWith("U-Boot.arm")) return architectureNamed("uboot-arm32");
+  const undi = readClientOption(packet.options, option.networkInterface, 3);
+  if (!vendorClass.startsWith("PXEClient") || undi?.major !== 0) return undefined;
+  return readArchitectures(packet, vendorClass).includes(uefiArm64) ? uboot : undefined;
 }
 
 /**

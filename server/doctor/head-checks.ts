@@ -1,5 +1,5 @@
 import type { Config } from "../config/config.ts";
-import { debianLoaderDirectories, grub, placesOfLoader, pxelinux, shim } from "../model/arch.ts";
+import { debianLoaderDirectories, grub, loaderImage, placesOfLoader, pxelinux, shim } from "../model/arch.ts";
 import { addressCommand, type MachineNetwork, machineFaults } from "../config/machine.ts";
 import { type AppError, type ErrorDetail, messageOf } from "../lib/errors.ts";
 import type { PartStatus, StatusResponse, StoredProblem } from "../model/responses.ts";
@@ -81,7 +81,7 @@ const loaders = [
     file: "ipxe-arm64.efi",
     firmware: "UEFI arm64",
     state: warn,
-    fix: `${debianPackage} (Debian 13 or newer)`,
+    fix: `provision build-image ${loaderImage.name} --architecture arm64`,
   },
 ] as const;
 
@@ -125,14 +125,20 @@ function loaderChecks(config: Config, { fileExists, store }: HeadFacts): readonl
       ),
     ];
   });
-  return [...others, ...ipxeChecks(config, fileExists)];
+  const fromImage = ("images" in store ? store.images : [])
+    .filter(
+      ({ name, architecture, current }) => name === loaderImage.name && architecture === "arm64" && current,
+    )
+    .map(({ root }) => `${root}/${loaderImage.directory}`);
+  return [...others, ...ipxeChecks([config.loaderDirectory, ...fromImage], fileExists)];
 }
 
-function ipxeChecks(config: Config, fileExists: HeadFacts["fileExists"]): readonly Check[] {
+function ipxeChecks(directories: readonly string[], fileExists: HeadFacts["fileExists"]): readonly Check[] {
   return loaders.map(({ file, firmware, state, fix }) => {
-    const path = `${config.loaderDirectory}/${file}`;
-    if (fileExists(path)) return ok(`loader ${firmware}`, path);
-    const detail = `${path} is missing: machines with ${firmware} firmware cannot boot`;
+    const paths = directories.map((directory) => `${directory}/${file}`);
+    const path = paths.find((each) => fileExists(each));
+    if (path !== undefined) return ok(`loader ${firmware}`, path);
+    const detail = `${paths[0]} is missing: machines with ${firmware} firmware cannot boot`;
     return state(`loader ${firmware}`, detail, fix);
   });
 }

@@ -66,8 +66,26 @@ export const debianLoaderDirectories = [
   "/usr/lib/syslinux/modules/bios",
 ] as const;
 
+/** The arm64 version of this image has `arm64Loaders` in this directory, for heads whose packages lack them. */
+export const loaderImage = {
+  name: "debian-13",
+  directory: "usr/lib/provision/loaders",
+} as const;
+export const arm64Loaders: readonly string[] = [loader.arm64, grub.arm64];
+
 /** The boot ROM and EEPROM of a Raspberry Pi. It says 0 (BIOS) of itself, not the 41 that was registered for it later. */
 export const raspberryPi: Architecture = { name: "raspberry-pi", family: "other", transport: "tftp" };
+
+/**
+ * U-Boot on a 64-bit Arm board, which starts EFI programs. It gets GRUB whichever loader is configured: Debian's iPXE waits for
+ * a timer interrupt before it opens the network, and U-Boot has no interrupts.
+ */
+export const uboot: Architecture = {
+  name: "uboot-arm64",
+  family: "other",
+  transport: "tftp",
+  loader: grub.arm64,
+};
 
 /** By TFTP alone is there a shim: the signed GRUB of Debian 12 has no HTTP, and takes no modules. */
 const x64: Architecture = {
@@ -105,7 +123,7 @@ const table: readonly Architecture[] = [
   { name: "uefi-arm64-http", family: "uefi", transport: "http", loader: loader.arm64, grub: grub.arm64Http },
   { name: "bios-http", family: "bios", transport: "http" },
   { name: "uboot-arm32", family: "other", transport: "tftp" },
-  { name: "uboot-arm64", family: "other", transport: "tftp" },
+  uboot,
   { name: "uboot-arm32-http", family: "other", transport: "http" },
   { name: "uboot-arm64-http", family: "other", transport: "http" },
   { name: "uefi-riscv32", family: "uefi", transport: "tftp" },
@@ -169,6 +187,11 @@ export function placesOfLoader(
     ...directories.slice(0, 1).map((directory) => ({ directory, file: path })),
     { directory: signed.slice(0, slash), file: signed.slice(slash + 1) },
   ];
+}
+
+/** Returns the loader that a machine runs, given its firmware type and the loader that is configured for it. */
+export function loaderKindFor(firmware: string | undefined, configured: LoaderKind): LoaderKind {
+  return firmware === uboot.name ? "grub" : configured;
 }
 
 /** Returns the loader file for a firmware type. BIOS gets iPXE or PXELINUX, because Debian has no prebuilt GRUB for it. */

@@ -1,12 +1,13 @@
 import { architectureFault } from "../boot/architecture-fault.ts";
 import { diskFaults } from "../boot/head-faults.ts";
+import { loaderDirectories } from "../boot/loader-directories.ts";
 import { findUnreadable } from "../image/versions.ts";
 import { systemClock } from "../lib/clock.ts";
 import { AppError } from "../lib/errors.ts";
 import { type Mac, parseMac } from "../lib/mac.ts";
 import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
 import type { WhyResponse } from "../model/responses.ts";
-import { debianLoaderDirectories } from "../model/arch.ts";
+import { loaderKindFor } from "../model/arch.ts";
 import type { BootEvent } from "../model/boot-event.ts";
 import type { Contact } from "../model/contact.ts";
 import type { HeadFault } from "../model/head-fault.ts";
@@ -118,18 +119,19 @@ export class DiagnoseService {
     if (bootsLocally(node, directory)) return ofServers.filter(({ stops }) => stops === "offered");
     const plan = desk.planOf(node);
     const request = events.findLast((event) => event.kind === "offered" && event.client !== "system");
-    const mismatch = architectureFault(
-      node,
-      plan,
-      request?.kind === "offered" ? request.firmware : undefined,
-    );
+    const firmware = request?.kind === "offered" ? request.firmware : undefined;
+    const mismatch = architectureFault(node, plan, firmware);
     // The damaged version of another architecture does not concern this machine.
     const hasImage = plan.image !== undefined && mismatch === undefined;
     return [
       ...(mismatch === undefined ? [] : [mismatch]),
       ...ofServers,
       ...(hasImage ? [] : unreadableImageFaults(this.#deps, node)),
-      ...diskFaults(plan, [config.loaderDirectory, ...debianLoaderDirectories], loaderFor(node)),
+      ...diskFaults(
+        plan,
+        loaderDirectories(config, this.#deps.catalog),
+        loaderKindFor(firmware, loaderFor(node)),
+      ),
     ];
   }
 

@@ -5,7 +5,7 @@ import { previewOptions, previewProxy } from "../dhcp/preview.ts";
 import { AppError } from "../lib/errors.ts";
 import { formatSubnet } from "../lib/ipv4.ts";
 import { parseMac } from "../lib/mac.ts";
-import type { LoaderKind } from "../model/arch.ts";
+import { type LoaderKind, loaderKindFor, uboot } from "../model/arch.ts";
 import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
 import { networkOf } from "../model/network.ts";
 import { nodeNamed } from "../model/node-lookup.ts";
@@ -13,7 +13,7 @@ import type { ClusterNode } from "../model/node.ts";
 import type { RenderResponse } from "../model/responses.ts";
 import type { ServiceDeps } from "./deps.ts";
 
-type Deps = Pick<ServiceDeps, "config" | "directory" | "desk" | "urls" | "loaderFor" | "overlay">;
+type Deps = Pick<ServiceDeps, "config" | "directory" | "desk" | "urls" | "loaderFor" | "overlay" | "tracker">;
 
 const previewedFirmware: Readonly<Record<ImageArchitecture, readonly string[]>> = {
   amd64: ["bios", "uefi-x64"],
@@ -44,13 +44,20 @@ export class RenderService {
       });
     }
     const [mac = parseMac("00:00:00:00:00:00") ?? ("" as never)] = node.macs;
+    const firmware = wanted === "amd64" ? undefined : deps.tracker.bootFactsOf(node).firmware;
     const files = await deps.overlay(node, undefined, image);
     return {
       node: node.name,
       image: image === undefined ? reference : `${image.name}@${image.version}`,
       ...networkText(node, deps),
-      dhcp: dhcpPreviews(node, deps, architecture ?? image?.architecture ?? hostArchitecture),
-      bootScript: desk.preview(node, askerOf(deps.loaderFor(node)), architecture),
+      dhcp: dhcpPreviews(
+        node,
+        deps,
+        firmware === uboot.name
+          ? [firmware]
+          : previewedFirmware[architecture ?? image?.architecture ?? hostArchitecture],
+      ),
+      bootScript: desk.preview(node, askerOf(loaderKindFor(firmware, deps.loaderFor(node))), architecture),
       kernelArguments: image === undefined ? "" : desk.argumentsOf({ mac }, node, { image, root }).join(" "),
       files: files.map((file) => ({
         path: file.place === "root" ? file.path : `initrd:${file.path}`,
@@ -93,10 +100,10 @@ function networkText(node: ClusterNode, { config }: Deps): { network?: string } 
 function dhcpPreviews(
   node: ClusterNode,
   { config, urls, loaderFor, directory }: Deps,
-  architecture: ImageArchitecture,
+  firmwares: readonly string[],
 ): RenderResponse["dhcp"] {
   const site = { ...config, urls, loaderFor };
-  const previews = previewedFirmware[architecture].map((firmware) =>
+  const previews = firmwares.map((firmware) =>
     (config.dhcp.mode === "proxy"
       ? previewProxy(node, site, firmware)
       : previewOptions(node, { site, directory }, firmware)

@@ -202,7 +202,7 @@ export async function openBootRack(
       clock,
       record: tracker.record,
       log: silentLog,
-      loaderPlaces: [files],
+      loaderPlaces: () => [files],
       overlay: (_, token) => Promise.resolve(new Rope([options.overlay ?? Buffer.from(`token=${token}`)])),
     },
     { ...defaultNodeFacingLimits, cacheBytes: 1024 * 1024, ...options.limits },

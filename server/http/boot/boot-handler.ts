@@ -26,8 +26,8 @@ export type BootHandlerDeps = BootOfDeps & {
   record: RecordEvent;
   clock: Clock;
   log: Log;
-  /** Directories of boot loaders; the first that has a file counts. */
-  loaderPlaces: readonly string[];
+  /** Returns the directories that may hold a boot loader, in search order. */
+  loaderPlaces: (file: string) => readonly string[];
   files: FileCache;
   scripts: ScriptBatch;
   transfers: Transfers;
@@ -174,7 +174,7 @@ async function openLoader(
   { files, loaderPlaces }: BootHandlerDeps,
   file: string,
 ): ReturnType<BootHandlerDeps["files"]["open"]> {
-  const paths = placesOfLoader(file, loaderPlaces).map((place) => `${place.directory}/${place.file}`);
+  const paths = placesOfLoader(file, loaderPlaces(file)).map((place) => `${place.directory}/${place.file}`);
   for (const path of paths.slice(0, -1)) {
     try {
       return await files.open(path);

@@ -96,3 +96,12 @@ test("whatever it is told, it comes back for the same machine in the same way, a
     assert.match(labelOf(config, "again").get("CONFIG") ?? "", /\/pxelinux\.cfg\/again$/);
   }
 });
+
+test("U-Boot gets no configuration and starts no boot, so that it continues with GRUB", async (t) => {
+  const { open, firmwares, desk } = await openTftp(t);
+  firmwares.set(mac.replaceAll("-", ":"), "uboot-arm64");
+  for (const path of [`${beside}/01-${mac}`, `${beside}/default-arm`, `pxelinux.cfg/01-${mac}`])
+    assert.equal(await open(path), undefined, path);
+  assert.equal(desk.counters().loading, 0);
+  assert.match((await open(`/boot/${mac}/script.grub`)) ?? "", /^if linux /m);
+});

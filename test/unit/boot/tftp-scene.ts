@@ -15,6 +15,8 @@ export async function openTftp(t: TestContext, options: Parameters<typeof openBo
   const events: BootEvent[] = [];
   /** Of each image's file that was opened: says that its client goes on. */
   const progresses: (() => void)[] = [];
+  /** The firmware type that each MAC address reported by DHCP. */
+  const firmwares = new Map<string, string>();
   const files = createTftpFiles<string>({
     desk: rack.desk,
     directory: rack.directory,
@@ -22,6 +24,7 @@ export async function openTftp(t: TestContext, options: Parameters<typeof openBo
     access: rack.access,
     addresses: rack.addresses,
     catalog: rack.catalog,
+    firmwareOf: ({ mac }) => firmwares.get(mac),
     record: (event) => events.push(event),
     clock: { nowMs: () => Date.now() },
     openLoader: async (path) => (path === "grubnetx64.efi" ? "GRUB" : undefined),
@@ -36,5 +39,5 @@ export async function openTftp(t: TestContext, options: Parameters<typeof openBo
     files.open(path, clientAddresses[family]);
   const fetched = (path: string, bytes: number, durationMs: number): void =>
     files.fetched(path, clientAddresses.ipv4, bytes, durationMs);
-  return { ...rack, open, fetched, tftp: files, events, progresses };
+  return { ...rack, open, fetched, tftp: files, events, progresses, firmwares };
 }

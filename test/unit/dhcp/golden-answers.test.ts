@@ -55,6 +55,8 @@ test("the kept packets are of every kind of client", () => {
   for (const kind of [
     ...firmware,
     ...relayed,
+    "uboot-arm64",
+    "uboot-arm64-efi",
     "grub-efi",
     "windows-10",
     "networkd",

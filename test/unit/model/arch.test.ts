@@ -37,7 +37,7 @@ test("machines that we have loaders for, by TFTP and by HTTP", () => {
   const withLoader = Array.from({ length: 42 }, (_, code) => code).filter(
     (code) => architectureOf(code).loader !== undefined,
   );
-  assert.deepEqual(withLoader, [0, 7, 9, 11, 16, 19]);
+  assert.deepEqual(withLoader, [0, 7, 9, 11, 16, 19, 22]);
   const files = loaderKinds.flatMap((kind) => withLoader.map((code) => loaderOf(architectureOf(code), kind)));
   assert.deepEqual(
     new Set([...files, "grubx64.efi", "ldlinux.c32"]),
