@@ -10,7 +10,7 @@ type Booting = Pick<LabHardware, "firmware" | "ports" | "bootPorts">;
  * machine's own iPXE tries them in their order.
  */
 export function bootMethod(machine: Booting): BootMethod {
-  if (machine.firmware === "uefi") return "firmware-client";
+  if (machine.firmware !== "bios") return "firmware-client";
   const [first, ...others] = portsToBoot(machine);
   return others.length === 0 && first?.model !== "tulip" ? "card-rom" : "machine-ipxe";
 }
@@ -36,6 +36,9 @@ export function bootFaults(machine: Booting): ValidationError[] {
           path,
           message: `${portName(port)}: the UEFI firmware (EDK2) has no driver for ZNYX cards; use an on-board NIC or BIOS firmware`,
         }))
+      : []),
+    ...(machine.firmware === "uboot" && machine.bootPorts.join() !== "onboard/1"
+      ? [{ path, message: "U-Boot has no boot order for NICs; it always starts with onboard/1" }]
       : []),
     ...(machine.firmware === "bios" && cards.length > 1
       ? [

@@ -1,22 +1,20 @@
 import { existsSync, readFileSync } from "node:fs";
 import { AppError, type ValidationError } from "../lib/errors.ts";
+import { hostArchitecture, type ImageArchitecture, imageArchitectures } from "../model/image-architecture.ts";
 import { imageNameOf } from "../model/image-reference.ts";
 import type { ImageVersion } from "../model/image.ts";
-import { type BootMethod, type Firmware, missingFirmware } from "./firmware.ts";
-import { qemuProgram } from "./machine.ts";
 import { findProgram } from "../system/processes.ts";
-import { codeBufferMiB } from "./qemu.ts";
+import { bootMethod } from "./boot-loader.ts";
+import { missingFirmware } from "./firmware.ts";
+import type { LabHardware } from "./hardware.ts";
+import { codeBufferMiB, qemuProgram } from "./qemu.ts";
 
 /** What a lab needs of the machine it runs on. */
 export type LabNeeds = {
-  firmware: readonly Firmware[];
-  /** Of each machine. */
-  memoryMiB: readonly number[];
-  /** How each boots. */
-  boots: readonly BootMethod[];
+  machines: readonly LabHardware[];
   image: string;
   imageStore: string;
-  findImage: (store: string, reference: string) => ImageVersion | undefined;
+  findImage: (store: string, reference: string, architecture?: ImageArchitecture) => ImageVersion | undefined;
 };
 
 /** What the machine has. */
@@ -62,33 +60,28 @@ function sum(numbers: readonly number[]): number {
 
 const programs: readonly { name: string; debianPackage: string }[] = [
   { name: "ip", debianPackage: "iproute2" },
-  { name: qemuProgram, debianPackage: "qemu-system-x86" },
   { name: "ssh", debianPackage: "openssh-client" },
   { name: "ssh-keygen", debianPackage: "openssh-client" },
   { name: "ganesha.nfsd", debianPackage: "nfs-ganesha" },
 ];
 
+const qemuPackages: Readonly<Record<ImageArchitecture, string>> = {
+  amd64: "qemu-system-x86",
+  arm64: "qemu-system-arm",
+};
+
 /** Returns every unmet requirement for creating the lab. */
 export function labFaults(needs: LabNeeds, has: LabHost): ValidationError[] {
-  const missing = [
-    ...programs
-      .filter(({ name }) => has.findProgram(name) === undefined)
-      .map(({ name, debianPackage }) => ({ thing: name, debianPackage })),
-    ...missingFirmware(needs.firmware, needs.boots, has.exists).map(({ file, debianPackage }) => ({
-      thing: file,
-      debianPackage,
-    })),
-  ];
-  const needed = neededMiB(needs.memoryMiB);
-  const image = needs.findImage(needs.imageStore, needs.image);
+  const memoryMiB = needs.machines.map((machine) => machine.memoryMiB);
+  const needed = neededMiB(memoryMiB);
   return [
     ...(has.isRoot
       ? []
       : [{ path: ["user"], message: "root is required to create network namespaces and devices; use sudo" }]),
-    ...missing.map(({ thing, debianPackage }) => ({
-      path: [thing],
-      message: `not found; install the Debian package ${debianPackage} or run provision setup`,
-    })),
+    ...programs
+      .filter(({ name }) => has.findProgram(name) === undefined)
+      .map(({ name, debianPackage }) => notInstalled(name, debianPackage, true)),
+    ...emulatorFaults(needs.machines, has),
     ...(has.exists("/dev/net/tun")
       ? []
       : [
@@ -97,35 +90,61 @@ export function labFaults(needs: LabNeeds, has: LabHost): ValidationError[] {
             message: "not found; run modprobe tun, or pass the device to the container",
           },
         ]),
-    ...(image === undefined
-      ? [
-          {
-            path: ["image"],
-            message: `${needs.image} not found in ${needs.imageStore}; build it with ${buildCommand(needs)}`,
-          },
-        ]
-      : image.architecture === "amd64"
-        ? []
-        : [
-            {
-              path: ["image"],
-              message: `${needs.image} is built for ${image.architecture}, but lab machines are amd64`,
-            },
-          ]),
+    ...imageFaults(needs),
     ...(has.availableMiB >= needed
       ? []
       : [
           {
             path: ["memory"],
-            message: `${needs.memoryMiB.length} machines (${sum(needs.memoryMiB)} MiB) and the head need about ${needed} MiB, but only ${has.availableMiB} MiB are available`,
+            message: `${memoryMiB.length} machines (${sum(memoryMiB)} MiB) and the head need about ${needed} MiB, but only ${has.availableMiB} MiB are available`,
           },
         ]),
   ];
 }
 
-function buildCommand({ image, imageStore }: LabNeeds): string {
+/** Returns a fault for each QEMU program and firmware file that the machines need and the host lacks. */
+export function emulatorFaults(machines: readonly LabHardware[], has: LabHost): ValidationError[] {
+  return architecturesOf(machines).flatMap((architecture) => {
+    const own = machines.filter((machine) => machine.architecture === architecture);
+    const program = qemuProgram(architecture);
+    return [
+      ...(has.findProgram(program) === undefined
+        ? [{ file: program, debianPackage: qemuPackages[architecture] }]
+        : []),
+      ...missingFirmware(own, own.map(bootMethod), has.exists),
+    ].map(({ file, debianPackage }) => notInstalled(file, debianPackage, architecture === "amd64"));
+  });
+}
+
+function architecturesOf(machines: readonly LabHardware[]): ImageArchitecture[] {
+  return imageArchitectures.filter((each) => machines.some(({ architecture }) => architecture === each));
+}
+
+/** `isInSetup` is true if `provision setup` installs the package. */
+function notInstalled(thing: string, debianPackage: string, isInSetup: boolean): ValidationError {
+  const setup = isInSetup ? " or run provision setup" : "";
+  return { path: [thing], message: `not found; install the Debian package ${debianPackage}${setup}` };
+}
+
+/** Returns a fault for each architecture of the machines that the image lacks. */
+export function imageFaults(needs: LabNeeds): ValidationError[] {
+  const { image, imageStore, findImage, machines } = needs;
+  const exists = findImage(imageStore, image) !== undefined;
+  // A lab without machines needs the image in any architecture.
+  const wanted = machines.length === 0 ? [undefined] : architecturesOf(machines);
+  return wanted
+    .filter((architecture) => findImage(imageStore, image, architecture) === undefined)
+    .map((architecture) => {
+      const problem = exists ? `has no ${architecture} version` : "not found";
+      const command = buildCommand(needs, architecture);
+      return { path: ["image"], message: `${image} ${problem} in ${imageStore}; build it with ${command}` };
+    });
+}
+
+function buildCommand({ image, imageStore }: LabNeeds, architecture = hostArchitecture): string {
+  const target = architecture === hostArchitecture ? "" : ` --architecture ${architecture}`;
   const store = imageStore === "/var/lib/provision/images" ? "" : ` --image-store ${imageStore}`;
-  return `provision build-image ${imageNameOf(image)}${store}`;
+  return `provision build-image ${imageNameOf(image)}${target}${store}`;
 }
 
 /** @throws AppError("environment") with every unmet requirement */

@@ -1,6 +1,6 @@
 import type { Mac } from "../lib/mac.ts";
 import type { EffectiveSettings } from "../model/settings/settings.ts";
-import type { Firmware } from "./firmware.ts";
+import type { Platform } from "./firmware.ts";
 import { portName, type SwitchNumber } from "./hardware.ts";
 import {
   diskBytes,
@@ -14,7 +14,7 @@ import {
 export type DescribedMachine = { macs: readonly Mac[]; settings: EffectiveSettings };
 
 /** What the description does not say. */
-export type HardwareDefaults = { firmware: Firmware; memoryMiB: number; cpus: number };
+export type HardwareDefaults = Platform & { memoryMiB: number; cpus: number };
 
 /** Of a disk whose size nobody says. */
 const defaultDiskBytes = 4e9;
@@ -38,12 +38,13 @@ export function describedHardware(
   const disks = disksOf(settings);
   return {
     hardware: {
+      architecture: defaults.architecture,
       firmware: defaults.firmware,
       memoryMiB: settings.root === "ram" ? Math.max(defaults.memoryMiB, ramRootMiB) : defaults.memoryMiB,
       cpus: defaults.cpus,
       // The UEFI firmware (EDK2) has no driver for e1000 NICs.
       onboard: Array.from({ length: cards.onboard }, () =>
-        defaults.firmware === "uefi" ? "virtio" : "e1000",
+        defaults.firmware === "bios" ? "e1000" : "virtio",
       ),
       znyxCards: cards.znyx,
       disks: disks.wanted,

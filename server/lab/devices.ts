@@ -7,7 +7,7 @@ import { portsPerZnyxCard } from "./wanted-hardware.ts";
 /** What QEMU takes on its command line and through its control socket alike, as JSON. */
 export type DeviceProperties = Readonly<Record<string, unknown>>;
 
-type Networked = Pick<LabHardware, "firmware" | "ports" | "bootPorts">;
+type Networked = Pick<LabHardware, "architecture" | "firmware" | "ports" | "bootPorts">;
 
 /** Ports, the bridges of their cards, and the cables: `tapOf` names a port's device, from 0. */
 export function portArguments(machine: Networked, tapOf: (port: number) => string): string[] {
@@ -16,7 +16,13 @@ export function portArguments(machine: Networked, tapOf: (port: number) => strin
   const cards = machine.ports.filter(({ model }) => model === "tulip").length / portsPerZnyxCard;
   // On-board ports first: QEMU gives out addresses in the order of the devices on its command line.
   const onboard = machine.ports.flatMap((port, at) =>
-    port.model === "tulip" ? [] : device(onboardPort(port, at, bootIndex(boot, port, method), method)),
+    port.model === "tulip"
+      ? []
+      : device({
+          ...onboardPort(port, at, bootIndex(boot, port, method), method),
+          // With the legacy virtio interface, U-Boot 2023.01 repeats the first byte of the MAC address six times.
+          ...(port.model === "virtio" && machine.firmware === "uboot" ? { "disable-legacy": "on" } : {}),
+        }),
   );
   const bridges = Array.from({ length: cards }, (_, card) => bridgeArguments(machine.firmware, card)).flat();
   const znyx = machine.ports
@@ -27,7 +33,8 @@ export function portArguments(machine: Networked, tapOf: (port: number) => strin
     "-netdev",
     `tap,id=${portId(at)},ifname=${tapOf(at)},script=no,downscript=no`,
   ]);
-  return [...cables, ...onboard, ...bridges, ...znyx, ...(cards === 0 ? [] : plainSlots(machine.firmware))];
+  const slots = cards > 0 && machine.architecture === "amd64" ? plainSlots(machine.firmware) : [];
+  return [...cables, ...onboard, ...bridges, ...znyx, ...slots];
 }
 
 /**

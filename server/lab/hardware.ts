@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { AppError } from "../lib/errors.ts";
 import { type Mac, parseMac } from "../lib/mac.ts";
+import { imageArchitectures } from "../model/image-architecture.ts";
 import { firmwares } from "./firmware.ts";
 
 /** What QEMU has of network cards: the usual one, Intel's 82540EM of the years after 2000, and DEC's 21143, the chip of ZNYX's cards. */
@@ -45,6 +46,8 @@ const disk = z.strictObject({
 
 /** Fields of a machine that say what it is built of. */
 export const hardwareFields = {
+  /** Labs of earlier releases have only amd64 machines, and do not store this field. */
+  architecture: z.enum(imageArchitectures).default("amd64"),
   firmware: z.enum(firmwares),
   memoryMiB: z.int().min(1),
   cpus: z.int().min(1),

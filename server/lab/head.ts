@@ -6,7 +6,7 @@ import type { ChangeResponse } from "../model/change-requests.ts";
 import { prepareAccounts, withMount } from "./accounts.ts";
 import { labNetwork } from "./addresses.ts";
 import type { LabAddresses } from "./lab-subnet.ts";
-import { labKernelArguments } from "./kernel-arguments.ts";
+import { arm64Console, labKernelArguments } from "./kernel-arguments.ts";
 import { startHead, waitForHead } from "../system/head-process.ts";
 import type { LabPaths } from "./paths.ts";
 import { isRunning, run, signalProcess, waitForEnd } from "../system/processes.ts";
@@ -63,7 +63,7 @@ export async function prepareHead(
       sharedDirectory: paths.shared,
       exports: { [paths.home]: { mountPoint: "/home" } },
       authorizedKeys: [readFileSync(`${paths.key}.pub`, "utf8").trim()],
-      kernelArguments: labKernelArguments(options.accelerator),
+      kernelArguments: [arm64Console, ...labKernelArguments(options.accelerator)],
       nfsBackend: "ganesha",
       accounts: true,
       liveUpdates: true,

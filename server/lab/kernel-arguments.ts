@@ -32,6 +32,12 @@ const emulated = [
   "module_blacklist=kvm_amd,kvm,ata_piix,ahci,libata,pcspkr,floppy,i2c_piix4,i2c_i801,psmouse,rpcsec_gss_krb5",
 ];
 
+/**
+ * The serial port of arm64 machines. Linux ignores a console that the machine does not have, so the nodes of both architectures
+ * share one list of arguments. This one must precede the other console, because x86 machines use the last.
+ */
+export const arm64Console = "console=ttyAMA0";
+
 /** Kernel arguments of every node of a lab. */
 export function labKernelArguments(accelerator: Accelerator): readonly string[] {
   return accelerator === "tcg" ? [...console, ...emulated] : console;

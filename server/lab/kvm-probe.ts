@@ -1,11 +1,33 @@
 import { accessSync, constants, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { execa } from "execa";
-import type { Accelerator } from "./qemu.ts";
+import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
+import { type Accelerator, virtBoard } from "./qemu.ts";
 
 export type Acceleration = { accelerator: Accelerator; reason: string };
 
-/** What the boot sector below makes QEMU exit with: (value << 1) | 1. */
-const provenStatus = 33;
+/** A tiny program that ends QEMU, the arguments that boot it from a file, and the exit status if it ran. */
+type Probe = { program: Uint8Array; arguments: (file: string) => string[]; status: number };
+
+export const probes: Readonly<Record<ImageArchitecture, Probe>> = {
+  // QEMU's debug exit device turns the value 16 into the status (16 << 1) | 1.
+  amd64: { program: bootSector(), arguments: probeArguments, status: 33 },
+  arm64: {
+    // These instructions call PSCI's SYSTEM_OFF: `mov x0, #8; movk x0, #0x8400, lsl #16; hvc #0; b .`
+    program: Buffer.from("000180d20080b0f2020000d400000014", "hex"),
+    arguments: (file) => [
+      "-m",
+      "32",
+      "-machine",
+      virtBoard,
+      "-nodefaults",
+      "-display",
+      "none",
+      "-bios",
+      file,
+    ],
+    status: 0,
+  },
+};
 
 /** A processor that runs firmware itself needs a fifth of a second; one that only pretends takes longer or for ever. */
 const probeMs = 3000;
@@ -21,10 +43,11 @@ export async function probeAcceleration(qemu: readonly string[], file: string): 
   } catch {
     return { accelerator: "tcg", reason: "/dev/kvm is missing or not accessible" };
   }
-  if (!hasVirtualization(readFileSync("/proc/cpuinfo", "utf8")))
+  if (hostArchitecture === "amd64" && !hasVirtualization(readFileSync("/proc/cpuinfo", "utf8")))
     return { accelerator: "tcg", reason: "the CPU has neither VT-x nor AMD-V" };
-  writeFileSync(file, bootSector());
-  const [program = "", ...args] = [...qemu, "-accel", "kvm", "-cpu", "host", ...probeArguments(file)];
+  const probe = probes[hostArchitecture];
+  writeFileSync(file, probe.program);
+  const [program = "", ...args] = [...qemu, "-accel", "kvm", "-cpu", "host", ...probe.arguments(file)];
   const result = await execa(program, args, {
     timeout: probeMs,
     killSignal: "SIGKILL",
@@ -32,7 +55,7 @@ export async function probeAcceleration(qemu: readonly string[], file: string): 
     stdin: "ignore",
   });
   rmSync(file);
-  return verdict(result);
+  return verdict(result, probe);
 }
 
 /** Some virtual machines have a /dev/kvm without it, which runs no firmware. */
@@ -40,12 +63,15 @@ export function hasVirtualization(cpuinfo: string): boolean {
   return /^flags\s*:.* (?:vmx|svm)(?: |$)/m.test(cpuinfo);
 }
 
-export function verdict(result: {
-  timedOut: boolean;
-  exitCode?: number | undefined;
-  stderr: string;
-}): Acceleration {
-  if (result.exitCode === provenStatus) return { accelerator: "kvm", reason: "the KVM test boot succeeded" };
+export function verdict(
+  result: {
+    timedOut: boolean;
+    exitCode?: number | undefined;
+    stderr: string;
+  },
+  { status }: Probe,
+): Acceleration {
+  if (result.exitCode === status) return { accelerator: "kvm", reason: "the KVM test boot succeeded" };
   const why = result.timedOut
     ? `the KVM test boot timed out after ${probeMs / 1000} s`
     : `the KVM test boot failed: ${lastLine(result.stderr)}`;
@@ -59,7 +85,7 @@ function lastLine(stderr: string): string {
 }
 
 /** A machine that boots `image` and can end QEMU. Its disk is writable: QEMU has no other on IDE. */
-export function probeArguments(image: string): string[] {
+function probeArguments(image: string): string[] {
   return [
     ["-m", "32", "-machine", "pc"],
     ["-no-user-config", "-nodefaults", "-display", "none"],

@@ -1,19 +1,18 @@
 import { mkdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AppError, errnoOf } from "../lib/errors.ts";
+import { hostArchitecture } from "../model/image-architecture.ts";
 import { pinnedNode, workerEntryPoints } from "../paths.ts";
 import { maxMachines } from "./addresses.ts";
-import { bootMethod } from "./boot-loader.ts";
 import { checkLab, type LabNeeds, readLabHost } from "./checks.ts";
 import { bringUpHead, type ConnectHead, killHead, type LabHead, prepareHead } from "./head.ts";
 import { type Acceleration, probeAcceleration } from "./kvm-probe.ts";
-import { qemuProgram } from "./machine.ts";
 import { addMachine, type NewMachine, newMachine, registerMachine, type WantedMachine } from "./machines.ts";
 import { makeNetwork } from "./network.ts";
 import { inNamespace, namespaceExists } from "../system/namespace.ts";
 import { type LabPaths, labPaths, nameFlag } from "./paths.ts";
 import { identify, isRunning, startDetached } from "../system/processes.ts";
-import type { Accelerator } from "./qemu.ts";
+import { type Accelerator, qemuProgram } from "./qemu.ts";
 import { removeLab } from "./removal.ts";
 import { changeState, openState, readState, stateVersion, writeState } from "./state.ts";
 import { type LabStatus, readStatus } from "./status.ts";
@@ -65,16 +64,7 @@ export async function labUp(options: LabUpOptions, context: LabContext): Promise
   }
   const machines = options.machines.map((wanted, at) => newMachine(at + 1, wanted));
   refuseSecond(paths);
-  checkLab(
-    {
-      ...options,
-      memoryMiB: machines.map(({ memoryMiB }) => memoryMiB),
-      firmware: machines.map(({ firmware }) => firmware),
-      boots: machines.map((machine) => bootMethod(machine)),
-      findImage: context.findImage,
-    },
-    readLabHost(context.searchPath),
-  );
+  checkLab({ ...options, machines, findImage: context.findImage }, readLabHost(context.searchPath));
   claim(paths);
   try {
     return await makeLab(paths, options, machines, context);
@@ -155,7 +145,7 @@ async function makeLab(
   });
   await makeNetwork(paths.namespace, options.addresses);
   signal.throwIfAborted();
-  const acceleration = await accelerationFor(paths, options.accelerator);
+  const acceleration = await accelerationFor(paths, options.accelerator, machines);
   changeState(paths.state, (state) => ({
     ...state,
     accelerator: acceleration.accelerator,
@@ -163,7 +153,9 @@ async function makeLab(
   }));
   say(`using accelerator ${acceleration.accelerator.toUpperCase()}: ${acceleration.reason}`);
   signal.throwIfAborted();
-  await prepareHead(paths, { ...options, accelerator: acceleration.accelerator });
+  // All nodes share the kernel arguments, so one emulated machine gives all of them those for emulation.
+  const accelerator = machines.some(isForeign) ? "tcg" : acceleration.accelerator;
+  await prepareHead(paths, { ...options, accelerator });
   const client = await bringUpHead(paths, context);
   await startWatchdog(paths);
   say(`the head is running in network namespace ${paths.namespace}`);
@@ -180,13 +172,24 @@ async function makeLab(
   return readStatus(paths, openState(paths), context.connectHead);
 }
 
-function accelerationFor(paths: LabPaths, wanted: LabUpOptions["accelerator"]): Promise<Acceleration> {
-  if (wanted !== "auto")
-    return Promise.resolve({
-      accelerator: wanted,
-      reason: "selected by --accelerator or PROVISION_LAB_ACCELERATOR",
-    });
-  return probeAcceleration(inNamespace(paths.namespace, [qemuProgram]), `${paths.directory}/boot-sector`);
+function isForeign({ architecture }: NewMachine): boolean {
+  return architecture !== hostArchitecture;
+}
+
+async function accelerationFor(
+  paths: LabPaths,
+  wanted: LabUpOptions["accelerator"],
+  machines: readonly NewMachine[],
+): Promise<Acceleration> {
+  const limit = `KVM runs only ${hostArchitecture} machines on this host`;
+  if (machines.length > 0 && machines.every(isForeign)) return { accelerator: "tcg", reason: limit };
+  const qemu = inNamespace(paths.namespace, [qemuProgram(hostArchitecture)]);
+  const { accelerator, reason } =
+    wanted === "auto"
+      ? await probeAcceleration(qemu, `${paths.directory}/boot-sector`)
+      : { accelerator: wanted, reason: "selected by --accelerator or PROVISION_LAB_ACCELERATOR" };
+  const isPartial = accelerator === "kvm" && machines.some(isForeign);
+  return { accelerator, reason: isPartial ? `${reason}; ${limit}` : reason };
 }
 
 /** See watchdog.ts. */

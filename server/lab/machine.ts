@@ -1,32 +1,29 @@
-import { copyFileSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AppError } from "../lib/errors.ts";
 import { tapName } from "./addresses.ts";
 import { bootScript, hidingRom, portsToBoot, portsToHide } from "./boot-loader.ts";
 import { controlMachine } from "./control.ts";
-import { uefiVariables } from "./firmware.ts";
+import { writeFlash } from "./flash.ts";
 import { portId } from "./hardware.ts";
 import { inNamespace } from "../system/namespace.ts";
 import { diskFile, type LabPaths, machinePaths } from "./paths.ts";
 import { isRunning, lastLines, signalProcess, startDetached, waitForEnd } from "../system/processes.ts";
-import { qemuArguments } from "./qemu.ts";
+import { acceleratorOf, qemuArguments, qemuProgram } from "./qemu.ts";
 import type { LabMachine, LabState } from "./state.ts";
-
-/** Which QEMU; arm64 hosts emulate the same x86 machines. */
-export const qemuProgram = "qemu-system-x86_64";
 
 /** Switches a machine on. @throws AppError with what QEMU said when it does not run */
 export async function switchOn(paths: LabPaths, state: LabState, machine: LabMachine): Promise<LabMachine> {
   const files = machinePaths(paths, machine.name);
-  if (machine.firmware === "uefi") copyFileSync(uefiVariables, files.variables);
+  writeFlash(machine, files.variables);
   writeFileSync(files.bootScript, bootScript(portsToBoot(machine).map(({ mac }) => mac)));
   writeFileSync(files.hidingRom, hidingRom(portsToHide(machine)));
   for (const socket of [files.console, files.control]) rmSync(socket, { force: true });
   const argv = [
-    qemuProgram,
+    qemuProgram(machine.architecture),
     ...qemuArguments({
       title: `${paths.namespace}-${machine.name}`,
-      accelerator: state.accelerator,
+      accelerator: acceleratorOf(state.accelerator, machine.architecture),
       hardware: machine,
       tapOf: (port) => tapName(machine.index, port),
       diskFileOf: (disk) => diskFile(paths, machine.name, disk),

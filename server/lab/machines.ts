@@ -1,8 +1,11 @@
+import { loadConfig } from "../config/load.ts";
 import { AppError } from "../lib/errors.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import { isNodeName } from "../model/node.ts";
 import { labNetwork, machineIp, machineName, maxMachines } from "./addresses.ts";
 import { checkBootPorts } from "./boot-loader.ts";
+import { emulatorFaults, imageFaults, type LabNeeds, readLabHost } from "./checks.ts";
+import { firmwaresOf } from "./firmware.ts";
 import { makeDisks } from "./disk-images.ts";
 import type { ConnectHead, LabHead } from "./head.ts";
 import { resetMachine, switchOff, switchOn } from "./machine.ts";
@@ -25,6 +28,16 @@ export function plainMachine(index: number, hardware: WantedHardware): WantedMac
 
 /** @throws AppError("invalid") when it could not boot */
 export function newMachine(index: number, { hardware, ...wanted }: WantedMachine): NewMachine {
+  const { architecture, firmware } = hardware;
+  if (!firmwaresOf[architecture].includes(firmware)) {
+    throw new AppError(
+      "invalid",
+      `${wanted.name} is an ${architecture} machine and cannot have ${firmware} firmware`,
+      {
+        hint: `one of: ${firmwaresOf[architecture].join(", ")}`,
+      },
+    );
+  }
   const built = buildHardware(hardware, index);
   checkBootPorts(wanted.name, built);
   return { ...wanted, index, ...built };
@@ -54,7 +67,7 @@ export async function addMachine(paths: LabPaths, machine: NewMachine): Promise<
 export async function labAdd(
   name: string,
   wanted: { name?: string; hardware: WantedHardware; register: boolean },
-  connect: ConnectHead,
+  context: { connectHead: ConnectHead; searchPath: string; findImage: LabNeeds["findImage"] },
 ): Promise<LabMachine> {
   const paths = labPaths(name);
   const state = openState(paths);
@@ -74,7 +87,16 @@ export async function labAdd(
       hint: `provision lab power${nameFlag(paths)} ${machine.name} on`,
     });
   }
-  if (wanted.register) await registerMachine(connect(paths.socket), machine);
+  const { image, imageStore } = loadConfig(paths.config);
+  const faults = [
+    ...emulatorFaults([machine], readLabHost(context.searchPath)),
+    // An unregistered machine may be given any image later.
+    ...(wanted.register
+      ? imageFaults({ machines: [machine], image, imageStore, findImage: context.findImage })
+      : []),
+  ];
+  if (faults.length > 0) throw new AppError("environment", `cannot add machine ${machine.name}`, { faults });
+  if (wanted.register) await registerMachine(context.connectHead(paths.socket), machine);
   return addMachine(paths, machine);
 }
 

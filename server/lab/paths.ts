@@ -80,7 +80,7 @@ export type MachinePaths = {
   control: string;
   /** What QEMU itself said. */
   log: string;
-  /** UEFI variables. */
+  /** The flash memory with the UEFI variables or the U-Boot environment. */
   variables: string;
   /** What the machine's own iPXE does, and the ROM that leaves it one port (boot-loader.ts). */
   bootScript: string;

@@ -1,5 +1,6 @@
 import { assertNever } from "../lib/assert.ts";
-import { allDriversIpxe, type Firmware, uefiCode } from "./firmware.ts";
+import { architectureNames, hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
+import { allDriversIpxe, arm64UefiCode, type Platform, ubootCode, uefiCode } from "./firmware.ts";
 import { bootMethod, portsToHide } from "./boot-loader.ts";
 import { diskArguments, portArguments } from "./devices.ts";
 import type { LabHardware } from "./hardware.ts";
@@ -29,6 +30,26 @@ export const codeBufferMiB = 128;
  */
 export const emulatedCpu = "max,-smap,-smep,-umip,-pku,-la57,-erms,-fsrm,-svm,min-xlevel=0x80000004";
 
+/** The Cortex-A72 has neither pointer authentication nor SVE, which are very slow to emulate. */
+const emulatedCpus: Readonly<Record<ImageArchitecture, string>> = { amd64: emulatedCpu, arm64: "cortex-a72" };
+
+/** QEMU's generic arm64 board. Its default interrupt controller allows only 8 CPUs, and some hosts cannot provide it to KVM. */
+export const virtBoard = "virt,gic-version=max";
+
+/** Returns the name of the QEMU program for machines of an architecture. */
+export function qemuProgram(architecture: ImageArchitecture): string {
+  return `qemu-system-${architectureNames[architecture].machine}`;
+}
+
+/** Returns the accelerator of one machine in a lab. KVM runs only machines of the host's architecture. */
+export function acceleratorOf(
+  lab: Accelerator,
+  architecture: ImageArchitecture,
+  host: ImageArchitecture = hostArchitecture,
+): Accelerator {
+  return architecture === host ? lab : "tcg";
+}
+
 /**
  * The command line of a machine that can boot from its network ports only. Pure: what the files are is the caller's
  * business.
@@ -39,9 +60,9 @@ export function qemuArguments(machine: QemuMachine): string[] {
   return [
     ["-name", machine.title, "-no-user-config", "-nodefaults"],
     ["-display", "none", "-vga", "none"],
-    acceleration(machine.accelerator),
+    acceleration(machine.accelerator, hardware.architecture),
     ["-m", String(hardware.memoryMiB), "-smp", String(hardware.cpus)],
-    firmware(hardware.firmware, files),
+    board(hardware, files),
     portArguments(hardware, machine.tapOf),
     machineIpxe(hardware, files),
     diskArguments(hardware.disks, machine.diskFileOf),
@@ -52,13 +73,13 @@ export function qemuArguments(machine: QemuMachine): string[] {
   ].flat();
 }
 
-function acceleration(accelerator: Accelerator): string[] {
+function acceleration(accelerator: Accelerator, architecture: ImageArchitecture): string[] {
   switch (accelerator) {
     case "kvm": {
       return ["-accel", "kvm", "-cpu", "host"];
     }
     case "tcg": {
-      return ["-accel", `tcg,thread=multi,tb-size=${codeBufferMiB}`, "-cpu", emulatedCpu];
+      return ["-accel", `tcg,thread=multi,tb-size=${codeBufferMiB}`, "-cpu", emulatedCpus[architecture]];
     }
     default: {
       return assertNever(accelerator);
@@ -66,23 +87,28 @@ function acceleration(accelerator: Accelerator): string[] {
   }
 }
 
-function firmware(kind: Firmware, files: MachinePaths): string[] {
-  switch (kind) {
+function board({ architecture, firmware }: Platform, files: MachinePaths): string[] {
+  const variables = ["-drive", `if=pflash,format=raw,unit=1,file=${files.variables}`];
+  switch (firmware) {
     case "bios": {
       // SeaBIOS: start again 5 s after every boot device has failed, for ever; its own words go to the console.
       return ["-machine", "pc,graphics=off", "-boot", "strict=on,reboot-timeout=5000"];
     }
     case "uefi": {
+      const [machine, code] = architecture === "amd64" ? ["q35", uefiCode] : [virtBoard, arm64UefiCode];
       return [
-        ["-machine", "q35"],
-        ["-drive", `if=pflash,format=raw,unit=0,readonly=on,file=${uefiCode}`],
-        ["-drive", `if=pflash,format=raw,unit=1,file=${files.variables}`],
+        ["-machine", machine],
+        ["-drive", `if=pflash,format=raw,unit=0,readonly=on,file=${code}`],
+        variables,
         // EDK2 tries its boot options one after the other, a minute each: this one cannot work here.
         ["-fw_cfg", "name=opt/org.tianocore/IPv6PXESupport,string=n"],
       ].flat();
     }
+    case "uboot": {
+      return ["-machine", virtBoard, "-bios", ubootCode, ...variables];
+    }
     default: {
-      return assertNever(kind);
+      return assertNever(firmware);
     }
   }
 }

@@ -1,5 +1,6 @@
 import type { EventResponse, NodeResponse } from "../model/responses.ts";
 import { type BootStep, bootSteps, type Phase, stepIndex } from "../model/phase.ts";
+import type { ImageArchitecture } from "../model/image-architecture.ts";
 import { portsToBoot } from "./boot-loader.ts";
 import type { Firmware } from "./firmware.ts";
 import { type LabDisk, type LabPort, portName } from "./hardware.ts";
@@ -16,6 +17,7 @@ export type MachineState = Phase | "off" | "unregistered" | "unwatched";
 
 export type LabNode = {
   name: string;
+  architecture: ImageArchitecture;
   firmware: Firmware;
   state: MachineState;
   /** From power on to `up`; null: not yet. */
@@ -84,6 +86,7 @@ function nodeOf(machine: LabMachine, seen: Seen | undefined): LabNode {
   const phaseSeconds = secondsOfSteps(machine, seen?.events ?? []);
   return {
     name: machine.name,
+    architecture: machine.architecture,
     firmware: machine.firmware,
     state: stateOf(machine, node, seen),
     secondsToUp: phaseSeconds.up ?? null,

@@ -1,7 +1,7 @@
 import { parseSize } from "../../common/sizes.ts";
 import type { Mac } from "../lib/mac.ts";
 import { machineMac } from "./addresses.ts";
-import type { Firmware } from "./firmware.ts";
+import type { Platform } from "./firmware.ts";
 import {
   diskSerial,
   type LabDisk,
@@ -16,8 +16,7 @@ import {
 export type WantedDisk = { bytes: number; serial?: string; model?: string; rotational?: boolean };
 
 /** What a machine is to be built of, before it has a place in a lab. */
-export type WantedHardware = {
-  firmware: Firmware;
+export type WantedHardware = Platform & {
   memoryMiB: number;
   cpus: number;
   onboard: readonly OnboardModel[];
@@ -38,7 +37,7 @@ export const portsPerZnyxCard = 4;
 
 /** The hardware of the lab's machine number `index`. */
 export function buildHardware(wanted: WantedHardware, index: number): LabHardware {
-  const { firmware, memoryMiB, cpus } = wanted;
+  const { architecture, firmware, memoryMiB, cpus } = wanted;
   const places = [
     ...wanted.onboard.map((model, at) => ({ card: "onboard", port: at + 1, model })),
     ...Array.from({ length: wanted.znyxCards * portsPerZnyxCard }, (_, at) => ({
@@ -59,6 +58,7 @@ export function buildHardware(wanted: WantedHardware, index: number): LabHardwar
     };
   });
   return {
+    architecture,
     firmware,
     memoryMiB,
     cpus,

@@ -6,14 +6,14 @@ import { isRunning, lastLines } from "../system/processes.ts";
 import { readState } from "./state.ts";
 
 /**
- * EDK2 tries each boot option once and then waits for somebody at the keyboard, where a rack's machine would be set to
+ * EDK2 and U-Boot try each boot option once and then wait for somebody at the keyboard, where a rack's machine would be set to
  * try for ever. This process of the lab, started as `node watchdog.ts NAME`, presses the reset button then.
  */
-const givenUp = /(?:Shell>|Press any key to enter the Boot Manager Menu\.)\s*$/;
+const givenUp = /(?:Shell>|Press any key to enter the Boot Manager Menu\.|(?:^|\n)=>)\s*$/;
 
 const lookEveryMs = 5000;
 
-/** True when a UEFI machine's console ends with its firmware waiting for a person. */
+/** True when a machine's console ends with its firmware waiting for a person. */
 export function hasGivenUp(consoleText: string): boolean {
   return givenUp.test(consoleText);
 }
@@ -26,7 +26,7 @@ async function mind(name: string): Promise<void> {
     for (const machine of readState(paths.state)?.machines ?? []) {
       const log = machinePaths(paths, machine.name).consoleLog;
       const stuck =
-        machine.firmware === "uefi" && isRunning(machine.process) && hasGivenUp(lastLines(log, 3));
+        machine.firmware !== "bios" && isRunning(machine.process) && hasGivenUp(lastLines(log, 3));
       const bytes = statSync(log, { throwIfNoEntry: false })?.size ?? 0;
       // No byte more than last time: that reset has not shown yet.
       if (stuck && pressed.get(machine.name) !== bytes) {

@@ -5,7 +5,16 @@ export function plainHardware(
   firmware: WantedHardware["firmware"],
   more: Partial<WantedHardware> = {},
 ): WantedHardware {
-  return { firmware, memoryMiB: 512, cpus: 1, onboard: ["virtio"], znyxCards: 0, disks: [], ...more };
+  return {
+    architecture: firmware === "uboot" ? "arm64" : "amd64",
+    firmware,
+    memoryMiB: 512,
+    cpus: 1,
+    onboard: ["virtio"],
+    znyxCards: 0,
+    disks: [],
+    ...more,
+  };
 }
 
 /** One of the original cabinet: two on-board ports, a ZNYX card, three disks. */

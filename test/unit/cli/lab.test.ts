@@ -12,6 +12,7 @@ import { provisionInProcess } from "./in-process.ts";
 
 const booting: LabNode = {
   name: "n001",
+  architecture: "amd64",
   firmware: "bios",
   state: "kernel",
   secondsToUp: null,

@@ -7,17 +7,20 @@ import {
   type LabHost,
   parseAvailableMiB,
 } from "../../../server/lab/checks.ts";
-import { firmwareOf, missingFirmware } from "../../../server/lab/firmware.ts";
-import { bootSector, hasVirtualization, verdict } from "../../../server/lab/kvm-probe.ts";
+import { missingFirmware, platformOf } from "../../../server/lab/firmware.ts";
+import { bootSector, hasVirtualization, probes, verdict } from "../../../server/lab/kvm-probe.ts";
+import { buildHardware, type WantedHardware } from "../../../server/lab/wanted-hardware.ts";
 import { hasGivenUp } from "../../../server/lab/watchdog.ts";
 import { AppError, errorLocation } from "../../../server/lib/errors.ts";
 import type { ImageVersion } from "../../../server/model/image.ts";
+import { plainHardware } from "../../support/lab-hardware.ts";
 
+const machinesOf = (...wanted: WantedHardware[]): LabNeeds["machines"] =>
+  wanted.map((each, at) => buildHardware(each, at + 1));
+const armUefi = plainHardware("uefi", { architecture: "arm64" });
 const image = { architecture: "amd64" } as ImageVersion;
 const needs: LabNeeds = {
-  firmware: ["bios", "uefi"],
-  boots: ["card-rom", "firmware-client"],
-  memoryMiB: [512, 512],
+  machines: machinesOf(plainHardware("bios"), plainHardware("uefi")),
   image: "debian-13",
   imageStore: "/var/lib/provision/images",
   findImage: () => image,
@@ -73,15 +76,39 @@ test("the hint names the store and the image without its version", () => {
   assert.match(fault?.message ?? "", /provision build-image debian-13 --image-store \/srv\/images$/);
 });
 
-test("an image of another architecture does not boot here", () => {
-  const faults = labFaults({ ...needs, findImage: () => ({ ...image, architecture: "arm64" }) }, good);
+test("an image that lacks a machine's architecture is refused with the command that builds it", () => {
+  const findImage: LabNeeds["findImage"] = (_store, _reference, architecture) =>
+    architecture === "arm64" ? undefined : image;
+  assert.deepEqual(labFaults({ ...needs, findImage }, good), []);
+  const faults = labFaults(
+    { ...needs, machines: machinesOf(plainHardware("bios"), armUefi), findImage },
+    good,
+  );
   assert.deepEqual(faults.map(errorLocation), ["image"]);
+  assert.match(
+    faults[0]?.message ?? "",
+    /has no arm64 version .* provision build-image debian-13 --architecture arm64$/,
+  );
+});
+
+test("arm64 machines need their own QEMU and firmware, and none of a PC's", () => {
+  const bare: LabHost = {
+    ...good,
+    exists: (file) => file === "/dev/net/tun",
+    findProgram: (name) => (name.startsWith("qemu") ? undefined : name),
+  };
+  const packagesFor = (...wanted: WantedHardware[]): (string | undefined)[] =>
+    labFaults({ ...needs, machines: machinesOf(...wanted) }, bare).map(({ message }) =>
+      message.split(" ").at(-1),
+    );
+  assert.deepEqual(packagesFor(armUefi), ["qemu-system-arm", "qemu-efi-aarch64"]);
+  assert.deepEqual(packagesFor(plainHardware("uboot")), ["qemu-system-arm", "u-boot-qemu"]);
 });
 
 test("memory is counted for each machine", () => {
   const places = (machines: number): string[] =>
     labFaults(
-      { ...needs, memoryMiB: Array.from({ length: machines }, () => 512) },
+      { ...needs, machines: machinesOf(...Array.from({ length: machines }, () => plainHardware("bios"))) },
       { ...good, availableMiB: 2000 },
     ).map(errorLocation);
   assert.deepEqual(places(2), []);
@@ -92,37 +119,46 @@ test("memory is counted for each machine", () => {
 
 test("only the firmware that is used has to be there, and machines take theirs in turn", () => {
   assert.deepEqual(
-    missingFirmware(["bios"], ["card-rom"], () => false).map(({ debianPackage }) => debianPackage),
+    missingFirmware([plainHardware("bios")], ["card-rom"], () => false).map(
+      ({ debianPackage }) => debianPackage,
+    ),
     ["ipxe-qemu"],
   );
   assert.deepEqual(
-    missingFirmware(["bios", "uefi"], ["machine-ipxe"], () => false).map(
+    missingFirmware([plainHardware("bios"), plainHardware("uefi")], ["machine-ipxe"], () => false).map(
       ({ debianPackage }) => debianPackage,
     ),
     ["ipxe", "ovmf", "ovmf"],
   );
   assert.deepEqual(
-    missingFirmware(["bios"], ["card-rom"], (file) => file === "/usr/share/qemu/efi-virtio.rom"),
+    missingFirmware(
+      [plainHardware("bios")],
+      ["card-rom"],
+      (file) => file === "/usr/share/qemu/efi-virtio.rom",
+    ),
     [],
     "where Debian 13 has it",
   );
   assert.deepEqual(
-    [0, 1, 2, 3].map((index) => firmwareOf(["bios", "uefi"], index)),
+    [0, 1, 2, 3].map((index) => platformOf({ firmware: ["bios", "uefi"] }, index, "bios").firmware),
     ["bios", "uefi", "bios", "uefi"],
   );
 });
 
 test("KVM counts only when the boot sector's own exit status comes back in time", () => {
   const result = { timedOut: false, exitCode: 33, stderr: "" };
-  assert.equal(verdict(result).accelerator, "kvm");
+  assert.equal(verdict(result, probes.amd64).accelerator, "kvm");
   for (const wrong of [
     { ...result, exitCode: 0 },
     { ...result, exitCode: 1, stderr: "qemu: failed to initialize kvm: Permission denied" },
     { timedOut: true, stderr: "" },
   ]) {
-    assert.equal(verdict(wrong).accelerator, "tcg");
+    assert.equal(verdict(wrong, probes.amd64).accelerator, "tcg");
   }
-  assert.match(verdict({ ...result, exitCode: 1, stderr: "a\nno such cpu\n" }).reason, /no such cpu$/);
+  assert.match(
+    verdict({ ...result, exitCode: 1, stderr: "a\nno such cpu\n" }, probes.amd64).reason,
+    /no such cpu$/,
+  );
   const sector = bootSector();
   assert.deepEqual([sector.length, sector[510], sector[511]], [512, 0x55, 0xaa]);
 });
@@ -134,6 +170,8 @@ test("firmware that waits for somebody at its keyboard has given up", () => {
       "BdsDxe: No bootable option or device was found.\r\nBdsDxe: Press any key to enter the Boot Manager Menu.\r\n",
     ),
   );
+  assert.ok(hasGivenUp("No more bootdevs\r\n(0 bootflows, 0 valid)\r\n=> "));
+  assert.equal(hasGivenUp("libc.so.6 => "), false);
   assert.equal(hasGivenUp(">>Start PXE over IPv4."), false);
   assert.equal(hasGivenUp("Shell> reset\r\nBdsDxe: loading Boot0001"), false);
   assert.equal(hasGivenUp(""), false);

@@ -136,3 +136,9 @@ test("names of labs that could leave their directory are refused", () => {
   assert.equal(labPaths("").directory, "/run/provision-lab");
   assert.equal(labPaths("b2").namespace, "provision-lab-b2");
 });
+
+test("the machines in the state of an earlier release are amd64", () => {
+  const text = JSON.stringify(state, (key, value: unknown) => (key === "architecture" ? undefined : value));
+  assert.notEqual(text, JSON.stringify(state));
+  assert.deepEqual(parseState(text), state);
+});

@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from "commander";
-import { type Firmware, firmwares } from "../../../lab/firmware.ts";
+import { type Firmware, firmwares, type Platform } from "../../../lab/firmware.ts";
 import { type OnboardModel, onboardModels } from "../../../lab/hardware.ts";
 import {
   parseDisks,
@@ -7,6 +7,11 @@ import {
   type WantedDisk,
   type WantedHardware,
 } from "../../../lab/wanted-hardware.ts";
+import {
+  type ImageArchitecture,
+  imageArchitectures,
+  parseArchitecture,
+} from "../../../model/image-architecture.ts";
 
 /** Hardware flags of `lab up` and `lab add`. */
 export type HardwareOptions = {
@@ -52,9 +57,9 @@ export function addHardwareFlags(command: Command): Command {
     );
 }
 
-export function wantedHardware(options: HardwareOptions, firmware: Firmware): WantedHardware {
+export function wantedHardware(options: HardwareOptions, platform: Platform): WantedHardware {
   return {
-    firmware,
+    ...platform,
     memoryMiB: options.memory,
     cpus: options.cpus,
     onboard: options.onboard ?? ["virtio"],
@@ -73,13 +78,32 @@ export function wholeNumber(least: number, most: number): (value: string) => num
   };
 }
 
-export function firmwareList(value: string): readonly Firmware[] {
+/** Returns a parser for a comma-separated list of the `allowed` kinds of firmware. */
+export function firmwareList(
+  allowed: readonly Firmware[] = firmwares,
+): (value: string) => readonly Firmware[] {
+  return (value) => listOf(value, allowed, (item) => allowed.find((firmware) => firmware === item));
+}
+
+export function architectureList(value: string): readonly ImageArchitecture[] {
+  return listOf(value, imageArchitectures, parseArchitecture);
+}
+
+export function oneArchitecture(value: string): ImageArchitecture {
+  const architecture = parseArchitecture(value);
+  if (architecture !== undefined) return architecture;
+  throw new InvalidArgumentError(`Expected ${imageArchitectures.join(" or ")}.`);
+}
+
+function listOf<Item extends string>(
+  value: string,
+  expected: readonly Item[],
+  parse: (item: string) => Item | undefined,
+): Item[] {
   return value.split(",").map((item) => {
-    const known = firmwares.find((firmware) => firmware === item.trim());
+    const known = parse(item.trim());
     if (known === undefined)
-      throw new InvalidArgumentError(
-        `Expected ${firmwares.join(" or ")}, or a comma-separated list of them.`,
-      );
+      throw new InvalidArgumentError(`Expected ${expected.join(" or ")}, or a comma-separated list of them.`);
     return known;
   });
 }

@@ -3,7 +3,7 @@ import { checkFaults, readCluster } from "../../../inventory/file/read-cluster.t
 import { maxMachines } from "../../../lab/addresses.ts";
 import { chooseMachines } from "../../../lab/chosen-machines.ts";
 import { describedHardware } from "../../../lab/described-hardware.ts";
-import { type Firmware, firmwareOf } from "../../../lab/firmware.ts";
+import { type Firmware, platformOf, type WantedPlatforms } from "../../../lab/firmware.ts";
 import { type LabAddresses, labAddresses } from "../../../lab/lab-subnet.ts";
 import type { WantedMachine } from "../../../lab/machines.ts";
 import type { DescribedNode, Description } from "../../../model/description.ts";
@@ -12,11 +12,9 @@ import { type Lineage, lineagesOf } from "../../../model/lineage.ts";
 import { expandRange } from "../../../model/node-range.ts";
 
 /** What the command line says beside the file. */
-export type ClusterLabOptions = {
+export type ClusterLabOptions = WantedPlatforms & {
   /** `2`, or a range of the file's nodes; absent: as many as fit. */
   nodes?: string;
-  /** Absent: what each node's loader needs, else BIOS, by which every port boots. */
-  firmware?: readonly Firmware[];
   memoryMiB: number;
   cpus: number;
   /** Free memory of this machine. */
@@ -79,10 +77,9 @@ function candidatesOf({ groups, nodes }: Description, options: ClusterLabOptions
         group.settings === undefined ? [] : [{ settings: group.settings, from }],
       ),
     ]);
-    const firmware =
-      options.firmware === undefined ? firmwareFor(node, ancestors) : firmwareOf(options.firmware, at);
+    const platform = platformOf(options, at, firmwareFor(node, ancestors));
     const { name, macs, ip } = node;
-    const { hardware, notes } = describedHardware({ macs, settings }, { ...options, firmware });
+    const { hardware, notes } = describedHardware({ macs, settings }, { ...options, ...platform });
     return {
       name,
       kind: node.groups.join(","),
@@ -93,7 +90,7 @@ function candidatesOf({ groups, nodes }: Description, options: ClusterLabOptions
   });
 }
 
-/** GRUB and shim are loaders of UEFI machines. */
+/** GRUB and shim are loaders of UEFI machines. Other nodes get BIOS, which can boot from every NIC. */
 function firmwareFor({ loader }: DescribedNode, ancestors: Lineage): Firmware {
   const inForce = loader ?? ancestors.find(({ group }) => group.loader !== undefined)?.group.loader;
   return inForce === "grub" || inForce === "shim" ? "uefi" : "bios";

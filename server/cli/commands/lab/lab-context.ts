@@ -22,7 +22,7 @@ export function labContext(run: Run): LabContext {
     searchPath: context.env["PATH"] ?? "",
     signal,
     connectHead: (socket) => sandboxHead(socket, signal),
-    findImage: (store, reference) => createImageCatalog(store).find(reference),
+    findImage: (store, reference, architecture) => createImageCatalog(store).find(reference, architecture),
     ...createLabReport(terminal),
   };
 }

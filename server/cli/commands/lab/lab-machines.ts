@@ -1,7 +1,8 @@
 import { type Command, Option } from "commander";
-import { type Firmware, firmwares } from "../../../lab/firmware.ts";
+import { type Firmware, firmwares, platformOf } from "../../../lab/firmware.ts";
+import type { ImageArchitecture } from "../../../model/image-architecture.ts";
 import { type CommandText, define } from "../../define.ts";
-import { addHardwareFlags, type HardwareOptions, wantedHardware } from "./hardware-flags.ts";
+import { addHardwareFlags, type HardwareOptions, oneArchitecture, wantedHardware } from "./hardware-flags.ts";
 import { actOnLab, labContext, labName, type LabOptions } from "./lab-context.ts";
 import { usageError } from "../../output/problem.ts";
 import type { CliContext } from "../../run.ts";
@@ -97,31 +98,42 @@ const addText: CommandText = {
   description: `Adds a virtual machine to a running lab and registers it as a node with the same name. With --unknown, the machine is not registered: the head discovers it when it boots, as it would a new physical machine.`,
   examples: [
     ["sudo provision lab add", "add one node"],
+    ["sudo provision lab add --architecture arm64", "add an arm64 node"],
     ["sudo provision lab add x1 --unknown", "add a machine that is not in the inventory"],
     ["provision add-node n009 --from-discovered", "register the discovered machine as node n009"],
   ],
 };
 
-type AddOptions = LabOptions & HardwareOptions & { firmware: Firmware; unknown?: boolean };
+type AddOptions = LabOptions &
+  HardwareOptions & { architecture?: ImageArchitecture; firmware?: Firmware; unknown?: boolean };
 
 function addAdd(lab: Command, cli: CliContext): void {
   const command = addHardwareFlags(define(lab, "add", addText))
     .argument("[machine]", "machine name (default: the next free name, such as n003)")
+    .option(
+      "--architecture <name>",
+      "amd64 or arm64 (default: amd64; arm64 for uboot firmware)",
+      oneArchitecture,
+    )
     .addOption(
-      new Option("--firmware <kind>", "bios or uefi (default: bios)").choices(firmwares).default("bios"),
+      new Option(
+        "--firmware <kind>",
+        "bios (amd64), uefi or uboot (arm64) (default: bios; uefi for arm64)",
+      ).choices(firmwares),
     )
     .option("--unknown", "do not register the machine as a node")
     .addOption(new Option("--stranger", "alias of --unknown").implies({ unknown: true }))
     .addOption(labName());
   actOnLab<AddOptions>(command, addText, "other", cli, async (run, machine) => {
     const { labAdd } = await import("../../../lab/machines.ts");
-    const { name, firmware, unknown } = run.options;
+    const { name, architecture, firmware, unknown } = run.options;
+    const lists = { architecture: architecture && [architecture], firmware: firmware && [firmware] };
     const wanted = {
       ...(machine === undefined ? {} : { name: machine }),
-      hardware: wantedHardware(run.options, firmware),
+      hardware: wantedHardware(run.options, platformOf(lists, 0, "bios")),
       register: unknown !== true,
     };
-    const added = await labAdd(name, wanted, labContext(run).connectHead);
+    const added = await labAdd(name, wanted, labContext(run));
     run.terminal.out(
       `${added.name} is powered on; its MAC ${added.ports.length === 1 ? "address is" : "addresses are"} ${added.ports.map(({ mac }) => mac).join(" ")}`,
     );

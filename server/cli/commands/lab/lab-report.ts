@@ -1,3 +1,4 @@
+import type { Platform } from "../../../lab/firmware.ts";
 import { describeHardware } from "../../../lab/hardware.ts";
 import type { LabNode, LabStatus, MachineState } from "../../../lab/status.ts";
 import { stepsDone } from "../../../lab/status.ts";
@@ -40,11 +41,11 @@ function waitingLine({ nodes }: LabStatus, elapsedMs: number): string {
 function plainProgress(terminal: Terminal): Report["progress"] {
   const shown = new Map<string, MachineState>();
   return ({ nodes }, elapsedMs) => {
-    for (const { name, firmware, state } of nodes) {
+    for (const { name, architecture, firmware, state } of nodes) {
       if (shown.get(name) === state) continue;
       shown.set(name, state);
       const seconds = (elapsedMs / 1000).toFixed(0).padStart(4);
-      terminal.err(`${seconds} s  ${name} (${firmware})  ${state}`);
+      terminal.err(`${seconds} s  ${name} (${platformText({ architecture, firmware })})  ${state}`);
     }
   };
 }
@@ -68,6 +69,11 @@ function hasHardware({ ports, disks }: LabNode): boolean {
   return ports.length > 1 || disks.length > 0 || ports.some(({ cut }) => cut);
 }
 
+/** Names the architecture only for machines that are not PCs. */
+function platformText({ architecture, firmware }: Platform): string {
+  return architecture === "amd64" ? firmware : `${firmware}-${architecture}`;
+}
+
 function stateStyle(state: MachineState): Style {
   if (state === "off" || state === "unwatched") return "red";
   return state === "unregistered" ? "yellow" : phaseStyle(state);
@@ -78,7 +84,7 @@ const nameColumns: readonly Column<LabNode>[] = [
     title: "NODE",
     value: ({ name, node }) => (node === undefined || node === name ? name : `${name} (${node})`),
   },
-  { title: "FIRMWARE", value: ({ firmware }) => firmware },
+  { title: "FIRMWARE", value: platformText },
   { title: "STATE", value: ({ state }) => state, style: ({ state }) => stateStyle(state) },
 ];
 

@@ -1,12 +1,13 @@
 import { availableParallelism } from "node:os";
 import { type Command, Option } from "commander";
-import { type Firmware, firmwareOf, firmwares } from "../../../lab/firmware.ts";
+import { platformOf, type WantedPlatforms } from "../../../lab/firmware.ts";
 import { maxMachines } from "../../../lab/addresses.ts";
 import type { LabUpOptions } from "../../../lab/lab.ts";
 import { usageError } from "../../output/problem.ts";
 import { type CommandText, define } from "../../define.ts";
 import {
   addHardwareFlags,
+  architectureList,
   describedFlags,
   firmwareList,
   type HardwareOptions,
@@ -41,7 +42,7 @@ If this machine has no configuration file, all other commands (list-nodes, why, 
 
 const upText: CommandText = {
   summary: "create a lab and wait until its nodes are up",
-  description: `Creates a network namespace with a bridge, starts a head in it, registers the nodes n001, n002, ... and powers on their virtual machines. Shows the boot progress until all nodes are up, then prints when each node reached each boot step. KVM is used if a test boot shows that it works; otherwise QEMU emulates the CPU.
+  description: `Creates a network namespace with a bridge, starts a head in it, registers the nodes n001, n002, ... and powers on their virtual machines. Shows the boot progress until all nodes are up, then prints when each node reached each boot step. KVM is used if a test boot shows that it works; otherwise QEMU emulates the CPU, as it always does for machines of another architecture.
 
 With a cluster file (see provision export), the lab uses the file's inventory and the subnet of its node addresses. Each machine gets the hardware that the file specifies: NICs (interfaces by card and port; a ZNYX card is four DEC 21143 NICs behind a PCI bridge), MAC addresses in NIC order, and SCSI disks (disks by count and size). If there is not enough memory for all nodes, machines are chosen evenly from each combination of groups, and the omitted nodes are listed.
 
@@ -49,6 +50,8 @@ The lab keeps running after this command exits; remove it with \`provision lab d
   examples: [
     ["sudo provision lab up", "two nodes, one with BIOS, one with UEFI"],
     ["sudo provision lab up --nodes 4 --firmware uefi --memory 1024", "four UEFI nodes of 1 GiB"],
+    ["sudo provision lab up --architecture amd64,arm64", "one x86-64 node and one arm64 node"],
+    ["sudo provision lab up --nodes 1 --firmware uboot", "an arm64 board with U-Boot"],
     [
       "sudo provision lab up --nodes 1 --firmware bios --onboard 2xe1000 --znyx 1 --disks 3x18GB",
       "one machine with six NICs and three SCSI disks",
@@ -68,9 +71,9 @@ The lab keeps running after this command exits; remove it with \`provision lab d
 };
 
 type UpOptions = LabOptions &
-  HardwareOptions & {
+  HardwareOptions &
+  WantedPlatforms & {
     nodes?: string;
-    firmware?: readonly Firmware[];
     image: string;
     imageStore?: string;
     accelerator: "auto" | "kvm" | "tcg";
@@ -89,9 +92,14 @@ function addUp(lab: Command, cli: CliContext): void {
       "number of machines (default: 2); with a cluster file, a number or a node range (default: as many as fit in memory)",
     )
     .option(
+      "--architecture <names>",
+      "amd64, arm64, or a list that is assigned to the machines round-robin (default: amd64; arm64 for uboot firmware)",
+      architectureList,
+    )
+    .option(
       "--firmware <kinds>",
-      "bios, uefi, or a list that is assigned to the machines round-robin (default: bios,uefi; with a cluster file, uefi for nodes whose loader is grub or shim, otherwise bios)",
-      firmwareList,
+      "bios (amd64), uefi, uboot (arm64), or a list that is assigned to the machines round-robin (default: uefi for arm64, otherwise bios,uefi; with a cluster file, uefi for nodes whose loader is grub or shim, otherwise bios)",
+      firmwareList(),
     )
     .option("--image <image>", "image that the nodes boot (default: debian-13)", "debian-13")
     .option(
@@ -149,7 +157,7 @@ type Wanted = Pick<LabUpOptions, "machines" | "addresses" | "describeNodes">;
 async function plainLab(options: UpOptions): Promise<Wanted> {
   const { plainMachine } = await import("../../../lab/machines.ts");
   const { labAddresses } = await import("../../../lab/lab-subnet.ts");
-  const { nodes = "2", firmware = firmwares } = options;
+  const { nodes = "2" } = options;
   if (!/^\d+$/.test(nodes) || Number(nodes) > maxMachines) {
     throw usageError(
       "--nodes",
@@ -157,7 +165,7 @@ async function plainLab(options: UpOptions): Promise<Wanted> {
     );
   }
   const machines = Array.from({ length: Number(nodes) }, (_, at) =>
-    plainMachine(at + 1, wantedHardware(options, firmwareOf(firmware, at))),
+    plainMachine(at + 1, wantedHardware(options, platformOf(options, at, at % 2 === 0 ? "bios" : "uefi"))),
   );
   return { machines, addresses: labAddresses([]) };
 }
@@ -170,10 +178,11 @@ async function labOfFile({ options, terminal }: Run<UpOptions>, file: string): P
   const { planClusterLab } = await import("./lab-cluster.ts");
   const { availableMiB } = await import("../../../lab/checks.ts");
   const text = await readTextFile(file);
-  const { nodes, firmware, memory, cpus } = options;
+  const { nodes, architecture, firmware, memory, cpus } = options;
   const plan = planClusterLab(text, file, {
     ...(nodes === undefined ? {} : { nodes }),
-    ...(firmware === undefined ? {} : { firmware }),
+    architecture,
+    firmware,
     memoryMiB: memory,
     cpus,
     availableMiB: availableMiB(),
@@ -188,7 +197,7 @@ async function labOfFile({ options, terminal }: Run<UpOptions>, file: string): P
 
 const statusText: CommandText = {
   summary: "show the state of each lab machine",
-  description: `Lists the lab's machines with their firmware, their state and the seconds from power-on to each boot step.
+  description: `Lists the lab's machines with their architecture, firmware and state, and the seconds from power-on to each boot step.
 
 STATE is the node's phase, as in list-nodes, or one of: off (the machine is powered off), unregistered (the machine is not in the inventory), unwatched (the state is unknown because the lab's head is not running).`,
   examples: [

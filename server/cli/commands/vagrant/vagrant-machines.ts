@@ -6,6 +6,7 @@ import { renderTable } from "../../output/table.ts";
 import type { Terminal } from "../../output/terminal.ts";
 import type { CliContext } from "../../run.ts";
 import { readTextFile } from "../../text-file.ts";
+import { firmwaresOf } from "../../../lab/firmware.ts";
 import { addSizeFlags, firmwareList } from "../lab/hardware-flags.ts";
 import type { MachineFlags } from "./machine-plan.ts";
 
@@ -34,7 +35,7 @@ export function addVagrantMachines(vagrant: Command, context: CliContext): void 
     .option(
       "--firmware <kinds>",
       "bios, uefi, or a list that is assigned round-robin (default: uefi for nodes whose loader is grub or shim, otherwise bios)",
-      firmwareList,
+      firmwareList(firmwaresOf.amd64),
     )
     .addOption(
       new Option("--accelerator <kind>", "kvm, tcg (emulation), or auto (default: auto)")
