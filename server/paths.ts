@@ -45,6 +45,9 @@ export const serviceUnitFile: string = join(root, "packaging/provision.service")
 /** Directory with one subdirectory for each image definition. */
 export const imageDefinitions: string = join(root, "images");
 
+/** The initrd's sources and the files that all images with systemd share. */
+export const commonImageFiles: string = join(imageDefinitions, "common");
+
 /** Script that runs a command inside an image's root file system. */
 export const insideImageScript: string = join(imageDefinitions, "inside.sh");
 

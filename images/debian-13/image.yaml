@@ -1,4 +1,4 @@
-# The Debian 13 node image. server/image reads this file and runs mmdebstrap; customize.sh does the rest.
+# The Debian 13 node image. server/image reads this file and runs mmdebstrap; customize.sh builds the common initrd.
 name: debian-13
 suite: trixie
 components: [main, non-free-firmware]
@@ -71,8 +71,8 @@ dpkgInclude:
 kernelArguments:
   - rd.live.overlay.overlayfs=1
 
-# Contents of the initrd. The `provision` module is dracut/96provision in this directory. Besides the drivers listed here,
-# dracut adds the other wired NIC drivers; those are left out if their firmware is not installed. The root file system has all drivers.
+# Contents of the initrd. The `provision` module is images/common/dracut/96provision. Besides the drivers listed here,
+# the initrd gets the other wired NIC drivers; those are left out if their firmware is not installed. The root file system has all drivers.
 dracut:
   modules:
     - bash

@@ -5,10 +5,14 @@ import { hostArchitecture, type ImageArchitecture } from "../model/image-archite
 import type { ImageVersion } from "../model/image.ts";
 import { type ImageDefinition, readDefinition } from "./definition.ts";
 import { changesOnly, finishVersion, publishVersion, storedVersion } from "./finish.ts";
-import { type Inputs, inputsDigest } from "./inputs.ts";
+import { Tree } from "./foreign-tree.ts";
+import { commonInitrdPlace } from "./initrd.ts";
+import { commonFilesDigest, type Inputs, inputsDigest } from "./inputs.ts";
 import { type Manifest, versionFiles } from "./manifest.ts";
 import { runMmdebstrap } from "./mmdebstrap.ts";
 import { type NodeBinary, inspectNodeBinary } from "./node-binary.ts";
+import { installNodeFiles } from "./node-runtime.ts";
+import { selectUnits } from "./node-units.ts";
 import { type BuildProgress, createProgressReader } from "./progress.ts";
 import { moveTag } from "./tags.ts";
 import { createImageCatalog } from "./versions.ts";
@@ -33,6 +37,8 @@ export type BuildOptions = {
   environment: Readonly<Record<string, string | undefined>>;
   /** Build in namespaces of its own; needs root, as mmdebstrap does. For tests without it. */
   isolated?: boolean;
+  /** The workspace of a build that waits for this one. */
+  partOf?: string;
 };
 
 export type BuildResult = {
@@ -55,7 +61,7 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
 export async function buildVersion(
   name: string,
   digest: string,
-  options: Pick<BuildOptions, "store" | "force" | "tag" | "signal" | "log">,
+  options: Pick<BuildOptions, "store" | "force" | "tag" | "signal" | "log" | "partOf">,
   fill: (workspace: string) => Promise<Omit<Manifest, "version">>,
 ): Promise<BuildResult> {
   const { store, tag } = options;
@@ -64,7 +70,7 @@ export async function buildVersion(
     if (tag !== undefined) moveTag(store, name, { atMs: Date.now(), tag, version: known.version });
     return { version: storedVersion(store, known), cached: true };
   }
-  const workspace = await openWorkspace(store, name);
+  const workspace = await openWorkspace(store, name, options.partOf);
   try {
     const version = publishVersion(workspace, await fill(workspace), options);
     options.log.info({ image: version.name, version: version.version }, "image version built");
@@ -139,6 +145,13 @@ async function buildIn(
       hint: "run the build again",
     });
   }
+  // A site's copy of an earlier definition has built a complete initrd, and installed the agent's units itself.
+  const tree = new Tree(root);
+  const hasCommonInitrd = tree.has(commonInitrdPlace);
+  if (hasCommonInitrd) {
+    installNodeFiles(tree, definition.dracut?.drivers ?? []);
+    selectUnits(tree);
+  }
   return await finishVersion(
     workspace,
     {
@@ -147,9 +160,16 @@ async function buildIn(
       suite: definition.suite,
       kernelArguments: [...definition.kernelArguments],
       inputsDigest: digest,
+      ...(hasCommonInitrd ? { commonDigest: commonFilesDigest() } : {}),
       node,
     },
-    { ...options, onProgress, epochSeconds: definition.sourceDateEpoch, init: definition.init },
+    {
+      ...options,
+      onProgress,
+      epochSeconds: definition.sourceDateEpoch,
+      init: definition.init,
+      requireFirmware: true,
+    },
   );
 }
 

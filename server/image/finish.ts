@@ -11,20 +11,35 @@ import {
 import path from "node:path";
 import { execa } from "execa";
 import { AppError } from "../lib/errors.ts";
+import type { Log } from "../lib/log.ts";
+import type { ImageSystem } from "../model/image-system.ts";
 import type { ImageVersion } from "../model/image.ts";
-import { resolveInside } from "./foreign-tree.ts";
+import { systemdInit } from "./definition.ts";
+import { Tree } from "./foreign-tree.ts";
+import { assembleInitrd, commonInitrdPlace } from "./initrd.ts";
+import { installKernel, type Kernel, onlyKernel, readsZstd } from "./kernel.ts";
 import { imageFormatVersion, type Manifest, versionFiles, versionName } from "./manifest.ts";
 import { packagesOf } from "./packages.ts";
 import { type BuildProgress, packingFrom, sealingFrom } from "./progress.ts";
 import { packSquashfs } from "./squashfs.ts";
+import { connectOverlay, systemOf } from "./system.ts";
 import { moveTag } from "./tags.ts";
 import { sealTree } from "./tree.ts";
+import { systemdOf } from "./tree-check.ts";
 import { createImageCatalog } from "./versions.ts";
 
 /** What is known of a version before its tree is looked at. */
 export type VersionFacts = Pick<
   Manifest,
-  "name" | "architecture" | "suite" | "source" | "additions" | "kernelArguments" | "inputsDigest" | "node"
+  | "name"
+  | "architecture"
+  | "suite"
+  | "source"
+  | "additions"
+  | "kernelArguments"
+  | "inputsDigest"
+  | "commonDigest"
+  | "node"
 >;
 
 export type Finishing = {
@@ -32,6 +47,9 @@ export type Finishing = {
   epochSeconds: number;
   /** The program that a node's system begins with. */
   init: string;
+  /** If true, a listed NIC driver that lacks firmware fails the build. */
+  requireFirmware?: boolean;
+  log: Log;
   onProgress: (progress: BuildProgress) => void;
   signal: AbortSignal;
   environment: Readonly<Record<string, string | undefined>>;
@@ -41,12 +59,16 @@ export type Finishing = {
 export async function finishVersion(
   workspace: string,
   facts: VersionFacts,
-  { epochSeconds, init, onProgress, signal, environment }: Finishing,
+  finishing: Finishing,
 ): Promise<Omit<Manifest, "version">> {
+  const { epochSeconds, init, onProgress, signal, environment } = finishing;
   const root = path.join(workspace, versionFiles.root);
   chmodSync(root, 0o755);
-  const kernelVersion = linkBootFiles(root, workspace);
-  if (resolveInside(root, init) === undefined) {
+  const tree = new Tree(root);
+  const kernel = onlyKernel(tree);
+  const system = tree.has(commonInitrdPlace) ? await completeTree(tree, kernel, facts, finishing) : undefined;
+  linkBootFiles(root, workspace);
+  if (!tree.has(init) && !(init === systemdInit && systemdOf(tree) !== undefined)) {
     throw new AppError("invalid", `the init program ${init} is missing from the image`, {
       hint: "set init in image.yaml to another program, or install it in customize.sh",
     });
@@ -61,19 +83,42 @@ export async function finishVersion(
   );
   onProgress({ phase: "creating the squashfs image", percent: packingFrom });
   const file = path.join(workspace, versionFiles.squashfs);
-  const squashfsBytes = await packSquashfs({ root, file, epochSeconds, signal, environment });
+  const zstd = readsZstd(tree, kernel, "SQUASHFS_ZSTD");
+  const squashfsBytes = await packSquashfs({ root, file, epochSeconds, zstd, signal, environment });
   onProgress({ phase: "flushing to disk", percent: 99 });
   await flush(workspace);
   signal.throwIfAborted();
   return {
     ...facts,
-    kernelVersion,
+    ...(system === undefined
+      ? {}
+      : { system, kernelArguments: withoutSelinux(facts.kernelArguments, system) }),
+    kernelVersion: kernel.version,
     builtAtMs: Date.now(),
     rootDigest: measure.digest,
     bytes: measure.bytes,
     squashfsBytes,
     packages,
   };
+}
+
+/** Gives a tree with the common initrd its boot files, and returns what its system consists of. */
+async function completeTree(
+  tree: Tree,
+  kernel: Kernel,
+  { architecture }: VersionFacts,
+  { requireFirmware = false, onProgress, log, signal }: Finishing,
+): Promise<ImageSystem> {
+  onProgress({ phase: "adding the kernel's modules to the initrd", percent: sealingFrom });
+  installKernel(tree, kernel);
+  await assembleInitrd(tree, kernel, { architecture, requireFirmware, log, signal });
+  connectOverlay(tree);
+  return systemOf(tree);
+}
+
+/** NFS 4.1 carries no labels, so a policy would deny everything. */
+function withoutSelinux(list: readonly string[], { selinux }: ImageSystem): string[] {
+  return selinux && !list.some((each) => each.startsWith("selinux=")) ? [...list, "selinux=0"] : [...list];
 }
 
 /** Wraps a progress callback so that repeated values are dropped. */
@@ -120,8 +165,8 @@ function isInside(root: string, place: string): boolean {
   return realpathSync(place).startsWith(`${realpathSync(root)}/`);
 }
 
-/** Kernel and initrd under one roof with the root tree, without a second copy; gives the kernel's version. */
-function linkBootFiles(root: string, workspace: string): string {
+/** Kernel and initrd under one roof with the root tree, without a second copy. */
+function linkBootFiles(root: string, workspace: string): void {
   for (const file of [versionFiles.kernel, versionFiles.initrd]) {
     const source = path.join(root, "boot", file);
     if (lstatSync(source, { throwIfNoEntry: false })?.isFile() !== true || !isInside(root, source)) {
@@ -131,19 +176,6 @@ function linkBootFiles(root: string, workspace: string): string {
     }
     linkSync(source, path.join(workspace, file));
   }
-  const modules = path.join(root, "usr/lib/modules");
-  const versions = existsSync(modules) && isInside(root, modules) ? readdirSync(modules) : [];
-  const [kernelVersion] = versions;
-  if (kernelVersion === undefined || versions.length > 1) {
-    throw new AppError(
-      "invalid",
-      `expected exactly one kernel in the image's /usr/lib/modules, found ${versions.length}`,
-      {
-        hint: "check the kernel packages in image.yaml",
-      },
-    );
-  }
-  return kernelVersion;
 }
 
 /** A machine that loses its power after the rename must not have a version of empty files. */

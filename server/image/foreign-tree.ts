@@ -1,27 +1,24 @@
 import {
-  type Stats,
+  chmodSync,
+  closeSync,
+  constants,
+  copyFileSync,
+  existsSync,
   lstatSync,
+  mkdirSync,
+  openSync,
   readdirSync,
   readFileSync,
   readlinkSync,
-  openSync,
   readSync,
-  closeSync,
+  rmSync,
+  type Stats,
+  symlinkSync,
+  writeFileSync,
 } from "node:fs";
 import path from "node:path";
-import type { ValidationError } from "../lib/errors.ts";
-import type { ImageArchitecture } from "../model/image-architecture.ts";
-import { type ImageDefinition, systemdInit } from "./definition.ts";
-import { elfArchitecture } from "./node-binary.ts";
-
-/** What a tree that somebody else has made says of itself. */
-export type ForeignTree = {
-  /** PRETTY_NAME or ID of os-release(5): `Fedora Linux 43`. */
-  system: string;
-  architecture: ImageArchitecture | undefined;
-  /** What keeps it from being a node's image; `place`: what was looked for. */
-  lacks: readonly ValidationError[];
-};
+import { AppError } from "../lib/errors.ts";
+import { entriesBelow } from "./walk.ts";
 
 /** Links followed before a path is taken for a loop, as Linux does (path_resolution(7)). */
 const mostLinks = 40;
@@ -63,112 +60,137 @@ function statOf(place: string): Stats | undefined {
   }
 }
 
-/** Looks at a tree that is to be a node's by a definition; changes nothing, and follows no link out of it. */
-export function inspectTree(
-  root: string,
-  { dracut, init }: Pick<ImageDefinition, "dracut" | "init">,
-): ForeignTree {
-  const lacks: ValidationError[] = [];
-  const look: Look = {
-    has: (...places) => places.some((place) => resolveInside(root, place) !== undefined),
-    need: (isThere, place, message) => {
-      if (!isThere) lacks.push({ path: [place], message });
-    },
-    entries: (place) => entriesOf(root, place),
-  };
-  if (dracut !== undefined) lookForInitrdContents(look, dracut.modules);
-  // Another init is customize.sh's to bring.
-  const hasInit = init !== systemdInit || look.has(init);
-  look.need(hasInit, init, "systemd is not installed; it is required as the init system");
-  // dracut is written in bash.
-  const shell = dracut === undefined ? "/bin/sh" : "/usr/bin/bash";
-  look.need(look.has(shell), shell, `${path.basename(shell)} is not installed`);
-  lookForLibraries(look);
-  return { system: systemOf(root), architecture: architectureOf(root, shell), lacks };
-}
+/**
+ * Reads and changes a root file system from the head. All paths are absolute in the tree, and no symbolic link leads out of it.
+ * No program may be running in the tree meanwhile.
+ */
+export class Tree {
+  readonly root: string;
 
-type Look = {
-  has: (...places: readonly string[]) => boolean;
-  need: (isThere: boolean, place: string, message: string) => void;
-  entries: (place: string) => readonly string[];
-};
-
-/** A kernel, and what an initrd is made of by dracut. */
-function lookForInitrdContents({ has, need, entries }: Look, dracutModules: readonly string[]): void {
-  const kernels = entries("/usr/lib/modules");
-  need(
-    kernels.length === 1,
-    "/usr/lib/modules",
-    kernels.length === 0
-      ? "no kernel found; install one (Debian: linux-image-amd64, Fedora: kernel)"
-      : `expected one kernel, found ${kernels.length}; remove ${kernels.slice(1).join(", ")}`,
-  );
-  const [kernel = ""] = kernels;
-  need(
-    kernel === "" || has(`/boot/vmlinuz-${kernel}`, `/usr/lib/modules/${kernel}/vmlinuz`, "/boot/vmlinuz"),
-    "/boot",
-    `no vmlinuz found for kernel ${kernel}`,
-  );
-  need(
-    has("/usr/bin/dracut"),
-    "/usr/bin/dracut",
-    "dracut is not installed; it is required to build the initrd",
-  );
-  need(
-    has("/usr/sbin/mount.nfs", "/usr/bin/mount.nfs"),
-    "/usr/sbin/mount.nfs",
-    "no NFS client found; install one (Debian: nfs-common, Fedora: nfs-utils)",
-  );
-  const modules = entries("/usr/lib/dracut/modules.d").map((name) => name.replace(/^\d+/, ""));
-  for (const name of modules.length === 0 ? [] : dracutModules) {
-    need(
-      modules.includes(name) || name === "provision",
-      `/usr/lib/dracut/modules.d/*${name}`,
-      "dracut module not found; install it (Debian and Fedora: dracut-network)",
-    );
+  constructor(root: string) {
+    this.root = root;
   }
-}
 
-function lookForLibraries({ has, need, entries }: Look): void {
-  const libraries = ["/usr/lib", "/usr/lib64", ...entries("/usr/lib").map((name) => `/usr/lib/${name}`)];
-  for (const [library, packages] of neededLibraries) {
-    need(
-      libraries.some((directory) => has(`${directory}/${library}`)),
-      library,
-      `library not found; the agent's Node.js runtime requires it (${packages})`,
-    );
+  has(place: string): boolean {
+    return resolveInside(this.root, place) !== undefined;
   }
-}
 
-const neededLibraries = [
-  ["libc.so.6", "GNU C library; musl-based systems are not supported"],
-  ["libstdc++.so.6", "Debian: libstdc++6, Fedora: libstdc++"],
-  ["libatomic.so.1", "Debian: libatomic1, Fedora: libatomic"],
-] as const;
+  /** Returns the path on the head of a regular file, or undefined if there is none. */
+  file(place: string): string | undefined {
+    const found = resolveInside(this.root, place);
+    return found !== undefined && lstatSync(found).isFile() ? found : undefined;
+  }
 
-function entriesOf(root: string, place: string): string[] {
-  const found = resolveInside(root, place);
-  if (found === undefined || !lstatSync(found).isDirectory()) return [];
-  return readdirSync(found).sort();
-}
+  read(place: string): Buffer | undefined {
+    const file = this.file(place);
+    return file === undefined ? undefined : readFileSync(file);
+  }
 
-function systemOf(root: string): string {
-  const file = resolveInside(root, "/etc/os-release");
-  if (file === undefined || !lstatSync(file).isFile()) return "unknown";
-  const text = readFileSync(file, "utf8").slice(0, 10_000);
-  const value = (key: string): string | undefined =>
-    new RegExp(`^${key}="?(?<value>[^"\n]*)"?$`, "m").exec(text)?.groups?.["value"];
-  return value("PRETTY_NAME") ?? value("ID") ?? "unknown";
-}
+  /** Returns at most `length` bytes from the start of a file, and none if it is missing. */
+  readStart(place: string, length: number): Buffer {
+    const file = this.file(place);
+    if (file === undefined) return Buffer.alloc(0);
+    const bytes = Buffer.alloc(length);
+    const descriptor = openSync(file, "r");
+    try {
+      return bytes.subarray(0, readSync(descriptor, bytes));
+    } finally {
+      closeSync(descriptor);
+    }
+  }
 
-function architectureOf(root: string, program: string): ImageArchitecture | undefined {
-  const file = resolveInside(root, program);
-  if (file === undefined || !lstatSync(file).isFile()) return undefined;
-  const bytes = new Uint8Array(64);
-  const descriptor = openSync(file, "r");
-  try {
-    return elfArchitecture(bytes.subarray(0, readSync(descriptor, bytes)));
-  } finally {
-    closeSync(descriptor);
+  /** Returns a file as Latin-1, which `write` turns back into the same bytes. A missing file is empty. */
+  text(place: string): string {
+    return this.read(place)?.toString("latin1") ?? "";
+  }
+
+  /** Returns the sorted names in a directory, and none if it is missing. */
+  list(place: string): string[] {
+    const found = this.#directory(place);
+    return found === undefined ? [] : readdirSync(found).sort();
+  }
+
+  /** Returns the path of everything below a directory that is not a directory itself. */
+  filesBelow(place: string): string[] {
+    const found = this.#directory(place);
+    if (found === undefined) return [];
+    return entriesBelow(found).flatMap(({ name, directory }) => (directory ? [] : path.join(place, name)));
+  }
+
+  /** Returns the target of a symbolic link, or undefined for anything else. */
+  linkTarget(place: string): string | undefined {
+    const entry = this.#entry(place);
+    return entry !== undefined && statOf(entry)?.isSymbolicLink() === true ? readlinkSync(entry) : undefined;
+  }
+
+  /** Replaces whatever is at `place` with a file. */
+  write(place: string, content: string | Uint8Array, mode = 0o644): void {
+    const file = this.#vacate(place);
+    writeFileSync(file, content, "latin1");
+    chmodSync(file, mode);
+  }
+
+  /** Changes the text of a file and keeps its owner and mode. Does nothing if the file is missing. */
+  edit(place: string, change: (text: string) => string): void {
+    const file = this.file(place);
+    if (file === undefined) return;
+    const before = readFileSync(file, "latin1");
+    const after = change(before);
+    if (after !== before) writeFileSync(file, after, "latin1");
+  }
+
+  /** Does nothing if the file is missing. */
+  setMode(place: string, mode: number): void {
+    const file = this.file(place);
+    if (file !== undefined) chmodSync(file, mode);
+  }
+
+  /** Replaces whatever is at `place` with a copy of a file on the head. */
+  copy(source: string, place: string, mode: number): void {
+    const file = this.#vacate(place);
+    copyFileSync(source, file, constants.COPYFILE_FICLONE);
+    chmodSync(file, mode);
+  }
+
+  link(place: string, target: string): void {
+    symlinkSync(target, this.#vacate(place));
+  }
+
+  /** Removes a file, a symbolic link, or a directory with its contents. */
+  remove(place: string): void {
+    const entry = this.#entry(place);
+    if (entry !== undefined) rmSync(entry, { recursive: true, force: true });
+  }
+
+  /** Creates a directory and its parents, and returns its path on the head. Existing directories keep their modes. */
+  makeDirectory(place: string, mode = 0o755): string {
+    const found = this.#directory(place);
+    if (found !== undefined) return found;
+    if (this.has(place)) throw new AppError("invalid", `${place} in the image is not a directory`);
+    const directory = this.#vacate(place);
+    mkdirSync(directory);
+    chmodSync(directory, mode);
+    return directory;
+  }
+
+  #directory(place: string): string | undefined {
+    const found = resolveInside(this.root, place);
+    return found !== undefined && lstatSync(found).isDirectory() ? found : undefined;
+  }
+
+  /** Resolves all parts of a path except the last. */
+  #entry(place: string): string | undefined {
+    const name = path.basename(place);
+    const parent = this.#directory(path.dirname(place));
+    return parent === undefined || ["", ".", ".."].includes(name) ? undefined : path.join(parent, name);
+  }
+
+  #vacate(place: string): string {
+    if (!existsSync(this.root)) throw new AppError("internal", `${this.root} does not exist`);
+    this.makeDirectory(path.dirname(place));
+    const entry = this.#entry(place);
+    if (entry === undefined) throw new AppError("invalid", `${place} is not a valid path in the image`);
+    rmSync(entry, { recursive: true, force: true });
+    return entry;
   }
 }

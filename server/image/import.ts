@@ -5,17 +5,21 @@ import { AppError } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import type { ImageArchitecture } from "../model/image-architecture.ts";
 import type { ImageVersion } from "../model/image.ts";
+import { systemNotes } from "../model/image-system.ts";
+import { adaptTree } from "./adapt.ts";
 import { kernelVersionOf } from "./build.ts";
 import { prepareArchitecture } from "./cross-build.ts";
 import { customizeScript, type ImageDefinition, readDefinition } from "./definition.ts";
+import { distributionOf } from "./distribution.ts";
 import { lastWords } from "./failure.ts";
 import { changesOnly, finishVersion, publishVersion } from "./finish.ts";
-import { inspectTree } from "./foreign-tree.ts";
+import { Tree } from "./foreign-tree.ts";
 import { runInside, shareDefinition, sharedFiles, sharedPlace } from "./inside.ts";
 import { type Manifest, versionFiles } from "./manifest.ts";
 import { customizeEnvironment } from "./mmdebstrap.ts";
 import { inspectNodeBinary } from "./node-binary.ts";
 import type { BuildProgress } from "./progress.ts";
+import { checkTree } from "./tree-check.ts";
 import { parseSource, unpack } from "./unpack.ts";
 import { openWorkspace, removeWorkspace } from "./workspace.ts";
 
@@ -25,12 +29,14 @@ export type ImportOptions = {
   /** As the user wrote it: see parseSource. */
   source: string;
   tag: string;
-  /** `images/debian-13`: whose dracut module, drivers, agent unit and kernel arguments the tree gets. */
+  /** The definition that supplies the kernel arguments. If it has `kernelOf`, its customize.sh prepares the tree. */
   definitionDirectory: string;
   store: string;
   nodeBinary: string;
   architecture: ImageArchitecture;
   onProgress: (progress: BuildProgress) => void;
+  /** Receives a sentence for each change to the tree, or property of it, that an administrator would not expect. */
+  onNote?: (note: string) => void;
   signal: AbortSignal;
   log: Log;
   environment: Readonly<Record<string, string | undefined>>;
@@ -66,6 +72,7 @@ export async function adoptTree(
   source: TreeSource,
 ): Promise<ImageVersion> {
   const { signal, store, name } = options;
+  const onProgress = changesOnly(options.onProgress);
   const definition = readDefinition(options.definitionDirectory);
   const node = await inspectNodeBinary(options.nodeBinary, options.architecture);
   const kernelOf = kernelVersionOf(definition, options);
@@ -75,14 +82,20 @@ export async function adoptTree(
     const root = path.join(workspace, versionFiles.root);
     await source.bring(workspace, root);
     signal.throwIfAborted();
-    const system = checkTree(root, definition, options);
-    await customize(workspace, root, definition, kernelOf, options);
+    const notes =
+      definition.dracut === undefined
+        ? await customize(workspace, definition, kernelOf, options)
+        : await adaptTree(root, {
+            ...options,
+            onProgress: ({ phase, percent }) =>
+              onProgress({ phase, percent: Math.floor(10 + percent * 0.8) }),
+          });
     const built = await finishVersion(
       workspace,
       {
         name,
         architecture: options.architecture,
-        suite: system,
+        suite: distributionOf(new Tree(root)).name,
         source: source.description,
         kernelArguments: [...definition.kernelArguments],
         ...source.inherited,
@@ -92,7 +105,7 @@ export async function adoptTree(
       {
         ...options,
         init: definition.init,
-        onProgress: changesOnly(options.onProgress),
+        onProgress,
         // Times stay: compiled Python and others compare them.
         epochSeconds: Math.floor(Date.now() / 1000),
       },
@@ -104,6 +117,8 @@ export async function adoptTree(
       { image: name, version: version.version },
       "image version created from a root file system",
     );
+    for (const note of [...notes, ...(built.system === undefined ? [] : systemNotes(built.system))])
+      options.onNote?.(note);
     return version;
   } catch (error) {
     await removeWorkspace(workspace);
@@ -116,41 +131,23 @@ export async function adoptTree(
   }
 }
 
-function checkTree(
-  root: string,
-  definition: ImageDefinition,
-  { architecture }: Pick<ImportOptions, "architecture">,
-): string {
-  const tree = inspectTree(root, definition);
-  const lacks = [...tree.lacks];
-  if (tree.architecture !== undefined && tree.architecture !== architecture) {
-    lacks.push({
-      path: ["its programs"],
-      message: `built for ${tree.architecture}, expected ${architecture}`,
-    });
-  }
-  if (lacks.length > 0) {
-    throw new AppError(
-      "invalid",
-      `a node cannot boot this root file system (operating system: ${tree.system})`,
-      {
-        faults: lacks,
-        hint: "fix these problems in the source, then import it again",
-      },
-    );
-  }
-  return tree.system;
-}
-
-/** The definition's customize.sh, inside the tree: it puts in the runtime and what starts the agent, and makes or brings the initrd. */
+/** Runs the definition's customize.sh inside the tree. It installs the agent's runtime, an init, and the kernel of another image. */
 async function customize(
   workspace: string,
-  root: string,
   definition: ImageDefinition,
   kernelOf: ImageVersion | undefined,
-  { definitionDirectory, nodeBinary, signal, onProgress, environment, log }: Omit<ImportOptions, "source">,
-): Promise<void> {
-  onProgress({ phase: "building the initrd", percent: 40 });
+  {
+    definitionDirectory,
+    nodeBinary,
+    signal,
+    architecture,
+    onProgress,
+    environment,
+  }: Omit<ImportOptions, "source">,
+): Promise<string[]> {
+  const root = path.join(workspace, versionFiles.root);
+  checkTree(new Tree(root), definition, architecture);
+  onProgress({ phase: "adding the agent and the kernel", percent: 40 });
   const shared = path.join(workspace, ".shared");
   shareDefinition(shared, { definitionDirectory, nodeBinary, kernelTree: kernelOf?.root });
   const given = {
@@ -166,12 +163,7 @@ async function customize(
       network: false,
       terminal: false,
       path: environment["PATH"],
-      environment: {
-        ...customizeEnvironment(given),
-        IMPORTED: "1",
-        // It may make no device nodes; the kernel has the two that an initrd begins with.
-        DRACUT_NO_MKNOD: "1",
-      },
+      environment: customizeEnvironment(given),
     },
     { all: true, stdin: "ignore", cancelSignal: signal },
   );
@@ -184,5 +176,5 @@ async function customize(
       ["customize.sh failed to prepare the root file system for booting:", ...words].join("\n"),
     );
   }
-  for (const warning of result.all.match(/(?<=^W: )NIC driver .*/gm) ?? []) log.warn({}, warning);
+  return [];
 }

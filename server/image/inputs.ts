@@ -4,10 +4,11 @@ import path from "node:path";
 import { pipeline } from "node:stream/promises";
 import { AppError } from "../lib/errors.ts";
 import type { ImageArchitecture } from "../model/image-architecture.ts";
+import { commonImageFiles } from "../paths.ts";
 import { entriesBelow } from "./walk.ts";
 
 /** Goes up when the same definition is built into something else than before. */
-const builderVersion = 2;
+const builderVersion = 3;
 
 export type Inputs = {
   definitionDirectory: string;
@@ -26,7 +27,12 @@ export function inputsDigest(inputs: Inputs): string {
   const hash = createHash("sha256");
   hash.update(`builder ${builderVersion}\narchitecture ${inputs.architecture}\nnode ${inputs.nodeDigest}\n`);
   if (inputs.kernelOf !== undefined) hash.update(`kernel of ${inputs.kernelOf}\n`);
-  return hash.update(describeFiles(inputs.definitionDirectory)).digest("hex");
+  return hash.update(commonFilesDigest()).update(describeFiles(inputs.definitionDirectory)).digest("hex");
+}
+
+/** Returns the SHA-256 of images/common, which identifies the initrd of this release. */
+export function commonFilesDigest(): string {
+  return createHash("sha256").update(describeFiles(commonImageFiles)).digest("hex");
 }
 
 /** Returns one line with the kind, checksum and name of each file below a directory. */

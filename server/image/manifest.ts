@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { imageSystemSchema } from "../model/image-system.ts";
 import { imageArchitectures } from "../model/image-architecture.ts";
 
 /** The format of manifests and tag histories. Data without `formatVersion` has version 1. */
@@ -23,6 +24,10 @@ export const manifestSchema = z.object({
   additions: z.object({ from: z.string().exactOptional(), packages: z.array(z.string()) }).exactOptional(),
   /** Of the squashfs. */
   squashfsBytes: z.int().exactOptional(),
+  /** The digest of images/common that the version's initrd was built from. Only versions that built it themselves have one. */
+  commonDigest: z.string().exactOptional(),
+  /** Only versions with the common initrd have this. */
+  system: imageSystemSchema.exactOptional(),
   kernelVersion: z.string(),
   kernelArguments: z.array(z.string()),
   builtAtMs: z.int(),

@@ -4,6 +4,7 @@ import { execa } from "execa";
 import { AppError, errnoOf } from "../lib/errors.ts";
 import { shellQuoted } from "../lib/shell-quote.ts";
 import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
+import { commonImageFiles } from "../paths.ts";
 import { type ImageDefinition, customizeScript } from "./definition.ts";
 import { emulationPrefix } from "./emulation.ts";
 import { failureHint, lastWords } from "./failure.ts";
@@ -124,6 +125,7 @@ export function customizeEnvironment({
   kernelTree,
 }: Pick<MmdebstrapRun, "definition" | "nodeBinary" | "kernelTree">): Record<string, string> {
   return {
+    COMMON_DIRECTORY: commonImageFiles,
     NODE_BINARY: nodeBinary,
     SOURCE_DATE_EPOCH: String(sourceDateEpoch),
     ...(kernelTree === undefined ? {} : { KERNEL_TREE: kernelTree }),

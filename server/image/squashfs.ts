@@ -9,6 +9,8 @@ export type SquashfsJob = {
   file: string;
   /** Of the file system itself: the same tree is the same bytes. */
   epochSeconds: number;
+  /** False for a kernel that cannot read zstd, such as that of Enterprise Linux 8. */
+  zstd: boolean;
   signal: AbortSignal;
   environment: Readonly<Record<string, string | undefined>>;
 };
@@ -17,6 +19,7 @@ export type SquashfsJob = {
 const leftOut = [
   "boot/vmlinuz",
   "boot/initrd.img",
+  "boot/initrd-common.img",
   "usr/lib/firmware/intel-ucode",
   "usr/lib/firmware/amd-ucode",
 ];
@@ -25,10 +28,7 @@ const leftOut = [
 export async function packSquashfs(job: SquashfsJob): Promise<number> {
   const { PATH } = job.environment;
   const options = [
-    "-comp",
-    "zstd",
-    "-Xcompression-level",
-    "9",
+    ...(job.zstd ? ["-comp", "zstd", "-Xcompression-level", "9"] : ["-comp", "gzip"]),
     "-noappend",
     "-no-progress",
     "-quiet",

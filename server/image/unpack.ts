@@ -1,4 +1,13 @@
-import { existsSync, lstatSync, mkdirSync, renameSync, rmSync, statSync } from "node:fs";
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from "node:fs";
 import path from "node:path";
 import { execa } from "execa";
 import { AppError, errnoOf } from "../lib/errors.ts";
@@ -60,17 +69,24 @@ export async function unpack(job: Unpacking): Promise<void> {
   switch (source.kind) {
     case "directory": {
       // -x: what is mounted in it, a running system's /proc, stays out.
-      await program("cp", ["-a", "-x", "--reflink=auto", "--no-target-directory", source.path, root], "cp");
+      const top = realpathSync(rootWithin(source.path) ?? source.path);
+      await program("cp", ["-a", "-x", "--reflink=auto", "--no-target-directory", top, root], "cp");
       break;
     }
     case "tar": {
-      mkdirSync(root);
-      const words = ["--extract", "--file", source.path, "--directory", root, "--numeric-owner"];
+      const archive = path.join(workspace, "archive");
+      mkdirSync(archive);
+      const words = ["--extract", "--file", source.path, "--directory", archive, "--numeric-owner"];
       await program(
         "tar",
         [...words, "--same-permissions", "--xattrs", "--xattrs-include=*"],
         "tar zstd xz-utils",
       );
+      const transport = savedImageTransport(archive);
+      if (transport === undefined) renameSync(rootWithin(archive) ?? archive, root);
+      rmSync(archive, { recursive: true, force: true });
+      if (transport !== undefined)
+        await unpack({ ...job, source: { kind: "registry", reference: `${transport}:${source.path}` } });
       break;
     }
     case "oci": {
@@ -87,6 +103,31 @@ export async function unpack(job: Unpacking): Promise<void> {
   }
   if (!lstatSync(root).isDirectory()) throw new AppError("invalid", "the unpacked source is not a directory");
   removeDevices(root);
+}
+
+/**
+ * Returns the subdirectory that holds the root file system, if `directory` only wraps it: `rootfs` of LXC, Warewulf and OCI bundles, or
+ * the only directory of an archive.
+ */
+function rootWithin(directory: string): string | undefined {
+  const isRoot = (place: string): boolean =>
+    ["etc", "usr"].some((name) => lstatSync(path.join(place, name), { throwIfNoEntry: false }) !== undefined);
+  if (isRoot(directory)) return undefined;
+  const names = readdirSync(directory, { withFileTypes: true }).flatMap((entry) =>
+    entry.isDirectory() ? [entry.name] : [],
+  );
+  const name = names.length === 1 ? names[0] : names.find((each) => each === "rootfs");
+  if (name === undefined) return undefined;
+  const inner = path.join(directory, name);
+  return isRoot(inner) ? inner : rootWithin(inner);
+}
+
+/** Returns skopeo's transport for an unpacked archive of `docker save` or `podman save`, and undefined for any other archive. */
+function savedImageTransport(archive: string): string | undefined {
+  const has = (name: string): boolean => existsSync(path.join(archive, name));
+  if (has("etc") || has("usr") || has("rootfs")) return undefined;
+  if (has("manifest.json")) return "docker-archive";
+  return has("oci-layout") ? "oci-archive" : undefined;
 }
 
 async function unpackOci(layout: string, tag: string, job: Unpacking): Promise<void> {

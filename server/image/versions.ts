@@ -115,6 +115,7 @@ function imageOf(
       ? {}
       : { squashfs: place(versionFiles.squashfs), squashfsBytes: manifest.squashfsBytes }),
     ...(manifest.source === undefined ? {} : { source: manifest.source }),
+    ...(manifest.system === undefined ? {} : { system: manifest.system }),
     bytes: manifest.bytes,
   };
 }

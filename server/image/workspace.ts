@@ -15,11 +15,12 @@ const neededBytes = 1.75 * 1024 ** 3;
 
 /**
  * Makes the directory for a version of the image `name`. First what dead builders have left is removed, which may be what the disk is
- * full of. One build at a time in a store.
+ * full of. One build at a time in a store, except that the build in the workspace `partOf` may wait for this one.
  */
-export async function openWorkspace(store: string, name: string): Promise<string> {
+export async function openWorkspace(store: string, name: string, partOf?: string): Promise<string> {
   makeStore(store, name);
   for (const entry of readdirSync(store).filter((each) => each.startsWith(prefix))) {
+    if (partOf !== undefined && entry === path.basename(partOf)) continue;
     const builder = livingBuilder(entry);
     if (builder !== undefined) {
       throw new AppError("conflict", `another build is running in ${store} (process ${builder})`, {
@@ -29,7 +30,8 @@ export async function openWorkspace(store: string, name: string): Promise<string
     await removeWorkspace(path.join(store, entry));
   }
   checkRoom(store);
-  const directory = path.join(store, `${prefix}${process.pid}-${startTicksOf(process.pid) ?? 0}`);
+  const own = `${prefix}${process.pid}-${startTicksOf(process.pid) ?? 0}`;
+  const directory = path.join(store, partOf === undefined ? own : `${own}-part`);
   mkdirSync(directory, { mode: 0o755 });
   return directory;
 }

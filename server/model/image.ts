@@ -1,3 +1,4 @@
+import type { ImageSystem } from "./image-system.ts";
 import type { ImageArchitecture } from "./image-architecture.ts";
 
 /** One immutable version of a node image in the image store. All paths are absolute. */
@@ -27,6 +28,8 @@ export type ImageVersion = {
   squashfsBytes?: number;
   /** Where it came from, if not from a definition. */
   source?: string;
+  /** Absent for an image without systemd, and for one that an earlier release built. */
+  system?: ImageSystem;
   /** Bytes of the root file system, the kernel and the initrd. */
   bytes: number;
 };

@@ -1,7 +1,7 @@
 import type { Rope } from "../lib/rope.ts";
 import type { Templates } from "../template/engine.ts";
 import { ClusterFiles } from "./cluster-files.ts";
-import { type CpioEntry, newcArchive } from "./cpio.ts";
+import { type CpioEntry, newcArchive } from "../lib/cpio.ts";
 import { headServiceFiles } from "./head-services.ts";
 import { networkFiles } from "./network/files.ts";
 import { enablingLink, type OverlayFile, publicFile, symbolicLink } from "./overlay-file.ts";

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { imageArchitectures } from "../../model/image-architecture.ts";
 import type * as answers from "../../model/responses.ts";
+import { imageSystemSchema } from "../../model/image-system.ts";
 import { schemaFor } from "../schema-for.ts";
 import { flag, number, optionalNumber, optionalText, text, texts } from "./fields.ts";
 
@@ -21,6 +22,7 @@ export const imageSchema = schemaFor<answers.ImageResponse>("Image")(
     squashfs: optionalText,
     squashfsBytes: optionalNumber,
     source: optionalText,
+    system: imageSystemSchema.exactOptional(),
     bytes: number,
     users: z.strictObject({ site: flag, groups: texts, nodes: texts, running: texts }),
   }),

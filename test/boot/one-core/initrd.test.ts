@@ -50,7 +50,7 @@ test("every firmware file that a NIC driver of the initrd declares is in the ini
 });
 
 test("the build's check rejects a listed driver without firmware, and removes one that is not listed", async () => {
-  const script = join(checkout, "images/debian-13/dracut/96provision/check-firmware.sh");
+  const script = join(checkout, "images/common/dracut/96provision/check-firmware.sh");
   const check = (...args: string[]) =>
     execa(script, [tree, ...args], { reject: false, env: { PATH: `${directory}:${process.env["PATH"]}` } });
   for (const module of modules()) if (!/\/(?:bnx2|tg3)\.ko/.test(module)) rmSync(module);

@@ -4,7 +4,7 @@ import { parseScript } from "../../../server/simulate/ipxe-script.ts";
 import { readArchive } from "../../../server/simulate/overlay-archive.ts";
 import { readBootTarget } from "../../../server/http/boot/boot-target.ts";
 import { select } from "../../../server/http/boot/selection.ts";
-import { newcArchive } from "../../../server/nodeconfig/cpio.ts";
+import { newcArchive } from "../../../server/lib/cpio.ts";
 import type { FuzzTarget } from "../fuzzer.ts";
 
 const bytesOf = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "latin1"));

@@ -8,7 +8,7 @@ import { describe, it, type TestContext } from "node:test";
 import { execa } from "execa";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
-const script = join(import.meta.dirname, "../../../images/debian-13/dracut/96provision/provision-fetch.sh");
+const script = join(import.meta.dirname, "../../../images/common/dracut/96provision/provision-fetch.sh");
 const content = Buffer.from(Array.from({ length: 300_000 }, (_, index) => (index * 7) % 251));
 
 type Answer = (request: http.IncomingMessage, response: http.ServerResponse) => void;

@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { execa } from "execa";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
-const script = join(import.meta.dirname, "../../../images/debian-13/dracut/96provision/provision-report.sh");
+const script = join(import.meta.dirname, "../../../images/common/dracut/96provision/provision-report.sh");
 
 test("a report sets the machine's clock by the head's where it is far off, and no other", async (t) => {
   const directory = temporaryDirectory(t);

@@ -13,7 +13,7 @@ import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
-const script = join(import.meta.dirname, "../../../images/debian-13/dracut/96provision/lay-overlay.sh");
+const script = join(import.meta.dirname, "../../../images/common/dracut/96provision/lay-overlay.sh");
 
 /** The initrd's hook, as dracut sources it, with a tree for the overlay and one for the root. */
 function scene(t: TestContext) {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { CpioEntry } from "../../../server/nodeconfig/cpio.ts";
+import type { CpioEntry } from "../../../server/lib/cpio.ts";
 
 /** A reader of newc archives, written from the kernel's description and not from the writer. */
 export function readArchive(bytes: Uint8Array): CpioEntry[] {

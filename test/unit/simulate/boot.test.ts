@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { newcArchive } from "../../../server/nodeconfig/cpio.ts";
+import { newcArchive } from "../../../server/lib/cpio.ts";
 import { readArchive } from "../../../server/simulate/overlay-archive.ts";
 import { bootEnvironment } from "../../../server/simulate/system.ts";
 import { BootFailure, type Effect, type Event, walkPhases } from "../../../server/simulate/effects.ts";

@@ -12,17 +12,22 @@ const text: CommandText = {
   summary: "import a node image from a directory, tar archive or container image",
   description: `Imports a root file system that was built elsewhere as a new image version, and tags it. The source is a directory, a tar archive (optionally .gz, .zst or .xz), an OCI layout (oci:DIRECTORY:TAG) or an image in a registry (docker://REPOSITORY:TAG). Container images are downloaded with skopeo and unpacked with umoci.
 
-The source must be a complete system: exactly one kernel, systemd, dracut with its network modules, an NFS client and the GNU C library. Anything missing is listed. The image boots its own kernel. Its own dracut builds the initrd, using the dracut module, drivers and kernel arguments of an image definition in this checkout (--definition). The agent's runtime and service are added. With --definition busybox, the source needs busybox and dropbear instead of a kernel, systemd and dracut, and the image uses the kernel of debian-13.
+The source needs one kernel with its modules, systemd with udev, and the GNU C library 2.28 or later. Anything missing is listed, with the package that has it. The image boots its own kernel with Provision's initrd, which comes from the image debian-13; that image is built first if necessary. The agent is added, and so are an NFS client and disk tools if the source lacks them. Nodes boot with SELinux off.
 
-These steps run inside the imported root file system, isolated from this machine. Device files are not imported. Requires root. Ctrl-C cancels the import and removes the partial result.`,
+With --definition busybox, the source needs busybox and dropbear instead of a kernel and systemd, and the image uses the kernel of debian-13.
+
+Device files are not imported. Requires root. Ctrl-C cancels the import and removes the partial result.`,
   examples: [
     ["sudo provision import-image rocky /srv/rocky-root", "import a directory"],
     [
       "sudo provision import-image rocky rocky.tar.zst --tag canary",
       "import a tar archive and tag it rocky:canary",
     ],
-    ["sudo provision import-image fedora oci:/srv/layouts/fedora:43", "import an OCI layout"],
-    ["sudo provision import-image fedora docker://registry.example/fedora-node:43", "import from a registry"],
+    ["sudo provision import-image alma oci:/srv/layouts/alma:10", "import an OCI layout"],
+    [
+      "sudo provision import-image ubuntu docker://registry.example/ubuntu-node:24.04",
+      "import from a registry",
+    ],
   ],
   exitStatus: [
     "0  the version was imported and tagged",
@@ -40,7 +45,7 @@ export function addImportImage(program: Command, context: CliContext): void {
     .argument("<source>", "directory, tar archive, oci:DIRECTORY:TAG or docker://REPOSITORY:TAG")
     .option(
       "--definition <name>",
-      "image definition under images/ that supplies the dracut module, drivers and kernel arguments (default: debian-13)",
+      "debian-13 for a system with a kernel and systemd, or busybox (default: debian-13)",
       "debian-13",
     );
   addNodeImageFlags(command);
@@ -64,19 +69,22 @@ export function addImportImage(program: Command, context: CliContext): void {
     try {
       const signal = run.context.interrupt();
       const log = run.log();
+      const notes: string[] = [];
       const version = await importImage({
         ...settings,
         name,
         source,
         onProgress: report.update,
+        onNote: (note) => notes.push(note),
         signal,
         log,
       });
       report.end();
-      if (run.options.json === true) run.json({ version });
+      if (run.options.json === true) run.json({ version, notes });
       else {
         const { name: image, version: made, bytes } = version;
         run.terminal.out(`imported ${image}@${made} (${formatBytes(bytes)}) and tagged it ${settings.tag}`);
+        for (const note of notes) run.terminal.err(`provision: note: ${note}`);
       }
     } finally {
       clearInterval(timer);

@@ -15,7 +15,7 @@ import { temporaryDirectory } from "../../../support/temporary.ts";
 import type { PlacedFile } from "../../../../server/nodeconfig/network/files.ts";
 import { render, sixPorts } from "./network-scene.ts";
 
-const scripts = join(import.meta.dirname, "../../../../images/debian-13/dracut/96provision");
+const scripts = join(import.meta.dirname, "../../../../images/common/dracut/96provision");
 
 type Nic = {
   path: string;

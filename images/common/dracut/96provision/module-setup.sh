@@ -1,0 +1,44 @@
+#!/bin/bash
+# The dracut module for the initrd of all Provision nodes. It is numbered after 95nfs, because it removes that module's NFSv3 programs.
+# It installs no kernel modules: the head adds those of each image (server/image/initrd.ts).
+
+check() {
+    return 255 # only when asked for
+}
+
+depends() {
+    echo bash systemd-networkd nfs overlayfs
+}
+
+install() {
+    inst_multiple bash cat chmod chown chroot cp cut date find grep head ip journalctl kill ln mkdir modprobe mount mv readlink rm sed sleep stat tail timeout touch tr uniq
+    inst_multiple -o systemd-sysusers
+    # kmod loads these only when it meets a compressed module, so dracut does not see that they are needed.
+    inst_libdir_file 'liblzma.so.*' 'libzstd.so.*'
+    inst_script "$moddir/provision-report.sh" /usr/bin/provision-report
+    inst_script "$moddir/provision-fetch.sh" /usr/bin/provision-fetch
+    inst_script "$moddir/watch-boot.sh" /usr/bin/provision-watch-boot
+    inst_script "$moddir/ram-root.sh" /sbin/ramroot
+    inst_script "$moddir/describe-network.sh" /usr/bin/provision-describe-network
+    inst_simple "$moddir/provision-lib.sh" /usr/lib/provision-lib.sh
+    inst_simple "$moddir/provision-ports.sh" /usr/lib/provision-ports.sh
+    # Waits before the initqueue, which knows better what to do when nothing comes up.
+    inst_simple "$moddir/wait-online.conf" /usr/lib/systemd/system/systemd-networkd-wait-online.service.d/99-provision.conf
+    inst_simple "$moddir/journald.conf" /usr/lib/systemd/system/systemd-journald.service.d/99-provision.conf
+
+    inst_hook cmdline 91 "$moddir/ram-root-config.sh"   # after parse-nfsroot (90)
+    inst_hook cmdline 98 "$moddir/boot-interface.sh" # before networkd-config (99)
+    inst_hook initqueue/online 50 "$moddir/report-online.sh"
+    inst_hook initqueue/settled 97 "$moddir/network-fallback.sh"
+    inst_hook initqueue/settled 98 "$moddir/retry-root.sh"
+    inst_hook pre-mount 00 "$moddir/overlay-memory.sh" # before prepare-overlayfs (01)
+    inst_hook pre-pivot 18 "$moddir/check-root.sh" # after mount-overlayfs (10)
+    inst_hook pre-pivot 19 "$moddir/lay-network.sh"
+    inst_hook pre-pivot 20 "$moddir/lay-overlay.sh"
+    inst_hook emergency 50 "$moddir/emergency.sh"
+    inst_hook shutdown-emergency 50 "$moddir/emergency.sh"
+
+    # NFSv4 needs none of the daemons of NFSv3, and starting them costs seconds.
+    rm -f "$initdir"/usr/lib/dracut/hooks/pre-udev/99-nfs-start-rpc.sh "$initdir"/var/lib/dracut/hooks/pre-udev/99-nfs-start-rpc.sh \
+        "$initdir"/usr/sbin/{rpcbind,rpc.statd,rpc.idmapd} "$initdir"/sbin/{rpcbind,rpc.statd,rpc.idmapd}
+}

@@ -1,0 +1,25 @@
+import { gunzipSync, zstdDecompressSync } from "node:zlib";
+import { execaSync } from "execa";
+import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
+
+/** Returns the contents of a file that may be compressed with gzip, zstd or xz. `name` is used in error messages. */
+export function decompressed(bytes: Buffer, name: string): Buffer {
+  const magic = bytes.subarray(0, 6).toString("hex");
+  try {
+    if (magic.startsWith("1f8b")) return gunzipSync(bytes);
+    if (magic.startsWith("28b52ffd")) return zstdDecompressSync(bytes);
+    if (magic !== "fd377a585a00") return bytes;
+    const { stdout } = execaSync("xz", ["--decompress"], {
+      input: bytes,
+      encoding: "buffer",
+      stripFinalNewline: false,
+    });
+    return Buffer.from(stdout);
+  } catch (error) {
+    if (errnoOf(error) === "ENOENT")
+      throw new AppError("environment", "xz is not installed", { hint: "apt-get install xz-utils" });
+    throw new AppError("invalid", `cannot decompress ${name} in the image: ${messageOf(error)}`, {
+      cause: error,
+    });
+  }
+}

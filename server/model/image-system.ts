@@ -1,0 +1,29 @@
+import { z } from "zod";
+
+/** The programs of an image that decide how a node's files are rendered. */
+export const imageSystemSchema = z.object({
+  networkRenderer: z
+    .enum(["networkd", "networkmanager", "ifupdown", "none"])
+    .describe("The default of the setting network.renderer"),
+  timeService: z.enum(["timesyncd", "chrony", "none"]),
+  ssh: z.boolean().describe("Whether the image has an SSH server"),
+  selinux: z.boolean().describe("Whether the distribution uses SELinux, which nodes then turn off"),
+});
+
+export type ImageSystem = z.output<typeof imageSystemSchema>;
+
+/** Returns a sentence for each thing that nodes with this system do differently than an administrator may expect. */
+export function systemNotes({ networkRenderer, timeService, ssh, selinux }: ImageSystem): string[] {
+  return [
+    ...(selinux
+      ? ["nodes boot this image with SELinux off (selinux=0), because its files have no labels"]
+      : []),
+    ...(networkRenderer === "none"
+      ? ["the image has no network manager, so the initrd sets up all interfaces"]
+      : []),
+    ...(timeService === "none"
+      ? ["the image has neither chrony nor systemd-timesyncd, so a node's clock is set only when it boots"]
+      : []),
+    ...(ssh ? [] : ["the image has no SSH server; install openssh-server to log in to its nodes"]),
+  ];
+}
