@@ -1,4 +1,5 @@
 import type { Ipv4 } from "../lib/ipv4.ts";
+import type { ImageSystem } from "../model/image-system.ts";
 import type { Templates } from "../template/engine.ts";
 import { type OverlayFile, publicFile, symbolicLink } from "./overlay-file.ts";
 
@@ -11,9 +12,17 @@ export type HeadServices = {
 const logUnit = "provision-logs.service";
 
 /** Returns the files that make a node with systemd use the head's NTP and log services. */
-export function headServiceFiles(templates: Templates, { ntpServers, logs }: HeadServices): OverlayFile[] {
+export function headServiceFiles(
+  templates: Templates,
+  { ntpServers, logs }: HeadServices,
+  system?: ImageSystem,
+): OverlayFile[] {
   const files: OverlayFile[] = [];
-  if (ntpServers !== undefined) {
+  if (ntpServers !== undefined && system?.timeService === "chrony") {
+    // The image's chrony.conf includes this directory (server/image/system.ts).
+    const text = ntpServers.map((server) => `server ${server} iburst\n`).join("");
+    files.push(file("/etc/chrony/provision.d/head.conf", text));
+  } else if (ntpServers !== undefined) {
     // Replaces the image's file of this name.
     const text = `[Time]\n# For nodes that do not receive NTP servers by DHCP.\nFallbackNTP=\nFallbackNTP=${ntpServers.join(" ")}\n`;
     files.push(file("/etc/systemd/timesyncd.conf.d/provision.conf", text));

@@ -62,7 +62,7 @@ export function commonTemplates(view: NodeView, input: OverlayInput): string[] {
     .map(({ template }) => template);
 }
 
-/** Where the archive has what goes onto the root; the image's dracut module copies it from there. */
+/** Where the archive has what goes onto the root; the initrd copies it from there. */
 const rootInArchive = "/provision/root";
 
 /** Directories that are not 0755. Those that the image has keep its modes. */
@@ -99,7 +99,7 @@ export function overlayFiles(
       };
     });
   const { privateKey, publicKey } = input.sshHostKey;
-  const network = networkFiles(templates, input.settings, {
+  const network = networkFiles(templates, withRendererOfImage(input), {
     macs: input.node.macs,
     head: input.head.address,
   });
@@ -128,7 +128,7 @@ export function overlayFiles(
       "/etc/systemd/system/provision-agent.service.d/jobs.conf",
       Buffer.from("[Service]\nDelegate=yes\n"),
     ),
-    ...headServiceFiles(templates, input.headServices ?? {}),
+    ...headServiceFiles(templates, input.headServices ?? {}, input.image?.system),
     ...(input.storage === undefined
       ? []
       : [
@@ -150,6 +150,12 @@ export function overlayFiles(
   const all = [...made, ...own, ...serviceLinks(services)];
   const files = [...new Map(all.map((file) => [`${file.place} ${file.path}`, file])).values()];
   return [...files, ...ownersList(files)];
+}
+
+/** Makes the image's own network renderer the default. Without one, the initrd uses the files for systemd-networkd. */
+function withRendererOfImage({ settings, image }: OverlayInput): OverlayInput["settings"] {
+  const renderer = image?.system?.networkRenderer ?? "none";
+  return renderer === "none" ? settings : { ...settings, network: { renderer, ...settings.network } };
 }
 
 /**

@@ -266,6 +266,13 @@ export class NodeFiles {
   ): OverlayInput {
     const { address, domain, accounts, networkServices: services, ports } = this.#config;
     const settings = effectiveSettings(node, directory);
+    const ntpServers = ntpServersOf(node, this.#config, directory);
+    // Only systemd-networkd passes on the servers in the boot NIC's lease, and only to systemd-timesyncd.
+    const system = own.image?.system;
+    const needsNtpServers =
+      ntpServers.length > 0 &&
+      system !== undefined &&
+      (system.networkRenderer !== "networkd" || system.timeService === "chrony");
     return {
       ...own,
       node,
@@ -280,7 +287,7 @@ export class NodeFiles {
       exports: this.#config.exports,
       ...resolverOf(node, this.#config, directory),
       headServices: {
-        ...(services.ntp ? { ntpServers: ntpServersOf(node, this.#config, directory) } : {}),
+        ...(services.ntp || needsNtpServers ? { ntpServers } : {}),
         ...(services.logs ? { logs: { address, port: ports.logs, nodeId: node.id, token: logToken } } : {}),
       },
       ...(this.#own === undefined ? {} : { ownTemplates: this.#own }),

@@ -289,8 +289,13 @@ function hasFailed(given: Case): Verdict {
   const failed = given.events.findLast((event) => event.kind === "failed");
   const message = failed === undefined ? "no reason reported" : textOf(failed).replace(/^failed: /, "");
   const [fault] = given.headFaults;
+  const stage =
+    /^the image's programs|^cannot mount the writable/.test(message) ||
+    given.events.some(({ kind }) => kind === "root")
+      ? "failed to start its image"
+      : "failed to mount its root file system";
   return {
-    summary: `${given.subject} failed to mount its root file system ${ago(given.phaseSinceMs, given)}: ${fault?.message ?? message.split("\n")[0]}`,
+    summary: `${given.subject} ${stage} ${ago(given.phaseSinceMs, given)}: ${fault?.message ?? message.split("\n")[0]}`,
     findings: [...(fault === undefined ? [] : [fault.message]), `the node reported: ${message}`],
     tryNext: [
       ...(fault === undefined ? ["provision status"] : [fault.fix]),
@@ -353,8 +358,18 @@ function ago(atMs: number, given: Case): string {
   return `${formatRoundedDuration(Math.max(0, given.nowMs - atMs))} ago`;
 }
 
+/** Returns the initrd's own report of what holds it up, if that was the last event, as the end of a sentence. */
+function initrdError(events: readonly BootEvent[]): string {
+  const last = events.findLast(({ kind }) => kind === "starting" || kind === "root");
+  const message = last?.kind === "starting" ? (last.message ?? "") : "";
+  return /^(?:waiting:|root not mounted)/.test(message) ? `; the initrd reported: ${message}` : "";
+}
+
 /** What usually stops a boot after each step. */
-function likelyCause({ subject, node, phase, headFaults }: Case): { cause: string; tryNext: string[] } {
+function likelyCause({ subject, node, phase, headFaults, events }: Case): {
+  cause: string;
+  tryNext: string[];
+} {
   const [fault] = headFaults;
   if (fault !== undefined) return { cause: fault.message, tryNext: [fault.fix] };
   const console = "check the node's console";
@@ -399,13 +414,13 @@ function likelyCause({ subject, node, phase, headFaults }: Case): { cause: strin
     }
     case "starting": {
       return {
-        cause: "the initrd started but has not mounted the root file system",
+        cause: `the initrd started but has not mounted the root file system${initrdError(events)}`,
         tryNext: ["provision status    (shows the state of the NFS server)", console],
       };
     }
     default: {
       return {
-        cause: "the root file system is mounted, but the agent has not contacted the head",
+        cause: `the root file system is mounted, but the agent has not contacted the head${initrdError(events)}`,
         tryNext: [`ssh root@${node?.ip ?? subject} journalctl -u provision-agent`, console],
       };
     }

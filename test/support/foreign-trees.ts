@@ -13,7 +13,9 @@ const unusedFiles = [
   "/usr/share/man/*",
   "/usr/share/locale/*",
   ...["sound", "net/wireless", "net/mac80211"].map((name) => `/lib/modules/*/kernel/${name}/*`),
-  ...["gpu", "media", "iio", "staging", "net/wireless"].map((name) => `/lib/modules/*/kernel/drivers/${name}/*`),
+  ...["gpu", "media", "iio", "staging", "net/wireless"].map(
+    (name) => `/lib/modules/*/kernel/drivers/${name}/*`,
+  ),
 ];
 
 // tiny-initramfs only satisfies the kernel package; it never runs.
