@@ -3,6 +3,8 @@ import { existsSync, globSync, readFileSync, rmSync, writeFileSync } from "node:
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { execa } from "execa";
+import { programArchitecture } from "../../server/image/node-binary.ts";
+import { imageArchitectures } from "../../server/model/image-architecture.ts";
 import type { StatusResponse } from "../../server/model/responses.ts";
 import { provisionVersion } from "../../server/paths.ts";
 import { eventually } from "../support/boot-lab.ts";
@@ -97,6 +99,15 @@ describe("the Debian package", () => {
       (JSON.parse(stdout) as { checks: { name: string }[] }).checks.map(({ name }) => name),
     );
     assert.deepEqual([names.has("mmdebstrap"), names.has("cc")], [true, false]);
+  });
+
+  it("has mexec for both architectures, and its sources", () => {
+    const home = join(installed.bin, "../lib/provision");
+    const found = globSync("bundle/native/**/bin/mexec", { cwd: home }).map((file) =>
+      programArchitecture(join(home, file)),
+    );
+    assert.deepEqual(new Set(found), new Set(imageArchitectures));
+    assert.notEqual(globSync("agent/native/*.c", { cwd: home }).length, 0);
   });
 
   it("has manual pages that man shows", async () => {

@@ -35,6 +35,8 @@ describe("provision build-image", { concurrency: 2 }, () => {
       "debian-13",
       "--architecture",
       other,
+      "--node-binary",
+      "/bin/sh",
       "--image-store",
       "/nonexistent",
       "--dry-run",

@@ -220,7 +220,10 @@ test("events, states, hardware and strangers", async (t) => {
           },
           async ({ boots }) => {
             const loaded = await boots.load();
-            assert.deepEqual(loaded.states, [{ state: { nodeId: 1, bootId: 7, ...state }, boot }]);
+            assert.deepEqual(
+              loaded.states.map(({ facts: _facts, ...stored }) => stored),
+              [{ state: { nodeId: 1, bootId: 7, ...state }, boot }],
+            );
             assert.deepEqual(
               new Set(loaded.discovered.map(({ machine }) => machine)),
               new Set(seen.map(bare)),

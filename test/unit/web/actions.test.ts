@@ -2,7 +2,9 @@ import assert from "node:assert/strict";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { moveTag } from "../../../server/image/tags.ts";
 import { writeSyntheticImage } from "../../../server/simulate/synthetic-image.ts";
+import { writeImageVersions } from "../../support/image-versions.ts";
 import { type Answer, type Fields, hiddenFields, serveDashboard, type Visitor } from "./dashboard-fixture.ts";
 
 /** Opens the form of an action, changes some fields, and returns the plan. */
@@ -117,6 +119,24 @@ test("a change in the history can be undone", async (t) => {
   assert.match(plan.text, /Undo change 2 [^]*n2: added/);
   await admin.post("/actions/rollback/apply", hiddenFields(plan));
   assert.ok(core.directory.byName("n2"));
+});
+
+test("each architecture of an image has its own rollback", async (t) => {
+  const { logIn, core } = await serveDashboard(t);
+  const { imageStore } = core.config;
+  const versions = ["20260101-aaaaaaaa", "20260102-bbbbbbbb"];
+  writeImageVersions(imageStore, ["20260101-11111111"]);
+  writeImageVersions(imageStore, versions, "arm64");
+  for (const version of ["20260101-11111111", ...versions])
+    moveTag(imageStore, "debian-13", { atMs: 1, tag: "current", version });
+  const admin = await logIn();
+  assert.match(
+    (await admin.get("/images")).text,
+    /name=debian-13&amp;architecture=arm64"[^>]*>Roll back arm64</,
+  );
+  const plan = await admin.post("/actions/rollback-image/open", { name: "debian-13", architecture: "arm64" });
+  await admin.post("/actions/rollback-image/apply", hiddenFields(plan));
+  assert.equal(core.catalog.find("debian-13", "arm64")?.version, versions[0]);
 });
 
 test("an image is removed after its plan", async (t) => {
