@@ -12,6 +12,17 @@ umask 022
 root=${1%/}
 : "${COMMON_DIRECTORY:?}" "${NODE_BINARY:?}" "${DRACUT_MODULES:?}" "${SOURCE_DATE_EPOCH:?}"
 
+# The head serves the arm64 boot loaders from this image (server/boot/loader-directories.ts), because Debian 12 has none for an
+# x86-64 head. Their packages are only unpacked, since nodes do not need them.
+if [[ -e $root/usr/lib/ld-linux-aarch64.so.1 ]]; then
+    work=$(mktemp -d "$root/tmp/loaders.XXXXXX")
+    (cd "$work" && APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get -o APT::Sandbox::User=root download ipxe grub-efi-arm64-unsigned)
+    for package in "$work"/*.deb; do dpkg-deb --extract "$package" "$work"; done
+    install -D -m 0644 -t "$root/usr/lib/provision/loaders" \
+        "$work/usr/lib/ipxe/ipxe-arm64.efi" "$work/usr/lib/grub/arm64-efi/monolithic/grubnetaa64.efi"
+    rm -r "$work"
+fi
+
 # The image keeps the dracut module and the script, so that a derived image can build the initrd with its own dracut configuration.
 install -D -m 0755 -t "$root/usr/lib/dracut/modules.d/96provision" "$COMMON_DIRECTORY"/dracut/96provision/*.sh
 install -m 0644 -t "$root/usr/lib/dracut/modules.d/96provision" "$COMMON_DIRECTORY"/dracut/96provision/*.conf

@@ -2,7 +2,7 @@
 name: debian-13
 suite: trixie
 components: [main, non-free-firmware]
-architectures: [amd64, arm64] # amd64 is what the lab boots; arm64 needs an arm64 host or binfmt
+architectures: [amd64, arm64]
 
 # Upper limit for file timestamps (2026-01-01), so that the same packages produce an identical image.
 sourceDateEpoch: 1767225600
