@@ -289,11 +289,8 @@ function hasFailed(given: Case): Verdict {
   const failed = given.events.findLast((event) => event.kind === "failed");
   const message = failed === undefined ? "no reason reported" : textOf(failed).replace(/^failed: /, "");
   const [fault] = given.headFaults;
-  const stage =
-    /^the image's programs|^cannot mount the writable/.test(message) ||
-    given.events.some(({ kind }) => kind === "root")
-      ? "failed to start its image"
-      : "failed to mount its root file system";
+  const isMounted = given.events.some(({ kind }) => kind === "root");
+  const stage = isMounted ? "failed to start its image" : "failed to mount its root file system";
   return {
     summary: `${given.subject} ${stage} ${ago(given.phaseSinceMs, given)}: ${fault?.message ?? message.split("\n")[0]}`,
     findings: [...(fault === undefined ? [] : [fault.message]), `the node reported: ${message}`],

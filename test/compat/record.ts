@@ -1,25 +1,15 @@
 /** Records the stored state and the interface of a commit in releases/. Run it with scripts/record-release. */
 import { execa } from "execa";
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { checkOut } from "../support/release-checkout.ts";
 import { describeStep, type Json, releasesDirectory, type Step } from "./fixtures.ts";
 import { createMask } from "./mask.ts";
 import { runInSandbox } from "./sandbox/run.ts";
 import { suites } from "./scenario/suites.ts";
 
 const repository = resolve(import.meta.dirname, "../..");
-
-async function checkOut(commit: string, checkout: string): Promise<void> {
-  mkdirSync(join(checkout, ".node/bin"), { recursive: true });
-  await execa({ cwd: repository })`git archive ${commit}`.pipe`tar -x -C ${checkout}`;
-  symlinkSync(process.execPath, join(checkout, ".node/bin/node"));
-  const [own, theirs] = [repository, checkout].map((root) =>
-    readFileSync(join(root, "package-lock.json"), "utf8"),
-  );
-  if (own === theirs) symlinkSync(join(repository, "node_modules"), join(checkout, "node_modules"));
-  else await execa({ cwd: checkout })`npm ci --omit=dev`;
-}
 
 /** Throws unless the step succeeded or failed as the scenario intends. */
 function checkIntent(step: Step, result: Json): void {

@@ -33,8 +33,8 @@ const versionOf = ({ stdout }: CommandResult): ImageVersion =>
   (JSON.parse(stdout) as { version: ImageVersion }).version;
 
 async function readInitrd(file: string): Promise<{ microcode: Buffer; files: Set<string> }> {
-  const { early, main } = splitInitrd(readFileSync(file));
-  const { stdout } = await execa("sh", ["-c", "zstd -dcq | cpio --list --quiet"], { input: main });
+  const { early, drivers } = splitInitrd(dirname(file));
+  const { stdout } = await execa("sh", ["-c", "zstd -dcq | cpio --list --quiet"], { input: drivers });
   return { microcode: early, files: new Set(stdout.split("\n")) };
 }
 
@@ -60,7 +60,7 @@ test(
     // A build leaves out drivers that lack firmware, and an import keeps them.
     const added = [...theirs.files.difference(ours.files)];
     assert.deepEqual(
-      added.filter((file) => !/\/drivers\/net\/.*\.ko/.test(file)),
+      added.filter((file) => !/\/drivers\/net\/|\/firmware\//.test(file)),
       [],
     );
     assert.ok(readFileSync(version.kernel).equals(readFileSync(join(built, "vmlinuz"))));
@@ -115,7 +115,7 @@ test("a tree that is no node's is refused with all that it lacks, and leaves not
   symlinkSync("/etc", join(tree, "etc"));
   const refused = await provision(["import-image", "poor", tree]);
   assert.equal(refused.exitCode, 2);
-  for (const lack of [/no kernel/, /systemd is not installed/, /dracut is not installed/, /no NFS client/])
+  for (const lack of [/no kernel/, /systemd is not installed/, /device manager/, /musl/])
     assert.match(refused.stderr, lack);
   const absent = await provision(["import-image", "poor", "/nowhere.tar"]);
   assert.equal(absent.exitCode, 1);

@@ -4,12 +4,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
-import { checkout, eventually, imageStore } from "../../support/boot-lab.ts";
+import { Tree } from "../../../server/image/foreign-tree.ts";
+import { assembleInitrd, driverListPlace } from "../../../server/image/initrd.ts";
+import { onlyKernel } from "../../../server/image/kernel.ts";
+import { readModuleIndex, withDependencies } from "../../../server/image/module-index.ts";
+import { silentLog } from "../../../server/lib/log.ts";
+import { eventually, imageStore } from "../../support/boot-lab.ts";
 import { debianImage, imageProgram } from "../../support/image-programs.ts";
 import { splitInitrd } from "../../support/initrd.ts";
 import { longTest } from "../../support/long-test.ts";
 
-const { early, main } = splitInitrd(readFileSync(join(debianImage, "initrd.img")));
+const { early, drivers } = splitInitrd(debianImage);
 const directory = mkdtempSync(join(tmpdir(), "provision-initrd-"));
 const tree = join(directory, "tree");
 
@@ -17,7 +22,7 @@ before(async () => {
   mkdirSync(tree);
   await execa("sh", ["-c", "zstd -dcq | cpio -id --quiet"], {
     cwd: tree,
-    input: main,
+    input: drivers,
   });
   // kmod takes its command from the name that it is called by.
   const [loader, ...args] = imageProgram("kmod");
@@ -49,19 +54,39 @@ test("every firmware file that a NIC driver of the initrd declares is in the ini
   }
 });
 
-test("the build's check rejects a listed driver without firmware, and removes one that is not listed", async () => {
-  const script = join(checkout, "images/common/dracut/96provision/check-firmware.sh");
-  const check = (...args: string[]) =>
-    execa(script, [tree, ...args], { reject: false, env: { PATH: `${directory}:${process.env["PATH"]}` } });
-  for (const module of modules()) if (!/\/(?:bnx2|tg3)\.ko/.test(module)) rmSync(module);
-  rmSync(join(tree, "usr/lib/firmware/bnx2"), { recursive: true });
-  const failed = await check("fail", "bnx2", "tg3");
-  assert.equal(failed.exitCode, 1);
-  assert.match(failed.stdout, /^E: NIC driver bnx2 lacks firmware: bnx2\/[^\n]*$/);
-  assert.match((await check("warn", "bnx2")).stdout, /^W: NIC driver bnx2 lacks/);
-  assert.equal(modules().length, 2);
-  assert.equal((await check("fail", "tg3")).exitCode, 0);
-  assert.deepEqual(modules(), modules("tg3"));
+test("a listed driver without firmware fails a build, and only causes a warning otherwise", async () => {
+  const copy = new Tree(join(directory, "root"));
+  const image = new Tree(join(debianImage, "rootfs"));
+  const kernel = onlyKernel(image);
+  const index = readModuleIndex(image, kernel);
+  const some = withDependencies(index, ["bnx2", "tg3"]);
+  mkdirSync(copy.root);
+  for (const file of [
+    ...some.map((each) => `${kernel.modules}/${each.file}`),
+    ...image.filesBelow("/usr/lib/firmware/tigon"),
+  ])
+    copy.copy(image.file(file) ?? "", file, 0o644);
+  copy.write(`${kernel.modules}/modules.dep`, image.text(`${kernel.modules}/modules.dep`));
+  const assemble = async (listed: string, requireFirmware: boolean) => {
+    const warnings: string[] = [];
+    const log = { ...silentLog, warn: (_: object, message: string) => void warnings.push(message) };
+    copy.write(driverListPlace, listed);
+    await assembleInitrd(copy, kernel, {
+      architecture: "amd64",
+      requireFirmware,
+      log,
+      signal: new AbortController().signal,
+    });
+    const names = (
+      await execa("sh", ["-c", "zstd -dcqf | cpio --list --quiet"], { input: copy.read("/boot/initrd.img") })
+    ).stdout;
+    return { warnings, drivers: names.match(/(?:bnx2|tg3)(?=\.ko)/g) };
+  };
+  await assert.rejects(assemble("bnx2\ntg3\n", true), /NIC driver bnx2 lacks firmware: bnx2\/[^\n]*$/);
+  assert.deepEqual(await assemble("tg3\n", true), { warnings: [], drivers: ["tg3"] });
+  const lenient = await assemble("bnx2\ntg3\n", false);
+  assert.deepEqual(lenient.drivers, ["bnx2", "tg3"]);
+  assert.match(lenient.warnings.join("\n"), /^the image lacks firmware.*: bnx2$/);
 });
 
 longTest("the initrd finds a USB keyboard", { timeout: 400_000 }, async () => {

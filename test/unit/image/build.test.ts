@@ -342,7 +342,9 @@ describe("build that fails", () => {
   it("refuses a tree without a kernel", async () => {
     mmdebstrapThat(`${tinyTree}\nrm "$root/boot/vmlinuz"`);
     await assert.rejects(build(), /no \/boot\/vmlinuz/);
-    mmdebstrapThat(`${tinyTree}\nmkdir "$root/usr/lib/modules/6.13"`);
+    mmdebstrapThat(
+      `${tinyTree}\nmkdir "$root/usr/lib/modules/6.13"\ntouch "$root"/boot/vmlinuz-{6.13,6.12.1-amd64}`,
+    );
     await assert.rejects(build(), /exactly one kernel .* found 2/);
     assert.deepEqual(leftovers(), []);
   });

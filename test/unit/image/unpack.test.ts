@@ -41,6 +41,20 @@ describe("sources of imports", () => {
 });
 
 describe("unpacking", () => {
+  it("finds the root behind a symbolic link, below rootfs/ and below an archive's only directory", async (t) => {
+    const place = temporaryDirectory(t);
+    mkdirSync(path.join(place, "top/image/rootfs/etc"), { recursive: true });
+    mkdirSync(path.join(place, "top/image/templates"));
+    writeFileSync(path.join(place, "top/image/metadata.yaml"), "");
+    symlinkSync("top/image/rootfs", path.join(place, "link"));
+    await execa("tar", ["-cf", "lxc.tar", "-C", "top/image", "."], { cwd: place });
+    await execa("tar", ["-cf", "nested.tar", "top"], { cwd: place });
+    for (const source of ["link", "top/image", "lxc.tar", "nested.tar"]) {
+      const root = await unpacked(t, path.join(place, source));
+      assert.deepEqual([readdirSync(root), readdirSync(path.dirname(root))], [["etc"], ["rootfs"]], source);
+    }
+  });
+
   it("of a tar, however it is packed, brings files with their modes and links", async (t) => {
     const tree = temporaryDirectory(t);
     writeFileSync(path.join(tree, "program"), "#!", { mode: 0o4755 });

@@ -9,6 +9,7 @@ import { fc } from "../../support/fast-check.ts";
 import { AppError, errorLocation } from "../../../server/lib/errors.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
 import type { Mac } from "../../../server/lib/mac.ts";
+import type { ImageVersion } from "../../../server/model/image.ts";
 import type { ClusterNode, SshHostKey } from "../../../server/model/node.ts";
 import { overlayArchive, overlayFiles } from "../../../server/nodeconfig/overlay.ts";
 import { encodeSshHostKey } from "../../../server/nodeconfig/ssh-host-key.ts";
@@ -80,6 +81,19 @@ function textOf(input: OverlayInput, path: string): string {
 }
 
 describe("files of a node", () => {
+  it("follow the image's network renderer and time service, unless the settings name a renderer", () => {
+    const system = { networkRenderer: "networkmanager", timeService: "chrony", ssh: true, selinux: true };
+    const input = inputOf({
+      image: { system } as ImageVersion,
+      settings: { interfaces: { lan0: { card: "onboard", port: 1 } } },
+      headServices: { ntpServers: ["10.0.1.1" as Ipv4] },
+    });
+    assert.match(textOf(input, "/etc/NetworkManager/system-connections/provision-lan0.nmconnection"), /lan0/);
+    assert.equal(textOf(input, "/etc/chrony/provision.d/head.conf"), "server 10.0.1.1 iburst\n");
+    const settings = { ...input.settings, network: { renderer: "ifupdown" } } as const;
+    assert.match(textOf({ ...input, settings }, "/provision/network/plan"), /^renderer ifupdown$/m);
+  });
+
   it("are these, with these modes, and the secrets are marked", () => {
     const table = overlayFiles(templates, inputOf()).map(
       ({ place, path, mode, secret }) => `${place} ${mode.toString(8)} ${path}${secret ? " secret" : ""}`,

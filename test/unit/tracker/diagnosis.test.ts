@@ -232,3 +232,15 @@ test("a node that is up with a cable too few, or by its boot port alone, is told
   assert.deepEqual(up.tryNext, ["check these NICs, their cables and their switch ports"]);
   assert.deepEqual(diagnose(caseOf("up", timeline(9), 1000, { linkTroubles: [] })).tryNext, []);
 });
+
+test("a boot that hangs or fails in the initrd is explained with the initrd's own report", () => {
+  const message = "waiting: no response to /sbin/mount.nfs4 10.0.1.1:/images /sysroot";
+  const hanging = diagnose(caseOf("starting", timeline(7, { kind: "starting", message }), 100_000));
+  assert.ok(hanging.summary.endsWith(`; the initrd reported: ${message}`), hanging.summary);
+  const recovered = diagnose(
+    caseOf("root", timeline(7, { kind: "starting", message }, { kind: "root" }), 200_000),
+  );
+  assert.doesNotMatch(recovered.summary, /initrd reported/);
+  const failed = diagnose(caseOf("failed", timeline(8, { kind: "failed", message: "no init" }), 3000));
+  assert.match(failed.summary, /failed to start its image 3\.0 s ago: no init$/);
+});

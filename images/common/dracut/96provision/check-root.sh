@@ -2,9 +2,16 @@
 # Checks that the mounted image can start. After the switch to it, these faults would end in a kernel panic or a hang that the head
 # never learns about.
 command -v getarg >/dev/null || . /lib/dracut-lib.sh
-. "${LIB:-/usr/lib}/provision-lib.sh"
+. /usr/lib/provision-lib.sh
 
-if getargbool 0 rd.live.overlay.overlayfs && ! grep -q " $NEWROOT overlay " "${MOUNTS:-/proc/mounts}"; then
+# emergency.sh reports the message to the head.
+provision_fail() {
+    /usr/bin/provision-report root "root mounted" </dev/null >/dev/null 2>&1
+    printf '%s\n' "$1" >/run/provision-error
+    die "$1"
+}
+
+if getargbool 0 rd.live.overlay.overlayfs && ! grep -q " $NEWROOT overlay " /proc/mounts; then
     provision_fail "cannot mount the writable layer on the root file system: $(provision_reason 3)"
 # The C library refuses to start on a processor that is too old for it, such as one without x86-64-v3 for Enterprise Linux 10.
 elif ! _output=$(chroot "$NEWROOT" /bin/sh -c : 2>&1); then

@@ -9,12 +9,6 @@ provision_reason() {
         | uniq | tail -n "${1:-8}" | cut -c 1-300
 }
 
-# provision_fail MESSAGE: stops the boot. emergency.sh reports the message to the head.
-provision_fail() {
-    printf '%s\n' "$1" >"${RUN:-/run}/provision-error"
-    die "$1"
-}
-
 # The address of the port that booted, `aa:bb:cc:dd:ee:ff`; fails when the command line does not name it.
 provision_boot_mac() {
     _mac=$(getarg BOOTIF=) || return 1

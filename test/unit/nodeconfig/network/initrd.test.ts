@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import {
   chmodSync,
   existsSync,
+  globSync,
   mkdirSync,
   readdirSync,
   readFileSync,
@@ -90,6 +91,10 @@ function machine(t: TestContext, nics: readonly Nic[]) {
       for (const { place, path, text } of files)
         write(join(root, place === "root" ? "provision/root" : "", path), text);
       return join(environment.PROVISION, "network");
+    },
+    /** Gives the image these files below /usr/lib/systemd. */
+    install: (...names: string[]): void => {
+      for (const name of names) write(join(environment.NEWROOT, "usr/lib/systemd", name), "");
     },
     shell: (script: string): string =>
       execFileSync("sh", ["-c", script], { env: environment, encoding: "utf8" }),
@@ -280,7 +285,8 @@ test("ifupdown leaves alone the bond of a port that came up by itself, as one wh
     interfaces: { ...sixPorts, zn1: { card: "znyx", port: 1, addresses: ["dhcp"] } },
     bonds: { bond0: { ports: ["lan1", "lan2"], addresses: ["none"] }, bond1: { ports: ["zn2", "zn3"] } },
   } as const;
-  const { describe, shell, unpack } = machine(t, named);
+  const { describe, shell, unpack, install } = machine(t, named);
+  install("system/networking.service", "systemd-networkd");
   const plan = unpack(render(settings));
   const autos = (): string[] => readdirSync(join(plan, "../root/etc/network/interfaces.d"));
   assert.ok(autos().some((name) => name.endsWith("-bond0")));
@@ -290,4 +296,59 @@ test("ifupdown leaves alone the bond of a port that came up by itself, as one wh
     autos().map((name) => name.slice(name.lastIndexOf("-") + 1)),
     ["zn1", "zn4", "bond1"],
   );
+});
+
+const withVlans = {
+  interfaces: sixPorts,
+  bonds: { bond0: { ports: ["lan1", "lan2"] }, bond1: { ports: ["zn2", "zn3"], addresses: ["10.3.0.2/24"] } },
+  vlans: { data: { parent: "bond0", id: 100, addresses: ["10.2.0.2/24"] } },
+} as const;
+
+/** Runs the hook for an image with these files, and returns what it leaves for the two renderers. */
+function divided(t: TestContext, settings: Parameters<typeof render>[0], ...files: string[]) {
+  const { describe, shell, unpack, install, run, done } = machine(t, named);
+  install(...files);
+  const plan = unpack(render(settings));
+  if (existsSync(plan)) describe(plan, "52:54:00:00:00:02");
+  // The hook's last program exists only in an initrd.
+  shell(`${hooks("52:54:00:00:00:02", "lay-network.sh")} 2>/dev/null`);
+  const conf = join(plan, "../root/etc/NetworkManager/conf.d/90-provision-root.conf");
+  return {
+    kept: globSync("*.d/keep.conf", { cwd: join(run, "systemd/network") })
+      .map((file) => /provision-(.*)\.network/.exec(file)?.[1])
+      .sort(),
+    isReloaded: done().includes("systemctl reload systemd-networkd.service"),
+    unmanaged: existsSync(conf)
+      ? /^unmanaged-devices=(.*)$/m.exec(readFileSync(conf, "utf8"))?.[1]
+      : undefined,
+  };
+}
+
+const networkManager = "system/NetworkManager.service";
+
+test("without networkd in the image, the initrd completes the links above the root, and NetworkManager gets the rest", (t) => {
+  const { kept, isReloaded, unmanaged } = divided(
+    t,
+    { ...withVlans, network: { renderer: "networkmanager" } },
+    networkManager,
+  );
+  assert.deepEqual([kept, isReloaded], [["data"], true]);
+  assert.deepEqual(unmanaged?.match(/(?<=:)\w+/g)?.sort(), ["bond0", "data", "lan1", "lan2"]);
+});
+
+test("the initrd sets up all links if the image lacks the renderer, and none if it has networkd", (t) => {
+  assert.deepEqual(divided(t, withVlans, networkManager), {
+    kept: ["bond1", "data"],
+    isReloaded: true,
+    unmanaged: "*",
+  });
+  assert.deepEqual(divided(t, withVlans, "systemd-networkd"), {
+    kept: [],
+    isReloaded: false,
+    unmanaged: undefined,
+  });
+});
+
+test("NetworkManager is kept away from the boot NIC of a node without network settings", (t) => {
+  assert.match(divided(t, {}, networkManager).unmanaged ?? "", /^interface-name:\w+;$/);
 });

@@ -1,0 +1,17 @@
+import { mkdirSync, readFileSync, symlinkSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { execa } from "execa";
+
+const repository = resolve(import.meta.dirname, "../..");
+
+/** Puts the files of a commit into `checkout`, ready to run. */
+export async function checkOut(commit: string, checkout: string): Promise<void> {
+  mkdirSync(join(checkout, ".node/bin"), { recursive: true });
+  await execa({ cwd: repository })`git archive ${commit}`.pipe`tar -x -C ${checkout}`;
+  symlinkSync(process.execPath, join(checkout, ".node/bin/node"));
+  const [own, theirs] = [repository, checkout].map((root) =>
+    readFileSync(join(root, "package-lock.json"), "utf8"),
+  );
+  if (own === theirs) symlinkSync(join(repository, "node_modules"), join(checkout, "node_modules"));
+  else await execa({ cwd: checkout })`npm ci --omit=dev`;
+}

@@ -1,0 +1,96 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { zstdCompressSync } from "node:zlib";
+import { firmwareFiles, modprobeSettings, standardModules } from "../../../server/image/initrd-modules.ts";
+import { onlyKernel } from "../../../server/image/kernel.ts";
+import { microcodeEntries } from "../../../server/image/microcode.ts";
+import { isIndexCurrent, readModuleIndex, withDependencies } from "../../../server/image/module-index.ts";
+import { fakeSystem, kernelVersion, modules } from "../../support/fake-system.ts";
+
+test("the initrd gets NIC drivers with all that they load, also a vendor's, but no switch drivers", (t) => {
+  const tree = fakeSystem(t);
+  tree.write(
+    `${modules}/modules.dep`,
+    `kernel/drivers/net/ethernet/broadcom/bnx2x/bnx2x.ko.xz: kernel/lib/libcrc32c.ko.xz
+kernel/lib/libcrc32c.ko.xz:
+kernel/arch/x86/crypto/crc32c-fast.ko.xz:
+weak-updates/mlnx/mlx5_core.ko: weak-updates/mlnx/mlx_compat.ko
+weak-updates/mlnx/mlx_compat.ko:
+kernel/drivers/net/ethernet/mellanox/mlxsw/mlxsw_spectrum.ko.xz:
+kernel/drivers/clk/clk-board.ko.xz:
+kernel/sound/core/snd.ko.xz:
+`,
+  );
+  tree.write(`${modules}/modules.softdep`, "# Soft dependencies\nsoftdep libcrc32c pre: crc32c\n");
+  tree.write(`${modules}/modules.alias`, "alias crc32c crc32c_fast\nalias pci:v* snd\n");
+  const index = readModuleIndex(tree, onlyKernel(tree));
+  const selected = (architecture: "amd64" | "arm64") =>
+    withDependencies(index, ["mlx5_core", ...standardModules(index, architecture)]).map(({ name }) => name);
+  assert.deepEqual(selected("amd64"), ["bnx2x", "crc32c_fast", "libcrc32c", "mlx5_core", "mlx_compat"]);
+  assert.ok(selected("arm64").includes("clk_board"));
+});
+
+test("an index is outdated if it lacks a module or names a missing file", (t) => {
+  const tree = fakeSystem(t);
+  const kernel = onlyKernel(tree);
+  assert.equal(isIndexCurrent(tree, kernel), false);
+  const files = tree.filesBelow(`${modules}/kernel`).map((file) => file.slice(modules.length + 1));
+  tree.write(`${modules}/modules.dep`, files.map((file) => `${file}:\n`).join(""));
+  tree.write(`${modules}/modules.dep.bin`, "");
+  assert.equal(isIndexCurrent(tree, kernel), true);
+  tree.write(`${modules}/extra/new.ko`, "");
+  assert.equal(isIndexCurrent(tree, kernel), false);
+  for (const place of ["extra", "kernel/fs/nfs/nfs.ko.xz"]) tree.remove(`${modules}/${place}`);
+  assert.equal(isIndexCurrent(tree, kernel), false);
+});
+
+test("firmware is found compressed, behind links, by wildcard, and in the kernel's order", (t) => {
+  const tree = fakeSystem(t);
+  for (const file of [
+    "ice/ice-1.3.pkg.xz",
+    "qed/a.bin.zst",
+    "qed/b.bin",
+    "qed/README",
+    "tg3.bin",
+    `${kernelVersion}/tg3.bin`,
+  ])
+    tree.write(`/usr/lib/firmware/${file}`, "");
+  tree.link("/usr/lib/firmware/ice/ice.pkg.xz", "/lib/firmware/ice/ice-1.3.pkg.xz");
+  const find = (name: string): string[] => firmwareFiles(tree, onlyKernel(tree), name);
+  assert.deepEqual(find("ice/ice.pkg"), ["ice/ice.pkg.xz"]);
+  assert.deepEqual(find("qed/*.bin"), ["qed/a.bin.zst", "qed/b.bin"]);
+  assert.deepEqual(find("tg3.bin"), [`${kernelVersion}/tg3.bin`]);
+  assert.deepEqual([find("absent.bin"), find("../os-release")], [[], []]);
+});
+
+test("module options reach the initrd, and commands do not", (t) => {
+  const tree = fakeSystem(t);
+  tree.write("/usr/lib/modprobe.d/a.conf", "options ixgbe replaced=1\n");
+  tree.write(
+    "/etc/modprobe.d/a.conf",
+    "options ixgbe \\\nallow_unsupported_sfp=1\ninstall squashfs /bin/false\n",
+  );
+  tree.write("/etc/modprobe.d/b.conf.rpmsave", "blacklist e1000\n");
+  assert.equal(modprobeSettings(tree), "options ixgbe  allow_unsupported_sfp=1\n");
+});
+
+test("microcode is unpacked and joined, with each of Intel's updates once", (t) => {
+  const tree = fakeSystem(t);
+  const update = (mark: number): Buffer => {
+    const bytes = Buffer.alloc(1024, mark);
+    bytes.writeUInt32LE(bytes.length, 32);
+    return bytes;
+  };
+  const intel = "/usr/share/microcode_ctl/ucode_with_caveats/intel/intel-ucode";
+  tree.write(`${intel}/06-8f-07`, Buffer.concat([update(1), update(2)]));
+  tree.write(`${intel}/06-8f-08`, update(2));
+  tree.write("/usr/lib/firmware/amd-ucode/microcode_amd_fam19h.bin.zst", zstdCompressSync("amd"));
+  tree.write("/usr/lib/firmware/amd-ucode/README", "text");
+  assert.deepEqual(
+    microcodeEntries(tree).map((entry) => [entry.path, entry.kind === "file" && entry.content]),
+    [
+      ["/kernel/x86/microcode/AuthenticAMD.bin", Buffer.from("amd")],
+      ["/kernel/x86/microcode/GenuineIntel.bin", Buffer.concat([update(1), update(2)])],
+    ],
+  );
+});
