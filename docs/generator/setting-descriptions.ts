@@ -12,7 +12,8 @@ function addressing(section: string): Record<string, string> {
 export const settingDescriptions: Readonly<Record<string, string>> = {
   boot: "What the node starts: its image from the head (`network`) or the system on its own disk (`local`). Default: `network`.",
   root: "Where the root file system is: on the head (`nfs`) or in the node's memory (`ram`). Default: `nfs`.",
-  "network.renderer": "The program in the image that configures the network. Default: `networkd`.",
+  "network.renderer":
+    "The program in the image that configures the network. Default: the one that the image uses.",
 
   interfaces:
     "NICs, by the name they get on the node. Identify each in exactly one way: by `mac`, by `card` and `port`, or by `pci`.",

@@ -9,7 +9,7 @@ import { removeContainerUser } from "./clean-tree.ts";
 import { readDefinition } from "./definition.ts";
 import { lastWords } from "./failure.ts";
 import { Tree } from "./foreign-tree.ts";
-import { commonInitrdPlace } from "./initrd.ts";
+import { commonInitrdPlace, initrdScriptPlace } from "./initrd.ts";
 import { commonFilesDigest } from "./inputs.ts";
 import { runInside } from "./inside.ts";
 import { type Kernel, moduleFiles, onlyKernel } from "./kernel.ts";
@@ -28,8 +28,6 @@ export type AdaptOptions = Pick<
 /** The image that supplies the common initrd, and the programs that other images lack. */
 export const lenderName = "debian-13";
 
-const initrdScript = "/usr/lib/provision/build-initrd";
-
 /**
  * Turns a foreign root file system into that of a node. `root` must be in an open workspace, and `finishVersion` completes it.
  * Builds debian-13 first if the store has no version that can supply the initrd. Reports progress from 0 to 100 percent.
@@ -42,7 +40,7 @@ export async function adaptTree(root: string, options: AdaptOptions): Promise<st
   checkTree(tree, definition, options.architecture);
   const isAdapted = tree.has(commonInitrdPlace);
   // A copy of debian-13 may have built its initrd with a dracut configuration of its own.
-  const isSelfSufficient = isAdapted && tree.has(initrdScript);
+  const isSelfSufficient = isAdapted && tree.has(initrdScriptPlace);
   const lender = isSelfSufficient ? tree : new Tree((await lenderVersion(root, options)).root);
   options.onProgress({ phase: "adding the agent and the initrd", percent: 90 });
 
@@ -50,7 +48,7 @@ export async function adaptTree(root: string, options: AdaptOptions): Promise<st
   if (!isSelfSufficient) {
     tree.copy(lender.file(commonInitrdPlace) ?? "", commonInitrdPlace, 0o644);
     // In an image of an earlier release, this script would build an initrd with the tree's own dracut.
-    tree.remove(initrdScript);
+    tree.remove(initrdScriptPlace);
     const lent = lendPrograms(tree, lender);
     if (lent.length > 0)
       notes.push(`added from ${lenderName}, because the image lacks them: ${lent.join(", ")}`);

@@ -16,12 +16,15 @@ import { type Module, readModuleIndex, withDependencies } from "./module-index.t
 /** The part of the initrd that is the same for all images of an architecture. images/common/build-initrd creates it. */
 export const commonInitrdPlace = "/boot/initrd-common.img";
 
+/** The script that creates the common initrd. Only debian-13 and the images that are derived from it have it. */
+export const initrdScriptPlace = "/usr/lib/provision/build-initrd";
+
 /** The drivers that an image's definitions add to its initrd, one per line. */
 export const driverListPlace = "/usr/lib/provision/initrd-drivers";
 
 export type InitrdOptions = {
   architecture: ImageArchitecture;
-  /** If true, a listed NIC driver that lacks firmware is an error, and any other such driver is left out. */
+  /** If true, a listed NIC driver that lacks firmware is an error instead of a warning. */
   requireFirmware: boolean;
   log: Log;
   signal: AbortSignal;
@@ -64,16 +67,19 @@ async function kernelEntries(tree: Tree, kernel: Kernel, options: InitrdOptions)
 
   const required = new Set(withDependencies(index, listed).map(({ name }) => name));
   const lacking = candidates.flatMap(({ name, file }) => {
-    const missing = (declared.get(name) ?? []).filter(
-      (each) => firmwareFiles(tree, kernel, each).length === 0,
-    );
-    return missing.length > 0 && file.includes("/net/") ? [{ name, missing }] : [];
+    const wanted = declared.get(name) ?? [];
+    const missing = wanted.filter((each) => firmwareFiles(tree, kernel, each).length === 0);
+    return missing.length > 0 && file.includes("/net/")
+      ? [{ name, missing, hasNone: missing.length === wanted.length }]
+      : [];
   });
   reportFirmware(
     lacking.filter(({ name }) => required.has(name)),
     options,
   );
-  const omitted = new Set(options.requireFirmware ? lacking.map(({ name }) => name) : []);
+  // debian-13 installs the firmware of every NIC that it supports. A foreign tree may have none, and many NICs work without theirs.
+  const unusable = tree.has(initrdScriptPlace) ? lacking.filter(({ hasNone }) => hasNone) : [];
+  const omitted = new Set(unusable.map(({ name }) => name));
   for (const { name, file, needs } of candidates) {
     if (!required.has(name) && [name, ...needs].some((each) => omitted.has(each))) {
       stage.remove(`${directory}/${file}`);

@@ -370,7 +370,7 @@ export const settingsSchema = z.strictObject(
     root: choice(["nfs", "ram"]).exactOptional(),
     /** Settings for the node's network configuration as a whole. */
     network: thing({
-      /** The program in the image that configures the network. Default: `networkd`. */
+      /** The program in the image that configures the network. Default: the one that the image uses. */
       renderer: choice(["networkd", "ifupdown", "networkmanager"]).exactOptional(),
     }).exactOptional(),
     /**

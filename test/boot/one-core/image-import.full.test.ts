@@ -56,13 +56,7 @@ test(
     assert.deepEqual([version.current, version.source], [true, `oci:${layout}:v1`]);
     const [ours, theirs] = [await readInitrd(join(built, "initrd.img")), await readInitrd(version.initrd)];
     assert.ok(theirs.microcode.equals(ours.microcode));
-    assert.deepEqual([...ours.files.difference(theirs.files)], []);
-    // A build leaves out drivers that lack firmware, and an import keeps them.
-    const added = [...theirs.files.difference(ours.files)];
-    assert.deepEqual(
-      added.filter((file) => !/\/drivers\/net\/|\/firmware\//.test(file)),
-      [],
-    );
+    assert.deepEqual(theirs.files, ours.files);
     assert.ok(readFileSync(version.kernel).equals(readFileSync(join(built, "vmlinuz"))));
     const difference = await execa(
       "diff",

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { Tree } from "../../../server/image/foreign-tree.ts";
-import { assembleInitrd, driverListPlace } from "../../../server/image/initrd.ts";
+import { assembleInitrd, driverListPlace, initrdScriptPlace } from "../../../server/image/initrd.ts";
 import { onlyKernel } from "../../../server/image/kernel.ts";
 import { readModuleIndex, withDependencies } from "../../../server/image/module-index.ts";
 import { silentLog } from "../../../server/lib/log.ts";
@@ -83,6 +83,8 @@ test("a listed driver without firmware fails a build, and only causes a warning 
     return { warnings, drivers: names.match(/(?:bnx2|tg3)(?=\.ko)/g) };
   };
   await assert.rejects(assemble("bnx2\ntg3\n", true), /NIC driver bnx2 lacks firmware: bnx2\/[^\n]*$/);
+  assert.deepEqual(await assemble("tg3\n", false), { warnings: [], drivers: ["bnx2", "tg3"] });
+  copy.write(initrdScriptPlace, "");
   assert.deepEqual(await assemble("tg3\n", true), { warnings: [], drivers: ["tg3"] });
   const lenient = await assemble("bnx2\ntg3\n", false);
   assert.deepEqual(lenient.drivers, ["bnx2", "tg3"]);
