@@ -1,4 +1,4 @@
-import { processorOf } from "../model/arch.ts";
+import { processorOf, raspberryPi } from "../model/arch.ts";
 import type { HeadFault } from "../model/head-fault.ts";
 import { type ImageArchitecture, parseArchitecture } from "../model/image-architecture.ts";
 import { currentTag, parseReference } from "../model/image-reference.ts";
@@ -7,6 +7,8 @@ import type { BootPlan } from "./boot-plan.ts";
 
 /** Returns the architecture of the images that a machine with this firmware type runs, if the type determines one. */
 export function architectureOfFirmware(firmware: string | undefined): ImageArchitecture | undefined {
+  // A Pi can boot the site's own files instead of an image, so `architectureFault` does not apply to its boot ROM.
+  if (firmware === raspberryPi.name) return "arm64";
   return firmware === undefined ? undefined : parseArchitecture(processorOf(firmware) ?? "");
 }
 

@@ -158,7 +158,6 @@ export function architectureNamed(name: string): Architecture {
 /** Returns the processor architecture of a firmware type, or undefined if the type does not determine it. */
 export function processorOf(firmware: string): string | undefined {
   if (/^(?:bios|uefi-x64)/.test(firmware)) return "amd64";
-  if (firmware === raspberryPi.name) return "arm64";
   return /arm\d+|riscv\d+|mips\d+|loongarch\d+|sunway\d+|itanium|alpha|s390|power(?:pc)?/.exec(firmware)?.[0];
 }
 

@@ -146,7 +146,8 @@ function inventedStore(
   const notes: string[] = [];
   let image = config?.image ?? "debian-13";
   let imageStore = config?.imageStore ?? "/var/lib/provision/images";
-  if (store.fileBytes !== undefined || store.findImage(imageStore)(image) === undefined) {
+  // Simulated machines have x86 firmware.
+  if (store.fileBytes !== undefined || store.findImage(imageStore)(image, "amd64") === undefined) {
     const bytes = store.fileBytes ?? defaultFileBytes;
     if (store.fileBytes === undefined) notes.push(`image ${image} not found; using dummy files instead`);
     notes.push(`the kernel and initrd are dummy files of ${bytes} bytes in total`);

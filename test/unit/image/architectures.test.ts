@@ -126,3 +126,17 @@ test("one architecture of a tag can be removed unless a machine of it boots the 
   tag("current", x2);
   assert.deepEqual(resolve(), [x2, a0]);
 });
+
+test("why does not blame the image for a Raspberry Pi that boots its own files", async (t) => {
+  const { core, run } = await serveHead(t);
+  const mac = "52:54:00:00:00:01" as Mac;
+  await run("add-node", "pi", "--mac", mac);
+  core.tracker.record({
+    kind: "offered",
+    mac,
+    atMs: Date.now(),
+    client: "firmware",
+    firmware: "raspberry-pi",
+  });
+  assert.doesNotMatch(await run("why", "pi"), /is built for/);
+});

@@ -201,7 +201,7 @@ function contextOf(
     config,
     connectHead: (socket) => sandboxHead(socket, signal),
     snapshot: async () => (await run.head((head) => head.call("POST /api/snapshot"))).file,
-    findImage: (store) => (reference) => createImageCatalog(store).find(reference),
+    findImage: (store) => createImageCatalog(store).find,
     heard: display.heard,
     say: display.say,
   };
