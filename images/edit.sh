@@ -226,6 +226,8 @@ shell)
     disable_new_cluster_units
     settle_kernel >&2
     update_modules >&2
+    # An image without this file gets the common initrd when it is saved.
+    [ ! -e /boot/initrd-common.img ] || update_initrd >&2
     ;;
 esac
 clean

@@ -23,7 +23,10 @@ import { createImageCatalog, manifestOf } from "./versions.ts";
 export type AdaptOptions = Pick<
   BuildOptions,
   "store" | "nodeBinary" | "architecture" | "onProgress" | "signal" | "log" | "environment"
->;
+> & {
+  /** Drivers for the initrd, besides those of debian-13. */
+  drivers?: readonly string[];
+};
 
 /** The image that supplies the common initrd, and the programs that other images lack. */
 export const lenderName = "debian-13";
@@ -45,7 +48,14 @@ export async function adaptTree(root: string, options: AdaptOptions): Promise<st
   options.onProgress({ phase: "adding the agent and the initrd", percent: 90 });
 
   const notes: string[] = [];
+  // An image of an earlier release lists its drivers here.
+  const earlierDrivers =
+    /^DRACUT_DRIVERS="(.+)"$/m.exec(tree.text("/usr/lib/provision/initrd.conf"))?.[1]?.split(" ") ?? [];
   if (!isSelfSufficient) {
+    if (tree.has(initrdScriptPlace))
+      notes.push(
+        "the image's initrd is replaced by the common one, which ignores the image's dracut configuration",
+      );
     tree.copy(lender.file(commonInitrdPlace) ?? "", commonInitrdPlace, 0o644);
     // In an image of an earlier release, this script would build an initrd with the tree's own dracut.
     tree.remove(initrdScriptPlace);
@@ -55,10 +65,19 @@ export async function adaptTree(root: string, options: AdaptOptions): Promise<st
   }
   installNode(tree, lender, options.nodeBinary);
   await indexModules(tree, onlyKernel(tree), options);
-  installNodeFiles(tree, definition.dracut?.drivers ?? []);
+  installNodeFiles(tree, [
+    ...(definition.dracut?.drivers ?? []),
+    ...earlierDrivers,
+    ...(options.drivers ?? []),
+  ]);
   // An image that is edited or imported again keeps the administrator's choice of units.
   if (!isAdapted) notes.push(...selectUnits(tree));
   if (removeContainerUser(tree)) notes.push("the unused account ubuntu is removed, so that UID 1000 is free");
+  if (
+    tree.has("/usr/bin/ssh") &&
+    !["/usr/lib", "/usr/libexec"].some((top) => tree.has(`${top}/openssh/ssh-keysign`))
+  )
+    notes.push("users need their own keys for SSH between nodes, unless you install openssh-keysign");
   return notes;
 }
 

@@ -29,7 +29,7 @@ export type ImportOptions = {
   /** As the user wrote it: see parseSource. */
   source: string;
   tag: string;
-  /** The definition that supplies the kernel arguments. If it has `kernelOf`, its customize.sh prepares the tree. */
+  /** The definition that supplies the kernel arguments and drivers. If it has `kernelOf`, its customize.sh prepares the tree. */
   definitionDirectory: string;
   store: string;
   nodeBinary: string;
@@ -87,6 +87,7 @@ export async function adoptTree(
         ? await customize(workspace, definition, kernelOf, options)
         : await adaptTree(root, {
             ...options,
+            drivers: definition.dracut.drivers,
             onProgress: ({ phase, percent }) =>
               onProgress({ phase, percent: Math.floor(10 + percent * 0.8) }),
           });

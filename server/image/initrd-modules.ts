@@ -1,5 +1,6 @@
 import path from "node:path";
 import type { ImageArchitecture } from "../model/image-architecture.ts";
+import { decompressed } from "./compression.ts";
 import type { Tree } from "./foreign-tree.ts";
 import type { Kernel } from "./kernel.ts";
 import type { Module } from "./module-index.ts";
@@ -43,6 +44,15 @@ export function standardModules(
   const isWanted = ({ file }: Module): boolean =>
     !switchDrivers.test(file) && directories[architecture].some((each) => file.includes(`/${each}/`));
   return [...supportModules, ...[...index.values()].filter(isWanted).map(({ name }) => name)];
+}
+
+/** Returns the NIC drivers that DKMS or a vendor's package has installed. Their directory does not show what they are, but their symbols do. */
+export function vendorDrivers(tree: Tree, kernel: Kernel, index: ReadonlyMap<string, Module>): string[] {
+  const drivesNic = (place: string): boolean =>
+    decompressed(tree.read(place) ?? Buffer.alloc(0), place).includes("alloc_etherdev_mqs");
+  return [...index.values()]
+    .filter(({ file }) => !file.startsWith("kernel/") && drivesNic(`${kernel.modules}/${file}`))
+    .map(({ name }) => name);
 }
 
 /**

@@ -8,7 +8,13 @@ import type { Log } from "../lib/log.ts";
 import type { ImageArchitecture } from "../model/image-architecture.ts";
 import { decompressed } from "./compression.ts";
 import { Tree } from "./foreign-tree.ts";
-import { firmwareDirectory, firmwareFiles, modprobeSettings, standardModules } from "./initrd-modules.ts";
+import {
+  firmwareDirectory,
+  firmwareFiles,
+  modprobeSettings,
+  standardModules,
+  vendorDrivers,
+} from "./initrd-modules.ts";
 import { type Kernel, moduleName, readsZstd } from "./kernel.ts";
 import { microcodeEntries } from "./microcode.ts";
 import { type Module, readModuleIndex, withDependencies } from "./module-index.ts";
@@ -61,7 +67,11 @@ async function kernelEntries(tree: Tree, kernel: Kernel, options: InitrdOptions)
 
   const index = readModuleIndex(tree, kernel);
   const listed = tree.text(driverListPlace).split(/\s+/).map(moduleName);
-  const candidates = withDependencies(index, [...listed, ...standardModules(index, options.architecture)]);
+  const candidates = withDependencies(index, [
+    ...listed,
+    ...standardModules(index, options.architecture),
+    ...vendorDrivers(tree, kernel, index),
+  ]);
   for (const { file } of candidates) copy(`${kernel.modules}/${file}`, `${directory}/${file}`);
   const declared = await declaredFirmware(stage, directory, candidates, options.signal);
 

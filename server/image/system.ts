@@ -35,6 +35,9 @@ export function connectOverlay(tree: Tree): void {
   }
   // AppArmor lets chronyd read only below /etc/chrony.
   for (const file of ["/etc/chrony.conf", "/etc/chrony/chrony.conf"]) {
+    if (!tree.has(file)) continue;
+    // chronyd exits if the directory is missing, and the overlay has it only if the head names an NTP server.
+    tree.makeDirectory("/etc/chrony/provision.d");
     const line = "include /etc/chrony/provision.d/*.conf";
     tree.edit(file, (text) => (hasLine(text, line) ? text : `${text}\n${line}\n`));
   }

@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { zstdCompressSync } from "node:zlib";
-import { firmwareFiles, modprobeSettings, standardModules } from "../../../server/image/initrd-modules.ts";
+import {
+  firmwareFiles,
+  modprobeSettings,
+  standardModules,
+  vendorDrivers,
+} from "../../../server/image/initrd-modules.ts";
 import { onlyKernel } from "../../../server/image/kernel.ts";
 import { microcodeEntries } from "../../../server/image/microcode.ts";
 import { isIndexCurrent, readModuleIndex, withDependencies } from "../../../server/image/module-index.ts";
@@ -28,6 +33,15 @@ kernel/sound/core/snd.ko.xz:
     withDependencies(index, ["mlx5_core", ...standardModules(index, architecture)]).map(({ name }) => name);
   assert.deepEqual(selected("amd64"), ["bnx2x", "crc32c_fast", "libcrc32c", "mlx5_core", "mlx_compat"]);
   assert.ok(selected("arm64").includes("clk_board"));
+});
+
+test("a NIC driver from DKMS is recognised by its symbols", (t) => {
+  const tree = fakeSystem(t);
+  tree.write(`${modules}/updates/dkms/r8125.ko.zst`, zstdCompressSync("\0alloc_etherdev_mqs\0"));
+  tree.write(`${modules}/updates/dkms/nvidia.ko`, "\0pci_resize_resource\0");
+  tree.write(`${modules}/modules.dep`, "updates/dkms/r8125.ko.zst:\nupdates/dkms/nvidia.ko:\n");
+  const kernel = onlyKernel(tree);
+  assert.deepEqual(vendorDrivers(tree, kernel, readModuleIndex(tree, kernel)), ["r8125"]);
 });
 
 test("an index is outdated if it lacks a module or names a missing file", (t) => {

@@ -70,6 +70,7 @@ test("sshd and chrony are made to read the overlay's files, once", (t) => {
     "Include /etc/ssh/sshd_config.d/*.conf\nPasswordAuthentication yes\n",
   );
   assert.equal(tree.text("/etc/ssh/ssh_config"), clientConfig);
+  assert.deepEqual(tree.list("/etc/chrony"), ["provision.d"]);
   assert.equal(tree.text("/etc/chrony.conf"), "rtcsync\ninclude /etc/chrony/provision.d/*.conf\n");
   assert.equal(statSync(tree.file("/usr/libexec/openssh/ssh-keysign") ?? "").mode & 0o7777, 0o4555);
 });

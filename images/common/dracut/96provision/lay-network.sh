@@ -23,7 +23,7 @@ complete_links() {
     for _file in "$_net"/20-provision-*.network; do
         [ -e "$_file" ] && [ ! -e "$_file.d/root.conf" ] || continue
         _link=${_file##*/20-provision-} _link=${_link%.network}
-        [ ! -e "/sys/class/net/$_link" ] && [ ! -e "$_net/20-provision-$_link.netdev" ] && continue
+        [ ! -e "$SYS/class/net/$_link" ] && [ ! -e "$_net/20-provision-$_link.netdev" ] && continue
         _waiting="$_waiting --interface=$_link:off"
         grep -qE '^(Address=|DHCP=ipv4)' "$_file" || continue
         mkdir -p "$_file.d"
@@ -34,6 +34,19 @@ complete_links() {
     systemctl reload systemd-networkd.service
     # shellcheck disable=SC2086
     [ -z "$_waiting" ] || "${LIB:-/usr/lib}/systemd/systemd-networkd-wait-online" --timeout=15 $_waiting
+}
+
+# udev of Enterprise Linux 8 does not know PermanentMACAddress=, and would apply such a file to every interface.
+simplify_link_files() {
+    for _file in "$_net"/20-provision-*.link; do
+        [ -e "$_file" ] || continue
+        _link=${_file##*/20-provision-} _link=${_link%.link}
+        if [ -e "$SYS/class/net/$_link" ]; then
+            sed -i "s/^PermanentMACAddress=.*/OriginalName=$_link/" "$_file"
+        else
+            sed -i 's/^PermanentMACAddress=/MACAddress=/' "$_file"
+        fi
+    done
 }
 
 restrain_network_manager() {
@@ -68,7 +81,10 @@ if [ -e "$_plan/plan" ]; then
         ifupdown) image_has /lib/systemd/system/networking.service || _renderer=networkd ;;
     esac
     [ "$_renderer" != networkd ] || { add_all_links; _added=yes; }
-    image_has /lib/systemd/systemd-networkd || complete_links $_added
+    if ! image_has /lib/systemd/systemd-networkd; then
+        complete_links $_added
+        simplify_link_files
+    fi
 fi
 if image_has /lib/systemd/system/NetworkManager.service; then restrain_network_manager; fi
 unset _root _plan _net _stack _master _renderer _added _changed _waiting _unmanaged _link _file

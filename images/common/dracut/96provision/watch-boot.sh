@@ -14,6 +14,8 @@ processes_named() {
 reported=
 for _round in 1 2 3 4 5 6 7 8; do
     sleep 45
+    # A report after a failure would make the boot look alive again.
+    [ ! -e /run/provision-failed ] || exit 0
     # A download may take long, and has its own time limit.
     [ -z "$(processes_named provision-fetch)" ] || continue
     mounting=$(processes_named 'mount\.nfs4\?')

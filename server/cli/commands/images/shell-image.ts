@@ -40,7 +40,7 @@ export function addShellImage(program: Command, context: CliContext): void {
     .option("--yes", "save the changes without asking for confirmation")
     .option(
       "--definition <name>",
-      "image definition under images/ that supplies the dracut module and drivers for the initrd (default: debian-13)",
+      "debian-13 for an image with a kernel and systemd, or busybox (default: debian-13)",
       "debian-13",
     );
   addNodeImageFlags(command);

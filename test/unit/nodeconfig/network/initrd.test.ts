@@ -352,3 +352,15 @@ test("the initrd sets up all links if the image lacks the renderer, and none if 
 test("NetworkManager is kept away from the boot NIC of a node without network settings", (t) => {
   assert.match(divided(t, {}, networkManager).unmanaged ?? "", /^interface-name:\w+;$/);
 });
+
+test("an image without networkd gets link files that an old udev matches correctly", (t) => {
+  const { describe, shell, unpack, run } = machine(t, named);
+  const interfaces = { lan: { mac: "52:54:00:00:00:02" }, late: { mac: "52:54:00:00:00:99" } };
+  describe(unpack(render({ interfaces } as Parameters<typeof render>[0])), "52:54:00:00:00:02");
+  shell(`${hooks("52:54:00:00:00:02", "lay-network.sh")} 2>/dev/null`);
+  const matchOf = (name: string) =>
+    /^\[Match\]\n(.*)/m.exec(
+      readFileSync(join(run, `systemd/network/20-provision-${name}.link`), "utf8"),
+    )?.[1];
+  assert.deepEqual([matchOf("lan"), matchOf("late")], ["OriginalName=lan", "MACAddress=52:54:00:00:00:99"]);
+});
