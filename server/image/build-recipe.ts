@@ -2,14 +2,22 @@ import { AppError } from "../lib/errors.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { currentTag, isImageName } from "../model/image-reference.ts";
 import { imageDefinitions } from "../paths.ts";
-import { buildImage, type BuildOptions, type BuildResult, builtVersion, versionWithDigest } from "./build.ts";
+import { buildImage, type BuildResult, builtVersion, versionWithDigest } from "./build.ts";
+import { parseContainerReference } from "./container-reference.ts";
 import { prepareArchitecture, withNodeFor } from "./cross-build.ts";
 import { checkBase, derivationDigest, deriveImage } from "./derive.ts";
+import { isDerivedDefinition, readDerivedDefinition } from "./derived-definition.ts";
 import { findDefinition } from "./find-definition.ts";
+import {
+  buildFromContainer,
+  type ContainerBuild,
+  containerBuildDigest,
+  type ContainerOptions,
+} from "./from-container.ts";
 import { type BuildRequest, type Recipe, resolveRecipe } from "./recipe.ts";
 import { createImageCatalog, findUnreadable, manifestOf } from "./versions.ts";
 
-export type RequestOptions = Omit<BuildOptions, "definitionDirectory"> & {
+export type RequestOptions = ContainerOptions & {
   /** Directory of the site's own definitions. */
   siteDirectory: string;
 };
@@ -38,6 +46,8 @@ async function buildRecipe(
   dependents: readonly string[],
 ): Promise<BuildResult> {
   const { name, bootstrap = "", derived, additions } = recipe;
+  const container = containerBuildOf(recipe, options);
+  if (container !== undefined) return await buildFromContainer(container, options);
   if (derived === undefined) return await buildImage({ ...options, definitionDirectory: bootstrap });
   let base: ImageVersion;
   let from = 0;
@@ -53,7 +63,7 @@ async function buildRecipe(
     const first = { ...baseOptions, force: false, tag: currentTag };
     base = "root" in found ? found : (await buildRecipe(found, first, [...dependents, name])).version;
   } else {
-    base = (await buildImage({ ...baseOptions, definitionDirectory: bootstrap, tag: undefined })).version;
+    base = (await buildRecipe({ name, bootstrap }, { ...baseOptions, tag: undefined }, dependents)).version;
   }
   return await deriveImage(
     { name, base, definition: derived, additions },
@@ -71,17 +81,33 @@ async function findBuilt(
   dependents: readonly string[],
 ): Promise<ImageVersion | undefined> {
   const { name, bootstrap, derived, additions } = recipe;
-  let base =
-    bootstrap === undefined ? undefined : await builtVersion({ ...options, definitionDirectory: bootstrap });
-  if (derived === undefined) return base;
-  if (bootstrap === undefined) {
-    const found = findBase(name, derived.from, options, dependents);
-    base = "root" in found ? found : await findBuilt(found, options, [...dependents, name]);
-  }
+  const container = containerBuildOf(recipe, options);
+  if (container !== undefined)
+    return versionWithDigest(options.store, name, await containerBuildDigest(container, options));
+  if (derived === undefined) return await builtVersion({ ...options, definitionDirectory: bootstrap ?? "" });
+  const found =
+    bootstrap === undefined ? findBase(name, derived.from, options, dependents) : { name, bootstrap };
+  const base = "root" in found ? found : await findBuilt(found, options, [...dependents, name]);
   if (base === undefined) return undefined;
   const derivation = { name, base, definition: derived, additions };
   checkBase(derivation);
   return versionWithDigest(options.store, name, derivationDigest(derivation));
+}
+
+/** Returns the build that a recipe consists of, if that starts from a container image. */
+function containerBuildOf(
+  { name, bootstrap, derived, additions }: Recipe,
+  { architecture }: PlanOptions,
+): ContainerBuild | undefined {
+  const definition =
+    derived ??
+    (bootstrap !== undefined && isDerivedDefinition(bootstrap)
+      ? readDerivedDefinition(bootstrap, name, architecture)
+      : undefined);
+  const container = parseContainerReference(definition?.from ?? "");
+  return definition === undefined || container === undefined
+    ? undefined
+    : { name, container, definition, additions };
 }
 
 /** Returns the version that `from` selects or, if that image has no current version yet, the recipe for one. */

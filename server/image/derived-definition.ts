@@ -3,7 +3,8 @@ import path from "node:path";
 import { parseDocument } from "yaml";
 import { z } from "zod";
 import { messageOf } from "../lib/errors.ts";
-import { parseReference } from "../model/image-reference.ts";
+import { type ImageArchitecture, imageArchitectures } from "../model/image-architecture.ts";
+import { baseError, resolveBase } from "./container-reference.ts";
 import {
   customizeScript,
   definitionFile,
@@ -30,6 +31,7 @@ export type Repository = {
 export type DerivedDefinition = {
   /** Undefined if the image is defined only by flags. */
   directory?: string;
+  /** An image in the store, or a container image. The path in an `oci:` reference is absolute. */
   from: string;
   /** Package names, and package files of the definition such as `./tool.deb`. */
   packages: readonly string[];
@@ -52,7 +54,11 @@ export function isDerivedDefinition(directory: string): boolean {
 }
 
 /** Reads a definition of the image `name`, and checks the files that it names. Throws one error that lists every validation error. */
-export function readDerivedDefinition(directory: string, name: string): DerivedDefinition {
+export function readDerivedDefinition(
+  directory: string,
+  name: string,
+  architecture: ImageArchitecture,
+): DerivedDefinition {
   const file = path.join(directory, definitionFile);
   const fields = parseDefinitionWith(schemaFor(directory, name), readDefinitionText(directory), file);
   const ifPresent = (entry: string): string | undefined =>
@@ -61,8 +67,8 @@ export function readDerivedDefinition(directory: string, name: string): DerivedD
   const script = fields.script ?? ifPresent(customizeScript);
   return {
     directory,
-    from: fields.from,
-    packages: fields.packages,
+    from: resolveBase(fields.from, directory),
+    packages: [...fields.packages, ...(fields.packagesByArchitecture[architecture] ?? [])],
     components: fields.components,
     repositories: fields.repositories.map(({ url, suite, components, key }) => ({
       url,
@@ -78,8 +84,8 @@ export function readDerivedDefinition(directory: string, name: string): DerivedD
 }
 
 /** A string for which `errorOf` returns no message. */
-function checked(errorOf: (text: string) => string | undefined): z.ZodString {
-  return z.string().superRefine((text, context) => {
+function checked(errorOf: (text: string) => string | undefined, ifNoString?: string): z.ZodString {
+  return z.string(ifNoString).superRefine((text, context) => {
     const message = errorOf(text);
     if (message !== undefined) context.addIssue({ code: "custom", message });
   });
@@ -103,17 +109,14 @@ function schemaFor(directory: string, name: string) {
       path: ["components"],
       message: "a flat repository has no components; set suite, or remove components",
     });
+  const packages = z.array(checked((text) => packageError(directory, text)));
   return z.strictObject({
     name: imageName
       .refine((text) => text === name, `expected ${name}, the name of the image being built`)
       .exactOptional(),
-    from: z
-      .string("expected the image to build on, such as debian-13")
-      .refine(
-        (text) => parseReference(text) !== undefined,
-        "expected NAME, NAME:TAG or NAME@VERSION, such as debian-13",
-      ),
-    packages: z.array(checked((text) => packageError(directory, text))).default([]),
+    from: checked(baseError, "expected the image to build on, such as debian-13"),
+    packages: packages.default([]),
+    packagesByArchitecture: z.partialRecord(z.enum(imageArchitectures), packages).default({}),
     components: z
       .array(z.string().regex(/^\w[\w.-]*$/, "expected a name such as contrib or crb"))
       .default([]),

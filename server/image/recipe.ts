@@ -1,8 +1,9 @@
 import { AppError } from "../lib/errors.ts";
 import type { ImageVersion } from "../model/image.ts";
-import type { ImageArchitecture } from "../model/image-architecture.ts";
+import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
 import { imageNameOf, isImageName, parseReference } from "../model/image-reference.ts";
 import { imageDefinitions } from "../paths.ts";
+import { parseContainerReference } from "./container-reference.ts";
 import { readDefinition } from "./definition.ts";
 import { type DerivedDefinition, isDerivedDefinition, readDerivedDefinition } from "./derived-definition.ts";
 import { findDefinition, noSuchDefinition } from "./find-definition.ts";
@@ -29,7 +30,7 @@ export type RecipeContext = {
 /** How to build an image. At least one of `bootstrap` and `derived` is set. */
 export type Recipe = {
   name: string;
-  /** Definition that mmdebstrap builds. If `derived` is set too, the result is its base. */
+  /** Definition that needs no base in the store: mmdebstrap builds it, or it starts from a container image. If `derived` is set too, the result is its base. */
   bootstrap?: string;
   derived?: DerivedDefinition;
   additions?: NonNullable<Manifest["additions"]>;
@@ -52,7 +53,10 @@ export function resolveRecipe(request: BuildRequest, context: RecipeContext): Re
   const earlier = previous === undefined ? undefined : manifestOf(previous)?.additions;
   const packages = addedPackages(request, earlier?.packages ?? []);
   const builtIn = findDefinition(imageDefinitions, name);
-  const directory = request.definition ?? findDefinition(context.siteDirectory, name) ?? builtIn;
+  // A site may have given its own image the name of one of Provision's definitions, such as rocky-9.
+  const isOwn = earlier?.from !== undefined || (packages.length > 0 && isImported(previous, context.store));
+  const directory =
+    request.definition ?? findDefinition(context.siteDirectory, name) ?? (isOwn ? undefined : builtIn);
   if (!isImageName(name) && (directory !== undefined || packages.length > 0 || request.from !== undefined)) {
     throw new AppError("invalid", `${JSON.stringify(name)} is not a valid image name`, {
       hint: "a name of lower-case letters, digits, dots and hyphens, such as compute",
@@ -83,22 +87,35 @@ export function resolveRecipe(request: BuildRequest, context: RecipeContext): Re
     );
   }
   const additions = packages.length === 0 ? {} : { additions: { packages } };
-  if (!isDerivedDefinition(directory)) {
-    const defined = readDefinition(directory).name;
-    if (defined !== name) {
-      throw new AppError("invalid", `${directory} defines the image ${defined}, not ${name}`, {
-        hint: `set name to ${name} in its image.yaml`,
-      });
-    }
+  const definition = isDerivedDefinition(directory)
+    ? readDerivedDefinition(directory, name, context.architecture ?? hostArchitecture)
+    : undefined;
+  if (definition === undefined) checkDefinedName(directory, name);
+  if (definition === undefined || parseContainerReference(definition.from) !== undefined) {
     if (packages.length === 0) return { name, bootstrap: directory };
     return { name, bootstrap: directory, derived: { ...noChanges, from: name, packages }, ...additions };
   }
-  const definition = readDerivedDefinition(directory, name);
   const derived = { ...definition, packages: [...definition.packages, ...packages] };
   if (derived.from === name && builtIn !== undefined)
     return { name, bootstrap: builtIn, derived, ...additions };
   checkNotOwnBase(name, derived.from);
   return { name, derived, ...additions };
+}
+
+function checkDefinedName(directory: string, name: string): void {
+  const defined = readDefinition(directory).name;
+  if (defined === name) return;
+  throw new AppError("invalid", `${directory} defines the image ${defined}, not ${name}`, {
+    hint: `set name to ${name} in its image.yaml`,
+  });
+}
+
+/** Returns true if import-image has created the version, or the version that shell-image has copied it from. */
+function isImported(version: ImageVersion | undefined, store: string): boolean {
+  const source = version?.source;
+  if (source === undefined || source.startsWith("from ")) return false;
+  const original = /^shell in (.+)$/.exec(source)?.[1];
+  return original === undefined || isImported(createImageCatalog(store).find(original), store);
 }
 
 /** Returns the newer of the current version and the version that has the tag. An image's first build for an architecture follows its other one. */
@@ -133,6 +150,7 @@ function addedPackages(
 
 /** With a tag of the image itself as its base, every build would add another layer. */
 function checkNotOwnBase(name: string, from: string): void {
+  if (parseContainerReference(from) !== undefined) return;
   if (imageNameOf(from) !== name || parseReference(from)?.version !== undefined) return;
   throw new AppError("invalid", `${name} cannot be built from itself`, {
     hint: `another base, such as ${defaultBase}, or a fixed version: ${name}@VERSION`,

@@ -243,7 +243,11 @@ test("a newer kernel replaces the old one and gets its module packages", slow, a
   rmSync(join(root, "usr/lib/modules", base.kernelVersion), { recursive: true });
   for (const name of ["kernel-modules-5.1", "kernel-core-5.2"]) {
     define(`packages: [${name}]`);
-    const edit = { name: "site", baseName: "el", definition: readDerivedDefinition(definition, "site") };
+    const edit = {
+      name: "site",
+      baseName: "el",
+      definition: readDerivedDefinition(definition, "site", hostArchitecture),
+    };
     await editTree(workspace, { ...edit, mode: "install" }, options);
   }
   assert.deepEqual(readdirSync(join(root, "usr/lib/modules")), ["5.2-1.el9.noarch"]);

@@ -23,7 +23,10 @@ describe("provision build-image", { concurrency: 2 }, () => {
   for (const name of ["debian-12", "..", "../images/debian-13", "debian-13/rootfs"]) {
     it(`${name} is no image; those that there are get named`, async () => {
       const { status, stderr } = await provision(["build-image", name, "--image-store", "/nonexistent"]);
-      assert.match(stderr, /^provision: image definition .* not found in .*; available: busybox, debian-13/);
+      assert.match(
+        stderr,
+        /^provision: image definition .* not found in .*; available: alma-10, busybox, debian-13/,
+      );
       assert.equal(status, 1);
     });
   }

@@ -4,8 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { findRequested } from "../../../server/image/build-recipe.ts";
+import { readDerivedDefinition } from "../../../server/image/derived-definition.ts";
+import { isPackageName } from "../../../server/image/package-names.ts";
 import { type BuildRequest, type Recipe, resolveRecipe } from "../../../server/image/recipe.ts";
 import { AppError, errorLocation } from "../../../server/lib/errors.ts";
+import { hostArchitecture, type ImageArchitecture } from "../../../server/model/image-architecture.ts";
 import { imageDefinitions } from "../../../server/paths.ts";
 import { writeFiles } from "../../support/apt-repository.ts";
 
@@ -25,7 +28,7 @@ const define = (name: string, files: Record<string, string | Uint8Array>): void 
   writeFiles(join(directory, "site", name), files);
 const version = "20260101-0000000a";
 
-function store(name: string, additions?: object): void {
+function store(name: string, additions?: object, source?: string): void {
   const manifest = {
     name,
     version,
@@ -42,6 +45,7 @@ function store(name: string, additions?: object): void {
     node: { sha256: "0" },
     packages: {},
     additions,
+    source,
   };
   writeFiles(join(directory, "store", name, version), {
     "manifest.json": JSON.stringify({ ...manifest, ...rest }),
@@ -87,6 +91,58 @@ describe("packages from the command line", () => {
   it("are refused for an invalid name, and for an image that is its own base", () => {
     assert.throws(() => resolve({ name: "../x", packages: ["gcc"] }), /not a valid image name/);
     assert.throws(() => resolve({ name: "work", from: "work:canary" }), /cannot be built from itself/);
+  });
+});
+
+describe("a container image as the base", () => {
+  const plan = (name: string) =>
+    findRequested({ name }, { ...context(), architecture: hostArchitecture, nodeBinary: process.execPath });
+
+  for (const name of ["rocky-9", "alma-10", "ubuntu-24.04"]) {
+    it(`${name} has valid packages for both architectures, and microcode only for amd64`, async () => {
+      const read = (architecture: ImageArchitecture) =>
+        readDerivedDefinition(join(imageDefinitions, name), name, architecture).packages;
+      const format = name.startsWith("ubuntu") ? "deb" : "rpm";
+      assert.deepEqual(
+        read("amd64").filter((each) => !isPackageName(each, format)),
+        [],
+      );
+      assert.match(read("amd64").join(), /microcode/);
+      assert.doesNotMatch(read("arm64").join(), /microcode/);
+      assert.equal(await plan(name), undefined);
+    });
+  }
+
+  it("is not pulled again for added packages", () => {
+    const { bootstrap, derived } = resolve({ name: "rocky-9", packages: ["gcc"] });
+    assert.deepEqual(
+      [bootstrap, derived?.from, derived?.packages],
+      [join(imageDefinitions, "rocky-9"), "rocky-9", ["gcc"]],
+    );
+  });
+
+  it("does not replace an imported image of the same name when packages are added", () => {
+    store("rocky-9", undefined, "/srv/rocky.tar");
+    const { bootstrap, derived } = resolve({ name: "rocky-9", packages: ["gcc"] });
+    assert.deepEqual([bootstrap, derived?.from], [undefined, `rocky-9@${version}`]);
+  });
+
+  it("must be a valid reference, and a layout must have the tag", async () => {
+    for (const from of [
+      "docker://",
+      "docker://Rocky",
+      "docker://rocky@sha256:12",
+      "docker:rocky/linux",
+      "oci:",
+    ]) {
+      define("bad", { "image.yaml": `from: "${from}"\n` });
+      assert.throws(() => resolve({ name: "bad" }), /not a valid image definition/, from);
+    }
+    define("local", { "image.yaml": "from: oci:./layout:9\n" });
+    await assert.rejects(plan("local"), /site\/local\/layout is not an OCI layout/);
+    const manifests = [{ digest: "sha256:00", annotations: { "org.opencontainers.image.ref.name": "8" } }];
+    define("local", { "layout/oci-layout": "{}", "layout/index.json": JSON.stringify({ manifests }) });
+    await assert.rejects(plan("local"), /has no tag 9; its tags: 8/);
   });
 });
 

@@ -2,11 +2,11 @@ import { basename, dirname, resolve } from "node:path";
 import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
 import type { BuildResult } from "../../../image/build.ts";
+import { baseError, resolveBase } from "../../../image/container-reference.ts";
 import type { BuildRequest } from "../../../image/recipe.ts";
 import { isPackageName, packageFileFormat } from "../../../image/package-names.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { AppError } from "../../../lib/errors.ts";
-import { parseReference } from "../../../model/image-reference.ts";
 import { act, collectList, type CommandText, define } from "../../define.ts";
 import { formatDuration } from "../../../../common/time.ts";
 import { siteDefinitionsOf } from "./image-store.ts";
@@ -23,15 +23,16 @@ const text: CommandText = {
   summary: "build a node image, or add packages to one",
   description: `Builds a node image, stores it as a new immutable version and tags it. The default tag is "current": nodes whose image is given without a tag or version boot it. If the store already has a version built from identical inputs, that version is tagged and nothing is built.
 
-Provision defines the images debian-13 and busybox. To add software, use --package, with a new name or with debian-13. Later builds of that image keep the packages. For repositories, files and a script, create /etc/provision/images.d/NAME/image.yaml with the line "from: debian-13"; see docs/images.md. Such an image is built on top of the current version of its base, which is built first if it has none.
+Provision defines the images debian-13, busybox, rocky-9, alma-10 and ubuntu-24.04. The last three start from the distribution's container image, and have never been built in a test. To add software, use --package, with a new name or with debian-13. Later builds of that image keep the packages. For repositories, files and a script, create /etc/provision/images.d/NAME/image.yaml with the line "from: debian-13"; see docs/images.md. Such an image is built on top of the current version of its base, which is built first if it has none.
 
-A build takes a few minutes and needs root, a Debian mirror and about 1.8 GB of free space in the image store. Ctrl-C cancels it and removes the partial build. Running nodes keep the version they booted. No configuration file is required; without one, the image store is /var/lib/provision/images.`,
+A build takes a few minutes and needs root, the distribution's repositories and about 1.8 GB of free space in the image store. Ctrl-C cancels it and removes the partial build. Running nodes keep the version they booted. No configuration file is required; without one, the image store is /var/lib/provision/images.`,
   examples: [
     ["sudo provision build-image debian-13", "build the image unless it is up to date"],
     [
       "sudo provision build-image work --package gcc,libc6-dev",
       "build the image work: debian-13 with a C compiler",
     ],
+    ["sudo provision build-image rocky-9 --package gcc", "build Rocky Linux 9 with a C compiler"],
     ["sudo provision build-image gpu --definition ./gpu", "build the image that ./gpu/image.yaml defines"],
     [
       "sudo provision build-image debian-13 --force",
@@ -68,12 +69,15 @@ export function addBuildImage(program: Command, context: CliContext): void {
       "leave out packages that --package added to an earlier build",
       collectList,
     )
-    .option("--from <image>", "base of an image that has no definition (default: debian-13)")
+    .option(
+      "--from <image>",
+      "base of an image that has no definition: an image, docker://REPOSITORY or oci:DIR:TAG (default: debian-13)",
+    )
     .option(
       "--definition <directory>",
       "directory that contains image.yaml (default: images.d/NAME beside the configuration file)",
     )
-    .option("--force", "build even if the definition has not changed");
+    .option("--force", "build even if the definition has not changed; pulls a container image again");
   addNodeImageFlags(command);
   act<Options>(command, text, "changes", context, async (run, name = "") => {
     const request = requestOf(run, name);
@@ -91,6 +95,7 @@ export function addBuildImage(program: Command, context: CliContext): void {
 
 function requestOf({ options }: Run<Options>, name: string): BuildRequest {
   const { from, definition } = options;
+  const fromError = from === undefined ? undefined : baseError(from);
   const faults = [
     ...(options.package ?? [])
       .filter((entry) => !isPackageName(entry))
@@ -98,14 +103,12 @@ function requestOf({ options }: Run<Options>, name: string): BuildRequest {
         path: ["--package"],
         message: `${JSON.stringify(entry)} is not a package name${packageFileFormat(entry) === undefined ? "" : "; list package files in an image definition"}`,
       })),
-    ...(from === undefined || parseReference(from) !== undefined
-      ? []
-      : [{ path: ["--from"], message: "expected NAME, NAME:TAG or NAME@VERSION, such as debian-13" }]),
+    ...(fromError === undefined ? [] : [{ path: ["--from"], message: fromError }]),
   ];
   if (faults.length > 0) throw new AppError("invalid", `cannot build ${name}`, { faults });
   return {
     name,
-    from,
+    from: from === undefined ? undefined : resolveBase(from, "."),
     packages: options.package,
     removedPackages: options.removePackage,
     definition:
@@ -122,10 +125,12 @@ async function build(run: Run<Options>, request: BuildRequest, settings: Setting
   const report = createProgressReport(run.terminal, systemClock);
   const timer = setInterval(report.tick, 1000);
   const startedAtMs = Date.now();
+  const notes: string[] = [];
   try {
     const result = await buildRequested(request, {
       ...settings,
       onProgress: report.update,
+      onNote: (note) => notes.push(note),
       signal: run.context.interrupt(),
       log: run.log(),
     });
@@ -133,6 +138,7 @@ async function build(run: Run<Options>, request: BuildRequest, settings: Setting
   } finally {
     clearInterval(timer);
     report.end();
+    for (const note of notes) run.terminal.err(`provision: note: ${note}`);
   }
 }
 
