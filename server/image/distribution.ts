@@ -2,8 +2,8 @@ import type { Tree } from "./foreign-tree.ts";
 
 export type Family = "debian" | "ubuntu" | "rpm" | "other";
 
-/** `name` is for people, such as `Rocky Linux 9.6 (Blue Onyx)`. */
-export type Distribution = { name: string; family: Family };
+/** `name` is for people, such as `Rocky Linux 9.6 (Blue Onyx)`. `ids` has the values of ID and ID_LIKE. */
+export type Distribution = { name: string; family: Family; ids: readonly string[] };
 
 /** Reads a tree's os-release(5). */
 export function distributionOf(tree: Tree): Distribution {
@@ -17,5 +17,6 @@ export function distributionOf(tree: Tree): Distribution {
   return {
     name: value("PRETTY_NAME") ?? value("ID") ?? "unknown",
     family: family ?? (isRpm ? "rpm" : "other"),
+    ids,
   };
 }

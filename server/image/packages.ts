@@ -1,9 +1,10 @@
-import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { AppError } from "../lib/errors.ts";
+import { distributionOf } from "./distribution.ts";
 import { lastWords } from "./failure.ts";
-import { resolveInside } from "./foreign-tree.ts";
+import { resolveInside, Tree } from "./foreign-tree.ts";
 import { runInside } from "./inside.ts";
 
 /** The format of the packages that a tree is made of. */
@@ -12,29 +13,15 @@ export type PackageFormat = "deb" | "rpm";
 /** Each has a file in images/packages/. */
 export type PackageManager = "apt" | "dnf" | "none";
 
-const distributions: Readonly<Record<PackageFormat, readonly string[]>> = {
-  deb: ["debian", "ubuntu"],
-  rpm: ["rhel", "centos", "fedora", "suse"],
-};
-
 /** The files of rpm's three database formats, in its old and its new directory. */
 const rpmDatabases = ["/var/lib/rpm", "/usr/lib/sysimage/rpm"].flatMap((directory) =>
   ["rpmdb.sqlite", "Packages", "Packages.db"].map((file) => `${directory}/${file}`),
 );
 
-/** Returns the values of ID and ID_LIKE in a tree's os-release(5), such as `rocky`, `rhel`, `centos` and `fedora`. */
-export function distributionIds(root: string): string[] {
-  const text = textInside(root, "/etc/os-release") || textInside(root, "/usr/lib/os-release");
-  return [...text.matchAll(/^ID(?:_LIKE)?=(.*)$/gm)].flatMap(([, value]) => value?.match(/[\w.-]+/g) ?? []);
-}
-
 /** A tree can have the tools of both formats, so its distribution decides. For an unknown distribution, the databases do. */
 export function packageFormatOf(root: string): PackageFormat | undefined {
-  const ids = distributionIds(root);
-  const declared = (["deb", "rpm"] as const).find((format) =>
-    distributions[format].some((id) => ids.includes(id)),
-  );
-  if (declared !== undefined) return declared;
+  const { family } = distributionOf(new Tree(root));
+  if (family !== "other") return family === "rpm" ? "rpm" : "deb";
   if (Object.keys(dpkgPackages(root)).length > 0) return "deb";
   return rpmDatabases.some((file) => has(root, file)) ? "rpm" : undefined;
 }
@@ -94,7 +81,7 @@ export async function packagesOf(
 type Entry = [name: string, version: string];
 
 function dpkgPackages(root: string): Record<string, string> {
-  return installedPackages(textInside(root, "/var/lib/dpkg/status"));
+  return installedPackages(new Tree(root).text("/var/lib/dpkg/status"));
 }
 
 /** Names and versions of the packages that are installed, from the text of /var/lib/dpkg/status (deb-control(5)). */
@@ -120,9 +107,4 @@ function sortedByName(packages: readonly Entry[]): Record<string, string> {
 
 function has(root: string, file: string): boolean {
   return resolveInside(root, file) !== undefined;
-}
-
-function textInside(root: string, file: string): string {
-  const place = resolveInside(root, file);
-  return place !== undefined && statSync(place).isFile() ? readFileSync(place, "utf8") : "";
 }

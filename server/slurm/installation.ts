@@ -1,5 +1,6 @@
-import { resolveInside } from "../image/foreign-tree.ts";
-import { distributionIds, packageFormatOf } from "../image/packages.ts";
+import { distributionOf } from "../image/distribution.ts";
+import { resolveInside, Tree } from "../image/foreign-tree.ts";
+import { packageFormatOf } from "../image/packages.ts";
 import { manifestOf } from "../image/versions.ts";
 import type { ImageVersion } from "../model/image.ts";
 
@@ -52,7 +53,7 @@ export function missingSlurmPackages(image: ImageVersion | undefined): string[] 
     packaging === packagings.rpm &&
     missing.includes("commands") &&
     !installed.includes(epel) &&
-    distributionIds(image.root).includes("rhel");
+    distributionOf(new Tree(image.root)).ids.includes("rhel");
   return [...(needsEpel ? [epel] : []), ...missing.map((part) => packaging[part])];
 }
 

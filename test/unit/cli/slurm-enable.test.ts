@@ -11,7 +11,16 @@ const other = hostArchitecture === "amd64" ? "arm64" : "amd64";
 async function planFor(context: TestContext, name: string): ReturnType<typeof provision> {
   const { directory, config } = headDirectory(context);
   storeImage(join(directory, "images"), { name, architecture: other, files: osRelease.rocky });
-  const added = await provision(["add-node", "n001", "--mac", "02:00:00:00:00:01", "--image", name, "--config", config]);
+  const added = await provision([
+    "add-node",
+    "n001",
+    "--mac",
+    "02:00:00:00:00:01",
+    "--image",
+    name,
+    "--config",
+    config,
+  ]);
   assert.equal(added.status, 0, added.stderr);
   return await provision(["slurm", "enable", "all", "--dry-run", "--root", directory, "--config", config]);
 }
@@ -31,6 +40,9 @@ describe("provision slurm enable, if no node has the head's architecture", { con
   it("names the command that imports an image without a definition", async (context) => {
     const { status, stderr } = await planFor(context, "imported");
     assert.equal(status, 1);
-    assert.ok(stderr.includes(`provision import-image imported SOURCE --architecture ${hostArchitecture}`), stderr);
+    assert.ok(
+      stderr.includes(`provision import-image imported SOURCE --architecture ${hostArchitecture}`),
+      stderr,
+    );
   });
 });
