@@ -123,8 +123,9 @@ test(
 
     const edited = await images.create(
       ["shell-image", "small", "--yes"],
-      "apt-get install -y munge\necho later >/etc/after-apt\n",
+      "apt-get install -y munge\necho later >/etc/after-apt\necho 'install_items+=\" /etc/after-apt \"' >/etc/dracut.conf.d/site.conf\n",
     );
+    assert.ok(!readFileSync(edited.version.initrd).equals(readFileSync(version.initrd)));
     for (const file of ["usr/bin/hello", "usr/sbin/munged", "var/log/munge", "etc/after-apt"])
       assert.ok(has(edited.version, file), file);
     for (const file of ["etc/munge/munge.key", "var/lib/apt/lists"])

@@ -42,10 +42,11 @@ const host = `127.0.0.1:${(registry.address() as AddressInfo).port}`;
 
 before(async () => {
   writeFiles(images.files, {
-    "registries.conf": `[[registry]]\nlocation = "${host}"\ninsecure = true\n`,
+    ".config/containers/registries.conf": `[[registry]]\nlocation = "${host}"\ninsecure = true\n`,
     "debian.sources": "Types: deb\nURIs: http://deb.debian.org/debian\nSuites: bookworm\nComponents: main\n",
   });
-  process.env["CONTAINERS_REGISTRIES_CONF"] = join(images.files, "registries.conf");
+  // The test's registry has no certificate, and skopeo 1.9 reads such an exception only from the home directory or /etc.
+  process.env["HOME"] = images.files;
   const archive = join(images.files, "base.tar");
   await execa("mmdebstrap", [
     "--variant=apt",
