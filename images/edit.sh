@@ -106,12 +106,27 @@ remove_replaced_kernel() {
     [ -n "$new_kernel" ] || return 0
     step "removing the kernel of the base image"
     packages_replace_kernel "$KERNEL_VERSION" "$new_kernel"
-    rm -rf "/lib/modules/${KERNEL_VERSION:?}"
+    # On Enterprise Linux, the new kernel links to the modules that vendors have built for the old one.
+    if [ -n "$(find "/lib/modules/$new_kernel/weak-updates" -lname "*/$KERNEL_VERSION/*" 2>/dev/null)" ]; then
+        find "/lib/modules/${KERNEL_VERSION:?}" -mindepth 1 -maxdepth 1 ! -name extra ! -name updates -exec rm -rf {} +
+    else
+        rm -rf "/lib/modules/${KERNEL_VERSION:?}"
+    fi
 }
 
 # DKMS defaults to the running kernel, which is the head's. This builds every registered module for the image's kernel.
 build_dkms_modules() {
     has dkms && [ -n "$KERNEL_VERSION" ] || return 0
+    # A module may need another that comes later in the alphabet, so failed ones are repeated for as long as any build succeeds.
+    while :; do
+        built='' failed=''
+        build_missing_dkms_modules
+        [ -n "$failed" ] || return 0
+        [ -n "$built" ] || fail "DKMS failed to build $failed for the kernel $KERNEL_VERSION"
+    done
+}
+
+build_missing_dkms_modules() {
     for source in /var/lib/dkms/*/*/source; do
         module=${source#/var/lib/dkms/}
         module=${module%/source}
@@ -120,7 +135,13 @@ build_dkms_modules() {
         ! dkms status -k "$KERNEL_VERSION" "$module" | grep -q ': installed' || continue
         step "building kernel modules"
         install_kernel_headers
-        dkms install -k "$KERNEL_VERSION" "$module" || fail "DKMS failed to build $module for the kernel $KERNEL_VERSION"
+        status=0
+        dkms install -k "$KERNEL_VERSION" "$module" || status=$?
+        case $status in
+        0) built=yes ;;
+        77) echo "W: the DKMS module $module excludes the kernel $KERNEL_VERSION" >&2 ;;
+        *) failed=${failed:-$module} ;;
+        esac
     done
 }
 

@@ -15,6 +15,7 @@ packages:
   - chrony
   - openssh-server
   - openssh-clients
+  - openssh-keysign # SSH between nodes without a key
   - nfs-utils
   - libstdc++ # Node 26
   - findutils

@@ -60,10 +60,18 @@ packages_install_headers() {
     packages_install "linux-headers-$1"
 }
 
-# Ubuntu keeps the modules in packages of their own. A kernel that the script installed may have no package.
+installed_packages() { dpkg-query --show --showformat '${db:Status-Status} ${Package} ${Depends},\n' "$@" 2>/dev/null | sed -n 's/^installed //p'; }
+
+# Ubuntu keeps the modules in packages of their own, and many NIC drivers in an optional one. A kernel that the script installed may have no package.
 packages_replace_kernel() {
-    old=$(dpkg-query --show --showformat '${db:Status-Status} ${Package}\n' "linux-image-*$1" "linux-image-$1-unsigned" "linux-modules-*$1" 2>/dev/null |
-        sed -n 's/^installed //p')
+    if [ -n "$(installed_packages "linux-modules-extra-$1")" ] && apt-cache show "linux-modules-extra-$2" >/dev/null 2>&1; then
+        packages_install "linux-modules-extra-$2"
+    fi
+    # apt would keep a metapackage of the old kernel by upgrading it, and so install a third kernel.
+    old=$({
+        installed_packages "linux-image-*$1" "linux-image-$1-unsigned" "linux-modules-*$1"
+        installed_packages 'linux-image-*' | grep -F -e " linux-image-$1 " -e " linux-image-$1," || true
+    } | cut -d ' ' -f 1)
     # shellcheck disable=SC2086
     [ -z "$old" ] || apt_get purge $old
 }

@@ -61,13 +61,16 @@ packages_install() {
 packages_install_headers() { dnf_install "kernel-devel-uname-r = $1"; }
 
 # dkms and kernel-devel-matched pull in the newest kernel-core without kernel-modules, which has most NIC drivers.
-# The new kernel therefore gets every module package that the old one had.
+# The new kernel therefore gets every module package that the old one had, for its own variant, such as kernel-64k.
 packages_replace_kernel() {
+    core=$(rpm --query --file --queryformat '%{NAME}' "/lib/modules/$2/vmlinuz" 2>/dev/null) || core=kernel-core
     for name in $(rpm --query --all --queryformat '%{NAME} %{VERSION}-%{RELEASE}.%{ARCH}\n' 'kernel*-modules*' |
         while read -r name version; do [ "$version" != "${1%+*}" ] || echo "$name"; done); do
-        rpm --quiet --query "$name-${2%+*}" || [ -z "$(run_dnf --quiet repoquery "$name-${2%+*}")" ] || dnf_install "$name-${2%+*}"
+        wanted=${core%-core}-modules${name#*-modules}-${2%+*}
+        rpm --quiet --query "$wanted" || [ -z "$(run_dnf --quiet repoquery "$wanted")" ] || dnf_install "$wanted"
     done
-    old=$(for place in "/lib/modules/$1" "/lib/modules/$1/kernel" "/lib/modules/$1/vmlinuz"; do
+    # A vendor's kmod package may own the directory itself, and also serves the new kernel.
+    old=$(for place in "/lib/modules/$1/kernel" "/lib/modules/$1/vmlinuz"; do
         if owners=$(rpm --query --file "$place" 2>/dev/null); then echo "$owners"; fi
     done)
     # shellcheck disable=SC2086

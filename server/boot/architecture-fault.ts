@@ -29,11 +29,14 @@ export function architectureFault(
   const architecture = parseArchitecture(processor);
   // A fixed version has one architecture, so no build helps a node that is pinned to it.
   const canBuild = architecture !== undefined && parseReference(reference)?.version === undefined;
+  const isImport = image.source !== undefined && !/^(?:from|shell in) /.test(image.source);
   return {
     stops: "script",
     message: `image ${image.name} is built for ${image.architecture}, but the machine is ${processor} (firmware type ${firmware})`,
     fix: canBuild
-      ? buildCommand(reference, architecture)
+      ? isImport
+        ? `provision import-image ${image.name} SOURCE --architecture ${architecture}`
+        : buildCommand(reference, architecture)
       : `provision set-node ${node.name} --image IMAGE    (an image for ${processor}; see provision list-images)`,
   };
 }

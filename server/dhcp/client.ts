@@ -161,8 +161,9 @@ function readClient(packet: DhcpPacket, mac: Mac): DhcpClient {
  * for an EFI program, it sends the vendor class and type of UEFI firmware, and only UNDI version 0.0 gives it away (net/bootp.c).
  */
 function readUboot(packet: DhcpPacket, vendorClass: string): Architecture | undefined {
-  if (vendorClass === "U-Boot.armv8") return uboot;
-  if (vendorClass.startsWith("U-Boot.arm")) return architectureNamed("uboot-arm32");
+  // Vendors' builds vary the case, and append the name of the chip.
+  if (/^u-boot\.armv8/i.test(vendorClass)) return uboot;
+  if (/^u-boot\.arm/i.test(vendorClass)) return architectureNamed("uboot-arm32");
   const undi = readClientOption(packet.options, option.networkInterface, 3);
   if (!vendorClass.startsWith("PXEClient") || undi?.major !== 0) return undefined;
   return readArchitectures(packet, vendorClass).includes(uefiArm64) ? uboot : undefined;

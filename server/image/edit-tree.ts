@@ -66,7 +66,7 @@ export async function editTree(
     const progress = readProgress(line);
     if (progress !== undefined) onProgress(progress);
     // The build-initrd script in images of earlier releases prints these warnings.
-    if (line.startsWith("W: NIC driver ")) log.warn({}, line.slice("W: ".length));
+    if (/^W: (?:NIC driver|the DKMS module) /.test(line)) log.warn({}, line.slice("W: ".length));
     // dnf 4 reports success even if a package's script has failed.
     if (/^Error in \S+ scriptlet in rpm package /.test(line)) log.warn({}, `${line}; see ${logFile}`);
     if (!line.startsWith("==> ") && lines.push(line) > rememberedLines) lines.shift();

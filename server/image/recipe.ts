@@ -54,7 +54,9 @@ export function resolveRecipe(request: BuildRequest, context: RecipeContext): Re
   const packages = addedPackages(request, earlier?.packages ?? []);
   const builtIn = findDefinition(imageDefinitions, name);
   // A site may have given its own image the name of one of Provision's definitions, such as rocky-9.
-  const isOwn = earlier?.from !== undefined || (packages.length > 0 && isImported(previous, context.store));
+  const isOwn =
+    earlier?.from !== undefined ||
+    (isImported(previous, context.store) && (packages.length > 0 || name !== defaultBase));
   const directory =
     request.definition ?? findDefinition(context.siteDirectory, name) ?? (isOwn ? undefined : builtIn);
   if (!isImageName(name) && (directory !== undefined || packages.length > 0 || request.from !== undefined)) {
@@ -65,6 +67,11 @@ export function resolveRecipe(request: BuildRequest, context: RecipeContext): Re
 
   if (directory === undefined) {
     if (earlier?.from === undefined && packages.length === 0 && request.from === undefined) {
+      if (builtIn !== undefined) {
+        throw new AppError("not-found", `${name} was imported, so it has no definition to build`, {
+          hint: `import it again, or replace it with Provision's image: provision build-image ${name} --definition ${builtIn}`,
+        });
+      }
       const hint = isImageName(name)
         ? `provision build-image ${name} --package PACKAGE to create the image`
         : undefined;

@@ -1,10 +1,14 @@
 import type { ImageUses } from "../image/library.ts";
+import { loaderImage } from "../model/arch.ts";
+import { hostArchitecture } from "../model/image-architecture.ts";
 import { cachedFind, type ImageUsers, type ImageVersion } from "../model/image.ts";
 import { parseReference, currentTag } from "../model/image-reference.ts";
 import type { Phase } from "../model/phase.ts";
 import type { ServiceDeps } from "./deps.ts";
 
-export type ImageUseDeps = Pick<ServiceDeps, "config" | "directory" | "tracker" | "catalog" | "desk">;
+export type ImageUseDeps = Pick<ServiceDeps, "config" | "directory" | "tracker" | "catalog" | "desk"> & {
+  slurm: Pick<ServiceDeps["slurm"], "isMember">;
+};
 
 /** A node in one of these has let go of its image; one that is lost may only be silent. */
 const ended: ReadonlySet<Phase> = new Set(["new", "down", "failed", "local"]);
@@ -40,7 +44,11 @@ export function imageUses(deps: ImageUseDeps): ImageUses {
       const planOf = deps.desk.planner();
       const booting = nodes.filter((node) => {
         const plan = planOf(node);
-        return plan.architecture === architecture && canonical(plan.reference) === canonical(reference);
+        const isNamed = canonical(plan.reference) === canonical(reference);
+        // The head serves the arm64 loaders from one image, and runs Slurm's controller from its own architecture of the nodes' image.
+        const hasLoaders = architecture === "arm64" && canonical(reference) === canonical(loaderImage.name);
+        if (plan.architecture === architecture) return isNamed || hasLoaders;
+        return isNamed && architecture === hostArchitecture && deps.slurm.isMember(node);
       });
       return { ...nobody, nodes: booting.map(({ name }) => name) };
     },

@@ -13,7 +13,7 @@ import type {
   SlurmChangeResponse,
   SlurmStatusResponse,
 } from "../model/slurm.ts";
-import { inspectImages, lackingControllerImage } from "../slurm/images.ts";
+import { inspectImages, lackingControllerImage, versionProblems } from "../slurm/images.ts";
 import { nodeStates, type SlurmNodeState, unfinishedJobs } from "../slurm/queries.ts";
 import type { Author } from "../store/history-store.ts";
 import type { ServiceDeps } from "./deps.ts";
@@ -54,6 +54,14 @@ export class SlurmService {
       catalog,
     );
     const images = [...response.images, ...lackingControllerImage([...response.images, ...ofMembers])];
+    const [problem] = versionProblems(
+      [...images, ...ofMembers].map(({ reference }) => reference),
+      catalog,
+    );
+    if (problem !== undefined)
+      throw new AppError("conflict", problem, {
+        hint: "install one release of Slurm in all images, such as OpenHPC's or your own build",
+      });
     const lines = await this.#setEnabled(range, true, { author, dryRun });
     const allNodes = range === "all" || slurm.setup?.allNodes === true;
     if (!dryRun && slurm.setup?.allNodes !== allNodes) {
@@ -121,6 +129,10 @@ export class SlurmService {
         ...incomplete.map(
           ({ reference, architecture, missingPackages }) =>
             `the image ${reference} (${architecture}) lacks the packages ${missingPackages.join(", ")}`,
+        ),
+        ...versionProblems(
+          members.map((node) => slurm.imageOf(node)),
+          catalog,
         ),
         ...(config.accounts.enabled
           ? []

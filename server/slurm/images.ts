@@ -1,5 +1,6 @@
 import { naturalOrder } from "../../common/natural-order.ts";
-import { hostArchitecture, imageArchitectures } from "../model/image-architecture.ts";
+import { findAll } from "../image/versions.ts";
+import { hostArchitecture } from "../model/image-architecture.ts";
 import type { ImageCatalog, ImageVersion } from "../model/image.ts";
 import type { SlurmImage } from "../model/slurm.ts";
 import { hasSlurm, missingSlurmPackages, slurmVersionOf } from "./installation.ts";
@@ -10,9 +11,7 @@ export type ControllerImage = { image: ImageVersion; slurmVersion: string };
 /** Returns which of Slurm's packages each image lacks, with one entry for each of its architectures. */
 export function inspectImages(references: Iterable<string>, catalog: ImageCatalog): SlurmImage[] {
   return [...new Set(references)].flatMap((reference): SlurmImage[] => {
-    const versions = imageArchitectures.flatMap(
-      (architecture) => catalog.find(reference, architecture) ?? [],
-    );
+    const versions = findAll(catalog, reference);
     if (versions.length === 0)
       return [
         { reference, architecture: hostArchitecture, missingPackages: missingSlurmPackages(undefined) },
@@ -44,4 +43,31 @@ export function controllerImage(images: readonly ImageVersion[]): ControllerImag
       (left, right) =>
         naturalOrder(right.slurmVersion, left.slurmVersion) || right.image.builtAtMs - left.image.builtAtMs,
     )[0];
+}
+
+/** A controller accepts nodes of two earlier releases, and since 24.11 of three. No such release is more than 21 months older. */
+const supportedMonths = 21;
+
+/** Slurm supports cgroup v2, which nodes use, since 22.05. */
+const oldestMonth = 22 * 12 + 5;
+
+/** Returns a sentence for each of these images whose Slurm cannot work on a node or with the controller. */
+export function versionProblems(references: Iterable<string>, catalog: ImageCatalog): string[] {
+  const releases = [...new Set(references)]
+    .flatMap((reference) => findAll(catalog, reference))
+    .flatMap((image) => {
+      const [, release, year, month] = /^(?:\d+:)?((\d\d)\.(\d\d))/.exec(slurmVersionOf(image)) ?? [];
+      return release === undefined
+        ? []
+        : [{ name: image.name, release, month: Number(year) * 12 + Number(month) }];
+    })
+    .toSorted((left, right) => right.month - left.month);
+  const [newest] = releases;
+  const problems = releases.flatMap(({ name, release, month }) => {
+    const has = `the image ${name} has Slurm ${release}`;
+    if (month < oldestMonth) return `${has}, but nodes need 22.05 or later for cgroup v2`;
+    if (newest === undefined || newest.month - month <= supportedMonths) return [];
+    return `${has}, which is too old for Slurm ${newest.release} of the image ${newest.name}`;
+  });
+  return [...new Set(problems)];
 }

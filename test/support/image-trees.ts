@@ -30,10 +30,14 @@ export type StoredImage = {
   architecture: ImageArchitecture;
   files: Readonly<Record<string, string>>;
   packages?: readonly string[];
+  packageVersion?: string;
 };
 
 /** Adds the current version of an image to a store. */
-export function storeImage(store: string, { name, architecture, files, packages = [] }: StoredImage): void {
+export function storeImage(
+  store: string,
+  { name, architecture, files, packages = [], packageVersion = "24.11.5-1" }: StoredImage,
+): void {
   const version = "20260101-0000000a";
   const manifest = {
     name,
@@ -47,7 +51,7 @@ export function storeImage(store: string, { name, architecture, files, packages 
     rootDigest: "b",
     bytes: 1,
     node: { sha256: "0" },
-    packages: Object.fromEntries(packages.map((each) => [each, "24.11.5-1"])),
+    packages: Object.fromEntries(packages.map((each) => [each, packageVersion])),
   };
   writeFiles(join(store, name, version), { "manifest.json": JSON.stringify(manifest) });
   writeFiles(join(store, name, version, "rootfs"), files);

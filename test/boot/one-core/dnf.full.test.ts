@@ -7,6 +7,8 @@ import { after, before, test } from "node:test";
 import express from "express";
 import { readDerivedDefinition } from "../../../server/image/derived-definition.ts";
 import { editTree } from "../../../server/image/edit-tree.ts";
+import { Tree } from "../../../server/image/foreign-tree.ts";
+import { kernelsOf } from "../../../server/image/kernel.ts";
 import { packagesOf } from "../../../server/image/packages.ts";
 import { manifestOf } from "../../../server/image/versions.ts";
 import { copyRoot } from "../../../server/image/workspace.ts";
@@ -38,18 +40,24 @@ const tool = (name: string, ...tags: string[]): TestRpm => ({
 });
 const repoSection = (id: string, enabled: number): string =>
   `[${id}]\nname=${id}\nbaseurl=${url}/${id}\nenabled=${enabled}\ngpgcheck=1\ngpgkey=file:///etc/pki/rpm-gpg/el\n`;
-const driver = (name: string, answer?: string): TestRpm => ({
+const driver = (name: string, answer?: string, replaced: Record<string, string> = {}): TestRpm => ({
   name: `${name}-dkms`,
-  files: dkmsModule(name, answer),
+  files: {
+    ...dkmsModule(name, answer),
+    ...Object.fromEntries(
+      Object.entries(replaced).map(([file, text]) => [`usr/src/${name}-1.0/${file}`, text]),
+    ),
+  },
   post: `dkms add ${name}/1.0`,
 });
 
 /** Returns packages that depend on each other as those of EL's kernel do. */
-function kernel(version: string): TestRpm[] {
-  const directory = `lib/modules/${version}-1.el9.noarch`;
+function kernel(version: string, variant = ""): TestRpm[] {
+  const name = variant === "" ? "kernel" : `kernel-${variant}`;
+  const directory = `lib/modules/${version}-1.el9.noarch${variant && `+${variant}`}`;
   return [
     {
-      name: "kernel-core",
+      name: `${name}-core`,
       version,
       tags: ["Provides: installonlypkg(kernel)"],
       directories: [directory, `${directory}/kernel`],
@@ -57,9 +65,9 @@ function kernel(version: string): TestRpm[] {
       post: 'echo "$KERNEL_INSTALL_BYPASS" >/etc/bypass',
     },
     {
-      name: "kernel-modules",
+      name: `${name}-modules`,
       version,
-      tags: ["Provides: installonlypkg(kernel-module)", `Requires: kernel-core = ${version}`],
+      tags: ["Provides: installonlypkg(kernel-module)", `Requires: ${name}-core = ${version}`],
       files: { [`${directory}/kernel/ice.ko`]: "" },
     },
   ];
@@ -101,6 +109,7 @@ rpm --install bash-1.0.rpm
     headers("2", "99.0-1"),
     ...kernel("5.1"),
     ...kernel("5.2"),
+    ...kernel("5.2", "64k"),
   ];
   await rpmRepository(
     join(served, "baseos"),
@@ -113,6 +122,14 @@ rpm --install bash-1.0.rpm
     join(served, "vendor/9", architectureNames[hostArchitecture].machine),
     [
       driver("greeter"),
+      driver("a_dependent", undefined, {
+        Makefile:
+          "obj-m := a_dependent.o\n$(if $(wildcard /lib/modules/*/*/greeter.ko* /lib/modules/*/*/*/greeter.ko*),,$(error greeter is missing))\n",
+      }),
+      driver("excluded", undefined, {
+        "dkms.conf":
+          'PACKAGE_NAME=excluded\nPACKAGE_VERSION=1.0\nBUILT_MODULE_NAME[0]=excluded\nDEST_MODULE_LOCATION[0]=/updates\nBUILD_EXCLUSIVE_KERNEL="^2[.]6"\n',
+      }),
       driver("broken", "no_such_symbol"),
       tool("pinned"),
       { ...tool("pinned"), version: "2.0" },
@@ -190,12 +207,14 @@ test("a DKMS module that does not compile is named, and its log is kept", slow, 
 test("dnf installs signed packages and a DKMS module, and the manifest lists them", slow, async () => {
   const { version } = await images.create(
     define(`components: [crb]
-packages: [Signed_Tool, from-crb, pinned-1.0, greeter-dkms, ./from-file-1.0.rpm]
+packages: [Signed_Tool, from-crb, pinned-1.0, greeter-dkms, a_dependent-dkms, excluded-dkms, ./from-file-1.0.rpm]
 repositories: [{ url: ./repo, key: vendor.gpg }, ${vendorRepository}]`),
   );
   assert.deepEqual(manifestOf(version)?.packages, {
     Signed_Tool: "3:1.0-1.el9",
+    "a_dependent-dkms": "1.0-1.el9",
     bash: "1.0-1.el9",
+    "excluded-dkms": "1.0-1.el9",
     "from-crb": "1.0-1.el9",
     "from-file": "1.0-1.el9",
     "greeter-dkms": "1.0-1.el9",
@@ -205,6 +224,7 @@ repositories: [{ url: ./repo, key: vendor.gpg }, ${vendorRepository}]`),
   assert.ok(has(version, "usr/bin/Signed_Tool"));
   const modules = join(version.root, "usr/lib/modules", version.kernelVersion);
   assert.match(readFileSync(join(modules, "modules.dep"), "utf8"), /greeter\.ko/);
+  assert.match(readFileSync(join(modules, "modules.dep"), "utf8"), /a_dependent\.ko/);
   assert.deepEqual(readdirSync(join(version.root, "etc/yum.repos.d")), [
     "el.repo",
     "provision-image-site-2.repo",
@@ -227,34 +247,47 @@ test("--package takes packages from EPEL, and dnf works in shell-image", slow, a
 });
 
 // These kernels are empty files, so the test stops before the tree becomes a version.
-test("a newer kernel replaces the old one and gets its module packages", slow, async () => {
-  const workspace = join(images.files, "workspace");
-  const root = join(workspace, "rootfs");
-  const options = {
-    store: images.store,
-    environment: process.env,
-    signal: new AbortController().signal,
-    onProgress: () => undefined,
-    log: silentLog,
-  };
-  mkdirSync(workspace);
-  mkdirSync(join(images.store, "site"), { recursive: true });
-  await copyRoot(base, root, options.signal);
-  rmSync(join(root, "usr/lib/modules", base.kernelVersion), { recursive: true });
-  for (const name of ["kernel-modules-5.1", "kernel-core-5.2"]) {
-    define(`packages: [${name}]`);
-    const edit = {
-      name: "site",
-      baseName: "el",
-      definition: readDerivedDefinition(definition, "site", hostArchitecture),
+test(
+  "a kernel of another variant replaces the old one, and gets its module packages and the vendors' modules",
+  slow,
+  async () => {
+    const workspace = join(images.files, "workspace");
+    const root = join(workspace, "rootfs");
+    const options = {
+      store: images.store,
+      environment: process.env,
+      signal: new AbortController().signal,
+      onProgress: () => undefined,
+      log: silentLog,
     };
-    await editTree(workspace, { ...edit, mode: "install" }, options);
-  }
-  assert.deepEqual(readdirSync(join(root, "usr/lib/modules")), ["5.2-1.el9.noarch"]);
-  assert.deepEqual(await packagesOf(root, options), {
-    bash: "1.0-1.el9",
-    "kernel-core": "5.2-1.el9",
-    "kernel-modules": "5.2-1.el9",
-  });
-  assert.equal(readFileSync(join(root, "etc/bypass"), "utf8"), "1\n");
-});
+    mkdirSync(workspace);
+    mkdirSync(join(images.store, "site"), { recursive: true });
+    await copyRoot(base, root, options.signal);
+    rmSync(join(root, "usr/lib/modules", base.kernelVersion), { recursive: true });
+    const tree = new Tree(root);
+    const vendorModule = "/lib/modules/5.1-1.el9.noarch/extra/vendor.ko";
+    for (const name of ["kernel-modules-5.1", "kernel-64k-core-5.2"]) {
+      define(`packages: [${name}]`);
+      const edit = {
+        name: "site",
+        baseName: "el",
+        definition: readDerivedDefinition(definition, "site", hostArchitecture),
+      };
+      await editTree(workspace, { ...edit, mode: "install" }, options);
+      // weak-modules(8) makes such a link when a kernel is installed.
+      if (name.endsWith("5.1")) tree.write(vendorModule, "");
+      tree.link("/lib/modules/5.2-1.el9.noarch+64k/weak-updates/vendor.ko", vendorModule);
+    }
+    assert.deepEqual(
+      kernelsOf(tree).map(({ version }) => version),
+      ["5.2-1.el9.noarch+64k"],
+    );
+    assert.deepEqual(tree.filesBelow("/lib/modules/5.1-1.el9.noarch"), [vendorModule]);
+    assert.deepEqual(await packagesOf(root, options), {
+      bash: "1.0-1.el9",
+      "kernel-64k-core": "5.2-1.el9",
+      "kernel-64k-modules": "5.2-1.el9",
+    });
+    assert.equal(readFileSync(join(root, "etc/bypass"), "utf8"), "1\n");
+  },
+);

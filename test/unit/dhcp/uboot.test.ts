@@ -36,3 +36,9 @@ test("a 32-bit board is not mistaken for arm64", () => {
   const own = [optionOf(option.vendorClass, "U-Boot.armv7"), optionOf(option.architectures, [21])];
   assert.equal(firmwareIn({ ...packet, options: new Map([...packet.options, ...own]) }), "uboot-arm32");
 });
+
+test("a vendor's build of U-Boot is recognised", () => {
+  const packet = decode(goldenPacket("uboot-arm64-discover"));
+  const own = [optionOf(option.vendorClass, "U-boot.armv8.Xilinx_ZynqMP")];
+  assert.equal(firmwareIn({ ...packet, options: new Map([...packet.options, ...own]) }), "uboot-arm64");
+});

@@ -125,6 +125,7 @@ describe("a container image as the base", () => {
     store("rocky-9", undefined, "/srv/rocky.tar");
     const { bootstrap, derived } = resolve({ name: "rocky-9", packages: ["gcc"] });
     assert.deepEqual([bootstrap, derived?.from], [undefined, `rocky-9@${version}`]);
+    assert.throws(() => resolve({ name: "rocky-9" }), /rocky-9 was imported/);
   });
 
   it("must be a valid reference, and a layout must have the tag", async () => {

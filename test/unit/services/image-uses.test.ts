@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { hostArchitecture, type ImageArchitecture } from "../../../server/model/image-architecture.ts";
 import { imageUses } from "../../../server/services/image-uses.ts";
 import { openBootRack } from "../../support/boot-rack.ts";
 
@@ -38,4 +39,32 @@ test("an image is used by whom it is set for, and by nodes from their kernel to 
 
   tracker.record({ kind: "stopping", ...subject, atMs: Date.now() });
   assert.deepEqual((await users()).running, [], "it has shut down");
+});
+
+test("one architecture of a tag is also used for its loaders and for Slurm's controller", async (t) => {
+  const rack = await openBootRack(t);
+  t.after(rack.close);
+  const { tracker, directory, catalog } = rack;
+  const foreign = hostArchitecture === "amd64" ? "arm64" : "amd64";
+  const users = (
+    reference: string,
+    wanted: ImageArchitecture,
+    architecture: ImageArchitecture,
+    inSlurm = false,
+  ) => {
+    const desk = { planner: () => () => ({ reference: "work", architecture }) };
+    const deps = {
+      config: { image: "work" },
+      tracker,
+      directory,
+      catalog,
+      desk,
+      slurm: { isMember: () => inSlurm },
+    };
+    return imageUses(deps as never).ofReference(reference, wanted).nodes;
+  };
+  assert.deepEqual(users("debian-13:current", "arm64", "arm64"), ["n1"]);
+  assert.deepEqual(users("debian-13:current", "arm64", "amd64"), []);
+  assert.deepEqual(users("work:current", hostArchitecture, foreign, true), ["n1"]);
+  assert.deepEqual(users("work:current", hostArchitecture, foreign), []);
 });

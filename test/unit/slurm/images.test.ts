@@ -6,7 +6,12 @@ import { createImageCatalog } from "../../../server/image/versions.ts";
 import { architectureNames, hostArchitecture } from "../../../server/model/image-architecture.ts";
 import type { ImageCatalog } from "../../../server/model/image.ts";
 import { writeClient } from "../../../server/slurm/client.ts";
-import { controllerImage, inspectImages, lackingControllerImage } from "../../../server/slurm/images.ts";
+import {
+  controllerImage,
+  inspectImages,
+  lackingControllerImage,
+  versionProblems,
+} from "../../../server/slurm/images.ts";
 import { slurmPackagesAmong } from "../../../server/slurm/installation.ts";
 import { slurmLayout } from "../../../server/slurm/layout.ts";
 import {
@@ -97,4 +102,31 @@ describe("the controller's image", () => {
       ),
     );
   });
+});
+
+it("names the images whose Slurm is too old for a node or for the controller", (context) => {
+  const store = temporaryTree(context);
+  const versions = {
+    debian: "24.11.5-4",
+    ubuntu: "23.11.4-1.2ubuntu5",
+    el9: "22.05.9-1.el9",
+    el8: "20.11.9-1.el8",
+  };
+  for (const [name, packageVersion] of Object.entries(versions))
+    storeImage(store, {
+      name,
+      architecture: hostArchitecture,
+      files: complete,
+      packages: ["slurmctld"],
+      packageVersion,
+    });
+  const problems = (...names: string[]) => versionProblems(names, createImageCatalog(store));
+  assert.deepEqual(
+    [problems("debian", "ubuntu"), problems("ubuntu", "el9"), problems("absent")],
+    [[], [], []],
+  );
+  assert.deepEqual(problems("el9", "debian"), [
+    "the image el9 has Slurm 22.05, which is too old for Slurm 24.11 of the image debian",
+  ]);
+  assert.match(problems("el8").join(), /22\.05 or later/);
 });
