@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, afterEach, test } from "node:test";
+import { after, afterEach, beforeEach, test } from "node:test";
 import { execa } from "execa";
 import { Tree } from "../../../server/image/foreign-tree.ts";
 import { writeFiles } from "../../support/apt-repository.ts";
-import { bootLab, expectSuccess } from "../../support/boot-lab.ts";
+import { type BootLab, bootLab, expectSuccess } from "../../support/boot-lab.ts";
 import {
   assertGetsLiveUpdate,
   assertNoFailedUnit,
@@ -18,10 +18,13 @@ import { privateStore } from "../../support/private-store.ts";
 // Each stand-in for another distribution boots with a bond under its root, a VLAN on that bond, a second bond and a RAID array.
 
 const images = await privateStore("debian-13");
-const rack = bootLab();
-const { lab, on, why, waitForPhase } = rack;
+let rack: BootLab;
+let labs = 0;
+const lab: BootLab["lab"] = (...words) => rack.lab(...words);
+const on: BootLab["on"] = (node, script) => rack.on(node, script);
 const timeout = 900_000;
 mkdirSync(images.files);
+beforeEach(() => void (rack = bootLab(`test-${process.pid}-${(labs += 1)}`)));
 afterEach(() => lab("down"));
 after(() => images.remove());
 
@@ -143,14 +146,14 @@ test("why shows the initrd's own error if the image's programs do not run", { ti
   // The C library of Enterprise Linux 10 fails like this on an older processor.
   const definition = join(images.files, "broken");
   writeFiles(definition, {
-    "image.yaml": "from: nm\n",
+    "image.yaml": "from: debian-13\n",
     "customize.sh": `#!/bin/bash\nrm /bin/sh\nprintf '#!/bin/bash\\necho CPU does not support x86-64-v3 >&2; exit 127\\n' >/bin/sh\nchmod +x /bin/sh\n`,
   });
   await images.create(["build-image", "broken", "--definition", definition]);
   const words = ["--nodes", "1", "--image", "broken", "--image-store", images.store, "--no-wait"];
   expectSuccess(await lab("up", ...words), ["lab up"]);
-  await waitForPhase("n001", 400, "failed");
-  const { summary } = await why("n001");
+  await rack.waitForPhase("n001", 400, "failed");
+  const { summary } = await rack.why("n001");
   assert.match(
     summary,
     /failed to start its image .*: the image's programs do not run on this machine: CPU does not support x86-64-v3$/,
