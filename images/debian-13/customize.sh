@@ -1,6 +1,6 @@
 #!/bin/bash
 # Builds the common initrd in a freshly installed Debian tree. mmdebstrap runs this as --customize-hook, with the root directory as $1.
-# The head then adds the agent's runtime and units, as it does for an imported tree (server/image/adapt.ts).
+# The head then adds the agent's runtime and units, as it does for an imported tree (server/image/adapt/adapt.ts).
 #
 #   COMMON_DIRECTORY   images/common of Provision
 #   NODE_BINARY        Node 26 for the image's architecture

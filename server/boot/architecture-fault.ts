@@ -7,7 +7,7 @@ import type { BootPlan } from "./boot-plan.ts";
 
 /** Returns the architecture of the images that a machine with this firmware type runs, if the type determines one. */
 export function architectureOfFirmware(firmware: string | undefined): ImageArchitecture | undefined {
-  // A Pi can boot the site's own files instead of an image, so `architectureFault` does not apply to its boot ROM.
+  // A Pi can boot files of the site instead of an image, so `architectureFault` does not apply to its boot ROM.
   if (firmware === raspberryPi.name) return "arm64";
   return firmware === undefined ? undefined : parseArchitecture(processorOf(firmware) ?? "");
 }

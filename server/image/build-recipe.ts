@@ -3,17 +3,17 @@ import type { ImageVersion } from "../model/image.ts";
 import { currentTag, isImageName } from "../model/image-reference.ts";
 import { imageDefinitions } from "../paths.ts";
 import { buildImage, type BuildResult, builtVersion, versionWithDigest } from "./build.ts";
-import { parseContainerReference } from "./container-reference.ts";
+import { parseContainerReference } from "./edit/container-reference.ts";
 import { prepareArchitecture, withNodeFor } from "./cross-build.ts";
-import { checkBase, derivationDigest, deriveImage } from "./derive.ts";
-import { isDerivedDefinition, readDerivedDefinition } from "./derived-definition.ts";
+import { checkBase, derivationDigest, deriveImage } from "./edit/derive.ts";
+import { isDerivedDefinition, readDerivedDefinition } from "./edit/derived-definition.ts";
 import { findDefinition } from "./find-definition.ts";
 import {
   buildFromContainer,
   type ContainerBuild,
   containerBuildDigest,
   type ContainerOptions,
-} from "./from-container.ts";
+} from "./edit/from-container.ts";
 import { type BuildRequest, type Recipe, resolveRecipe } from "./recipe.ts";
 import { createImageCatalog, findUnreadable, manifestOf } from "./versions.ts";
 

@@ -15,16 +15,16 @@ import type { ImageSystem } from "../model/image-system.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { systemdInit } from "./definition.ts";
 import { Tree } from "./foreign-tree.ts";
-import { assembleInitrd, commonInitrdPlace } from "./initrd.ts";
-import { installKernel, type Kernel, onlyKernel, readsZstd } from "./kernel.ts";
+import { assembleInitrd, commonInitrdPlace } from "./initrd/initrd.ts";
+import { installKernel, type Kernel, onlyKernel, readsZstd } from "./initrd/kernel.ts";
 import { imageFormatVersion, type Manifest, versionFiles, versionName } from "./manifest.ts";
 import { packagesOf } from "./packages.ts";
 import { type BuildProgress, packingFrom, sealingFrom } from "./progress.ts";
 import { packSquashfs } from "./squashfs.ts";
-import { connectOverlay, systemOf } from "./system.ts";
+import { connectOverlay, systemOf } from "./adapt/system.ts";
 import { moveTag } from "./tags.ts";
 import { sealTree } from "./tree.ts";
-import { systemdOf } from "./tree-check.ts";
+import { systemdOf } from "./adapt/tree-check.ts";
 import { createImageCatalog } from "./versions.ts";
 
 /** What is known of a version before its tree is looked at. */

@@ -6,7 +6,7 @@ import type { Log } from "../lib/log.ts";
 import type { ImageArchitecture } from "../model/image-architecture.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { systemNotes } from "../model/image-system.ts";
-import { adaptTree } from "./adapt.ts";
+import { adaptTree } from "./adapt/adapt.ts";
 import { kernelVersionOf } from "./build.ts";
 import { prepareArchitecture } from "./cross-build.ts";
 import { customizeScript, type ImageDefinition, readDefinition } from "./definition.ts";
@@ -19,7 +19,7 @@ import { type Manifest, versionFiles } from "./manifest.ts";
 import { customizeEnvironment } from "./mmdebstrap.ts";
 import { inspectNodeBinary } from "./node-binary.ts";
 import type { BuildProgress } from "./progress.ts";
-import { checkTree } from "./tree-check.ts";
+import { checkTree } from "./adapt/tree-check.ts";
 import { parseSource, unpack } from "./unpack.ts";
 import { openWorkspace, removeWorkspace } from "./workspace.ts";
 

@@ -3,9 +3,13 @@ import type { ImageVersion } from "../model/image.ts";
 import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
 import { imageNameOf, isImageName, parseReference } from "../model/image-reference.ts";
 import { imageDefinitions } from "../paths.ts";
-import { parseContainerReference } from "./container-reference.ts";
+import { parseContainerReference } from "./edit/container-reference.ts";
 import { readDefinition } from "./definition.ts";
-import { type DerivedDefinition, isDerivedDefinition, readDerivedDefinition } from "./derived-definition.ts";
+import {
+  type DerivedDefinition,
+  isDerivedDefinition,
+  readDerivedDefinition,
+} from "./edit/derived-definition.ts";
 import { findDefinition, noSuchDefinition } from "./find-definition.ts";
 import type { Manifest } from "./manifest.ts";
 import { createImageCatalog, manifestOf } from "./versions.ts";

@@ -19,7 +19,7 @@ export function headServiceFiles(
 ): OverlayFile[] {
   const files: OverlayFile[] = [];
   if (ntpServers !== undefined && system?.timeService === "chrony") {
-    // The image's chrony.conf includes this directory (server/image/system.ts).
+    // The image's chrony.conf includes this directory (server/image/adapt/system.ts).
     const text = ntpServers.map((server) => `server ${server} iburst\n`).join("");
     files.push(file("/etc/chrony/provision.d/head.conf", text));
   } else if (ntpServers !== undefined) {

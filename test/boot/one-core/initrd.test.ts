@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
-import { existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { Tree } from "../../../server/image/foreign-tree.ts";
-import { assembleInitrd, driverListPlace, initrdScriptPlace } from "../../../server/image/initrd.ts";
-import { onlyKernel } from "../../../server/image/kernel.ts";
-import { readModuleIndex, withDependencies } from "../../../server/image/module-index.ts";
+import { assembleInitrd, driverListPlace, initrdScriptPlace } from "../../../server/image/initrd/initrd.ts";
+import { onlyKernel } from "../../../server/image/initrd/kernel.ts";
+import { readModuleIndex, withDependencies } from "../../../server/image/initrd/module-index.ts";
 import { silentLog } from "../../../server/lib/log.ts";
 import { eventually, imageStore } from "../../support/boot-lab.ts";
 import { debianImage, imageProgram } from "../../support/image-programs.ts";

@@ -6,10 +6,14 @@ import {
   modprobeSettings,
   standardModules,
   vendorDrivers,
-} from "../../../server/image/initrd-modules.ts";
-import { onlyKernel } from "../../../server/image/kernel.ts";
-import { microcodeEntries } from "../../../server/image/microcode.ts";
-import { isIndexCurrent, readModuleIndex, withDependencies } from "../../../server/image/module-index.ts";
+} from "../../../server/image/initrd/initrd-modules.ts";
+import { onlyKernel } from "../../../server/image/initrd/kernel.ts";
+import { microcodeEntries } from "../../../server/image/initrd/microcode.ts";
+import {
+  isIndexCurrent,
+  readModuleIndex,
+  withDependencies,
+} from "../../../server/image/initrd/module-index.ts";
 import { fakeSystem, kernelVersion, modules } from "../../support/fake-system.ts";
 
 test("the initrd gets NIC drivers with all that they load, also a vendor's, but no switch drivers", (t) => {

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { statSync } from "node:fs";
 import { test } from "node:test";
-import { cleanTree, removeContainerUser } from "../../../server/image/clean-tree.ts";
-import { selectUnits } from "../../../server/image/node-units.ts";
-import { connectOverlay, systemOf } from "../../../server/image/system.ts";
-import { isEnabled, isMasked, maskUnit } from "../../../server/image/units.ts";
+import { cleanTree, removeContainerUser } from "../../../server/image/adapt/clean-tree.ts";
+import { selectUnits } from "../../../server/image/adapt/node-units.ts";
+import { connectOverlay, systemOf } from "../../../server/image/adapt/system.ts";
+import { isEnabled, isMasked, maskUnit } from "../../../server/image/adapt/units.ts";
 import { addUnit, emptyTree, fakeSystem } from "../../support/fake-system.ts";
 
 test("Enterprise Linux gets NetworkManager, its console back, and no firewall", (t) => {

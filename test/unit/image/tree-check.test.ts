@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { gzipSync, zstdCompressSync } from "node:zlib";
 import type { Tree } from "../../../server/image/foreign-tree.ts";
-import { installKernel, onlyKernel, readsZstd } from "../../../server/image/kernel.ts";
-import { treeProblems } from "../../../server/image/tree-check.ts";
+import { installKernel, onlyKernel, readsZstd } from "../../../server/image/initrd/kernel.ts";
+import { treeProblems } from "../../../server/image/adapt/tree-check.ts";
 import { formatError } from "../../../server/lib/errors.ts";
 import {
   elfHeader,

@@ -65,7 +65,7 @@ export function addShellImage(program: Command, context: CliContext): void {
     if (!terminal.interactive && !yes) {
       throw usageError("", "cannot ask whether to save the changes: not running in a terminal", "--yes");
     }
-    const { shellImage } = await import("../../../image/shell.ts");
+    const { shellImage } = await import("../../../image/edit/shell.ts");
     const version = await shellImage({
       ...settings,
       image,

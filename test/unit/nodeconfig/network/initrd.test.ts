@@ -315,7 +315,7 @@ function divided(t: TestContext, settings: Parameters<typeof render>[0], ...file
   const conf = join(plan, "../root/etc/NetworkManager/conf.d/90-provision-root.conf");
   return {
     kept: globSync("*.d/keep.conf", { cwd: join(run, "systemd/network") })
-      .map((file) => /provision-(.*)\.network/.exec(file)?.[1])
+      .map((file) => /provision-(.*)\.network/.exec(file)?.[1] ?? "")
       .sort(),
     isReloaded: done().includes("systemctl reload systemd-networkd.service"),
     unmanaged: existsSync(conf)
@@ -356,7 +356,7 @@ test("NetworkManager is kept away from the boot NIC of a node without network se
 test("an image without networkd gets link files that an old udev matches correctly", (t) => {
   const { describe, shell, unpack, run } = machine(t, named);
   const interfaces = { lan: { mac: "52:54:00:00:00:02" }, late: { mac: "52:54:00:00:00:99" } };
-  describe(unpack(render({ interfaces } as Parameters<typeof render>[0])), "52:54:00:00:00:02");
+  describe(unpack(render({ interfaces })), "52:54:00:00:00:02");
   shell(`${hooks("52:54:00:00:00:02", "lay-network.sh")} 2>/dev/null`);
   const matchOf = (name: string) =>
     /^\[Match\]\n(.*)/m.exec(

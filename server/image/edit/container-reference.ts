@@ -1,5 +1,5 @@
 import path from "node:path";
-import { parseReference } from "../model/image-reference.ts";
+import { parseReference } from "../../model/image-reference.ts";
 
 /** A container image that a definition builds on. */
 export type ContainerReference =

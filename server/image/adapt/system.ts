@@ -1,6 +1,6 @@
-import type { ImageSystem } from "../model/image-system.ts";
-import { distributionOf } from "./distribution.ts";
-import type { Tree } from "./foreign-tree.ts";
+import type { ImageSystem } from "../../model/image-system.ts";
+import { distributionOf } from "../distribution.ts";
+import type { Tree } from "../foreign-tree.ts";
 import { isEnabled, unitFile } from "./units.ts";
 
 // Finds out which programs an image has, and connects them to the files of the node overlay. It runs for every version, because

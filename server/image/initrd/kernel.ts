@@ -1,8 +1,8 @@
 import path from "node:path";
-import { AppError } from "../lib/errors.ts";
-import type { ImageArchitecture } from "../model/image-architecture.ts";
+import { AppError } from "../../lib/errors.ts";
+import type { ImageArchitecture } from "../../model/image-architecture.ts";
 import { decompressed } from "./compression.ts";
-import type { Tree } from "./foreign-tree.ts";
+import type { Tree } from "../foreign-tree.ts";
 
 /** A kernel that is installed in a tree. Paths are absolute in the tree. */
 export type Kernel = {

@@ -2,12 +2,12 @@ import { mkdirSync, mkdtempDisposableSync } from "node:fs";
 import path from "node:path";
 import { constants, gzipSync, zstdCompressSync } from "node:zlib";
 import { execa } from "execa";
-import { type CpioEntry, newcArchive } from "../lib/cpio.ts";
-import { AppError, errnoOf } from "../lib/errors.ts";
-import type { Log } from "../lib/log.ts";
-import type { ImageArchitecture } from "../model/image-architecture.ts";
+import { type CpioEntry, newcArchive } from "../../lib/cpio.ts";
+import { AppError, errnoOf } from "../../lib/errors.ts";
+import type { Log } from "../../lib/log.ts";
+import type { ImageArchitecture } from "../../model/image-architecture.ts";
 import { decompressed } from "./compression.ts";
-import { Tree } from "./foreign-tree.ts";
+import { Tree } from "../foreign-tree.ts";
 import {
   firmwareDirectory,
   firmwareFiles,

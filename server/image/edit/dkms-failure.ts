@@ -1,8 +1,8 @@
 import { lstatSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { AppError } from "../lib/errors.ts";
-import { lastWords } from "./failure.ts";
-import { resolveInside } from "./foreign-tree.ts";
+import { AppError } from "../../lib/errors.ts";
+import { lastWords } from "../failure.ts";
+import { resolveInside } from "../foreign-tree.ts";
 
 /** `module` is `NAME/VERSION`. */
 type FailedBuild = { module: string; log: string };

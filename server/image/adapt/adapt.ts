@@ -1,24 +1,24 @@
 import { mkdtempDisposableSync } from "node:fs";
 import path from "node:path";
 import { gunzipSync } from "node:zlib";
-import { AppError } from "../lib/errors.ts";
-import type { ImageVersion } from "../model/image.ts";
-import { imageDefinitions } from "../paths.ts";
-import { buildImage, type BuildOptions } from "./build.ts";
+import { AppError } from "../../lib/errors.ts";
+import type { ImageVersion } from "../../model/image.ts";
+import { imageDefinitions } from "../../paths.ts";
+import { buildImage, type BuildOptions } from "../build.ts";
 import { removeContainerUser } from "./clean-tree.ts";
-import { readDefinition } from "./definition.ts";
-import { lastWords } from "./failure.ts";
-import { Tree } from "./foreign-tree.ts";
-import { commonInitrdPlace, initrdScriptPlace } from "./initrd.ts";
-import { commonFilesDigest } from "./inputs.ts";
-import { runInside } from "./inside.ts";
-import { type Kernel, moduleFiles, onlyKernel } from "./kernel.ts";
+import { readDefinition } from "../definition.ts";
+import { lastWords } from "../failure.ts";
+import { Tree } from "../foreign-tree.ts";
+import { commonInitrdPlace, initrdScriptPlace } from "../initrd/initrd.ts";
+import { commonFilesDigest } from "../inputs.ts";
+import { runInside } from "../inside.ts";
+import { type Kernel, moduleFiles, onlyKernel } from "../initrd/kernel.ts";
 import { installNode, lendableListPlace, lendPrograms } from "./lend.ts";
-import { isIndexCurrent } from "./module-index.ts";
+import { isIndexCurrent } from "../initrd/module-index.ts";
 import { installNodeFiles } from "./node-runtime.ts";
 import { selectUnits } from "./node-units.ts";
 import { checkTree } from "./tree-check.ts";
-import { createImageCatalog, manifestOf } from "./versions.ts";
+import { createImageCatalog, manifestOf } from "../versions.ts";
 
 export type AdaptOptions = Pick<
   BuildOptions,

@@ -1,11 +1,11 @@
 import { lstatSync } from "node:fs";
 import path from "node:path";
-import { commonImageFiles } from "../paths.ts";
+import { commonImageFiles } from "../../paths.ts";
 import { cleanTree } from "./clean-tree.ts";
-import type { Tree } from "./foreign-tree.ts";
-import { driverListPlace } from "./initrd.ts";
+import type { Tree } from "../foreign-tree.ts";
+import { driverListPlace } from "../initrd/initrd.ts";
 import { systemdOf } from "./tree-check.ts";
-import { entriesBelow } from "./walk.ts";
+import { entriesBelow } from "../walk.ts";
 
 /** Installs the files that every node with systemd needs, and adds `drivers` to those of its initrd. */
 export function installNodeFiles(tree: Tree, drivers: readonly string[]): void {

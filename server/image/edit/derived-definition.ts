@@ -2,8 +2,8 @@ import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import path from "node:path";
 import { parseDocument } from "yaml";
 import { z } from "zod";
-import { messageOf } from "../lib/errors.ts";
-import { type ImageArchitecture, imageArchitectures } from "../model/image-architecture.ts";
+import { messageOf } from "../../lib/errors.ts";
+import { type ImageArchitecture, imageArchitectures } from "../../model/image-architecture.ts";
 import { baseError, resolveBase } from "./container-reference.ts";
 import {
   customizeScript,
@@ -13,7 +13,7 @@ import {
   kernelArgument,
   parseDefinitionWith,
   readDefinitionText,
-} from "./definition.ts";
+} from "../definition.ts";
 import { isPackageName, packageFileFormat } from "./package-names.ts";
 
 /** A repository for APT or dnf. */

@@ -1,4 +1,4 @@
-import type { PackageFormat } from "./packages.ts";
+import type { PackageFormat } from "../packages.ts";
 
 const patterns: Readonly<Record<PackageFormat, RegExp>> = {
   // NAME, NAME:ARCH, NAME=VERSION and NAME/SUITE. apt-get would remove a name that ends with a hyphen.

@@ -1,6 +1,6 @@
-import type { CpioEntry } from "../lib/cpio.ts";
+import type { CpioEntry } from "../../lib/cpio.ts";
 import { decompressed } from "./compression.ts";
-import type { Tree } from "./foreign-tree.ts";
+import type { Tree } from "../foreign-tree.ts";
 import { firmwareDirectory } from "./initrd-modules.ts";
 
 /** Enterprise Linux keeps Intel's files here, and links them into /lib/firmware only on a running system. */

@@ -1,15 +1,15 @@
 import { createWriteStream, rmSync } from "node:fs";
 import path from "node:path";
-import { AppError } from "../lib/errors.ts";
-import type { BuildOptions } from "./build.ts";
+import { AppError } from "../../lib/errors.ts";
+import type { BuildOptions } from "../build.ts";
 import { sharedDefinition, writeDeriveInputs } from "./derive-inputs.ts";
 import type { DerivedDefinition } from "./derived-definition.ts";
 import { dkmsFailure, removeDkmsLogs } from "./dkms-failure.ts";
-import { derivedFailureHint, lastWords } from "./failure.ts";
-import { proxyVariables, runInside, sharedPlace } from "./inside.ts";
-import { versionFiles } from "./manifest.ts";
-import { packageManagerOf } from "./packages.ts";
-import { createEditProgressReader } from "./progress.ts";
+import { derivedFailureHint, lastWords } from "../failure.ts";
+import { proxyVariables, runInside, sharedPlace } from "../inside.ts";
+import { versionFiles } from "../manifest.ts";
+import { packageManagerOf } from "../packages.ts";
+import { createEditProgressReader } from "../progress.ts";
 
 /** One run of images/edit.sh, which describes the modes. */
 export type Edit = {

@@ -1,7 +1,7 @@
 import path from "node:path";
-import type { ImageArchitecture } from "../model/image-architecture.ts";
+import type { ImageArchitecture } from "../../model/image-architecture.ts";
 import { decompressed } from "./compression.ts";
-import type { Tree } from "./foreign-tree.ts";
+import type { Tree } from "../foreign-tree.ts";
 import type { Kernel } from "./kernel.ts";
 import type { Module } from "./module-index.ts";
 

@@ -1,25 +1,25 @@
 import { createHash } from "node:crypto";
 import { chmodSync } from "node:fs";
 import path from "node:path";
-import { AppError } from "../lib/errors.ts";
-import { systemNotes } from "../model/image-system.ts";
-import { imageDefinitions } from "../paths.ts";
-import { adaptTree, lenderName } from "./adapt.ts";
-import { type BuildOptions, type BuildResult, buildVersion } from "./build.ts";
+import { AppError } from "../../lib/errors.ts";
+import { systemNotes } from "../../model/image-system.ts";
+import { imageDefinitions } from "../../paths.ts";
+import { adaptTree, lenderName } from "../adapt/adapt.ts";
+import { type BuildOptions, type BuildResult, buildVersion } from "../build.ts";
 import { checkPackageManager } from "./check-base.ts";
 import type { ContainerReference } from "./container-reference.ts";
 import { resolveContainer, resolveLayout } from "./container-source.ts";
-import { readDefinition, systemdInit } from "./definition.ts";
+import { readDefinition, systemdInit } from "../definition.ts";
 import type { DerivedDefinition } from "./derived-definition.ts";
-import { distributionOf } from "./distribution.ts";
+import { distributionOf } from "../distribution.ts";
 import { editTree } from "./edit-tree.ts";
-import { changesOnly, finishVersion } from "./finish.ts";
-import { Tree } from "./foreign-tree.ts";
-import { commonFilesDigest, describeFiles } from "./inputs.ts";
-import { type Manifest, versionFiles } from "./manifest.ts";
-import { inspectNodeBinary } from "./node-binary.ts";
-import { type BuildProgress, sealingFrom } from "./progress.ts";
-import { unpack } from "./unpack.ts";
+import { changesOnly, finishVersion } from "../finish.ts";
+import { Tree } from "../foreign-tree.ts";
+import { commonFilesDigest, describeFiles } from "../inputs.ts";
+import { type Manifest, versionFiles } from "../manifest.ts";
+import { inspectNodeBinary } from "../node-binary.ts";
+import { type BuildProgress, sealingFrom } from "../progress.ts";
+import { unpack } from "../unpack.ts";
 
 /** An image version to build from a container image. */
 export type ContainerBuild = {

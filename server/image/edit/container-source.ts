@@ -1,10 +1,10 @@
 import { createHash } from "node:crypto";
 import { execa } from "execa";
-import { AppError, errnoOf } from "../lib/errors.ts";
+import { AppError, errnoOf } from "../../lib/errors.ts";
 import type { ContainerReference } from "./container-reference.ts";
-import { lastWords } from "./failure.ts";
-import { taggedDigest } from "./oci-layout.ts";
-import { type ImportSource, parseSource } from "./unpack.ts";
+import { lastWords } from "../failure.ts";
+import { taggedDigest } from "../oci-layout.ts";
+import { type ImportSource, parseSource } from "../unpack.ts";
 
 /** A container image with the digest that its tag had. `description` is the reference with that digest. */
 export type ResolvedContainer = { source: ImportSource; description: string };

@@ -1,4 +1,4 @@
-import type { Tree } from "./foreign-tree.ts";
+import type { Tree } from "../foreign-tree.ts";
 
 // Enables and masks systemd units in a tree. The tree's own systemctl may be for another architecture, and the head's may be too old for it.
 

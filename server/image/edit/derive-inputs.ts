@@ -10,13 +10,13 @@ import {
   writeFileSync,
 } from "node:fs";
 import path from "node:path";
-import { editImageScript, packageManagerScript } from "../paths.ts";
+import { editImageScript, packageManagerScript } from "../../paths.ts";
 import type { DerivedDefinition } from "./derived-definition.ts";
-import { sharedPlace } from "./inside.ts";
+import { sharedPlace } from "../inside.ts";
 import { packageFileFormat } from "./package-names.ts";
-import type { PackageManager } from "./packages.ts";
+import type { PackageManager } from "../packages.ts";
 import { aptRepositoryFiles, dnfRepositoryFiles } from "./repository-files.ts";
-import { entriesBelow } from "./walk.ts";
+import { entriesBelow } from "../walk.ts";
 
 /** Location of the definition's directory inside the sandbox. */
 export const sharedDefinition = `${sharedPlace}/definition`;

@@ -1,9 +1,9 @@
-import { AppError, type ValidationError } from "../lib/errors.ts";
-import { systemdInit } from "./definition.ts";
+import { AppError, type ValidationError } from "../../lib/errors.ts";
+import { systemdInit } from "../definition.ts";
 import type { DerivedDefinition } from "./derived-definition.ts";
-import { resolveInside } from "./foreign-tree.ts";
+import { resolveInside } from "../foreign-tree.ts";
 import { isPackageName, packageFileFormat } from "./package-names.ts";
-import { type PackageFormat, packageFormatOf, packageManagerOf } from "./packages.ts";
+import { type PackageFormat, packageFormatOf, packageManagerOf } from "../packages.ts";
 
 /** The tree that a definition is applied to. `reference` names it in messages; `builtAs` is the image's name if mmdebstrap built it. */
 export type BaseTree = { root: string; reference: string; builtAs?: string };

@@ -1,4 +1,4 @@
-import type { Tree } from "./foreign-tree.ts";
+import type { Tree } from "../foreign-tree.ts";
 import { disableUnit, enableUnit, isEnabled, maskUnit, unitFile, unmaskUnit } from "./units.ts";
 
 // Decides which systemd units run on a node. The names are those of Debian, Ubuntu and Enterprise Linux together.

@@ -1,6 +1,6 @@
 import path from "node:path";
-import { AppError } from "../lib/errors.ts";
-import type { Tree } from "./foreign-tree.ts";
+import { AppError } from "../../lib/errors.ts";
+import type { Tree } from "../foreign-tree.ts";
 
 // Gives an imported tree the programs that a node needs and the tree lacks. They come from debian-13 with their own C library, so they
 // run on any distribution. A package that is installed later overwrites the small script that starts a lent program.

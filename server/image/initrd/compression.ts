@@ -1,6 +1,6 @@
 import { gunzipSync, zstdDecompressSync } from "node:zlib";
 import { execaSync } from "execa";
-import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
+import { AppError, errnoOf, messageOf } from "../../lib/errors.ts";
 
 /** Returns the contents of a file that may be compressed with gzip, zstd or xz. `name` is used in error messages. */
 export function decompressed(bytes: Buffer, name: string): Buffer {

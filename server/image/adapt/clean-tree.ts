@@ -1,4 +1,4 @@
-import type { Tree } from "./foreign-tree.ts";
+import type { Tree } from "../foreign-tree.ts";
 
 /** Removes what identifies one machine or one build. Every machine on the node network can read an image, and the overlay gives each node its identity. */
 export function cleanTree(tree: Tree): void {

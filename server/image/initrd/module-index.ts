@@ -1,5 +1,5 @@
 import path from "node:path";
-import type { Tree } from "./foreign-tree.ts";
+import type { Tree } from "../foreign-tree.ts";
 import { type Kernel, moduleFiles, moduleName } from "./kernel.ts";
 
 /** A loadable module. `file` is relative to the kernel's module directory. */

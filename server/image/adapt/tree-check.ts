@@ -1,11 +1,11 @@
 import { lstatSync } from "node:fs";
 import path from "node:path";
-import { AppError, type ValidationError } from "../lib/errors.ts";
-import type { ImageArchitecture } from "../model/image-architecture.ts";
-import { type ImageDefinition, systemdInit } from "./definition.ts";
-import { distributionOf, type Family } from "./distribution.ts";
-import type { Tree } from "./foreign-tree.ts";
-import { rootModules } from "./initrd-modules.ts";
+import { AppError, type ValidationError } from "../../lib/errors.ts";
+import type { ImageArchitecture } from "../../model/image-architecture.ts";
+import { type ImageDefinition, systemdInit } from "../definition.ts";
+import { distributionOf, type Family } from "../distribution.ts";
+import type { Tree } from "../foreign-tree.ts";
+import { rootModules } from "../initrd/initrd-modules.ts";
 import {
   bootableKernel,
   builtInModules,
@@ -14,9 +14,9 @@ import {
   kernelsOf,
   moduleFiles,
   moduleName,
-} from "./kernel.ts";
+} from "../initrd/kernel.ts";
 import { findLibrary } from "./lend.ts";
-import { elfArchitecture } from "./node-binary.ts";
+import { elfArchitecture } from "../node-binary.ts";
 
 /** Node.js 26 needs this version of the GNU C library. */
 const oldestGlibc = 28;

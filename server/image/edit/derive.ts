@@ -1,19 +1,19 @@
 import { createHash } from "node:crypto";
 import { chmodSync } from "node:fs";
 import path from "node:path";
-import { AppError } from "../lib/errors.ts";
-import type { ImageVersion } from "../model/image.ts";
-import { type BuildOptions, type BuildResult, buildVersion } from "./build.ts";
+import { AppError } from "../../lib/errors.ts";
+import type { ImageVersion } from "../../model/image.ts";
+import { type BuildOptions, type BuildResult, buildVersion } from "../build.ts";
 import { checkDrivers, checkPackageManager } from "./check-base.ts";
-import { systemdInit } from "./definition.ts";
+import { systemdInit } from "../definition.ts";
 import type { DerivedDefinition } from "./derived-definition.ts";
 import { editTree } from "./edit-tree.ts";
-import { changesOnly, finishVersion } from "./finish.ts";
-import { resolveInside } from "./foreign-tree.ts";
-import { describeFiles } from "./inputs.ts";
-import { type Manifest, versionFiles } from "./manifest.ts";
-import { manifestOf } from "./versions.ts";
-import { copyRoot } from "./workspace.ts";
+import { changesOnly, finishVersion } from "../finish.ts";
+import { resolveInside } from "../foreign-tree.ts";
+import { describeFiles } from "../inputs.ts";
+import { type Manifest, versionFiles } from "../manifest.ts";
+import { manifestOf } from "../versions.ts";
+import { copyRoot } from "../workspace.ts";
 
 /** An image version to build on top of `base`. */
 export type Derivation = {

@@ -1,16 +1,16 @@
 import { cpSync, rmSync } from "node:fs";
 import path from "node:path";
-import { AppError } from "../lib/errors.ts";
-import type { ImageVersion } from "../model/image.ts";
+import { AppError } from "../../lib/errors.ts";
+import type { ImageVersion } from "../../model/image.ts";
 import { copyEditScripts } from "./derive-inputs.ts";
 import { dkmsFailure } from "./dkms-failure.ts";
-import { prepareArchitecture } from "./cross-build.ts";
-import { resolveInside } from "./foreign-tree.ts";
-import { adoptTree, type ImportOptions } from "./import.ts";
-import { proxyVariables, runInside, sharedPlace } from "./inside.ts";
-import { packageManagerOf } from "./packages.ts";
-import { manifestOf } from "./versions.ts";
-import { copyRoot } from "./workspace.ts";
+import { prepareArchitecture } from "../cross-build.ts";
+import { resolveInside } from "../foreign-tree.ts";
+import { adoptTree, type ImportOptions } from "../import.ts";
+import { proxyVariables, runInside, sharedPlace } from "../inside.ts";
+import { packageManagerOf } from "../packages.ts";
+import { manifestOf } from "../versions.ts";
+import { copyRoot } from "../workspace.ts";
 
 export type ShellOptions = Omit<ImportOptions, "source" | "name"> & {
   image: ImageVersion;
