@@ -111,12 +111,11 @@ export function describeHardware({
   disks: readonly LabDisk[];
   bootPorts: readonly string[];
 }): string {
-  const cards = new Map<string, { model: string; count: number }>();
-  for (const { card, model } of ports) cards.set(card, { model, count: (cards.get(card)?.count ?? 0) + 1 });
+  const cards = Map.groupBy(ports, ({ card, model }) => `${card} ${model}`);
   const sizes = new Map<number, number>();
   for (const { bytes } of disks) sizes.set(bytes, (sizes.get(bytes) ?? 0) + 1);
   return [
-    ...[...cards].map(([card, { model, count }]) => `${card} ${count}×${model}`),
+    ...[...cards].map(([kind, { length }]) => kind.replace(" ", ` ${length}×`)),
     ...[...sizes].map(([bytes, count]) => `${count} ${count === 1 ? "disk" : "disks"} of ${bytes / 1e9} GB`),
     `boots from ${bootPorts.join(", then ")}`,
     ...ports.filter(({ cut }) => cut).map((port) => `${portName(port)} disconnected`),

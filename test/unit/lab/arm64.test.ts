@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { crc32 } from "node:zlib";
+import { wantedHardware } from "../../../server/cli/commands/lab/hardware-flags.ts";
 import { platformOf, type WantedPlatforms } from "../../../server/lab/firmware.ts";
 import { ubootEnvironment } from "../../../server/lab/flash.ts";
+import { describeHardware } from "../../../server/lab/hardware.ts";
 import { newMachine, plainMachine } from "../../../server/lab/machines.ts";
 import { labPaths, machinePaths } from "../../../server/lab/paths.ts";
 import { acceleratorOf, qemuArguments } from "../../../server/lab/qemu.ts";
@@ -44,6 +46,14 @@ test("firmware that does not exist for an architecture, and a boot order for U-B
   );
   const second = plainHardware("uboot", { onboard: ["virtio", "virtio"], bootPorts: ["onboard/2"] });
   assert.throws(create(second), /cannot boot from the specified NICs/);
+});
+
+test("a U-Boot board gets an e1000 NIC unless others are specified, and each model is listed", () => {
+  const board = { architecture: "arm64", firmware: "uboot" } as const;
+  const size = { memory: 512, cpus: 1 };
+  assert.deepEqual(wantedHardware(size, board).onboard, ["e1000"]);
+  const mixed = buildHardware(wantedHardware({ ...size, onboard: ["virtio", "e1000"] }, board), 1);
+  assert.match(describeHardware(mixed), /^onboard 1×virtio, onboard 1×e1000,/);
 });
 
 test("KVM runs only the machines of the host's architecture", () => {
