@@ -50,6 +50,30 @@ const images = [image("debian-13", []), image("busybox", ["image/debian-13"])];
 const imageNames = images.map(({ name }) => name);
 
 /**
+ * These jobs run only for the one test that needs them: the packages are large, and the emulated build would use up much of the
+ * test's time limit. The build runs alone, because other tests build images in the same store.
+ */
+const arm64 = {
+  test: "test/boot/arm64.full.test.ts",
+  jobs: [
+    {
+      name: "image/arm64-lab-packages",
+      step: "images",
+      command: ["scripts/install-packages", "qemu-system-arm", "qemu-efi-aarch64", "u-boot-qemu"],
+      cores: Infinity,
+      needs: [],
+    },
+    {
+      name: "image/debian-13-arm64",
+      step: "images",
+      command: ["scripts/provision", "build-image", "debian-13", "--architecture", "arm64"],
+      cores: Infinity,
+      needs: [],
+    },
+  ] satisfies Job[],
+};
+
+/**
  * Kinds of test file, in the order in which they start. An emulated machine
  * keeps a core busy; the other tests spend part of their time waiting, so more of them run at once than there are cores.
  */
@@ -83,6 +107,8 @@ export function planRun(files: readonly string[], { patterns, full }: Selection)
   const tests = suites.flatMap(({ files: glob, ...suite }) =>
     files.filter((file) => matchesGlob(file, glob)).map((name): Job => Object.assign({ name }, suite)),
   );
+  for (const job of tests.filter(({ name }) => name === arm64.test))
+    job.needs = [...job.needs, ...arm64.jobs.map(({ name }) => name)];
   const all = [
     ...images,
     ...staticChecks,
@@ -97,7 +123,7 @@ export function planRun(files: readonly string[], { patterns, full }: Selection)
   const selected = patterns.length === 0 ? wanted(all) : patterns.flatMap(matching);
   const names = new Set(selected.flatMap(({ name, needs }) => [name, ...needs]));
   return {
-    jobs: all.filter(({ name }) => names.has(name)),
+    jobs: [...arm64.jobs, ...all].filter(({ name }) => names.has(name)),
     unmatched: patterns.filter((pattern) => matching(pattern).length === 0),
   };
 }

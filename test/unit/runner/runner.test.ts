@@ -41,6 +41,14 @@ test("a pattern selects matching files and the images they need", () => {
   assert.deepEqual(planRun(files, { patterns: ["rack", "typo"], full: false }).unmatched, ["typo"]);
 });
 
+test("the arm64 image is built only for the test that boots it", () => {
+  const withArm = [...files, "test/boot/arm64.full.test.ts"];
+  const isBuilt = (patterns: string[], full: boolean): boolean =>
+    planRun(withArm, { patterns, full }).jobs.some(({ name }) => name === "image/debian-13-arm64");
+  assert.deepEqual([isBuilt([], false), isBuilt(["proxy"], true)], [false, false]);
+  assert.deepEqual([isBuilt([], true), isBuilt(["arm64"], false)], [true, true]);
+});
+
 test("a test file outside every suite is an error", () => {
   assert.throws(
     () => planRun(["test/new/a.test.ts"], { patterns: [], full: false }),
