@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { labKernelArguments } from "../../server/lab/kernel-arguments.ts";
-import { slurmPackages } from "../../server/model/slurm.ts";
 import { pinnedNode } from "../../server/paths.ts";
+import { missingSlurmPackages } from "../../server/slurm/installation.ts";
 import { checkout } from "../support/boot-lab.ts";
 import { treeChanges } from "../support/file-tree.ts";
 import { headAddress, HeadVm, siteAddress } from "../support/head-vm.ts";
@@ -36,7 +36,7 @@ function documentedCommands(): string[] {
 
 before(async () => {
   mkdirSync(images.files);
-  await images.create(["build-image", "debian-13", "--package", slurmPackages.join()]);
+  await images.create(["build-image", "debian-13", "--package", missingSlurmPackages(undefined).join()]);
   const version = readlinkSync(join(images.store, "debian-13/current"));
   const { stdout: deb } = await execa(join(checkout, "scripts/package"), ["--fast", "--out", images.files]);
   const packages = `nfs-kernel-server ipxe libatomic1 libstdc++6 nftables

@@ -3,13 +3,13 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
-import { bootSector, probeArguments, verdict } from "../../server/lab/kvm-probe.ts";
+import { probes, verdict } from "../../server/lab/kvm-probe.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
 
 test("a QEMU that works passes the probe for KVM: tried with its emulator, which every machine has", async (t) => {
   const file = join(temporaryDirectory(t), "boot-sector");
-  writeFileSync(file, bootSector());
-  const words = ["-accel", "tcg", ...probeArguments(file)];
+  writeFileSync(file, probes.amd64.program);
+  const words = ["-accel", "tcg", ...probes.amd64.arguments(file)];
   const result = await execa("qemu-system-x86_64", words, { reject: false, timeout: 60_000 });
   assert.equal(verdict(result).accelerator, "kvm");
 });
