@@ -11,5 +11,5 @@ test("a QEMU that works passes the probe for KVM: tried with its emulator, which
   writeFileSync(file, probes.amd64.program);
   const words = ["-accel", "tcg", ...probes.amd64.arguments(file)];
   const result = await execa("qemu-system-x86_64", words, { reject: false, timeout: 60_000 });
-  assert.equal(verdict(result).accelerator, "kvm");
+  assert.equal(verdict(result, probes.amd64).accelerator, "kvm");
 });
