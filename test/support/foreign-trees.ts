@@ -37,7 +37,7 @@ const recipes = {
   /** Like a container image of Ubuntu 24.04: networkd beside ifupdown, SSH by socket, modules in zstd, and an account with UID 1000. */
   networkd: {
     suite: "bookworm",
-    packages: `${base} systemd-sysv dbus ifupdown systemd-timesyncd nfs-common libstdc++6 zstd`,
+    packages: `${base} systemd-sysv dbus ifupdown ifenslave systemd-timesyncd nfs-common libstdc++6 zstd`,
     script: `
       systemctl disable ssh.service && systemctl enable ssh.socket
       useradd --uid 1000 --create-home --groups sudo ubuntu

@@ -5,7 +5,7 @@ import { after, afterEach, beforeEach, test } from "node:test";
 import { execa } from "execa";
 import { Tree } from "../../../server/image/foreign-tree.ts";
 import { writeFiles } from "../../support/apt-repository.ts";
-import { type BootLab, bootLab, expectSuccess } from "../../support/boot-lab.ts";
+import { type BootLab, bootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
 import {
   assertGetsLiveUpdate,
   assertNoFailedUnit,
@@ -28,11 +28,11 @@ beforeEach(() => void (rack = bootLab(`test-${process.pid}-${(labs += 1)}`)));
 afterEach(() => lab("down"));
 after(() => images.remove());
 
-async function boot(image: string, root: "nfs" | "ram"): Promise<void> {
+async function boot(image: string, more: object = {}): Promise<void> {
   const file = join(images.files, "cluster.yaml");
   const macs = ["52:54:00:16:00:01", "52:54:00:16:01:01", "52:54:00:16:02:01", "52:54:00:16:03:01"];
   const settings = {
-    root,
+    ...more,
     interfaces: Object.fromEntries(
       macs.map((_, index) => [`lan${index}`, { card: "onboard", port: index + 1 }]),
     ),
@@ -88,7 +88,7 @@ test(
   async () => {
     const { notes } = await importTree(images, "nm", await foreignTree("networkmanager"));
     assert.match(notes.join("\n"), /because the image lacks them: .*mdadm/);
-    await boot("nm", "nfs");
+    await boot("nm");
     assert.equal(
       await on("n001", "nmcli -t -f DEVICE,STATE device | grep ^bond | sort | xargs"),
       "bond0:unmanaged bond1:connected",
@@ -116,10 +116,16 @@ test(
     const { version, notes } = await importTree(images, "networkd", archive);
     assert.equal(version.system?.networkRenderer, "networkd");
     assert.match(notes.join("\n"), /account ubuntu is removed/);
-    await boot("networkd", "nfs");
+    await boot("networkd");
     await assertSettingsWork();
   },
 );
+
+test("the same image gets the same network from ifupdown", { timeout }, async () => {
+  await boot("networkd", { network: { renderer: "ifupdown" } });
+  assert.match(await on("n001", "cat /run/network/ifstate"), /^bond1=/m);
+  await assertSettingsWork();
+});
 
 test(
   "Debian 11 without an NFS client or a C++ library boots from RAM, on a kernel that is said to lack zstd",
@@ -137,7 +143,7 @@ test(
     const { version } = await importTree(images, "minimal", tree.root);
     assert.equal(readFileSync(version.initrd).toString("hex", 0, 2), "1f8b");
     assert.match((await execa("unsquashfs", ["-s", version.squashfs ?? ""])).stdout, /Compression gzip/);
-    await boot("minimal", "ram");
+    await boot("minimal", { root: "ram" });
     await assertSettingsWork();
   },
 );
@@ -157,5 +163,19 @@ test("why shows the initrd's own error if the image's programs do not run", { ti
   assert.match(
     summary,
     /failed to start its image .*: the image's programs do not run on this machine: CPU does not support x86-64-v3$/,
+  );
+});
+
+test("why shows the mount that the initrd is waiting for", { timeout }, async () => {
+  expectSuccess(await lab("up", "--nodes", "1", "--image-store", images.store, "--no-wait"), ["lab up"]);
+  const rules =
+    "add table ip test; add chain ip test input { type filter hook input priority 0; }; add rule ip test input tcp dport 2049 iifname != lo drop";
+  await execa("ip", ["netns", "exec", rack.paths.namespace, "nft", rules]);
+  await eventually(
+    "why names the mount",
+    400,
+    async () =>
+      /no response to \S*mount\.nfs4? 10\.77\.0\.1:/.test((await rack.why("n001")).summary) || undefined,
+    async () => (await rack.provision("why", "n001")).stdout,
   );
 });

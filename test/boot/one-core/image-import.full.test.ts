@@ -6,6 +6,7 @@ import { execa } from "execa";
 import type { ImageVersion } from "../../../server/model/image.ts";
 import { command, expectSuccess, imageStore, type CommandResult } from "../../support/boot-lab.ts";
 import { removeOldStores } from "../../support/broken-images.ts";
+import { foreignTree } from "../../support/foreign-trees.ts";
 import { splitInitrd } from "../../support/initrd.ts";
 
 /** The image that was built here, as somebody else's: by way of an OCI layout that umoci has made. */
@@ -118,3 +119,30 @@ test("a tree that is no node's is refused with all that it lacks, and leaves not
     false,
   );
 });
+
+test(
+  "an archive of docker save is imported into an empty store, which first gets debian-13",
+  { timeout: 900_000 },
+  async () => {
+    const [empty, archive, source] = [join(place, "empty"), join(place, "saved.tar"), join(place, "source")];
+    await execa("umoci", ["init", "--layout", source]);
+    await execa("umoci", ["new", "--image", `${source}:v1`]);
+    await execa("umoci", ["insert", "--image", `${source}:v1`, await foreignTree("networkmanager"), "/"]);
+    await execa("skopeo", ["copy", "--quiet", `oci:${source}:v1`, `docker-archive:${archive}:site:1`]);
+    const { stdout } = await execa(command, [
+      "import-image",
+      "site",
+      archive,
+      "--image-store",
+      empty,
+      "--json",
+    ]);
+    assert.equal(JSON.parse(stdout).version.system.networkRenderer, "networkmanager");
+    assert.deepEqual(readdirSync(empty), ["debian-13", "site"]);
+    assert.ok(
+      splitInitrd(join(empty, "site/current")).common.equals(
+        splitInitrd(join(empty, "debian-13/current")).common,
+      ),
+    );
+  },
+);
