@@ -1,38 +1,35 @@
 /**
- * Boot firmware by DHCP option 93: RFC 4578 section 2.1 and the IANA registry "Processor Architecture Types" that took
- * its place (of DHCPv6, RFC 5970 section 3.3; one list for both protocols).
+ * A type of boot firmware, as sent in DHCP option 93. RFC 4578 section 2.1 defined the numbers. The IANA registry "Processor
+ * Architecture Types" (RFC 5970 section 3.3) now lists them for both DHCP and DHCPv6.
  */
 export type Architecture = {
   /** The name in listings and in the lab. */
   name: string;
-  /** Whose PXE client it is: UEFI's differs from BIOS's in what it makes of a proxyDHCP offer. */
+  /** The kind of PXE client. UEFI and BIOS clients interpret a proxyDHCP offer differently. */
   family: "bios" | "uefi" | "other";
   /** How the firmware fetches its loader. */
   transport: "tftp" | "http";
-  /** File in the loader directory; absent: we have no loader for it. */
+  /** The default loader, a file in the loader directory. Absent if the head has no loader for this firmware. */
   loader?: string;
-  /** GRUB for it, for those that want that instead. */
+  /** The GRUB file for this firmware, used if the configured loader is GRUB. */
   grub?: string;
-  /** The program that starts a signed GRUB, for firmware that starts nothing unsigned. */
+  /** The shim file, which starts a signed GRUB under Secure Boot. */
   shim?: string;
-  /** PXELINUX for it. */
+  /** The PXELINUX file for this firmware. */
   pxelinux?: string;
 };
 
-/**
- * Which loader machines are given: iPXE, GRUB, GRUB as Secure Boot demands it, or PXELINUX, where there is such a one for
- * their firmware; else iPXE.
- */
+/** The loaders that can be configured. `shim` is GRUB for Secure Boot. `loaderOf` falls back if a firmware type lacks the loader. */
 export const loaderKinds = ["ipxe", "grub", "shim", "pxelinux"] as const;
 
 export type LoaderKind = (typeof loaderKinds)[number];
 
-/** Built by Debian's `ipxe`. */
+/** The iPXE files from Debian's `ipxe` package. */
 const loader = { bios: "undionly.kpxe", x64: "snponly.efi", arm64: "ipxe-arm64.efi" } as const;
 
 /**
- * Debian's `grub-efi-amd64-bin` and `grub-efi-arm64-bin` have it whole in one file, to start from the network by TFTP; one
- * that fetches by HTTP the head makes of their modules (boot/grub-image.ts).
+ * The GRUB files. Debian's `grub-efi-amd64-bin` and `grub-efi-arm64-bin` ship the TFTP variants as single files. The head builds the
+ * HTTP variants from the modules in those packages (boot/grub-image.ts).
  */
 export const grub = {
   x64: "grubnetx64.efi",
@@ -41,24 +38,24 @@ export const grub = {
   arm64Http: "grubhttpaa64.efi",
 } as const;
 
-/** shim, signed with Microsoft's key, and the GRUB it asks for beside itself, signed with Debian's as the kernel is. */
+/** shim, signed by Microsoft, and the GRUB that it requests from the same directory, signed by Debian like the kernel. */
 export const shim = { x64: "shimx64.efi", x64Grub: "grubx64.efi" } as const;
 
-/** Where Debian's `shim-signed` and `grub-efi-amd64-signed` have them: under other names than the network's. */
+/** Maps each served file name to its path in Debian's `shim-signed` and `grub-efi-amd64-signed` packages. */
 const signedFiles: Readonly<Record<string, string>> = {
   [shim.x64]: "/usr/lib/shim/shimx64.efi.signed",
   [shim.x64Grub]: "/usr/lib/grub/x86_64-efi-signed/grubnetx64.efi.signed",
 };
 
-/** PXELINUX with HTTP, and what it asks for beside itself, of Debian's `pxelinux` and `syslinux-common`. */
+/** PXELINUX with HTTP support, and the module that it requests. They come from Debian's `pxelinux` and `syslinux-common`. */
 export const pxelinux = { bios: "lpxelinux.0", module: "ldlinux.c32" } as const;
 
-/** Where Debian has GRUB's modules. */
+/** Returns the directory in which Debian installs GRUB's modules. */
 export function grubModuleDirectory(format: "x86_64-efi" | "arm64-efi"): string {
   return `/usr/lib/grub/${format}`;
 }
 
-/** Where Debian has those that are whole: GRUB's, PXELINUX and its module. */
+/** The directories in which Debian installs the prebuilt GRUB files, PXELINUX and its module. */
 export const debianLoaderDirectories = [
   `${grubModuleDirectory("x86_64-efi")}/monolithic`,
   `${grubModuleDirectory("arm64-efi")}/monolithic`,
@@ -73,7 +70,7 @@ export const loaderImage = {
 } as const;
 export const arm64Loaders: readonly string[] = [loader.arm64, grub.arm64];
 
-/** The boot ROM and EEPROM of a Raspberry Pi. It says 0 (BIOS) of itself, not the 41 that was registered for it later. */
+/** The boot ROM and EEPROM of a Raspberry Pi. It sends the number 0 (BIOS), although 41 was later registered for it. */
 export const raspberryPi: Architecture = { name: "raspberry-pi", family: "other", transport: "tftp" };
 
 /**
@@ -87,7 +84,7 @@ export const uboot: Architecture = {
   loader: grub.arm64,
 };
 
-/** By TFTP alone is there a shim: the signed GRUB of Debian 12 has no HTTP, and takes no modules. */
+/** shim is available only over TFTP, because the signed GRUB of Debian 12 has no HTTP support and cannot load modules. */
 const x64: Architecture = {
   name: "uefi-x64",
   family: "uefi",
@@ -97,7 +94,7 @@ const x64: Architecture = {
   shim: shim.x64,
 };
 
-// By number, in the registry's order: 0 to 41 are assigned.
+// The index is the number in the IANA registry, which assigns 0 to 41.
 const table: readonly Architecture[] = [
   { name: "bios", family: "bios", transport: "tftp", loader: loader.bios, pxelinux: pxelinux.bios },
   { name: "pc98", family: "bios", transport: "tftp" },
@@ -106,8 +103,8 @@ const table: readonly Architecture[] = [
   { name: "arc-x86", family: "other", transport: "tftp" },
   { name: "intel-lean-client", family: "other", transport: "tftp" },
   { name: "uefi-ia32", family: "uefi", transport: "tftp" },
-  // RFC 4578 gave 7 to "EFI BC" and 9 to "EFI x86-64"; all firmware sends 7 for x86-64, so the registry has 7 for that
-  // (erratum 4624) and 9 for byte code. Older iPXE and firmware that went by the RFC mean x86-64 by 9.
+  // RFC 4578 assigned 7 to "EFI BC" and 9 to "EFI x86-64". All firmware sends 7 for x86-64, so the registry swapped them (erratum 4624).
+  // Older iPXE and firmware that follows the RFC still send 9 for x86-64.
   x64,
   { name: "uefi-xscale", family: "uefi", transport: "tftp" },
   x64,
@@ -145,12 +142,12 @@ const table: readonly Architecture[] = [
   raspberryPi,
 ];
 
-/** The row of option 93's number; a number we do not know has a name and no loader. */
+/** Returns the firmware type for a number in option 93. An unknown number gets the name `arch-N` and no loader. */
 export function architectureOf(code: number): Architecture {
   return table[code] ?? { name: `arch-${code}`, family: "other", transport: "tftp" };
 }
 
-/** The row with a name; `arch-N` and names of nothing have no loader. */
+/** Returns the firmware type with this name. An unknown name, such as `arch-N`, has no loader. */
 export function architectureNamed(name: string): Architecture {
   return table.find((row) => row.name === name) ?? { name, family: "other", transport: "tftp" };
 }
@@ -166,14 +163,14 @@ export function loaderFiles(): readonly string[] {
   return [loader, grub, shim, pxelinux].flatMap((files) => Object.values(files));
 }
 
-/** Reads a loader's name in any case; undefined for any other word. */
+/** Parses a loader name, ignoring case. Returns undefined for any other text. */
 export function parseLoaderKind(text: string): LoaderKind | undefined {
   return loaderKinds.find((kind) => kind === text.trim().toLowerCase());
 }
 
 /**
- * Where a loader may lie, as directory and file; the first that is there counts. `directories`: those of loaders, the site's
- * own first. A signed one is nowhere but there and where Debian has it: an unsigned one of its name would be refused.
+ * Returns the locations to search for a loader, in order. `directories` starts with the site's own loader directory. A signed loader
+ * is searched only there and at Debian's path, because Secure Boot would reject an unsigned file of the same name.
  */
 export function placesOfLoader(
   path: string,

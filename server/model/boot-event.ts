@@ -3,7 +3,7 @@ import type { Ipv6 } from "../lib/ipv6.ts";
 import type { Mac } from "../lib/mac.ts";
 import type { RelayPort, Uuid } from "./machine-identity.ts";
 
-/** What a transfer cost. */
+/** The size and duration of one download. */
 export type Transfer = {
   file: string;
   bytes: number;
@@ -11,13 +11,13 @@ export type Transfer = {
   via: "tftp" | "http";
 };
 
-/** Who asked by DHCP: the firmware's own PXE or HTTP client, an iPXE, or a running system. */
+/** The sender of a DHCP request: the firmware's PXE or HTTP client, iPXE, or a running operating system. */
 export type DhcpClientKind = "firmware" | "ipxe" | "system";
 
-/** Whom an event is about: the port that asked, and whose it is when the inventory knows the machine by something else too. */
+/** The machine that an event is about: the NIC that sent the request, and its node if the sender of the event knows it. */
 export type Subject = { mac: Mac; nodeId?: number };
 
-/** `message`: for people, `array data is degraded: 2 of 3 disks`. */
+/** `message` is for display, such as `array data is degraded: 2 of 3 disks`. */
 export type StorageChange = {
   change:
     | "created"
@@ -38,11 +38,11 @@ export type BootEvent = Subject & { atMs: number } & (
         kind: "offered";
         /** Absent for a proxyDHCP offer sent before the client accepted the other server's address. */
         ip?: Ipv4 | Ipv6;
-        /** Another port that has this address of the node: its machine's former one, or another machine's that is taken for it. */
+        /** Another NIC that holds the lease on this address: an earlier NIC of the node, or that of a machine identified as the node. */
         heldBy?: Mac;
-        /** The DHCP server that the address is of, where that is not the head. */
+        /** The DHCP server that assigned the address, if it was not the head. */
         server?: Ipv4;
-        /** Where the head has several, the one the address is of: `10.0.2.0/24`. */
+        /** The network of the address, such as `10.0.2.0/24`. Set only if the head serves several networks. */
         network?: string;
         client: DhcpClientKind;
         firmware: string;
@@ -60,9 +60,9 @@ export type BootEvent = Subject & { atMs: number } & (
     | ({ kind: "kernel" } & Transfer)
     | ({ kind: "initrd" } & Transfer)
     | ({ kind: "overlay" } & Transfer)
-    /** The root, into a node's memory. */
+    /** The node downloaded its root file system into memory. */
     | ({ kind: "image" } & Transfer)
-    /** Phases the node reports of itself (common/contract.ts). */
+    /** The phases that the node reports itself (common/contract.ts). */
     | { kind: "starting"; uptimeSeconds?: number; message?: string }
     | { kind: "root"; uptimeSeconds?: number }
     | { kind: "up"; uptimeSeconds?: number }
@@ -70,14 +70,14 @@ export type BootEvent = Subject & { atMs: number } & (
     /** `by`: the user who switched the machine through its BMC. */
     | { kind: "powered-on" | "powered-off"; by: string }
     | { kind: "failed"; message: string }
-    /** What the node says of its disks, or is ordered to do with them. */
+    /** The node reported a change of its disks, or the state of a wipe request changed. */
     | ({ kind: "storage" } & StorageChange)
-    /** No heartbeat for the limit. */
+    /** The node sent no heartbeat within the time limit. */
     | { kind: "lost"; silentMs: number }
     | { kind: "returned" }
-    /** What a node that is up says of one of its bonds. */
+    /** A running node reported a change in one of its bonds. */
     | { kind: "bond"; bond: string; change: BondChange; message: string }
-    /** We could not give what was asked for: the step it would have been, and why. */
+    /** The head could not serve a request. `step` is the boot step that was requested, and `message` is the reason. */
     | {
         kind: "refused";
         step: RefusedStep;
@@ -92,7 +92,7 @@ type RefusedStep = "offered" | "loader" | "script" | "kernel" | "initrd" | "over
 /** A request whose sender the head did not accept as the node. `mac` is the NIC that the request named. */
 export type AccessRefusal = { step: RefusedStep; message: string; address: string; mac?: Mac };
 
-/** `failover`: another port is in use; `degraded`: ports have no link; `recovered`: all have one again. */
+/** `failover`: another NIC became active. `degraded`: some NICs have no link. `recovered`: all NICs have link again. */
 export type BondChange = "failover" | "degraded" | "recovered";
 
 export type BootEventKind = BootEvent["kind"];

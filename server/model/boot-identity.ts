@@ -4,22 +4,22 @@ import type { Directory } from "./directory.ts";
 import type { ClusterNode, DiscoveredMachine } from "./node.ts";
 
 /**
- * Who a machine is for all of one boot: the port it boots by and, where the inventory knows it by something else (its UUID,
- * its client identifier, its switch port), the name of its node. A loader can repeat only what is in its URL.
+ * Identifies a machine throughout one boot: by its boot NIC, plus the node's name if the node was matched by UUID, client identifier
+ * or switch port. The name is needed because a loader can send back only what is in its URL.
  */
 export type BootIdentity = { mac: Mac; name?: string };
 
-/** The identity of the machine with this port; `node` is who DHCP found it to be. */
+/** Returns the boot identity of a NIC. `node` is the node that DHCP matched it to. */
 export function identityOf(mac: Mac, node: ClusterNode | undefined): BootIdentity {
   return node === undefined || node.macs.includes(mac) ? { mac } : { mac, name: node.name };
 }
 
-/** The same machine as events name it. */
+/** Returns the fields that identify the machine in a boot event. */
 export function subjectOf(mac: Mac, node: ClusterNode | undefined): Subject {
   return node === undefined ? { mac } : { mac, nodeId: node.id };
 }
 
-/** The node of a machine that was seen, by all that it said of itself; undefined when that is nobody's, or two nodes'. */
+/** Returns the node that a discovered machine's identifiers match. Returns undefined if they match no node, or several. */
 export function nodeOfSeen(
   { mac, uuid, relayPort }: DiscoveredMachine,
   directory: Directory,
@@ -32,7 +32,7 @@ export function nodeOfSeen(
   return nodes.every((node) => node === nodes[0]) ? nodes[0] : undefined;
 }
 
-/** Undefined when it is nobody's, and when port and name are two different nodes': neither is guessed. */
+/** Returns the node with this identity. Returns undefined if none matches, or if the MAC and the name match different nodes. */
 export function nodeOfIdentity({ mac, name }: BootIdentity, directory: Directory): ClusterNode | undefined {
   const byPort = directory.byMac(mac);
   const byName = name === undefined ? undefined : directory.byName(name);

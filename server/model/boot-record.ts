@@ -7,7 +7,7 @@ import type { Phase } from "./phase.ts";
 /** One boot of one machine. */
 export type Boot = { id: number; mac: Mac; nodeId?: number | undefined; startedAtMs: number };
 
-/** An event with its place: the boot it belongs to and its number in the whole record. */
+/** An event with the ID of its boot and its sequence number among all events. */
 export type RecordedEvent = {
   sequence: number;
   bootId: number;
@@ -15,7 +15,7 @@ export type RecordedEvent = {
   event: BootEvent;
 };
 
-/** Where a node stands. */
+/** The current boot phase of a node. */
 export type NodeState = {
   nodeId: number;
   phase: Phase;
@@ -24,22 +24,22 @@ export type NodeState = {
   lastHeartbeatMs?: number | undefined;
 };
 
-/** What a node's stored events say about its machine. */
+/** Facts about a node's machine, derived from its stored events. */
 export type BootFacts = {
   /** The firmware type in its latest boot request, and the NIC that sent it. */
   firmware: { mac: Mac; name: string } | undefined;
-  /** The image version (`name@version`) whose kernel or initrd it fetched last. */
+  /** The image version (`name@version`) whose kernel or initrd the node fetched last. */
   image: string | undefined;
 };
 
-/** An event to be written, with the boot that it begins. */
+/** An event to store. `begun` is set if the event starts a new boot. */
 export type WrittenEvent = RecordedEvent & { begun: Boot | undefined };
 
-/** What the tracker has to write since the last time. */
+/** The changes that the tracker has collected since its last write. */
 export type TrackerBatch = {
   events: readonly WrittenEvent[];
   states: readonly NodeState[];
-  /** By node. */
+  /** Pairs of a node ID and the hardware that the node reported. */
   hardware: readonly (readonly [number, Hardware])[];
   discovered: readonly DiscoveredMachine[];
   /** Unknown machines whose records are to be deleted. */

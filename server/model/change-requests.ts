@@ -130,15 +130,15 @@ export type RemoveGroupRequest = z.output<typeof removeGroupSchema>;
 export type CommonFields = Omit<GroupRequest, "name">;
 export type NodeFields = Omit<AddNodesRequest, "fromDiscovered">;
 
-/** What was changed, or would be. `failed` is not empty only where others of the range went through. */
+/** The result of a change or a dry run. `failed` has entries only if the change succeeded for other nodes of the range. */
 export type ChangeResponse = {
   dryRun: boolean;
-  /** Names, in the order of the range. */
+  /** The names of the changed items, in the order of the range. */
   changed: readonly string[];
-  /** Names whose settings were so already. */
+  /** The names of the items that already had the requested values. */
   unchanged: readonly string[];
   failed: readonly { name: string; message: string }[];
-  /** One line a change, for people: `n001: ip 10.0.1.1 -> 10.0.1.9`. */
+  /** One line of text for each change, such as `n001: ip 10.0.1.1 -> 10.0.1.9`. */
   lines: readonly string[];
 };
 

@@ -7,22 +7,22 @@ export type Description = {
   groups: readonly Group[];
   nodes: readonly DescribedNode[];
   services?: readonly DescribedService[];
-  /** True: a secret file without a text has none. Absent: it keeps the one that it has, since an export leaves them out. */
+  /** True if secrets are included. Otherwise, a secret file without content keeps its stored content, because exports omit it. */
   hasSecrets?: true;
-  /** True: it is an earlier state of this inventory. */
+  /** True if this is an earlier state of the same inventory, as in a rollback. */
   isFormer?: true;
   /** True: the description is partial. Stored nodes, groups and fields that it omits are kept. */
   merge?: true;
 };
 
 export type DescribedNode = Omit<ClusterNode, "id" | "ip" | "machineId" | "sshPublicKey" | "addedAtMs"> & {
-  /** Absent: the one that the node has, or the lowest that is free. */
+  /** If absent, the node keeps its address. A new node gets the lowest free address. */
   ip?: Ipv4;
-  /** What an imported file has in place of a usable `ip`. */
+  /** The text that an imported file has instead of a valid `ip`. */
   unreadAddress?: string;
-  /** Absent: the node's, or made. */
+  /** If absent, the node keeps its machine ID. A new node gets a generated one. */
   machineId?: string;
-  /** Absent: the node's, or made. A secret. */
+  /** A secret. If absent, the node keeps its key. A new node gets a generated one. */
   sshHostKey?: SshHostKey;
 };
 

@@ -14,15 +14,15 @@ export type Directory = {
   /** Finds a node by its own `bmc.mac`, or by the `bmc.address` that is set with it. */
   byBmc: (key: Mac | Ipv4) => ClusterNode | undefined;
   byName: (name: string) => ClusterNode | undefined;
-  /** Sorted by name, numbers in numerical order. */
+  /** Returns all nodes, sorted by name. Numbers in names are compared numerically. */
   nodes: () => readonly ClusterNode[];
-  /** Changes with every change of a node or group. */
+  /** Returns a number that changes whenever a node or group changes. */
   revision: () => number;
   group: (name: string) => Group | undefined;
   groups: () => readonly Group[];
   service: (name: string) => HttpService | undefined;
-  /** Sorted by name. */
+  /** Returns all services, sorted by name. */
   services: () => readonly HttpService[];
-  /** What nodes of these groups inherit from; the very same for as long as no group changes. */
+  /** Returns the inheritance chain for a list of groups. It returns the same object until a group changes. */
   lineage: (groups: readonly string[]) => Lineage;
 };

@@ -1,6 +1,6 @@
-/** Something on the head that stops boots. */
+/** A problem on the head that prevents nodes from booting. */
 export type HeadFault = {
-  /** The first step of a boot that it stops. */
+  /** The first boot step that the problem blocks. */
   stops: "offered" | "loader" | "script" | "kernel" | "initrd" | "overlay" | "root";
   /** `outage`: no node can reach the head. `hint`: reported, but never as the cause of a failed boot. */
   severity?: "outage" | "hint";

@@ -20,7 +20,7 @@ export type HttpService = {
   timeoutSeconds?: number;
 };
 
-/** A service as a request or a cluster file gives it, before validation. */
+/** A service as specified in a request or a cluster file, before validation. */
 export type DescribedService = Pick<HttpService, "name"> & Partial<HttpService>;
 
 export const defaultTimeoutSeconds = 60;
@@ -45,7 +45,7 @@ export function formatListen({ address, port }: Endpoint): string {
   return address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;
 }
 
-/** Returns true if both cannot be bound at the same time. */
+/** Returns true if the two endpoints cannot be bound at the same time. */
 export function endpointsOverlap(one: Endpoint, other: Endpoint): boolean {
   const covers = ({ address }: Endpoint, covered: Endpoint): boolean =>
     address === covered.address ||
@@ -90,7 +90,7 @@ export type BackendResponse = {
 export type ServiceResponse = HttpService & {
   /** `degraded`: it has a `problem` or a backend that is down. `down`: no backend receives requests. `stopped`: nothing listens. */
   state: "up" | "degraded" | "down" | "stopped";
-  /** Why HAProxy does not serve it as described. */
+  /** The reason why HAProxy does not serve the service as configured. */
   problem?: string;
   requestsPerSecond: number;
   backends: readonly BackendResponse[];

@@ -17,20 +17,20 @@ import {
 import type { ClusterNode, Lease } from "./node.ts";
 import type { UuidSightings } from "./uuid-sightings.ts";
 
-/** Who asks. `nodes`: all that what the machine says points to. */
+/** The sender of a request. In a conflict, `nodes` lists every node that the request's identifiers match. */
 export type Identity =
   | { kind: "node"; node: ClusterNode }
   | { kind: "unknown" }
   | { kind: "conflict"; nodes: readonly ClusterNode[]; message: string };
 
-/** All that a machine and the relays before it say of it in one request, by DHCP or by DHCPv6. */
+/** The identifiers that a machine and its relays send in one DHCP or DHCPv6 request. */
 export type Said = {
-  /** The port that asks; a client of DHCPv6 may show none. */
+  /** The NIC that sent the request. A DHCPv6 request may not reveal it. */
   mac: Mac | undefined;
-  /** A port of the same machine, by which it names itself whichever of them asks (DUID-LL, DUID-LLT). */
+  /** The MAC address in the client's DUID (DUID-LL, DUID-LLT). It is the same for requests from all NICs of the machine. */
   machineMac?: Mac | undefined;
   uuid: Uuid | undefined;
-  /** The UUID is the firmware's own, not the board's (`UuidSightings`). */
+  /** True if the firmware generated the UUID instead of sending the board's UUID (see `UuidSightings`). */
   isOwnUuid?: boolean;
   clientId: ClientId | undefined;
   relayPort: RelayPort | undefined;
@@ -39,7 +39,7 @@ export type Said = {
   vendorClass?: string | undefined;
 };
 
-/** Beside another DHCP server, and by IPv6, there are no leases. */
+/** The data that a request is matched against. `leases` is absent for proxyDHCP and DHCPv6, which keep no leases. */
 type Known = {
   directory: Directory;
   leases?: {
@@ -91,7 +91,7 @@ export function conflictEvents(
   });
 }
 
-/** What a machine says of itself, for the record of a boot. */
+/** Returns the identifiers of a request that are stored in its boot event. */
 export function saidOf({ uuid, relayPort }: Pick<Said, "uuid" | "relayPort">): {
   uuid?: Uuid;
   relayPort?: RelayPort;
@@ -160,7 +160,7 @@ function nodeOfUuid(uuid: Uuid, directory: Directory): ClusterNode | undefined {
   return directory.byIdentifier(uuid) ?? directory.byIdentifier(uuidTheOtherWayRound(uuid));
 }
 
-/** By the whole identifier, or by the DUID in it: that is the machine's in DHCPv6 as well (RFC 4361 section 6.1). */
+/** Finds a node by the whole client identifier, or by the DUID in it, which DHCPv6 also uses (RFC 4361 section 6.1). */
 function nodeOfClientId(id: ClientId, directory: Directory): ClusterNode | undefined {
   const whole = directory.byIdentifier(id);
   if (whole !== undefined) return whole;
@@ -169,8 +169,8 @@ function nodeOfClientId(id: ClientId, directory: Directory): ClusterNode | undef
 }
 
 /**
- * The node that the machine was known to be when it said more of itself: firmware sends a UUID, the system it boots does
- * not. Nothing it says now may speak against it, and a node that is known by its ports alone is known by those it has now.
+ * Finds the node from the lease of an earlier request that had more identifiers: firmware sends a UUID, but the operating system does
+ * not. Returns undefined if the current request contradicts that node, or if the node is identified only by MAC addresses.
  */
 function remembered({ mac, uuid, relayPort }: Said, { directory, leases }: Known): ClusterNode | undefined {
   const lease = mac === undefined ? undefined : leases?.ownLeaseOf(mac);
@@ -183,8 +183,8 @@ function remembered({ mac, uuid, relayPort }: Said, { directory, leases }: Known
 }
 
 /**
- * What a lease remembers of its node. Neither a number nor the name would do: a node that is brought back has another number, and
- * both stay when another machine becomes the node.
+ * Returns the identifier that a lease stores to find its node again. The node's ID or name would not work: a restored node gets a new
+ * ID, and both stay the same when another machine replaces the node's hardware.
  */
 export function knownBy({ uuid, clientIds, relayPort }: ClusterNode): Identifier | "port" {
   return uuid ?? clientIds?.[0] ?? relayPort ?? "port";
@@ -198,11 +198,11 @@ function nodeOfLease(
   if (found !== undefined) return found;
   const node = directory.byIp(ip);
   if (node === undefined || node.name !== hostname || knownBy(node) === "port") return undefined;
-  // Leases of version 0.1 have the node's name only. Later ones tell whether another machine has become the node.
+  // Leases of version 0.1 store only the node's name. Later leases also show whether the node's hardware was replaced.
   return former === undefined || ofSameKind(former, node) === undefined ? node : undefined;
 }
 
-/** None: the node is known by something else now, which the machine may not have said yet. */
+/** Returns the node's identifier of the same kind as `former`, or undefined if the node now uses only other kinds. */
 function ofSameKind(
   former: Identifier | "port",
   { macs, uuid, clientIds, relayPort }: ClusterNode,

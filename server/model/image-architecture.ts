@@ -8,7 +8,7 @@ export type ImageArchitecture = (typeof imageArchitectures)[number];
 /** The architecture of this machine. */
 export const hostArchitecture: ImageArchitecture = ownArchitecture;
 
-/** What other programs call an architecture. */
+/** The names that other programs use for an architecture. */
 type ArchitectureNames = {
   /** The name in `uname -m`, RPM and QEMU. */
   machine: string;

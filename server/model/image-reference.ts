@@ -1,15 +1,15 @@
-/** What somebody calls an image by: its current version, one version, or the version that a tag names. */
+/** A reference to an image: its current version, a specific version, or a tagged version. */
 export type ImageReference = { name: string; version?: string; tag?: string };
 
-/** The tag of the version that nodes boot which name only the image. */
+/** The tag of the version that nodes boot if they specify only the image's name. */
 export const currentTag = "current";
 
-/** `20261122-3f9a1c04`, and `20261122-3f9a1c04.2` for a second build of one day from the same inputs. */
+/** Returns true for a version such as `20261122-3f9a1c04`. A second build on the same day from the same inputs ends in `.2`. */
 export function isVersionName(text: string): boolean {
   return /^\d{8}-[0-9a-f]{8}(?:\.\d+)?$/.test(text);
 }
 
-/** Begins with a letter, so that none is a version, or a file that begins with a dot. */
+/** Returns true for a valid tag. A tag starts with a letter, so it cannot be confused with a version or a hidden file. */
 export function isTagName(text: string): boolean {
   return /^[a-z](?:[a-z0-9-]{0,30}[a-z0-9])?$/.test(text);
 }
@@ -18,7 +18,7 @@ export function isImageName(text: string): boolean {
   return /^[a-z0-9](?:[a-z0-9.-]{0,61}[a-z0-9])?$/.test(text);
 }
 
-/** Splits `name`, `name@version` or `name:tag`; undefined when it is none of them, and so cannot lead out of the store. */
+/** Parses `name`, `name@version` or `name:tag`. Returns undefined for other text, so no reference can point outside the store. */
 export function parseReference(reference: string): ImageReference | undefined {
   const parts = /^(?<name>[^@:]*)(?:@(?<version>[^@:]*)|:(?<tag>[^@:]*))?$/.exec(reference)?.groups;
   const { name = "", version, tag } = parts ?? {};
@@ -28,7 +28,7 @@ export function parseReference(reference: string): ImageReference | undefined {
   return { name };
 }
 
-/** `debian-13` of `debian-13@20261122-3f9a1c04` and of `debian-13:canary`. */
+/** Returns the name in a reference: `debian-13` for `debian-13@20261122-3f9a1c04` or `debian-13:canary`. */
 export function imageNameOf(reference: string): string {
   return reference.replace(/[@:].*/, "");
 }

@@ -12,7 +12,7 @@ export const imageSystemSchema = z.object({
 
 export type ImageSystem = z.output<typeof imageSystemSchema>;
 
-/** Returns a sentence for each thing that nodes with this system do differently than an administrator may expect. */
+/** Returns one sentence for each way in which nodes with this system may surprise an administrator. */
 export function systemNotes({ networkRenderer, timeService, ssh, selinux }: ImageSystem): string[] {
   return [
     ...(selinux

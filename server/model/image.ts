@@ -3,9 +3,9 @@ import type { ImageArchitecture } from "./image-architecture.ts";
 
 /** One immutable version of a node image in the image store. All paths are absolute. */
 export type ImageVersion = {
-  /** `debian-13` */
+  /** The name of the image, such as `debian-13`. */
   name: string;
-  /** `20261122-3f9a1c04`: the day it was built and the start of its inputs' digest. */
+  /** The build date and the first digits of `inputsDigest`, such as `20261122-3f9a1c04`. */
   version: string;
   architecture: ImageArchitecture;
   /** Directory of the root file system, exported read-only. */
@@ -13,20 +13,20 @@ export type ImageVersion = {
   kernel: string;
   initrd: string;
   kernelVersion: string;
-  /** From the image's definition. */
+  /** The kernel arguments in the image's definition. */
   kernelArguments: readonly string[];
   builtAtMs: number;
-  /** SHA-256 of the definition and of what went in, in hexadecimal: the cache key. */
+  /** SHA-256 of the definition and all build inputs, in hexadecimal. It is the cache key of a build. */
   inputsDigest: string;
-  /** The version that nodes boot which name only the image. */
+  /** True for the version that nodes boot if they specify only the image's name. */
   current: boolean;
-  /** Every tag of this version, `current` among them, in order. */
+  /** All tags of this version, including `current`, in sorted order. */
   tags: readonly string[];
-  /** The root as one file, for nodes that have it in memory; absent in versions of builders that made none. */
+  /** The root file system as one file, for nodes that load it into memory. Absent if the build did not create it. */
   squashfs?: string;
-  /** Of it. */
+  /** The size of the `squashfs` file. */
   squashfsBytes?: number;
-  /** Where it came from, if not from a definition. */
+  /** The origin of an image that was not built from a definition. */
   source?: string;
   /** Absent for an image without systemd, and for one that an earlier release built. */
   system?: ImageSystem;
@@ -34,7 +34,7 @@ export type ImageVersion = {
   bytes: number;
 };
 
-/** What the boot path needs of the image store. Reads the disk, so never on a DHCP packet's way. */
+/** Read access to the image store for the boot services. It reads the disk, so do not call it while handling a DHCP packet. */
 export type ImageCatalog = {
   /**
    * Resolves `name` (its current version), `name@version` or `name:tag`. With `architecture`, it returns only a version for
@@ -46,7 +46,7 @@ export type ImageCatalog = {
   unreadable: () => readonly UnreadableImage[];
 };
 
-/** Returns a `find` that reads the disk once for each question. Use a new one for each request or change. */
+/** Returns a `find` that caches its results. Create a new one for each request or change. */
 export function cachedFind(catalog: Pick<ImageCatalog, "find">): ImageCatalog["find"] {
   const images = new Map<string, ImageVersion | undefined>();
   return (reference, architecture) => {
@@ -65,13 +65,13 @@ export type UnreadableImage = {
   hint: string;
 };
 
-/** Who boots an image, or part of it: by name, and as the node's record of its boot says. */
+/** The users of an image or of one of its versions, according to the configuration and the nodes' boot records. */
 export type ImageUsers = {
-  /** The head's configuration. */
+  /** True if the head's configuration refers to the image. */
   site: boolean;
-  /** Groups and nodes that name it. */
+  /** The groups and nodes that refer to the image. */
   groups: readonly string[];
   nodes: readonly string[];
-  /** Nodes that have booted it and are not known to have ended. */
+  /** The nodes that have booted the image and are not known to have stopped. */
   running: readonly string[];
 };

@@ -2,15 +2,15 @@ import type { LoaderKind } from "./arch.ts";
 import type { Lineage } from "./lineage.ts";
 import type { ClusterNode } from "./node.ts";
 
-/** A setting as it is in force, and whose it is: `node`, `group compute`, `group compute > rack1` for its parent, `site`. */
+/** An effective value and the level that sets it: `node`, `group compute`, `group compute > rack1` (a parent group) or `site`. */
 export type Inherited<T> = { value: T; from: string };
 
-/** What is inherited whole: the nearest that sets it wins. */
+/** The settings that are not merged: the nearest level that sets one provides the whole value. */
 type Inheritable = { image: string; loader: LoaderKind };
 
 /**
- * A node's own setting, else that of the nearest group that has one, else the site's. `node` undefined: a machine that
- * is none has the site's.
+ * Returns the node's own value, else that of the nearest group that sets one, else the site's value. An unknown machine (`node` is
+ * undefined) gets the site's value.
  */
 export function inherited<Key extends keyof Inheritable>(
   key: Key,

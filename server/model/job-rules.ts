@@ -2,18 +2,18 @@ import { AppError } from "../lib/errors.ts";
 import type { JobsReport, RebootReport } from "../../common/contract.ts";
 import type { Phase } from "./phase.ts";
 
-/** No new jobs of others, and with `evicts` those that run there are ended; since when, and by whose word. */
+/** A drain stops new remote jobs; with `evicts`, it also stops running ones. `by` is the user who requested it at `atMs`. */
 type Drain = { atMs: number; by: string; evicts: boolean };
 
 /** The administrator's rules for remote jobs on a node. Without rules, the node accepts as many as it has capacity for. */
 export type JobRules = {
-  /** It goes away. */
+  /** The node is being taken out of service. */
   drained?: Drain;
-  /** It is drained for the rest of this boot, and reboots when no job is left that runs on it or was started from it. */
+  /** The node is drained for the rest of this boot. It reboots once all jobs that run on it or were started from it have finished. */
   rebooting?: Drain;
-  /** It runs its own users' jobs only. */
+  /** The node runs only the jobs of its local users. */
   blocked?: true;
-  /** So many jobs of others at most. */
+  /** The maximum number of remote jobs. */
   limit?: number;
 };
 
@@ -24,32 +24,32 @@ export type JobRulesChange =
   | { kind: "undrain" }
   | { kind: "block" }
   | { kind: "unblock" }
-  /** `limit` null: none. */
+  /** A `limit` of null removes the limit. */
   | { kind: "limit"; limit: number | null };
 
 export type JobRulesRequest = { range: string; change: JobRulesChange; dryRun?: boolean };
 
-/** What gossip can tell (agent/gossip). */
+/** The largest number of remote jobs that fits in a gossip entry (agent/gossip/entry.ts). */
 export const mostGuestJobs = 1023;
 
-/** A node's last report since its rules were changed, as far as it is of jobs. Without `jobs`: its agent runs none. */
+/** The job data in a node's latest report since its rules changed. `jobs` is absent if the agent does not run jobs. */
 export type HeardJobs = { jobs?: JobsReport };
 
 /** A node's job rules and remote job counts, as returned by the API. */
 export type NodeJobsResponse = JobRules & {
-  /** Jobs of others that run there, as it said last. Absent: it has not said. */
+  /** The number of remote jobs in the node's latest report. Absent if the node has not reported it. */
   guests?: number;
-  /** Of a node that drains or is to reboot: its open connections of HTTP services. Absent: the front end has finished with it. */
+  /** The open HTTP service connections of a node that is draining or will reboot. Absent once the front end no longer uses it. */
   connections?: number;
-  /** Of a drained node: no job of others runs there, and none can come. */
+  /** Set for a drained node. True if no remote job runs on it and none can start. */
   settled?: boolean;
   /** The Slurm jobs that a drain or reboot waits for; `unknown` until Slurm has responded. Absent if there are none. */
   slurmJobs?: number | "unknown";
-  /** Of one that is to reboot, once it has said that it knows. */
+  /** The progress of a pending reboot. Set once the node has acknowledged the request. */
   reboot?: RebootReport;
 };
 
-/** `running`: a head runs, to tell the nodes. `bootId`: of the node's last boot on record. */
+/** `running` is true if a head is running and can notify the nodes. `bootId` identifies the node's last recorded boot. */
 export type JobStatusResponse = {
   running: boolean;
   nodes: readonly (NodeJobsResponse & { name: string; phase: Phase; bootId?: number })[];
@@ -85,7 +85,7 @@ export function changedRules(
   }
 }
 
-/** The very same object when it has no such rule. */
+/** Returns the rules without `rule`, or the same object if that rule is not set. */
 export function without(rules: JobRules, rule: keyof JobRules): JobRules {
   const { [rule]: taken, ...others } = rules;
   return taken === undefined ? rules : others;
@@ -124,9 +124,8 @@ export function checkChange(change: JobRulesChange): void {
 }
 
 /**
- * A drained node is settled when it has said, since it was drained, that it knows and has no job of others left (one whose place is promised
- * counts), or when it runs no jobs at all: it is not
- * up, or its agent does not speak of jobs.
+ * Returns a node's job status. A drained node is settled once it has acknowledged the drain and reports no remote jobs (a reserved
+ * slot counts as a job). It is also settled if it cannot run jobs: it is not up, or its agent reports no job data.
  */
 export function nodeJobs(rules: JobRules, phase: Phase, heard: HeardJobs | undefined): NodeJobsResponse {
   const { drained } = rules;
@@ -139,7 +138,7 @@ export function nodeJobs(rules: JobRules, phase: Phase, heard: HeardJobs | undef
   return { ...rules, ...guests, ...reboot, settled: !isUp || (heard !== undefined && isEmpty) };
 }
 
-/** Adds the front end's open connections to a node that drains or is to reboot. They keep it from being settled. */
+/** Adds the front end's open connections to the status of a draining or rebooting node. They keep it from being settled. */
 export function withConnections(jobs: NodeJobsResponse, connections: number | undefined): NodeJobsResponse {
   if (connections === undefined || (jobs.drained ?? jobs.rebooting) === undefined) return jobs;
   return { ...jobs, connections, ...(jobs.drained === undefined ? {} : { settled: false }) };

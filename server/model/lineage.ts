@@ -1,6 +1,6 @@
 import type { Group } from "./node.ts";
 
-/** A group that a node inherits from, and how it is named as an origin: `group compute`, `group compute > rack1` for a parent. */
+/** A group that a node inherits from. `from` labels it as an origin: `group compute`, or `group compute > rack1` for a parent. */
 export type Ancestor = { group: Group; from: string };
 
 /** All groups that a node inherits from, the nearest first, each once. */
@@ -9,8 +9,8 @@ export type Lineage = readonly Ancestor[];
 const none: Lineage = [];
 
 /**
- * Makes the function that gives the lineage of a list of groups: each group, then its own parents, in their orders. It is made once for each list and kept:
- * nodes of like groups have the very same lineage, so what follows from it can be kept by it. A new function is to be made when a group changes.
+ * Returns a function that computes the inheritance chain of a list of groups: each group in order, followed by its parents. Equal
+ * lists get the same object, so callers can use it as a cache key. Create a new function whenever a group changes.
  */
 export function lineagesOf(
   group: (name: string) => Group | undefined,
@@ -21,7 +21,7 @@ export function lineagesOf(
     if (names.length === 0) return none;
     const known = byList.get(names);
     if (known !== undefined) return known;
-    // No group's name has a comma.
+    // The key is unambiguous because group names contain no commas.
     const key = names.join(",");
     let lineage = byNames.get(key);
     if (lineage === undefined) byNames.set(key, (lineage = lineageOf(names, group)));
@@ -42,7 +42,7 @@ function lineageOf(names: readonly string[], group: (name: string) => Group | un
   return [...found.values()];
 }
 
-/** The way from a group back to itself over its parents, `["a", "b", "a"]`; undefined: there is none. */
+/** Returns the path by which a group inherits from itself, such as `["a", "b", "a"]`, or undefined if there is none. */
 export function loopFrom(
   name: string,
   group: (name: string) => Group | undefined,

@@ -1,21 +1,21 @@
 import { parseMac } from "../lib/mac.ts";
 import { plainValue } from "../lib/read-address.ts";
 
-/** By what a machine is known besides the MAC addresses of its ports. Each is a text in one canonical form. */
+/** The identifiers of a machine other than its MAC addresses. Each is a string in one canonical form. */
 
 /** SMBIOS UUID as dmidecode(8) prints it: lower case, hyphens. */
 export type Uuid = string & { readonly __brand: "Uuid" };
 
-/** Option 61 as sent, in hexadecimal. */
+/** The client identifier in DHCP option 61, in hexadecimal. */
 export type ClientId = string & { readonly __brand: "ClientId" };
 
-/** A switch port as a relay names it in option 82: remote id and circuit id in hexadecimal, a slash between. */
+/** A switch port as a relay reports it in option 82: `REMOTE/CIRCUIT`, with both IDs in hexadecimal. */
 export type RelayPort = string & { readonly __brand: "RelayPort" };
 
-/** No two kinds are written alike. */
+/** The three kinds have distinct formats, so values of different kinds are never equal. */
 export type Identifier = Uuid | ClientId | RelayPort;
 
-/** Also without hyphens. Undefined for what names no machine: all zeros and all ones, as boards without a UUID have it. */
+/** Parses a UUID with or without hyphens. Rejects all zeros and all ones, which boards without a UUID send. */
 export function parseUuid(text: string): Uuid | undefined {
   const digits = plainValue(text)
     .toLowerCase()
@@ -26,8 +26,8 @@ export function parseUuid(text: string): Uuid | undefined {
 }
 
 /**
- * The same with the bytes of its first three fields the other way round. SMBIOS has them little-endian (2.6 section 7.2.1), DHCP
- * carries them so and DUIDs do not (RFC 6355 section 4), and firmware errs in all of it: it names the same machine.
+ * Reverses the byte order of a UUID's first three fields. They are little-endian in SMBIOS (2.6, section 7.2.1) and DHCP, but not in
+ * DUIDs (RFC 6355 section 4). Firmware often gets this wrong, so both forms identify the same machine.
  */
 export function uuidTheOtherWayRound(uuid: Uuid): Uuid {
   const byte = (at: number): string => uuid.slice(at, at + 2);
@@ -39,25 +39,25 @@ export function isSameUuid(left: Uuid, right: Uuid): boolean {
   return left === right || uuidTheOtherWayRound(left) === right;
 }
 
-/** The DUID in a client identifier of RFC 4361 section 6.1: 255, an association's number of four bytes, a DUID. */
+/** Returns the DUID in an RFC 4361 client identifier (section 6.1), which consists of the byte 255, a 4-byte IAID and the DUID. */
 export function duidOfClientId(id: ClientId): ClientId | undefined {
   return id.startsWith("ff") && id.length >= 16 ? (id.slice(10) as ClientId) : undefined;
 }
 
-/** Hexadecimal (`01:52:54:00:aa:00:01`, `hex:ff…`), or `text:` and the identifier itself; 2 to 255 bytes (RFC 2132 section 9.14). */
+/** Parses a client identifier of 2 to 255 bytes (RFC 2132 section 9.14): `01:52:54:00:aa:00:01`, `hex:ff…` or `text:NAME`. */
 export function parseClientId(text: string): ClientId | undefined {
   const hex = text.startsWith("text:") ? hexOfText(text.slice(5)) : hexDigits(text.replace(/^hex:/, ""));
   return hex !== undefined && hex.length >= 4 && hex.length <= 510 ? (hex as ClientId) : undefined;
 }
 
-/** `01:52:54:…` */
+/** Formats a client identifier as `01:52:54:…`. */
 export function clientIdText(id: ClientId): string {
   return (id.match(/../g) ?? []).join(":");
 }
 
 /**
- * `REMOTE/CIRCUIT`, each as text or `hex:…`. The first slash parts them: switches have slashes in their port names. A
- * remote id that is written like a MAC address means its six bytes, as most switches send it.
+ * Parses `REMOTE/CIRCUIT`, where each part is text or `hex:…`. It splits at the first slash, because switch port names contain
+ * slashes. A remote ID written as a MAC address stands for its six bytes, which is what most switches send.
  */
 export function parseRelayPort(text: string): RelayPort | undefined {
   const slash = text.indexOf("/");
@@ -76,7 +76,7 @@ export function relayPortOf(remoteId: Uint8Array, circuitId: Uint8Array): RelayP
   return `${Buffer.from(remoteId).toString("hex")}/${Buffer.from(circuitId).toString("hex")}` as RelayPort;
 }
 
-/** As `parseRelayPort` reads it. */
+/** Formats a switch port in the notation that `parseRelayPort` accepts. */
 export function relayPortText(port: RelayPort): string {
   const [remote = "", circuit = ""] = port.split("/");
   const mac = parseMac(remote);
@@ -84,7 +84,7 @@ export function relayPortText(port: RelayPort): string {
   return `${remoteText}/${idText(circuit, /^[!-~](?:[ -~]*[!-~])?$/)}`;
 }
 
-/** The port `step` further on: the last number of the circuit id counts up, keeping its width. */
+/** Adds `step` to the last number in the circuit ID and keeps its zero padding. Returns undefined if that is not possible. */
 export function nextRelayPort(port: RelayPort, step: number): RelayPort | undefined {
   const counted = relayPortText(port).replace(/\d+(?=\D*$)/, (digits) =>
     String(Number(digits) + step).padStart(digits.length, "0"),
@@ -102,7 +102,7 @@ function idHex(text: string): string | undefined {
   return mac === undefined ? hexOfText(text.replace(/^text:/, "")) : mac.replaceAll(":", "");
 }
 
-/** The text where it is read back as the same, else hexadecimal. */
+/** Formats an ID as text if that text parses back to the same bytes, and otherwise in hexadecimal. */
 function idText(hex: string, plain: RegExp): string {
   const text = Buffer.from(hex, "hex").toString("latin1");
   return plain.test(text) && !text.includes(",") && idHex(text) === hex ? text : `hex:${hex}`;

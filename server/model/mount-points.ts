@@ -1,4 +1,4 @@
-/** Directories that belong to the system or to Provision, with all that is in them. */
+/** Directories that are reserved for the system or for Provision, including everything below them. */
 const trees: Readonly<Record<string, string>> = {
   "/proc": "the kernel manages this path",
   "/sys": "the kernel manages this path",
@@ -22,7 +22,7 @@ const trees: Readonly<Record<string, string>> = {
   "/shared": "it is the cluster's shared directory",
 };
 
-/** Directories that hold what the system needs; further down is room for others. */
+/** Directories that cannot be mount points themselves, although their subdirectories can. */
 const exact: Readonly<Record<string, string>> = {
   "/": "it is the root file system",
   "/usr": "it holds the image's programs and libraries",

@@ -6,7 +6,7 @@ export type HeadExport = {
   path: string;
   access: "ro" | "rw";
   rootSquash: boolean;
-  /** Where every node mounts it. Undefined: only nodes that name it in their `mounts` setting do. */
+  /** The mount point on every node. If undefined, only nodes that list the export in their `mounts` setting mount it. */
   mountPoint: string | undefined;
   required: boolean;
 };

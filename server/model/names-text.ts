@@ -3,7 +3,7 @@ import { foldNames } from "../../common/fold-names.ts";
 /** Folding more irregular names than this would hold up the event loop. */
 const foldedAtOnce = 5000;
 
-/** Folds names into a range for a message. Of a very long list it names the first ones and counts the rest. */
+/** Folds names into a range for a message. For a very long list, it shows the first names and the number of the others. */
 export function namesText(names: readonly string[]): string {
   if (names.length <= foldedAtOnce) return foldNames(names);
   return `${foldNames(names.slice(0, foldedAtOnce))} and ${names.length - foldedAtOnce} more`;

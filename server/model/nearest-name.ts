@@ -1,6 +1,6 @@
 /**
- * The name most like a misspelt one: the same but for zero padding, else within a third of its length in edits.
- * Undefined when nothing is near.
+ * Returns the name closest to a misspelt one, or undefined if none is close. It prefers a name that differs only in zero padding or
+ * case, and otherwise accepts an edit distance of up to a third of the length.
  */
 export function nearestName(wanted: string, names: readonly string[]): string | undefined {
   const plain = withoutPadding(wanted);
@@ -16,14 +16,14 @@ export function nearestName(wanted: string, names: readonly string[]): string | 
   return nearest;
 }
 
-/** A hint is not worth holding up the event loop. */
+/** Limits the comparisons so that computing a hint does not block the event loop. */
 const mostCompared = 5000;
 
 function withoutPadding(name: string): string {
   return name.toLowerCase().replaceAll(/(?<!\d)0+(?=\d)/g, "");
 }
 
-/** Levenshtein's: insertions, deletions and replacements, one row of the table at a time. */
+/** Returns the Levenshtein distance, computing one row of the table at a time. */
 function editDistance(left: string, right: string): number {
   let row = Array.from({ length: right.length + 1 }, (_, index) => index);
   for (let i = 1; i <= left.length; i += 1) {

@@ -13,19 +13,19 @@ export type Network = {
   subnet: Subnet;
   /** The L2 segment (`sharedNetwork` in the configuration). A machine can have an address in any network on its segment. */
   wire: string;
-  /** For machines that are not in the inventory; none: only nodes are given addresses here. */
+  /** The address ranges for unknown machines. If it is empty, only nodes get addresses in this network. */
   pools: readonly Ipv4Range[];
-  /** Option 3; absent: no default route. */
+  /** The default gateway (option 3). If absent, clients get no default route. */
   router?: Ipv4;
-  /** Option 6. */
+  /** The DNS servers (option 6). */
   dns: readonly Ipv4[];
-  /** Option 15. */
+  /** The domain name (option 15). */
   domain: string;
   leaseSeconds: number;
   options: readonly DhcpOption[];
 };
 
-/** The network in which a machine may have this address. */
+/** Returns the network in which `ip` is a valid host address. */
 export function networkOf<T extends Pick<Network, "subnet">>(
   ip: Ipv4,
   networks: readonly T[],
@@ -45,7 +45,7 @@ export function poolOf(ip: Ipv4, { pools }: Pick<Network, "pools">): Ipv4Range |
   return pools.find((pool) => rangeContains(pool, ip));
 }
 
-/** `10.0.1.0/24, 10.0.2.0/24` */
+/** Formats the subnets as `10.0.1.0/24, 10.0.2.0/24`. */
 export function subnetsText(networks: readonly Pick<Network, "subnet">[]): string {
   return networks.map((network) => formatSubnet(network.subnet)).join(", ");
 }

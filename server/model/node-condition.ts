@@ -2,17 +2,17 @@ import { formatRoundedDuration } from "../../common/time.ts";
 import type { NodeUpdates } from "./node-updates.ts";
 import { type Phase, stepIndex } from "./phase.ts";
 
-/** The states that the dashboard tells apart by colour, the most urgent first. */
+/** The states that the dashboard shows in different colours, the most urgent first. */
 export const rackStates = ["failed", "degraded", "booting", "drained", "up", "local", "off"] as const;
 
 export type RackState = (typeof rackStates)[number];
 
-/** A node at a glance. */
+/** A summary of a node's health. */
 export type Condition = {
   state: RackState;
-  /** More exact than `state`, such as `lost` or `kernel`. */
+  /** A more specific name than `state`, such as `lost` or `kernel`. */
   label: string;
-  /** What needs an administrator. A node that is only waiting for a reboot or an update has issues, and is still `up`. */
+  /** The issues that need an administrator's attention. A pending reboot or update is an issue, but leaves the node `up`. */
   issues: readonly string[];
 };
 
@@ -25,7 +25,7 @@ export type ConditionFacts = {
   restriction: "drained" | "rebooting" | undefined;
   /** The reason why the head refused a step of the current boot. */
   refusal: string | undefined;
-  /** Set if the boot has been silent for longer than its step can take. Holds that limit. */
+  /** The time limit of the current boot step. Set only if the node has been silent for longer than that. */
   stalledAfterMs: number | undefined;
 };
 

@@ -2,7 +2,7 @@
 export type JournalEntry = {
   /** Increases with each entry of a node, also across its boots. */
   sequence: number;
-  /** By the node's clock. */
+  /** The time of the entry according to the node's clock. */
   atMs: number;
   /** The kernel's boot ID. */
   boot: string;

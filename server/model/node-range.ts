@@ -6,13 +6,13 @@ import { namesText } from "./names-text.ts";
 import { bracketedRange, readHostName } from "./host-name.ts";
 import { nearestName } from "./nearest-name.ts";
 
-/** What a range is read against: names of the inventory, in its order. */
+/** The inventory names that a range is resolved against, in inventory order. */
 export type RangeLookup = {
   hasNode: (name: string) => boolean;
-  /** Names of the group's nodes; undefined: there is no such group. */
+  /** Returns the names of the group's nodes, or undefined if the group does not exist. */
   group: (name: string) => readonly string[] | undefined;
   all: () => readonly string[];
-  /** For the hint after a misspelt group. */
+  /** Returns all group names, which are used to suggest a correction for a misspelt one. */
   groupNames?: () => readonly string[];
 };
 
@@ -138,7 +138,7 @@ function notFound(unknown: Unknown, lookup: RangeLookup): AppError {
 function nodeHint(unknown: Unknown, lookup: RangeLookup): string | undefined {
   const [first] = unknown.nodes;
   if (first === undefined) return undefined;
-  // xCAT's way of writing a range is a well-formed host name, so only its absence tells.
+  // A range in xCAT's notation is also a valid host name, so it is recognized only when no node has that name.
   const bracketed = bracketedRange(first);
   if (bracketed !== undefined) return `${bracketed} (ranges are written with brackets)`;
   if (lookup.group(first) !== undefined) return `@${first} (groups are written with @)`;

@@ -1,10 +1,10 @@
-/** What is kept of one node's proofs of identity: digests, never the secrets. */
+/** The stored authentication state of a node. It holds digests, never the credentials themselves. */
 export type NodeSecret = {
   nodeId: number;
-  /** Names the boot in its URLs; the boot token is derived from it. */
+  /** Identifies the boot in its URLs. The boot token is derived from it. */
   bootNonce: string;
-  /** SHA-256 of the credential on which this boot's token was spent. */
+  /** SHA-256 of the credential that this boot's token was exchanged for. */
   spentOn?: string;
-  /** SHA-256 of the credential in force. */
+  /** SHA-256 of the current credential. */
   credentialDigest?: string;
 };

@@ -6,32 +6,32 @@ import type { Settings } from "./settings/settings.ts";
 
 /** A node in the inventory. */
 export type ClusterNode = {
-  /** Stable over renames; never shown to people. */
+  /** An internal ID that stays the same when the node is renamed. Users never see it. */
   id: number;
   /** A host name label (RFC 1123). */
   name: string;
-  /** Every port by which the machine may boot; the first is its address in listings. */
+  /** The MAC addresses of all NICs that the machine may boot from. Listings show the first. */
   macs: readonly Mac[];
-  /** By these it is known as well as by its ports. */
+  /** `uuid`, `clientIds` and `relayPort` identify the machine in addition to its MAC addresses. */
   uuid?: Uuid;
   clientIds?: readonly ClientId[];
   relayPort?: RelayPort;
   ip: Ipv4;
-  /** In the order given; the first group that sets a value wins. */
+  /** The node's groups in order of precedence: the first group that sets a value wins. */
   groups: readonly string[];
-  /** `name` or `name@version`; absent: the group's, else the head's default image. */
+  /** `name` or `name@version`. If absent, the node uses its groups' image, or else the head's default image. */
   image?: string;
-  /** Absent: the group's, else the site's. */
+  /** If absent, the node uses its groups' loader, or else the site's. */
   loader?: LoaderKind;
-  /** Appended to the image's and the group's. */
+  /** These are appended to the kernel arguments of the image and the groups. */
   kernelArguments: readonly string[];
-  /** Absent: none of its own. */
+  /** The DHCP options set on the node itself, if any. */
   options?: readonly DhcpOption[];
-  /** Absent: none of its own. */
+  /** The settings of the node itself, if any. */
   settings?: Settings;
   /** 32 hexadecimal digits (machine-id(5)); the same at every boot. */
   machineId: string;
-  /** Of the host key made when the node is added, so that a reboot is not a changed host to ssh; the private one is not kept in memory. */
+  /** The public SSH host key. It is generated when the node is added and survives reboots. The private key is not kept in memory. */
   sshPublicKey: string;
   /** Milliseconds since 1970. */
   addedAtMs: number;
@@ -42,7 +42,7 @@ export type SshHostKey = { privateKey: string; publicKey: string };
 
 export type Group = {
   name: string;
-  /** Its parents: what it does not set, the first of them that sets it does. Absent: none. */
+  /** The parent groups. A value that this group does not set comes from the first parent that sets it. */
   groups?: readonly string[];
   image?: string;
   loader?: LoaderKind;
@@ -51,7 +51,7 @@ export type Group = {
   settings?: Settings;
 };
 
-/** A DHCP option that an administrator has set, as it goes onto the wire. */
+/** A DHCP option set by an administrator, with its value encoded as in a packet. */
 export type DhcpOption = { code: number; value: Uint8Array };
 
 /** A machine that tried to boot and is not in the inventory. */
@@ -59,11 +59,11 @@ export type DiscoveredMachine = {
   mac: Mac;
   firstSeenMs: number;
   lastSeenMs: number;
-  /** As the architecture table names it (`bios`, `uefi-x64`). */
+  /** The firmware type, such as `bios` or `uefi-x64` (see arch.ts). */
   firmware?: string;
-  /** Option 60 as sent. */
+  /** The vendor class that the machine sent in option 60. */
   vendorClass?: string;
-  /** The pool address it was last given. */
+  /** The pool address that the machine was last offered. */
   ip?: Ipv4;
   uuid?: Uuid;
   relayPort?: RelayPort;
@@ -72,14 +72,14 @@ export type DiscoveredMachine = {
 /** A DHCP lease or a declined address. Each address has at most one. */
 export type Lease = {
   ip: Ipv4;
-  /** `id:<hex>` of option 61, else `mac:<mac>`: who holds it (RFC 2131 section 4.2). */
+  /** The lease holder (RFC 2131 section 4.2): `id:<hex>` if the client sent option 61, otherwise `mac:<mac>`. */
   client: string;
   mac: Mac;
   /** The node's name, or the host name that an unknown machine sent. */
   hostname?: string;
-  /** By what the node was known, `port` where by its ports alone: its system may not say as much as its firmware. */
+  /** The node's identifier, or `port` if it has only MACs. It is stored because the system may send fewer identifiers than firmware. */
   knownBy?: Identifier | "port";
-  /** `declined`: a client found the address in use (RFC 2131 section 4.3.3), nobody else gets it until it expires. */
+  /** `declined`: a client found the address in use (RFC 2131 section 4.3.3), so it is not assigned until this entry expires. */
   state: "bound" | "released" | "declined";
   startedAtMs: number;
   expiresAtMs: number;

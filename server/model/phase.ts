@@ -1,6 +1,6 @@
 import type { BootEventKind } from "./boot-event.ts";
 
-/** Where a machine stands. The first eight are a boot's steps, in order. */
+/** The steps of a boot, in order. */
 export const bootSteps = [
   "offered",
   "loader",
@@ -15,15 +15,15 @@ export const bootSteps = [
 
 export type BootStep = (typeof bootSteps)[number];
 
-/** `new`: never seen to boot; `lost`: stopped answering; `down`: shut down in order; `failed`: said why it stopped; `local`: boots from its own disk. */
+/** `new`: never booted. `lost`: sends no heartbeats. `down`: shut down. `failed`: reported a boot error. `local`: boots from its disk. */
 export type Phase = "new" | BootStep | "lost" | "down" | "failed" | "local";
 
-/** How far along a boot a phase is; -1 where it is no step of one. */
+/** Returns the position of a phase in `bootSteps`, or -1 if it is not a boot step. */
 export function stepIndex(phase: Phase): number {
   return (bootSteps as readonly string[]).indexOf(phase);
 }
 
-/** The phase after an event. A step never goes back within one boot: files may be fetched twice or out of order. */
+/** Returns the phase after an event. It never moves back within a boot, because files may be fetched twice or out of order. */
 export function nextPhase(phase: Phase, kind: BootEventKind): Phase {
   switch (kind) {
     case "offered":

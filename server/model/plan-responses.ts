@@ -1,9 +1,9 @@
-/** What the API takes and gives about the whole inventory; its paths are in api/routes.ts. */
+/** Requests and responses of the API routes that act on the whole inventory (see api/routes.ts). */
 
 /** The whole inventory as a cluster file. */
 export type ClusterResponse = { text: string };
 
-/** `file` is what faults call the text. */
+/** `text` is the content of the cluster file, and `file` is its name in error messages. */
 export type PlanRequest = {
   text: string;
   file: string;
@@ -12,16 +12,16 @@ export type PlanRequest = {
 };
 
 export type ApplyRequest = PlanRequest & {
-  /** The hash of the plan that is to be carried out: refused when the inventory or the text is another now. */
+  /** The hash of the plan to apply. The request is rejected if the inventory or the file has changed since that plan. */
   plan?: string;
   /** Remove nodes that are up, too. */
   force?: boolean;
 };
 
-/** Back to the state after change `to`; 0 is before the first. */
+/** Restores the state after change number `to`. 0 is the state before the first change. */
 export type RollbackRequest = { to: number; plan?: string; force?: boolean; dryRun?: boolean };
 
-/** A value of a group or a node by its place: `settings.bonds.bond0.mode`. Absent `before`: it is new; absent `after`: it goes. */
+/** A change of one value at a path such as `settings.bonds.bond0.mode`. An added value has no `before`, a removed one no `after`. */
 export type ValueChange = {
   path: string;
   before?: unknown;
@@ -33,7 +33,7 @@ export type ValueChange = {
 export type PlannedChange = {
   name: string;
   change: "added" | "removed" | "changed";
-  /** The name that a node had until now. */
+  /** The previous name of a renamed node. */
   renamedFrom?: string;
   values: readonly ValueChange[];
 };
@@ -44,7 +44,7 @@ export type PlanResponse = {
   nodes: readonly PlannedChange[];
   /** Absent if no service changes. */
   services?: readonly PlannedChange[];
-  /** Nodes of which something is another that is applied only when they boot, through their groups too. */
+  /** The nodes with changes, including inherited ones, that take effect only at the next boot. */
   reboots: readonly { node: string; up: boolean; because: readonly string[] }[];
   /** Nodes that are up and would be removed, which is refused without force. */
   protected: readonly string[];

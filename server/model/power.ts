@@ -40,7 +40,7 @@ export type PowerTarget = {
   signal: AbortSignal;
 };
 
-/** One conversation with a BMC. Methods throw AppError, and are called one at a time. */
+/** One session with a BMC. Its methods throw AppError, and are called one at a time. */
 export type PowerControl = {
   state: () => Promise<PowerState>;
   /** Requests a state. It may take effect later. */

@@ -43,7 +43,7 @@ export type NodesResponse = { nodes: readonly NodeResponse[] };
 export type OriginsResponse = { nodes: readonly NodeOriginsResponse[] };
 export type NodeOriginsResponse = { name: string; values: readonly OriginResponse[] };
 export type GroupsResponse = { groups: readonly GroupResponse[] };
-/** What is set and does not fit the configuration of today. */
+/** `faults` lists the stored values that are not valid under the current configuration. */
 export type CheckResponse = { faults: readonly ErrorDetail[]; problems?: readonly StoredProblem[] };
 
 /** Stored data that is damaged, cannot be written, or is from a newer version. */
@@ -54,12 +54,12 @@ export type ImagesResponse = { images: readonly ImageResponse[]; unreadable?: re
 export type ImageResponse = ImageVersion & { users: ImageUsers };
 export type EventsResponse = { events: readonly EventResponse[] };
 
-/** A DHCP option in text form; `name` is the number where it has none. */
+/** A DHCP option in text form. `name` is the option's number if the option has no name. */
 export type OptionResponse = { code: number; name: string; value: string };
 
 export type GroupResponse = Omit<Group, "options"> & { options: readonly OptionResponse[] };
 
-/** A value that holds for a node: `text` is its text form, `from` who says so: `node`, `group compute > rack1`, `network 10.0.2.0/24`, `site`. */
+/** An effective value of a node and its text form. `from` is its origin: `node`, `group compute`, `network 10.0.2.0/24` or `site`. */
 export type OriginResponse = { place: string; value: unknown; text: string; from: string };
 
 /** `relayPort` has the form `REMOTE/CIRCUIT`. */
@@ -69,45 +69,45 @@ export type NodeResponse = {
   name: string;
   macs: readonly string[];
   uuid?: string;
-  /** In text form, as is `relayPort` (machine-identity.ts). */
+  /** The client identifiers in text form. `relayPort` is also in text form (see machine-identity.ts). */
   clientIds: readonly string[];
   relayPort?: string;
   ip: string;
   groups: readonly string[];
-  /** As set on the node itself. */
+  /** The image set on the node itself. */
   image?: string;
-  /** What it boots, after groups and the head's default: `name@version`, or `name` while it has no version. */
+  /** The image that the node boots after inheritance: `name@version`, or `name` if the image has no version yet. */
   effectiveImage: string;
-  /** Who says so: `node`, `group compute`, `site`. */
+  /** The level that sets the image: `node`, `group compute` or `site`. */
   imageFrom: string;
-  /** As set on the node itself. */
+  /** The loader set on the node itself. */
   loader?: LoaderKind;
-  /** What its firmware is given, where there is one for it, after groups and the site's. */
+  /** The loader after inheritance. The node gets it if it is available for the node's firmware. */
   effectiveLoader: LoaderKind;
   loaderFrom: string;
   /** Set if the node has or inherits the setting `boot: local`. */
   bootsLocally?: boolean;
   kernelArguments: readonly string[];
-  /** Of its own. */
+  /** The DHCP options set on the node itself. */
   options: readonly OptionResponse[];
-  /** Of its own, without what is in secret files; absent: none. */
+  /** The settings of the node itself, if any, without the content of secret files. */
   settings?: Settings;
   phase: Phase;
   phaseSinceMs?: number;
   lastHeartbeatMs?: number;
   hardware?: Hardware;
   load?: Load;
-  /** Of a node that is up and has some. */
+  /** Present if the node is up and has bonds. */
   bonds?: readonly BondResponse[];
-  /** Of a node that is up: described ports that the machine has not. */
+  /** The configured interfaces for which a running node has found no NIC. */
   missingPorts?: readonly string[];
   /** Failures that a node that is up reports, such as a missing mount or a failed unit. Absent if there are none. */
   problems?: readonly NodeProblem[];
-  /** Of a node that is up or lost: whether it has the current files, and whether it needs a reboot. */
+  /** Whether the node has the current files, and whether it needs a reboot. Present if the node is up or lost. */
   updates?: NodeUpdates;
-  /** Where disks are described, as last heard. */
+  /** The node's latest storage report. Present if the node has disks configured. */
   storage?: StorageReport;
-  /** What its next boot wipes: serial numbers or paths. */
+  /** The serial numbers or paths of the disks that the next boot will wipe. */
   toBeWiped?: readonly string[];
   /** The rules for remote jobs on the node, and the number that it runs. */
   jobs: NodeJobsResponse;
@@ -116,29 +116,29 @@ export type NodeResponse = {
   addedAtMs: number;
 };
 
-/** `trouble`: what is wrong with it, in words. */
+/** `trouble` describes the bond's problem, if it has one. */
 export type BondResponse = BondReport & { trouble?: string };
 
-/** What lists show: of 100,000 nodes all there is to know is 200 MB. */
+/** The fields that lists show. Full responses for 100,000 nodes would take 200 MB. */
 export type BriefNodeResponse = Pick<
   NodeResponse,
   "name" | "macs" | "ip" | "groups" | "effectiveImage" | "phase" | "lastHeartbeatMs" | "updates"
 > & {
-  /** What is wrong with its disks, or `ok`; absent where none are described. */
+  /** A summary of the disk problems, or `ok`. Absent if the node has no disks configured. */
   storage?: string;
   hardware?: {
     cpu: Pick<Hardware["cpu"], "model" | "threads">;
     memoryBytes: number;
     nics: readonly Pick<Hardware["nics"][number], "name" | "linkUp">[];
   };
-  /** A sentence for each bond that is not whole, or port that is not there: `bond bond0: no link on zn2`. */
+  /** One message for each degraded bond or missing NIC, such as `bond bond0: no link on zn2`. */
   linkTroubles?: readonly string[];
   problems?: readonly NodeProblem[];
   /** `drained`, `draining, 3 jobs left`, `blocked`, `at most 4`; absent if the node has no job rules. */
   jobs?: string;
 };
 
-/** `reference`: `name@version` or `name:tag`; `tag`: what is moved to it (default: current). */
+/** Moves `tag` (default: `current`) to the version in `reference`, which is `name@version` or `name:tag`. */
 export type PromoteImageRequest = {
   reference: string;
   tag?: string;
@@ -151,31 +151,31 @@ export type RollbackImageRequest = {
   architecture?: ImageArchitecture;
   dryRun?: boolean;
 };
-/** `name:tag` takes away the tag only. */
+/** A reference of the form `name:tag` removes only the tag. */
 export type RemoveImageRequest = { reference: string; architecture?: ImageArchitecture; dryRun?: boolean };
-/** `keep`: untagged versions that stay of each image (default: 3). */
+/** `keep` is the number of untagged versions to keep for each image (default: 3). */
 export type CollectImagesRequest = { name?: string; keep?: number; dryRun?: boolean };
 
-/** What was done to the image store, or would be. */
+/** The result of a change to the image store, or of a dry run. */
 export type ImageChangeResponse = {
   dryRun: boolean;
-  /** One line each, for people. */
+  /** One line of text for each change. */
   lines: readonly string[];
-  /** Versions whose tags have changed, and versions that are gone: `debian-13@20261122-3f9a1c04`. */
+  /** The versions that were removed or whose tags changed, such as `debian-13@20261122-3f9a1c04`. */
   changed: readonly string[];
-  /** What the removed versions took. */
+  /** The disk space that the removed versions used. */
   freedBytes: number;
 };
 
 export type LeaseResponse = Omit<Lease, "knownBy"> & {
-  /** The inventory's name for it. */
+  /** The name of the node that holds the lease. */
   node?: string;
   /** `reserved`: a node's own address; `pool`: dynamic. */
   origin: "reserved" | "pool";
   expired: boolean;
 };
 
-/** A boot event with the number of its boot, and the node when it is one's. */
+/** A boot event with its boot number, and the node's name if the machine is in the inventory. */
 export type EventResponse = BootEvent & { sequence: number; node?: string; boot: number; text: string };
 
 export type StatusResponse = {
@@ -190,19 +190,19 @@ export type StatusResponse = {
   interface: string;
   address: string;
   subnet: string;
-  /** What is served besides the interface's own network. */
+  /** The networks that the head serves in addition to the interface's own network. */
   networks: readonly { subnet: string; wire: string; pool?: string }[];
-  /** Absent: another DHCP server gives out the addresses. */
+  /** Absent if another DHCP server assigns the addresses. */
   pool?: string;
   parts: readonly PartStatus[];
   nodes: Readonly<Record<string, number>>;
-  /** Names of the nodes that are up with a bond that is not whole, or without a port that is described. */
+  /** The names of the nodes that are up but have a degraded bond or a missing NIC. */
   degraded: readonly string[];
-  /** Which loaders the nodes, and machines that are none, are given. */
+  /** The loaders that are configured for nodes and unknown machines. */
   loaders: readonly LoaderKind[];
-  /** Nodes with described disks, by how these are: `ok`, `degraded`, `rebuilding`, `refused`… */
+  /** The number of nodes with configured disks in each storage state, such as `ok`, `degraded`, `rebuilding` or `refused`. */
   storage: Readonly<Record<string, number>>;
-  /** Names of the nodes that are drained, or are being. */
+  /** The names of the nodes that are drained or draining. */
   drained: readonly string[];
   unknownMachines: number;
   leases: number;
@@ -237,27 +237,27 @@ export type PartStatus = {
 };
 
 export type WhyResponse = {
-  /** What was asked for: a node's name or a MAC. */
+  /** The node name or MAC address in the request. */
   subject: string;
   phase: Phase;
-  /** The one sentence that answers. */
+  /** The diagnosis in one sentence. */
   summary: string;
   /** The last boot, step by step. */
   steps: readonly WhyStep[];
-  /** What was found out on the way, one sentence each. */
+  /** Further observations, one sentence each. */
   findings: readonly string[];
-  /** What to do, command lines where there are some. */
+  /** Suggested next steps, as command lines where possible. */
   tryNext: readonly string[];
-  /** What the BMC reports. It is asked only if the node is not up. */
+  /** The power state that the BMC reports. The head queries it only if the node is not up. */
   power?: "on" | "off" | "unknown";
 };
 
 export type WhyStep = {
   step: string;
-  /** `missing`: the boot stopped before it. */
+  /** `missing` means that the boot has not reached this step. */
   state: "done" | "failed" | "missing" | "waiting";
   atMs?: number;
-  /** Since the boot's first event. */
+  /** The time since the boot's first event. */
   sinceStartMs?: number;
   bytes?: number;
   durationMs?: number;
@@ -268,9 +268,9 @@ export type WhyStep = {
 export type RenderResponse = {
   node: string;
   image: string;
-  /** `10.0.2.0/24 on rack2`; absent where the node's address is of none. */
+  /** The node's network, such as `10.0.2.0/24 on rack2`. Absent if its address is in no served network. */
   network?: string;
-  /** `from` where an administrator set it: `node`, `group compute`, `network 10.0.2.0/24`, `site`. */
+  /** `from` is the origin of an option that an administrator set: `node`, `group compute`, `network 10.0.2.0/24` or `site`. */
   dhcp: readonly {
     client: string;
     options: readonly { name: string; value: string; from?: string }[];
@@ -282,10 +282,10 @@ export type RenderResponse = {
 
 export type RenderedFile = {
   path: string;
-  /** As `ls` counts: `0644`. */
+  /** The permissions in octal, such as `0644`. */
   mode: string;
   bytes: number;
-  /** Absent for secrets and for what is not text. */
+  /** Absent for secret files and binary files. */
   text?: string;
   secret: boolean;
 };

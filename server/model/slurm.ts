@@ -24,7 +24,7 @@ export type SlurmImage = {
   missingPackages: readonly string[];
 };
 
-/** `images`: those of the nodes that the request is about. */
+/** `images` lists the images of the nodes in the request. */
 export type SlurmChangeResponse = ChangeResponse & { images: readonly SlurmImage[] };
 
 export type SlurmStatusResponse = {

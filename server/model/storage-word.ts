@@ -2,7 +2,7 @@ import type { ArrayReport, StorageRefusal } from "../../common/contract.ts";
 
 type StorageState = { arrays: readonly ArrayReport[]; refusals: readonly StorageRefusal[] };
 
-/** Worst first. */
+/** The array states to report, the most severe first. */
 const order = ["failed", "absent", "degraded", "rebuilding", "reshaping", "building", "checking"] as const;
 
 /** Returns a short storage status for tables: `ok`, `refused`, `degraded data`, `rebuilding data 45%`. */
@@ -15,7 +15,7 @@ export function storageWord({ arrays, refusals }: StorageState): string {
   return "ok";
 }
 
-/** `data: level 5, degraded, 2 of 3 disks` */
+/** Describes an array, for example `data: level 5, degraded, 2 of 3 disks`. */
 export function arrayText(array: ArrayReport): string {
   const disks = `${array.working} of ${array.devices} disks`;
   return `${array.name}: level ${array.level}, ${array.state}${percentText(array)}, ${disks}`;

@@ -2,12 +2,12 @@ import type { ProcessorArchitecture } from "../../common/architecture.ts";
 import type { ClusterKey } from "../../common/membership.ts";
 import type { ClusterNode } from "./node.ts";
 
-/** PEM: the authority's own certificate, and its key (PKCS #8). */
+/** The certificate and private key (PKCS #8) of the cluster's certificate authority, both in PEM format. */
 export type Authority = { certificate: string; key: string };
 
 /**
- * Which key a node was certified with, for which credential. `boot`: as in its certificate. `given`: what it is called and where it is for as long as it
- * runs, whatever the inventory says by then; older heads did not keep it.
+ * Binds a node's certified public key to its credential. `boot` is the boot number in its certificate. `given` holds the name and
+ * address of the running node, which can differ from the inventory. Bindings from older releases have no `given`.
  */
 export type MemberBinding = {
   nodeId: number;
@@ -19,8 +19,8 @@ export type MemberBinding = {
   given?: Pick<ClusterNode, "name" | "ip">;
 };
 
-/** The newest first. `retiredAtMs`: when the one after it came. */
+/** A gossip key. `retiredAtMs` is the time at which a newer key replaced it. */
 export type KeptKey = ClusterKey & { retiredAtMs?: number };
 
-/** `members`: the numbers of those who had the newest key, with spaces between. */
+/** `keys` is sorted newest first. `members` lists the IDs of the members that had the newest key, separated by spaces. */
 export type KeptKeys = { keys: readonly KeptKey[]; members: string };

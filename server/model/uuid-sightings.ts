@@ -1,19 +1,19 @@
 import type { Mac } from "../lib/mac.ts";
 import { isSameUuid, type Uuid } from "./machine-identity.ts";
 
-/** Two machines that are on at the same time ask within this; a port moved to another machine takes longer. */
+/** Two running machines send requests within this interval. Moving a NIC to another machine takes longer. */
 const aliveMs = 600_000;
-/** Bound on what is remembered; the longest ago go first. */
+/** The maximum number of MAC addresses to remember. The least recently seen one is dropped first. */
 const portsKept = 200_000;
 
 type Sighting = { uuid: Uuid; atMs: number };
 
-/** What a request shows of who asks. `isOwnUuid`: its firmware has made it up, and the next one to run has the board's. */
+/** The identifiers in a request. `isOwnUuid` marks a UUID that the firmware generated; later boot stages send the board's UUID. */
 type Shown = { mac: Mac | undefined; uuid: Uuid | undefined; isOwnUuid?: boolean };
 
-/** With which UUIDs each port asked lately. A port that asks with two of two live machines is a MAC address that exists twice. */
+/** Remembers the UUIDs recently sent with each MAC address, to detect two running machines that use the same MAC. */
 export class UuidSightings {
-  /** The last two of each port, the newest first. */
+  /** The last two UUIDs of each MAC address, the newest first. */
   readonly #byMac = new Map<Mac, readonly Sighting[]>();
 
   note({ mac, uuid, isOwnUuid }: Shown, atMs: number): void {
@@ -28,7 +28,7 @@ export class UuidSightings {
     }
   }
 
-  /** The UUID of another machine that asked by this port a moment ago. */
+  /** Returns the UUID of another machine that recently sent a request with the same MAC address. */
   otherOf({ mac, uuid, isOwnUuid }: Shown, nowMs: number): Uuid | undefined {
     if (mac === undefined || uuid === undefined || isOwnUuid === true) return undefined;
     return this.#byMac

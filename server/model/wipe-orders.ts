@@ -1,15 +1,15 @@
 import type { DiskContent, WipeOrder } from "../../common/contract.ts";
 
-/** An order to empty disks of a node, from the administrator's word to the node's. */
+/** A request to wipe disks of a node. It is stored from the administrator's command until the node reports the result. */
 export type WipeState = WipeOrder & {
   orderedAtMs: number;
-  /** The boot that carries it: no other does. SHA-256 of its token. */
+  /** SHA-256 of the token of the only boot that may perform the wipe. */
   boot?: string;
-  /** Of the run on the node that it was spent on. */
+  /** Identifies the run on the node that has claimed the request. */
   nonce?: string;
 };
 
-/** `disks`: names, serial numbers or paths; absent: all that the node has. */
+/** `disks` lists names, serial numbers or paths. If it is absent, all disks of the node are wiped. */
 export type WipeDisksRequest = {
   node: string;
   disks?: readonly string[];
@@ -17,7 +17,7 @@ export type WipeDisksRequest = {
   dryRun?: boolean;
 };
 
-/** What was ordered, or would be, with what each disk holds as far as it is known. */
+/** The result of a wipe request or a dry run, with the known contents of each disk. */
 export type WipeDisksResponse = {
   node: string;
   dryRun: boolean;

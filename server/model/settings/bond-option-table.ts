@@ -1,6 +1,6 @@
 import type { BondMode } from "./settings.ts";
 
-/** What an option's value may be. Words are the driver's, in the order of its numbers, which it takes as well. */
+/** The allowed values of an option. `words` are in the order of the driver's numbers for them, and the driver accepts either form. */
 export type ValueKind =
   | { kind: "number"; min: number; max: number }
   | { kind: "word"; words: readonly string[] }
@@ -12,13 +12,13 @@ export type ValueKind =
 export type BondOptionRow = {
   name: string;
   value: ValueKind;
-  /** The modes in which the driver takes it. Absent: all. */
+  /** The modes in which the driver accepts the option. If absent, all modes accept it. */
   modes?: readonly BondMode[];
-  /** The names and the words by which systemd.netdev(5) knows it, where it does. */
+  /** The option's key and values in systemd.netdev(5). Absent if networkd does not support it. */
   networkd?: { key: string; unit?: "ms"; words?: Readonly<Record<string, string>> };
-  /** ifenslave(8) of Debian takes it as `bond-NAME`. */
+  /** Debian's ifenslave(8) accepts the option as `bond-NAME`. */
   ifenslave?: true;
-  /** NetworkManager takes it, since 1.42 at the latest (nm-settings-keyfile(5), [bond]). */
+  /** NetworkManager 1.42 and later accept the option (nm-settings-keyfile(5), [bond]). */
   networkManager?: true;
 };
 
@@ -33,9 +33,9 @@ const withArp: readonly BondMode[] = ["balance-rr", "active-backup", "balance-xo
 const everywhere = { ifenslave: true, networkManager: true } as const;
 
 /**
- * The options of the kernel's bonding driver (Documentation/networking/bonding.rst, drivers/net/bonding/bond_options.c) that can be
- * set for good: `mode` is a field of its own, `active_slave`, `slaves` and `queue_id` are states, and `ns_ip6_target` and `coupled_control` have no file
- * in sysfs. In the order in which they are to be written.
+ * The configurable options of the kernel's bonding driver (Documentation/networking/bonding.rst, drivers/net/bonding/bond_options.c),
+ * in the order in which they must be written. Not listed: `mode` is a separate setting; `active_slave`, `slaves` and `queue_id` are
+ * runtime state; `ns_ip6_target` and `coupled_control` have no file in sysfs.
  */
 export const bondOptionRows: readonly BondOptionRow[] = [
   {
@@ -73,7 +73,7 @@ export const bondOptionRows: readonly BondOptionRow[] = [
       words: ["none", "active", "backup", "all", "filter", "filter_active", "filter_backup"],
     },
     modes: withArp,
-    // The filters are not in systemd's list.
+    // systemd does not support the `filter` values.
     networkd: { key: "ARPValidate", words: { none: "none", active: "active", backup: "backup", all: "all" } },
     ...everywhere,
   },
@@ -89,7 +89,7 @@ export const bondOptionRows: readonly BondOptionRow[] = [
     modes: withArp,
     networkd: { key: "ARPMissedMax" },
   },
-  // The driver knows a primary only among ports that it has: the renderings set it with the port.
+  // The driver accepts only a current member as the primary, so the rendered files set this option when they add that NIC.
   { name: "primary", value: { kind: "port" }, modes: oneActive, ...everywhere },
   {
     name: "primary_reselect",
@@ -159,7 +159,7 @@ export const bondOptionRows: readonly BondOptionRow[] = [
   {
     name: "lp_interval",
     value: { kind: "number", min: 1, max: most },
-    // systemd's LearnPacketIntervalSec= has an effect only beside ARPIntervalSec=, which the modes that learn do not take.
+    // systemd's LearnPacketIntervalSec= works only together with ARPIntervalSec=, which the modes that send learning packets reject.
     networkManager: true,
   },
   {
@@ -168,7 +168,7 @@ export const bondOptionRows: readonly BondOptionRow[] = [
     networkd: { key: "GratuitousARP" },
     ...everywhere,
   },
-  // The driver's other name for the same number.
+  // The driver treats this as an alias of `num_grat_arp`.
   { name: "num_unsol_na", value: { kind: "number", min: 0, max: 255 }, ...everywhere },
   {
     name: "peer_notif_delay",

@@ -4,23 +4,23 @@ import { parseMac } from "../../lib/mac.ts";
 import { type BondOptionRow, bondOptionRows, type ValueKind } from "./bond-option-table.ts";
 import type { Bond, BondMode } from "./settings.ts";
 
-/** The mode of a bond that names none: the only one that asks nothing of the switches. */
+/** The default bonding mode. It works without any configuration on the switches. */
 export const defaultBondMode: BondMode = "active-backup";
 
-/** In milliseconds; of a bond that says nothing of how it notices a dead port: the driver's own default is never to notice. */
+/** The default link monitoring interval in milliseconds. The driver's own default is to never detect a failed link. */
 const defaultMiimon = "100";
 
-/** An option that holds for a bond: the driver's name, its value in the driver's words, a list where it takes several. */
+/** An effective option of a bond, with the driver's name and value. The value is a list if the option takes several. */
 export type BondSetting = {
   name: string;
   value: string | readonly string[];
-  /** As systemd.netdev(5) has it. Absent: it knows no such option, or no such value. */
+  /** The key and value in systemd.netdev(5). Absent if networkd does not support the option or this value. */
   networkd?: { key: string; value: string };
   ifenslave: boolean;
   networkManager: boolean;
 };
 
-/** What can be read in a bond's options, and what is wrong with the rest. `ports`: all of the bond's, in order. */
+/** Parses a bond's options. Returns the valid ones, and errors for the others. `ports` lists all members of the bond, in order. */
 export function readBondOptions(
   bond: Pick<Bond, "mode" | "options">,
   ports: readonly string[],
@@ -47,7 +47,7 @@ export function readBondOptions(
   return { settings, faults };
 }
 
-/** What is wrong with a bond's options: every fault, by option. */
+/** Returns all validation errors in a bond's options. */
 export function bondOptionFaults(
   bond: Pick<Bond, "mode" | "options">,
   ports: readonly string[],
@@ -56,8 +56,8 @@ export function bondOptionFaults(
 }
 
 /**
- * The options with what follows where nothing is said: how a dead port is noticed, whom ARP asks (the head), and of redundancy pairs the
- * first port as the primary.
+ * Adds the defaults for options that are not set: MII link monitoring, or the head as the target of ARP monitoring, and the first NIC
+ * of the redundancy pairs as the primary.
  */
 export function withDefaults(
   settings: readonly BondSetting[],
@@ -127,7 +127,7 @@ function readValue(
   }
 }
 
-/** The driver separates them by commas. */
+/** Parses a comma-separated list, which is the driver's notation. */
 function listOf(
   text: string,
   longest: number,
@@ -138,7 +138,7 @@ function listOf(
   return list.length === parsed.length && list.length <= longest ? list : undefined;
 }
 
-/** The driver watches ports in one way, and delays are its to round: they are multiples of miimon. */
+/** Checks combinations: ARP and MII monitoring exclude each other, and the driver would round delays to multiples of miimon. */
 function faultsBetween(settings: readonly BondSetting[]): ValidationError[] {
   const number = (name: string): number =>
     Number(settings.find((setting) => setting.name === name)?.value ?? 0);

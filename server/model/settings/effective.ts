@@ -3,19 +3,19 @@ import type { ClusterNode } from "../node.ts";
 import { type Shape, settingsShape } from "./shape.ts";
 import type { EffectiveSettings, Settings } from "./settings.ts";
 
-/** Settings and whose they are: `node`, `group compute`, `group compute > rack1`. */
+/** The settings of one node or group. `from` labels their origin: `node`, `group compute` or `group compute > rack1`. */
 export type SettingsLayer = { settings: Settings; from: string };
 
-/** One value in force: `path` is `["bonds", "bond0", "options", "miimon"]`. */
+/** One effective value and its origin. `path` is, for example, `["bonds", "bond0", "options", "miimon"]`. */
 export type SettingOrigin = { path: readonly string[]; value: unknown; from: string };
 
-/** What of a node its settings depend on. */
+/** The fields of a node that determine its effective settings. */
 type Inheriting = Pick<ClusterNode, "groups" | "settings">;
 type Lineages = { lineage: (groups: readonly string[]) => Lineage };
 
-/** Of a lineage: what its groups make together. */
+/** Caches the merged settings of each group inheritance chain. */
 const ofLineage = new WeakMap<Lineage, EffectiveSettings>();
-/** Of a node: for as long as it has the lineage. */
+/** Caches the merged settings of each node. An entry is valid while the node's inheritance chain stays the same. */
 const ofNode = new WeakMap<Inheriting, { lineage: Lineage; settings: EffectiveSettings }>();
 
 /**
@@ -54,26 +54,26 @@ function layersOfLineage(lineage: Lineage): SettingsLayer[] {
   );
 }
 
-/** What several layers make together, the nearest first. */
+/** Merges layers of settings. The first layer has the highest precedence. */
 export function mergedSettings(layers: readonly SettingsLayer[]): EffectiveSettings {
   return merged(settingsShape, said(layers), [], () => {}) ?? {};
 }
 
-/** Every value of `mergedSettings` and whose it is. */
+/** Returns every value of `mergedSettings` with the layer that sets it. */
 export function originsOf(layers: readonly SettingsLayer[]): SettingOrigin[] {
   const origins: SettingOrigin[] = [];
   merged(settingsShape, said(layers), [], (origin) => origins.push(origin));
   return origins;
 }
 
-/** What a layer says at one place. */
+/** The value that one layer sets at one path. */
 type Said = { value: unknown; from: string };
 
 function said(layers: readonly SettingsLayer[]): Said[] {
   return layers.map(({ settings, from }) => ({ value: settings, from }));
 }
 
-/** `layers`: those that say something at this place, the nearest first. */
+/** Merges the values at one path. `layers` holds only the layers that set this path, the nearest first. */
 function merged(
   shape: Shape,
   layers: readonly Said[],
@@ -99,18 +99,18 @@ function merged(
     }
   }
   if (Object.keys(result).length > 0) return result;
-  // A thing of which nothing is said is there all the same: `interfaces: {eth0: {}}`.
+  // A named entry exists even if it has no fields, as in `interfaces: {eth0: {}}`.
   if (path.length !== 2) return undefined;
   note({ path, value: result, from: nearest.from });
   return result;
 }
 
-/** The farthest layer's names first: a node's own come after what it inherits. */
+/** Returns the entry names of all layers, with inherited names before the node's own. */
 function namesOf(layers: readonly Said[]): Set<string> {
   return new Set(layers.toReversed().flatMap(({ value }) => Object.keys(value as object)));
 }
 
-/** What the layers say under a key; `null` ends it. */
+/** Returns the values that the layers set for a key. A `null` hides the values of all farther layers. */
 function sayingOf(key: string, layers: readonly Said[]): Said[] {
   const found: Said[] = [];
   for (const { value, from } of layers) {
@@ -122,7 +122,7 @@ function sayingOf(key: string, layers: readonly Said[]): Said[] {
   return found;
 }
 
-/** The layers to which a field may be left: up to the one that says the same thing in another way. */
+/** Returns the layers that a field may come from: those up to the first layer that sets an alternative to the field. */
 function layersInForce(
   field: string,
   ways: readonly (readonly string[])[] | undefined,

@@ -2,10 +2,10 @@ import type { SettingOrigin } from "./effective.ts";
 import type { Lineage } from "../lineage.ts";
 import type { Settings } from "./settings.ts";
 
-/** What stands for the text of a secret file wherever it would be shown. */
+/** The placeholder that is displayed instead of a secret. */
 export const hiddenText = "(secret)";
 
-/** The files that some of these layers call a secret. What is one for a single layer is one for all: its text may be of any of them. */
+/** Returns the paths of the files that any layer marks as secret. The mark covers all layers, since any may supply the content. */
 export function secretFiles(own: Settings | undefined, lineage: Lineage): ReadonlySet<string> {
   const layers = [own, ...lineage.map(({ group }) => group.settings)];
   return new Set(
@@ -27,7 +27,7 @@ export function withoutSecrets(all: Settings, secret: ReadonlySet<string>): Sett
   return { ...settings, files: Object.fromEntries(files) as NonNullable<Settings["files"]> };
 }
 
-/** The same for a single value. */
+/** Returns true if the setting at this path is the BMC password or the content of a secret file. */
 export function isSecret(
   { path }: Pick<SettingOrigin, "path">,
   secret: Pick<ReadonlySet<string>, "has">,

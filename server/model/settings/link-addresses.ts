@@ -33,7 +33,7 @@ export function mapAddresses(
   return result;
 }
 
-/** Returns the address `step` places after one such as `10.2.0.1/24`. Undefined if that is outside its network. */
+/** Adds `step` to an address such as `10.2.0.1/24`. Returns undefined if the result is outside its network. */
 export function nextLinkAddress(text: string, step: number): string | undefined {
   const address = parseLinkAddress(text);
   if (address === undefined) return undefined;

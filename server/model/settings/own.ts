@@ -2,10 +2,10 @@ import { originsOf, type SettingOrigin } from "./effective.ts";
 import { pathText } from "./path.ts";
 import type { Settings } from "./settings.ts";
 
-/** One thing that a layer says, `null` where it takes away what is inherited. */
+/** One value that a node or group sets itself. The value `null` removes an inherited setting. */
 export type OwnSetting = Pick<SettingOrigin, "path" | "value">;
 
-/** All that a layer says itself, by place as people write it. */
+/** Returns all values that a node or group sets itself, keyed by their path in text form. */
 export function ownSettings(settings: Settings = {}): ReadonlyMap<string, OwnSetting> {
   const taken = takenAway(settings).map((path): OwnSetting => ({ path, value: null }));
   const said = originsOf([{ settings, from: "" }]);

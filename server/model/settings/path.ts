@@ -1,8 +1,8 @@
 import { type Shape, settingsShape } from "./shape.ts";
 
 /**
- * The place of a setting as people write it: `bonds.bond0.options.miimon`. Names may have dots of their own (`files./etc/motd.tail.mode`,
- * `vlans.bond0.100.id`): a name ends where a field of its section follows at the end. Where that would be read otherwise the name stands in double quotes.
+ * Formats the path of a setting, such as `bonds.bond0.options.miimon`. Names may contain dots (`files./etc/motd.tail.mode`,
+ * `vlans.bond0.100.id`): a name ends where the rest of the path is a field of its section. An ambiguous name is put in double quotes.
  */
 export function pathText(path: readonly string[]): string {
   const plain = path.join(".");
@@ -11,12 +11,12 @@ export function pathText(path: readonly string[]): string {
   return path.map((key) => (/^[\w/@:-]+$/.test(key) ? key : JSON.stringify(key))).join(".");
 }
 
-/** The keys of a place; undefined when there can be no such setting. */
+/** Splits the path of a setting into its keys. Returns undefined if no such setting can exist. */
 export function parsePath(text: string): readonly string[] | undefined {
   return keysWithin(settingsShape, text);
 }
 
-/** What there is at a place. */
+/** Returns the shape of the setting at a path, or undefined if there is no such setting. */
 export function shapeAt(path: readonly string[]): Shape | undefined {
   let shape: Shape = settingsShape;
   for (const key of path) {
@@ -50,7 +50,7 @@ function keysOfNamed(of: Shape, text: string): readonly string[] | undefined {
     const keys = rest.startsWith(".") ? keysWithin(of, rest.slice(1)) : undefined;
     return keys === undefined ? undefined : [name, ...keys];
   }
-  // The shortest name after which a field stands; else all of it is the name.
+  // Use the shortest name that is followed by a valid field. If there is none, the whole text is the name.
   for (let dot = text.indexOf(".", 1); dot !== -1; dot = text.indexOf(".", dot + 1)) {
     const keys = keysWithin(of, text.slice(dot + 1));
     if (keys !== undefined) return [text.slice(0, dot), ...keys];

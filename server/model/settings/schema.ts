@@ -50,7 +50,7 @@ function whole(least: number, most: number, what: string) {
   return z.int(error).min(least, error).max(most, error);
 }
 
-/** A thing with fields. `readSettings` reports unknown fields. */
+/** Returns the schema of a map with fixed fields. `readSettings` reports unknown fields. */
 function thing<T extends z.ZodRawShape>(fields: T) {
   return z.strictObject(fields, {
     error: ({ code }) =>

@@ -5,9 +5,9 @@ import { settingHints, settingsSchema } from "./schema.ts";
 export type Shape =
   /** A value that is inherited whole. The kind selects its text notation (`text.ts`). */
   | { kind: "text" | "number" | "flag" | "list" | "pairs" | "routes" | "carrier" | "bond-option" | "content" }
-  /** Things by name. */
+  /** A map of entries, keyed by names that the user chooses. */
   | { kind: "named"; of: Shape }
-  /** `ways`: of these sets of fields, each a way of saying the same thing, only the nearest layer's is in force. */
+  /** A map with fixed fields. `ways` lists alternative sets of fields; only the set that the nearest layer uses is inherited. */
   | { kind: "fields"; fields: Readonly<Record<string, Shape>>; ways?: readonly (readonly string[])[] };
 
 /** The shape of all settings. */

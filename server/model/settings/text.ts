@@ -2,13 +2,13 @@ import { contentText, type FileContent } from "./file-content.ts";
 import type { Shape } from "./shape.ts";
 
 /**
- * The value of a setting as people write it in a flag; what it may be is the schema's to say. `null` takes away what is inherited, where a thing has a name.
+ * Parses a setting's value as written on the command line. The schema validates the result later. The notations are:
  *
- *     a list        eth0,eth1        pairs         eth0+eth1,eth2+eth3
- *     yes or no     true, false      lies on       array:scratch, disk:a
- *     routes        10.9.0.0/16 via 10.2.0.254 metric 5,default via 10.2.0.1
+ *     list       eth0,eth1      pairs     eth0+eth1,eth2+eth3
+ *     boolean    true, false    device    array:scratch, disk:a
+ *     routes     10.9.0.0/16 via 10.2.0.254 metric 5,default via 10.2.0.1
  *
- * Everything may be written as JSON too, and a thing with all its fields has to be.
+ * Structured values may also be written as JSON, and maps must be. `null` on a named entry removes the inherited entry.
  */
 export function readSettingText(text: string, shape: Shape): unknown {
   switch (shape.kind) {
@@ -45,7 +45,7 @@ export function readSettingText(text: string, shape: Shape): unknown {
   }
 }
 
-/** The other way round. */
+/** Formats a value in the notation that `readSettingText` parses. */
 export function settingText(value: unknown, shape: Shape): string {
   switch (shape.kind) {
     case "text":
@@ -88,7 +88,7 @@ function wordsOf(text: string): string[] {
   return text === "" ? [] : text.split(",").map((word) => word.trim());
 }
 
-/** What stands in brackets or braces, where it is JSON. */
+/** Parses a JSON array or object. Returns undefined for any other text. */
 function jsonOf(text: string): unknown {
   if (!/^\s*[[{]/.test(text)) return undefined;
   try {

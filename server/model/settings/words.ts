@@ -2,7 +2,7 @@ import { parseSize, parseSizeRange } from "../../../common/sizes.ts";
 import { type Ipv4, ipv4ToNumber, parseIpv4 } from "../../lib/ipv4.ts";
 import { type Ip, parseIpv6 } from "../../lib/ipv6.ts";
 
-/** An address of a link with its prefix, as `10.2.0.1/24`. */
+/** The address of an interface with its prefix length, such as `10.2.0.1/24`. */
 export type LinkAddress = { ip: Ip; bits: number };
 
 /** Reads `10.2.0.1/24` and `fd77::1/64`. */
@@ -15,7 +15,7 @@ export function parseLinkAddress(text: string): LinkAddress | undefined {
   return ip6 !== undefined && bits >= 1 && bits <= 128 ? { ip: ip6, bits } : undefined;
 }
 
-/** Returns the first address of one that counts up over a range, written `10.2.0.1/24+` or `10.2.0.1+/24`. */
+/** Returns the start of an address sequence, which is written `10.2.0.1/24+` or `10.2.0.1+/24`. Returns undefined for other text. */
 export function countedAddress(text: string): string | undefined {
   return /^[^+]+\+(?:\/\d+)?$/.test(text) ? text.replace("+", "") : undefined;
 }
@@ -26,7 +26,7 @@ export function parsePartitionName(name: string): { parent: string; key: string 
   return parent === undefined || key === undefined ? undefined : { parent, key: `0x${key}` };
 }
 
-/** Reads where a route leads: `default`, or a network by its lowest address. */
+/** Parses the destination of a route: `default` or a network. An IPv4 network must have no host bits set. */
 export function parseRouteTarget(text: string): LinkAddress | "default" | undefined {
   if (text === "default") return "default";
   const target = parseLinkAddress(text);
@@ -38,7 +38,7 @@ export function parseGateway(text: string): Ip | undefined {
   return parseIpv4(text) ?? parseIpv6(text);
 }
 
-/** What is wrong with the name of a network interface in Linux (dev_valid_name() in net/core/dev.c), or would be with its files below /proc/sys. */
+/** Returns why an interface name is invalid in Linux (dev_valid_name() in net/core/dev.c) or in /proc/sys paths, or undefined. */
 export function linkNameFault(name: string): string | undefined {
   if (name.length > 15)
     return `${JSON.stringify(name)} has ${name.length} characters; Linux allows at most 15 in an interface name`;
@@ -53,12 +53,12 @@ export function isSize(text: string): boolean {
   return parseSize(text) !== undefined;
 }
 
-/** True for `18GB`, and `17GB-19GB` the right way round. */
+/** Returns true for a size such as `18GB`, or an ascending range such as `17GB-19GB`. */
 export function isSizeRange(text: string): boolean {
   return parseSizeRange(text) !== undefined;
 }
 
-/** An absolute path of which every name is what it says. */
+/** Returns true for a normalized absolute path: one without `.`, `..`, empty components or control characters. */
 export function isCleanPath(path: string): boolean {
   if (path.length > 1024 || /\p{Cc}/u.test(path)) return false;
   const [root, ...names] = path.split("/");

@@ -10,10 +10,10 @@ import {
   raspberryPi,
 } from "../../../server/model/arch.ts";
 
-/** The IANA registry "Processor Architecture Types", by number: what each fetches its loader by. */
+/** The numbers in the IANA registry "Processor Architecture Types" whose firmware boots over HTTP. */
 const httpCodes = new Set([15, 16, 17, 18, 19, 20, 23, 24, 26, 28, 30, 38, 40]);
 
-test("all 42 assigned numbers are known by name, and by HTTP or TFTP as the registry has them", () => {
+test("all 42 assigned numbers have a name and the transport that the IANA registry lists", () => {
   for (let code = 0; code < 42; code += 1) {
     const { name, transport } = architectureOf(code);
     assert.doesNotMatch(name, /^arch-/, String(code));
@@ -24,7 +24,7 @@ test("all 42 assigned numbers are known by name, and by HTTP or TFTP as the regi
   assert.equal(architectureOf(41), raspberryPi);
 });
 
-test("a name leads to the row of its number; x86-64 has two numbers", () => {
+test("a firmware type is found by its name, and x86-64 has two numbers", () => {
   for (let code = 0; code < 42; code += 1) {
     const row = architectureOf(code);
     assert.deepEqual(architectureNamed(row.name), row);
@@ -33,7 +33,7 @@ test("a name leads to the row of its number; x86-64 has two numbers", () => {
   assert.equal(architectureNamed("arch-77").loader, undefined);
 });
 
-test("machines that we have loaders for, by TFTP and by HTTP", () => {
+test("loaders exist for the supported firmware types, and loaderFiles lists all of them", () => {
   const withLoader = Array.from({ length: 42 }, (_, code) => code).filter(
     (code) => architectureOf(code).loader !== undefined,
   );
@@ -46,7 +46,7 @@ test("machines that we have loaders for, by TFTP and by HTTP", () => {
   );
 });
 
-test("a BIOS is given PXELINUX where that is chosen, else iPXE, UEFI the other choices", () => {
+test("BIOS gets PXELINUX if configured and otherwise iPXE; UEFI gets GRUB if configured", () => {
   assert.equal(loaderOf(architectureOf(0), "pxelinux"), "lpxelinux.0");
   assert.equal(loaderOf(architectureOf(7), "pxelinux"), "snponly.efi");
   assert.equal(loaderOf(architectureOf(0), "grub"), "undionly.kpxe");
@@ -56,13 +56,13 @@ test("a BIOS is given PXELINUX where that is chosen, else iPXE, UEFI the other c
   assert.equal(loaderOf(architectureOf(6), "grub"), undefined);
 });
 
-test("shim where there is one, GRUB where there is none, iPXE where there is neither", () => {
+test("shim falls back to GRUB, and then to iPXE, if the firmware type lacks it", () => {
   const files = [7, 9, 11, 16, 0, 6].map((code) => loaderOf(architectureOf(code), "shim"));
   const signed = "shimx64.efi";
   assert.deepEqual(files, [signed, signed, "grubnetaa64.efi", "grubhttpx64.efi", "undionly.kpxe", undefined]);
 });
 
-test("a signed loader is looked for in the site's own directory and where Debian has it, never among unsigned ones", () => {
+test("a signed loader is searched only in the site's directory and at Debian's path for signed files", () => {
   const directories = ["/own", "/usr/lib/grub/x86_64-efi/monolithic"];
   const paths = (file: string): string[] =>
     placesOfLoader(file, directories).map((place) => `${place.directory}/${place.file}`);

@@ -13,7 +13,7 @@ const groups: Record<string, Group> = {
 const directory = { lineage: lineagesOf((name) => groups[name]) };
 const node = nodeOf("n1", "10.77.0.5", []);
 
-test("the node before its groups, the first group that sets it before the others, the site last", () => {
+test("the node takes precedence, then its groups in order, then the site", () => {
   const loader = (own: object) =>
     inherited("loader", { ...node, ...own }, directory, { loader: "ipxe" as const });
   assert.deepEqual(loader({}), { value: "ipxe", from: "site" });
@@ -22,7 +22,7 @@ test("the node before its groups, the first group that sets it before the others
   assert.deepEqual(loader({ groups: ["ipxe"], loader: "grub" }), { value: "grub", from: "node" });
 });
 
-test("each setting for itself; a machine that is no node has the site's", () => {
+test("each setting is inherited separately, and an unknown machine gets the site's value", () => {
   const site = { image: "debian-13", loader: "grub" } as const;
   const both = { ...node, groups: ["grub", "ipxe"] };
   assert.deepEqual(inherited("image", both, directory, site), { value: "debian-12", from: "group ipxe" });

@@ -18,7 +18,7 @@ function after(...changes: readonly JobRulesChange[]): JobRules {
   return changes.reduce<JobRules>((rules, change) => changedRules(rules, change, said), {});
 }
 
-test("each rule comes and goes by itself", () => {
+test("each rule is set and removed independently of the others", () => {
   const drain = { kind: "drain", now: false } as const;
   const block = { kind: "block" } as const;
   const limit = { kind: "limit", limit: 3 } as const;
@@ -30,7 +30,7 @@ test("each rule comes and goes by itself", () => {
   assert.deepEqual(after({ kind: "limit", limit: 0 }), { limit: 0 });
 });
 
-test("a rule that is so already changes nothing", () => {
+test("a change that is already in effect returns the same rules", () => {
   const all: readonly JobRulesChange[] = [
     { kind: "drain", now: true },
     { kind: "block" },
@@ -47,7 +47,7 @@ test("a rule that is so already changes nothing", () => {
   for (const change of nothing) assert.equal(changedRules(none, change, said), none);
 });
 
-test("to end the rest of a drained node is a change; who drained it, and when, stays", () => {
+test("evicting the jobs of a drained node keeps the original time and user of the drain", () => {
   const rules = changedRules(
     after({ kind: "drain", now: false }),
     { kind: "drain", now: true },
@@ -57,7 +57,7 @@ test("to end the rest of a drained node is a change; who drained it, and when, s
   assert.equal(changedRules(rules, { kind: "drain", now: false }, said), rules);
 });
 
-test("a drained node is settled by its own word, said since then, or when it runs nothing", () => {
+test("a drained node is settled once it acknowledges the drain with no jobs left, or if it cannot run jobs", () => {
   const rules = after({ kind: "drain", now: false });
   const word = (phase: Phase, heard: HeardJobs | undefined): boolean | undefined =>
     nodeJobs(rules, phase, heard).settled;
@@ -71,7 +71,7 @@ test("a drained node is settled by its own word, said since then, or when it run
     assert.equal(word(phase, { jobs: jobs(2, false) }), true, phase);
 });
 
-test("words for lists", () => {
+test("job rules are summarized in short texts", () => {
   assert.equal(jobsWord({ guests: 4 }), undefined);
   assert.equal(
     jobsWord({ drained: { ...said, evicts: false }, guests: 1, settled: false }),
@@ -83,7 +83,7 @@ test("words for lists", () => {
   assert.equal(changeText({ kind: "limit", limit: 1 }), "accepts at most 1 job from other nodes");
 });
 
-test("a limit is what gossip can tell", () => {
+test("a job limit must fit in a gossip entry", () => {
   checkChange({ kind: "limit", limit: 1023 });
   assert.throws(() => checkChange({ kind: "limit", limit: 1024 }), /0 to 1023/);
 });

@@ -13,7 +13,7 @@ function groupsOf(parents: Readonly<Record<string, readonly string[]>>): (name: 
 
 const rack = groupsOf({ gpu: ["compute", "debug"], compute: ["rack1"], debug: ["rack1"], rack1: [] });
 
-test("each group before its parents, in their orders, each once", () => {
+test("the inheritance chain lists each group once, in order and before its parents", () => {
   const lineage = lineagesOf(rack);
   assert.deepEqual(
     lineage(["debug", "gpu"]).map(({ from }) => from),
@@ -24,7 +24,7 @@ test("each group before its parents, in their orders, each once", () => {
   assert.deepEqual(lineage(["unknown"]), []);
 });
 
-test("a loop is found and named, and a lineage ends in spite of it", () => {
+test("an inheritance loop is reported with its path, and the chain is still finite", () => {
   const loop = groupsOf({ a: ["b"], b: ["c", "a"], c: ["c"], d: ["a"] });
   assert.deepEqual(loopFrom("a", loop), ["a", "b", "a"]);
   assert.deepEqual(loopFrom("c", loop), ["c", "c"]);
@@ -35,7 +35,7 @@ test("a loop is found and named, and a lineage ends in spite of it", () => {
   );
 });
 
-test("whatever the groups, a lineage has each once, and there is a loop exactly where a group is its own ancestor", () => {
+test("for any groups, the chain has no duplicates, and a loop is reported only for a group that is its own ancestor", () => {
   const name = fc.constantFrom("a", "b", "c", "d", "e");
   fc.assert(
     fc.property(

@@ -16,7 +16,7 @@ import {
   relayPortText,
 } from "../../../server/model/machine-identity.ts";
 
-test("a UUID is read with and without hyphens, in either case; what names no machine is none", () => {
+test("a UUID is parsed with or without hyphens in either case; invalid and placeholder UUIDs are rejected", () => {
   const uuid = "4c4c4544-0042-3510-8054-b7c04f4e3732";
   assert.equal(parseUuid("4C4C4544-0042-3510-8054-B7C04F4E3732"), uuid);
   assert.equal(parseUuid(uuid.replaceAll("-", "")), uuid);
@@ -34,7 +34,7 @@ test("a client identifier is read as bytes or as text", () => {
   }
 });
 
-test("a switch port is read as switches and people write it", () => {
+test("a switch port is parsed from text, a MAC address or hexadecimal", () => {
   assert.equal(parseRelayPort("sw1/ge-0/0/1"), "737731/67652d302f302f31", "the first slash parts the two");
   assert.equal(parseRelayPort("00:1B:21:aa:00:01/eth7"), "001b21aa0001/65746837", "a MAC means its bytes");
   assert.equal(parseRelayPort("hex:0006001b21aa0001/hex:000400010007"), "0006001b21aa0001/000400010007");
@@ -43,7 +43,7 @@ test("a switch port is read as switches and people write it", () => {
   }
 });
 
-test("ports count up by their last number, and not past what a port can be", () => {
+test("a switch port sequence increments the last number of the circuit ID, and fails if there is none", () => {
   const next = (text: string, step: number): string | undefined => {
     const port = parseRelayPort(text);
     assert.ok(port);
@@ -58,7 +58,7 @@ test("ports count up by their last number, and not past what a port can be", () 
   assert.equal(next("sw1/uplink", 0), "sw1/uplink");
 });
 
-test("identifiers as they are shown are read back as the same", () => {
+test("formatted identifiers parse back to the same value", () => {
   const bytes = fc.oneof(
     fc.uint8Array({ minLength: 1, maxLength: 20 }),
     fc.string({ minLength: 1, maxLength: 20 }).map((text) => Buffer.from(text, "latin1")),
@@ -82,7 +82,7 @@ test("identifiers as they are shown are read back as the same", () => {
   );
 });
 
-test("a UUID the other way round is that of EDK2's DUID, and twice round itself", () => {
+test("swapping a UUID's byte order gives the form in EDK2's DUID, and swapping twice restores it", () => {
   const uuid = "4c4c4544-0042-3510-8054-b7c04f4e3732" as Uuid;
   const turned = "44454c4c-4200-1035-8054-b7c04f4e3732" as Uuid;
   assert.equal(uuidTheOtherWayRound(uuid), turned);
@@ -91,7 +91,7 @@ test("a UUID the other way round is that of EDK2's DUID, and twice round itself"
   assert.equal(isSameUuid(uuid, "4c4c4544-0042-3510-8054-b7c04f4e3733" as Uuid), false);
 });
 
-test("the DUID in a client identifier of RFC 4361, and none in any other", () => {
+test("a DUID is extracted only from an RFC 4361 client identifier", () => {
   assert.equal(duidOfClientId("ff12345678000400010203" as ClientId), "000400010203");
   assert.equal(duidOfClientId("01525400000001" as ClientId), undefined);
   assert.equal(duidOfClientId("ff12345678" as ClientId), undefined);

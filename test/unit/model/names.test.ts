@@ -16,7 +16,7 @@ import { isNodeName } from "../../../server/model/node.ts";
 import { linkNameFault } from "../../../server/model/settings/words.ts";
 import { createTemplates } from "../../../server/template/engine.ts";
 
-/** What would lead elsewhere, mixed with what names are made of. */
+/** Generates fragments of names, mixed with path separators and other special characters. */
 const piece = fc.oneof(
   {
     weight: 3,
@@ -43,7 +43,7 @@ const piece = fc.oneof(
 );
 const anyName = fc.array(piece, { minLength: 1, maxLength: 4 }).map((pieces) => pieces.join(""));
 
-/** The name is one entry of the directory that it is looked for in, and cannot be taken for an option. */
+/** Returns true if the name is a single path component and cannot be mistaken for a command-line option. */
 function isOneEntry(name: string): boolean {
   const place = join("/base", name);
   return dirname(place) === "/base" && basename(place) === name && !/^[-.~]|\p{Cc}/u.test(name);
@@ -81,7 +81,7 @@ function accepts(read: () => unknown): boolean {
 }
 
 for (const [what, accepted] of Object.entries(isAccepted)) {
-  test(`the name of ${what} is one entry of its directory, whatever it is`, () => {
+  test(`every accepted name of ${what} is a single path component`, () => {
     let taken = 0;
     fc.assert(
       fc.property(anyName, (name) => {
@@ -95,7 +95,7 @@ for (const [what, accepted] of Object.entries(isAccepted)) {
   });
 }
 
-test("a reference to an image has names only", () => {
+test("every part of an accepted image reference is a single path component", () => {
   fc.assert(
     fc.property(anyName, (text) => {
       const found = parseReference(text);
@@ -107,7 +107,7 @@ test("a reference to an image has names only", () => {
   );
 });
 
-test("a template's name leads out of no directory", () => {
+test("a template name cannot point outside the template directory", () => {
   const templates = createTemplates("/nonexistent/templates");
   fc.assert(
     fc.property(anyName, (template) => {
@@ -118,14 +118,14 @@ test("a template's name leads out of no directory", () => {
           place.startsWith("/base/") && !/(^|\/)\.\.?(\/|$)/.test(template),
           JSON.stringify(template),
         );
-      // Whoever asks: none is there, and nothing else is read.
+      // No template exists, so rendering must fail for every name instead of reading another file.
       assert.throws(() => templates.render(template, {}), AppError);
     }),
     { numRuns: 2000 },
   );
 });
 
-test("a file of a node lies where its path says, and nowhere else", () => {
+test("every accepted path of a node's file is normalized and has no control characters", () => {
   fc.assert(
     fc.property(anyName, (name) => {
       const path = `/${name}`;
@@ -137,7 +137,7 @@ test("a file of a node lies where its path says, and nowhere else", () => {
   );
 });
 
-test("a lab's name is one entry of its directories", () => {
+test("every accepted lab name gives a directory directly below /run", () => {
   fc.assert(
     fc.property(anyName, (name) => {
       if (!accepts(() => labPaths(name))) return;

@@ -7,7 +7,7 @@ import { expandNewNames, expandRange, type RangeLookup } from "../../../server/m
 
 const anyName: RangeLookup = { hasNode: () => true, group: () => [], all: () => [] };
 
-/** The names as written, whatever they are. */
+/** Expands a range without checking that its nodes exist. */
 function expand(text: string): readonly string[] {
   return expandRange(text, anyName);
 }
@@ -76,12 +76,12 @@ describe("operators and groups", () => {
 });
 
 describe("unknown names", () => {
-  it("are all named at once, folded, nodes and groups", () => {
+  it("are all reported in one error, with nodes and groups folded into ranges", () => {
     const error = refusal(() => expandRange("n[001-006],@cpu,nope,@gpus", rack));
     assert.equal(error.code, "not-found");
     assert.equal(error.message, "no such node: n[005-006],nope; no such group: @cpu,@gpus");
   });
-  it("are an error behind ! and & too", () => {
+  it("are also an error after ! and &", () => {
     assert.equal(refusal(() => expandRange("all,!n9", rack)).message, "no such node: n9");
     assert.equal(refusal(() => expandRange("all&n9", rack)).message, "no such node: n9");
   });
@@ -132,11 +132,11 @@ describe("malformed ranges", () => {
       assert.equal(caret, `${" ".repeat(character - 1)}^`);
     });
   }
-  it("only exclusions", () => {
+  it("a range with only exclusions is rejected", () => {
     const error = refusal(() => expandNewNames("!n5"));
     assert.match(error.message, /!n5 only excludes nodes; to select all other nodes, write all,!n5/);
   });
-  it("a long range is shown only around the fault", () => {
+  it("the error for a long range shows only the text around the mistake", () => {
     const error = refusal(() => expandNewNames(`${"n1,".repeat(100)}?${",n2".repeat(100)}`));
     const [line = "", caret = ""] = error.faults[0]?.message.split("\n") ?? [];
     assert.ok(line.length < 80);
@@ -147,21 +147,21 @@ describe("malformed ranges", () => {
       assert.match(refusal(() => expandNewNames(range)).message, /more than 100,000 names/);
     });
   }
-  it("100,000 names are not too many", () => assert.equal(expand("n[1-100000]").length, 100_000));
+  it("exactly 100,000 names are accepted", () => assert.equal(expand("n[1-100000]").length, 100_000));
 });
 
 describe("names for new nodes", () => {
-  it("need not exist, and excluding one that is not there is no error", () => {
+  it("need not exist, and excluding a name outside the range is not an error", () => {
     assert.deepEqual(expandNewNames("n[1-3],!n[2,7]"), ["n1", "n3"]);
   });
   for (const range of ["@compute", "all", "n1,@*"]) {
-    it(`${range} cannot name any`, () => {
+    it(`${range} cannot be used to name new nodes`, () => {
       const error = refusal(() => expandNewNames(range));
       assert.equal(error.code, "invalid");
       assert.match(error.message, /cannot be used to name new ones/);
     });
   }
-  it("must be host name labels; the wrong ones are named", () => {
+  it("must be valid host names, and the error lists the invalid ones", () => {
     const error = refusal(() => expandNewNames("n1,N[2-3],n_4,n-"));
     assert.equal(error.message, "not a valid host name: n_4,n-");
   });
@@ -184,13 +184,13 @@ describe("folding", () => {
       assert.equal(foldNames(names.split(" ").filter(Boolean)), folded);
     });
   }
-  it("groups keep their sign", () => assert.equal(foldNames(["a1", "a2", "b"], "@"), "@a[1-2],@b"));
+  it("group names keep their @ prefix", () => assert.equal(foldNames(["a1", "a2", "b"], "@"), "@a[1-2],@b"));
 
   const name = fc.stringMatching(/^[a-z0-9]{1,2}[a-z0-9-]{0,6}[0-9]{0,3}$/).filter((text) => text !== "all");
   const numbered = fc
     .tuple(fc.constantFrom("n", "r1n", "node-", ""), fc.nat(120), fc.constantFrom(1, 2, 3))
     .map(([stem, number, width]) => stem + String(number).padStart(width, "0"));
-  it("gives back the same set of names", () => {
+  it("a folded range expands to the same set of names", () => {
     fc.assert(
       fc.property(fc.uniqueArray(fc.oneof(name, numbered), { minLength: 1, maxLength: 60 }), (names) => {
         assert.deepEqual(expand(foldNames(names)).toSorted(), names.toSorted());
@@ -205,7 +205,7 @@ describe("folding", () => {
       }),
     );
   });
-  it("any text is either a set of names or refused, never anything else", () => {
+  it("any text either expands to names or is rejected as invalid", () => {
     const piece = fc.constantFrom(
       "n",
       "[",

@@ -5,7 +5,7 @@ import { bondOptionFaults, readBondOptions } from "../../../../server/model/sett
 
 const ports = ["zn1", "zn2"];
 
-test("every fault of a bond's options is told", () => {
+test("all errors in a bond's options are reported", () => {
   const options = {
     mode: "802.3ad",
     active_slave: "zn1",
@@ -39,7 +39,7 @@ test("every fault of a bond's options is told", () => {
   ]);
 });
 
-test("values are the driver's words or its numbers, and read the same", () => {
+test("a value can be given by the driver's name or number for it, and is normalized", () => {
   const read = (mode: "802.3ad" | "balance-alb", options: Record<string, string | number>): unknown =>
     readBondOptions({ mode, options }, ports).settings.map(({ name, value }) => [name, value]);
   assert.deepEqual(read("802.3ad", { lacp_rate: 1, ad_select: "bandwidth", miimon: "0100" }), [
@@ -50,7 +50,7 @@ test("values are the driver's words or its numbers, and read the same", () => {
   assert.deepEqual(read("balance-alb", { primary: "zn2" }), [["primary", "zn2"]]);
 });
 
-test("what a mode does not take is a fault there and nowhere else", () => {
+test("an option that the bond's mode does not support is an error", () => {
   for (const [option, value, mode] of [
     ["arp_interval", 100, "802.3ad"],
     ["arp_validate", "all", "balance-tlb"],

@@ -58,7 +58,7 @@ test("maps merge by name and field, the node before its groups, a group before i
   ]);
 });
 
-test("null takes away what is inherited, and what is said nearer stands alone", () => {
+test("null removes an inherited entry, and a nearer layer can define the entry again", () => {
   const gone = node({ bonds: { bond0: null } }, "compute");
   assert.deepEqual(effectiveSettings(gone, directory), { services: { "ssh.service": "on" } });
   const anew = layers(
@@ -71,7 +71,7 @@ test("null takes away what is inherited, and what is said nearer stands alone", 
   assert.deepEqual(effectiveSettings(option, directory).bonds?.["bond0"]?.options, { miimon: 100 });
 });
 
-test("of two ways to say the same thing the nearest layer's is in force", () => {
+test("only the nearest layer's choice among alternative fields takes effect", () => {
   const ways = layers(
     { interfaces: { a: { mtu: 9000 } }, files: { "/etc/motd": { content: "hello" } } },
     {
@@ -86,7 +86,7 @@ test("of two ways to say the same thing the nearest layer's is in force", () => 
   });
 });
 
-test("nodes of like groups have the very same settings, until a group changes", () => {
+test("nodes with the same groups share one settings object until a group changes", () => {
   const [one, other] = [node(undefined, "compute"), node(undefined, "compute")];
   assert.equal(effectiveSettings(one, directory), effectiveSettings(other, directory));
   const own = node({ root: "ram" }, "compute");
@@ -97,7 +97,7 @@ test("nodes of like groups have the very same settings, until a group changes", 
   assert.deepEqual(effectiveSettings(own, changed), { root: "ram" });
 });
 
-test("layers may be merged from the farthest on, one by one", () => {
+test("merging layers one at a time, from the farthest, gives the same result", () => {
   fc.assert(
     fc.property(fc.array(anySettings, { maxLength: 4 }), (all) => {
       let inSteps = mergedSettings([]);
@@ -107,7 +107,7 @@ test("layers may be merged from the farthest on, one by one", () => {
   );
 });
 
-test("what is in force is in force again, and a layer that says the same changes nothing", () => {
+test("merging is idempotent, and empty layers change nothing", () => {
   fc.assert(
     fc.property(anySettings, anySettings, (near, far) => {
       const merged = mergedSettings(layers(near, far));
@@ -118,7 +118,7 @@ test("what is in force is in force again, and a layer that says the same changes
   );
 });
 
-test("origins are all the values in force, each of the layer named", () => {
+test("origins list every effective value with the layer that sets it", () => {
   fc.assert(
     fc.property(fc.array(anySettings, { minLength: 1, maxLength: 4 }), (all) => {
       const merged = mergedSettings(layers(...all));
@@ -134,7 +134,7 @@ test("origins are all the values in force, each of the layer named", () => {
   );
 });
 
-test("every place of a setting is read as it is written", () => {
+test("every formatted setting path parses back to the same keys", () => {
   fc.assert(
     fc.property(anySettings, (settings) => {
       for (const { path } of originsOf(layers(settings))) assert.deepEqual(parsePath(pathText(path)), path);
@@ -149,7 +149,7 @@ test("every place of a setting is read as it is written", () => {
   }
 });
 
-test("the schema takes what it gives, and refuses the rest with a place and no exception", () => {
+test("the schema accepts valid settings unchanged, and returns errors with paths instead of throwing", () => {
   fc.assert(
     fc.property(anySettings, (settings) => {
       assert.deepEqual(readSettings(settings), { settings });
@@ -164,7 +164,7 @@ test("the schema takes what it gives, and refuses the rest with a place and no e
   );
 });
 
-test("all faults are told at once, in the words of the one who wrote them", () => {
+test("all errors are reported at once, with the paths that the user wrote", () => {
   const read = readSettings({
     rooot: "nfs",
     bonds: { bond0: { mode: "active", ports: ["eth0", 7], options: { "mii mon": 1 } } },
@@ -225,7 +225,7 @@ function valueAt(target: unknown, path: readonly string[]): unknown {
   return value;
 }
 
-test("a card has one of the names that nodes give to theirs", () => {
+test("a card name must be onboard, znyx, or znyx with a number from 2", () => {
   const taken = [
     "onboard",
     "znyx",
