@@ -1,4 +1,4 @@
-/** So many at once, and so many a second after that: a machine that floods costs no more than this. */
+/** A token bucket that allows `burst` actions at once and then `perSecond`. It limits the work that a flood can cause. */
 export class Allowance {
   readonly #burst: number;
   readonly #perSecond: number;
@@ -11,7 +11,7 @@ export class Allowance {
     this.#left = burst;
   }
 
-  /** False when there is nothing left at this time; a clock that was set back gives nothing and takes nothing away. */
+  /** Takes one token, or returns false if none is left. Setting the clock back neither adds nor removes tokens. */
   take(nowMs: number): boolean {
     const passedMs = Math.max(0, nowMs - this.#atMs);
     this.#left = Math.min(this.#burst, this.#left + (passedMs / 1000) * this.#perSecond);

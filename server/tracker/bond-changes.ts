@@ -17,7 +17,7 @@ export function bondChanges(
 
 function failover(before: BondReport | undefined, { name, active, failovers }: BondReport): BondNews[] {
   if (before === undefined || active === undefined) return [];
-  // There and back again between two reports is one as well, and so is one with a report in between that has no active port.
+  // The counter reveals failovers that `active` hides: a switch away and back between reports, or one after a report with no active NIC.
   const moved = before.active !== undefined && before.active !== active;
   if (!moved && failovers <= before.failovers) return [];
   const from = before.active === undefined ? "" : `from ${before.active} `;

@@ -2,8 +2,8 @@ import type { BootEvent } from "../model/boot-event.ts";
 import { type Phase, stepIndex } from "../model/phase.ts";
 
 /**
- * True when the event begins another boot of a machine that stands at `phase`. Firmware repeats its DISCOVER, a chained
- * iPXE asks by DHCP again, and our script starts over when a download fails: none of these is a new boot.
+ * Returns true if the event starts a new boot of a machine in `phase`. These do not start one: firmware that repeats its DISCOVER, a
+ * chained iPXE that sends its own DHCP request, and a boot script that restarts after a failed download.
  */
 export function beginsBoot(phase: Phase, event: BootEvent): boolean {
   if (event.kind === "offered" && event.client === "firmware") return phase !== "offered";

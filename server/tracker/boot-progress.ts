@@ -2,7 +2,7 @@ import type { RecordedEvent } from "../model/boot-record.ts";
 import { type Phase, stepIndex } from "../model/phase.ts";
 import { isAccessRefusal } from "./access-findings.ts";
 
-/** The latest activity in a boot, and the refusal that it has not got past. */
+/** The time of the latest activity in a boot, and the refusal that still blocks the boot, if any. */
 export type Progress = {
   bootId: number;
   atMs: number;

@@ -4,29 +4,29 @@ import { nextPhase, type Phase } from "../model/phase.ts";
 import { Allowance } from "./allowance.ts";
 import { beginsBoot } from "./boot-boundary.ts";
 
-/** A machine's place: its phase and the boot it is in. */
+/** A machine's phase, its current boot and its event limits. */
 export type BootState = {
   phase: Phase;
   phaseSinceMs: number;
   boot: Boot | undefined;
-  /** Events of this boot since the head began. */
+  /** The number of events in this boot since the head started. */
   events: number;
-  /** Those of them that the node reported itself. They have their own limit, which other clients cannot use up. */
+  /** How many of those events the node reported itself. They have their own limit, which other clients cannot use up. */
   ownEvents: number;
-  /** For what anybody can make the head see in this machine's name. */
+  /** The rate limit for unauthenticated events, which any client can cause in this machine's name. */
   seen: Allowance | undefined;
-  /** For what the node says of itself. */
+  /** The rate limit for the node's own authenticated reports. */
   said: Allowance | undefined;
 };
 
 export type Step = { begins: boolean; phase: Phase; phaseSinceMs: number };
 
-/** More than the chattiest firmware; a boot has about a dozen. */
+/** This is more than any firmware causes. A normal boot has about a dozen events. */
 const eventRate = { burst: 100, perSecond: 2 };
-/** Of one boot; what the machine does that changes its phase is recorded even then. */
+/** The maximum number of events in one boot. Events that change the phase are still recorded beyond it. */
 const eventsOfBoot = 1000;
 
-/** What a node says of itself, with proof of who it is. */
+/** The kinds of event that come from a node's authenticated reports. */
 const ownWords: ReadonlySet<BootEvent["kind"]> = new Set([
   "starting",
   "root",
@@ -54,7 +54,7 @@ export function newBootState(phaseSinceMs: number): BootState {
   };
 }
 
-/** Where an event takes a machine. */
+/** Returns the machine's phase after an event, and whether the event starts a new boot. */
 export function stepOf(state: BootState, event: BootEvent): Step {
   const begins = beginsBoot(state.phase, event);
   const ownPhase = event.kind === "offered" && event.client === "system";
@@ -70,9 +70,9 @@ export function isKept({ events }: BootState, { kind }: BootEvent): boolean {
   return events <= eventsOfBoot || (kind !== "lost" && kind !== "returned");
 }
 
-/** False when the machine has caused more than any does: the event is then as if it had not been. */
+/** Returns false if the machine has exceeded its event limits. The tracker then ignores the event. */
 export function isWithinRate(state: BootState, event: BootEvent, step: Step): boolean {
-  if (event.kind === "lost" || event.kind === "returned") return true; // the head's own word, after seconds of silence
+  if (event.kind === "lost" || event.kind === "returned") return true; // The head creates these events itself.
   const count = isOwnEvent(event) ? state.ownEvents : state.events;
   if (count >= eventsOfBoot && step.phase === state.phase && !step.begins) return false;
   if (isOwnEvent(event)) return (state.said ??= new Allowance(eventRate)).take(event.atMs);

@@ -23,8 +23,8 @@ export function lastEventOf(events: readonly BootEvent[], step: BootStep): BootE
 }
 
 /**
- * One row for each step of a boot. A step is done when its event was seen, or when a later one was (a firmware that is
- * an iPXE fetches no loader: such a step is left out).
+ * Returns one row for each boot step. A step is done once its event was seen. A step without an event is omitted if a later step was
+ * seen: for example, firmware with a built-in iPXE fetches no loader.
  */
 export function stepsOf(events: readonly BootEvent[], phase: Phase, stuck: boolean): WhyStep[] {
   const startedAtMs = events[0]?.atMs ?? 0;

@@ -1,8 +1,8 @@
-/** Hands each value to everyone who listens. A listener that throws is dropped, the others go on. */
+/** Publishes each value to all listeners. A listener that throws is removed, and the others still receive the value. */
 export class Bus<T> {
   readonly #listeners = new Set<(value: T) => void>();
 
-  /** @returns the way out. */
+  /** Adds a listener and returns a function that removes it. */
   subscribe(listener: (value: T) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

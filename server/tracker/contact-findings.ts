@@ -4,7 +4,7 @@ import type { Contact } from "../model/contact.ts";
 import { contactText } from "./contact-text.ts";
 
 type Record = {
-  /** Of the last boot, oldest first. */
+  /** The events of the last boot, oldest first. */
   events: readonly BootEvent[];
   /** The machine's latest request of each protocol, oldest first. */
   contacts?: readonly Contact[];

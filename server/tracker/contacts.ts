@@ -4,11 +4,11 @@ import type { Directory } from "../model/directory.ts";
 import { claimedNode } from "../model/identify.ts";
 import { Allowance } from "./allowance.ts";
 
-/** MAC and IP addresses outside the inventory, in each of two generations. */
+/** Addresses outside the inventory are cached in two generations. This is the maximum size of each. */
 const addressesPerGeneration = 10_000;
 const newAddressRate = { burst: 10_000, perSecond: 200 };
 
-/** Longer paths and reasons are cut. */
+/** Longer paths and reasons are truncated to this length. */
 const longestText = 200;
 
 /** The latest contact of each protocol. */
@@ -83,7 +83,7 @@ function byTime(one: Contact, other: Contact): number {
 function bounded(contact: Contact): Contact {
   const { request, detail } = contact;
   if (request.length <= longestText && detail.length <= longestText) return contact;
-  // Copied, because a slice keeps the whole string in memory.
+  // The text is copied, because a slice would keep the whole original string in memory.
   const cut = (text: string): string => Buffer.from(text.slice(0, longestText)).toString();
   return { ...contact, request: cut(request), detail: cut(detail) };
 }

@@ -18,25 +18,25 @@ export type Case = {
   phase: Phase;
   phaseSinceMs: number;
   lastHeartbeatMs?: number;
-  /** Machines that load before it may, when it waits for its turn. */
+  /** The number of machines ahead of this one in the boot queue. Absent if it is not queued. */
   before?: number;
-  /** As the node itself reports, one sentence each: `bond bond0: no link on zn2`. */
+  /** The link problems that the node reports, such as `bond bond0: no link on zn2`. */
   linkTroubles?: readonly string[];
-  /** Of the last boot, oldest first. */
+  /** The events of the last boot, oldest first. */
   events: readonly BootEvent[];
   /** The machine's latest request of each protocol, oldest first. */
   contacts?: readonly Contact[];
   /** The node has the setting `boot: local`. */
   bootsLocally?: boolean;
-  /** What is wrong on the head right now that would stop this node, one sentence each, the likeliest first. */
+  /** The current problems on the head that would block this node's boot, the most likely cause first. */
   headFaults: readonly HeadFault[];
-  /** Machines that ask for a boot and are nobody's. */
+  /** The machines that sent a boot request and are not in the inventory. */
   unknownMachines: readonly DiscoveredMachine[];
   headRuns: boolean;
   nowMs: number;
 };
 
-/** Silence after a step that is longer than slow firmware or an emulated processor explains, in milliseconds. */
+/** How long a node may be silent after each step before it counts as stalled. The limits allow for slow firmware and emulation. */
 export const patienceMs: Readonly<Record<string, number>> = {
   offered: 30_000,
   loader: 30_000,
@@ -83,7 +83,7 @@ function contactFindings(given: Case, { stuck, summary }: Verdict): string[] {
     .filter((text) => !summary.includes(text));
 }
 
-/** Beside another DHCP server: the node's address is that one's to give, and names lead to the inventory's. */
+/** Warns if another DHCP server assigned an address that differs from the inventory's, to which the node's name resolves. */
 function otherAddress({ node, events }: Case): string[] {
   const taken = events.findLast((event) => event.kind === "offered" && event.server !== undefined);
   if (node === undefined || taken?.kind !== "offered" || taken.ip === undefined) return [];
@@ -129,7 +129,7 @@ function verdictOn(given: Case): Verdict {
   }
 }
 
-/** A node that was switched to `boot: local` finishes the network boot that it is in. */
+/** Returns true if the node boots from its disk. A node switched to `boot: local` first finishes its current network boot. */
 function isLocal({ phase, bootsLocally = false }: Case): boolean {
   return phase === "local" || (bootsLocally && phase !== "down" && stepIndex(phase) < stepIndex("kernel"));
 }
@@ -237,7 +237,7 @@ function isUp(given: Case): Verdict {
   const heard =
     given.lastHeartbeatMs === undefined ? "" : `; last heartbeat ${ago(given.lastHeartbeatMs, given)}`;
   const losses = given.events.filter((event) => event.kind === "lost").length;
-  // A machine that was taken for it and refused: it is up all the same, and somebody should know.
+  // DHCP may have refused another machine that matched this node. The node is still up, but the administrator should know.
   const refused = given.events.findLast((event) => event.kind === "refused" && event.step === "offered");
   const troubles = given.linkTroubles ?? [];
   return {
@@ -355,14 +355,14 @@ function ago(atMs: number, given: Case): string {
   return `${formatRoundedDuration(Math.max(0, given.nowMs - atMs))} ago`;
 }
 
-/** Returns the initrd's own report of what holds it up, if that was the last event, as the end of a sentence. */
+/** Returns the initrd's report of what blocks the boot, as a suffix for a sentence. It is empty unless that report is the latest. */
 function initrdError(events: readonly BootEvent[]): string {
   const last = events.findLast(({ kind }) => kind === "starting" || kind === "root");
   const message = last?.kind === "starting" ? (last.message ?? "") : "";
   return /^(?:waiting:|root not mounted)/.test(message) ? `; the initrd reported: ${message}` : "";
 }
 
-/** What usually stops a boot after each step. */
+/** Returns the usual causes of a stall after the current boot step, and what to try. */
 function likelyCause({ subject, node, phase, headFaults, events }: Case): {
   cause: string;
   tryNext: string[];

@@ -1,6 +1,6 @@
 import type { BootEvent } from "../model/boot-event.ts";
 
-/** More than firmware and loader send before the boot script. */
+/** This is more than the firmware and the loader cause before the boot script is fetched. */
 const maxEvents = 16;
 const warningIntervalMs = 60_000;
 

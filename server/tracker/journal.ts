@@ -5,7 +5,7 @@ import type { Mac } from "../lib/mac.ts";
 import type { NodeState, TrackerBatch, WrittenEvent } from "../model/boot-record.ts";
 import type { DiscoveredMachine } from "../model/node.ts";
 
-/** Where what is to be written is found when its turn comes: only its newest state is. */
+/** The journal calls `state` and `machine` when it writes a batch, so it stores only the latest values. */
 export type JournalDeps = {
   save: (batch: TrackerBatch) => Promise<void>;
   state: (nodeId: number) => NodeState | undefined;
@@ -13,9 +13,9 @@ export type JournalDeps = {
   log: Log;
 };
 
-/** Rows of one commit: packets are answered in between. */
+/** The maximum rows of each kind in one commit. The head handles packets between commits. */
 const rowsOfCommit = 500;
-/** Bound on what waits while the disk is full. */
+/** The maximum number of queued events while writes fail, for example because the disk is full. */
 const queueLimit = 100_000;
 
 /** The tracker's write queue. Failed writes are retried, and up to `queueLimit` events are retained meanwhile. */
@@ -54,7 +54,7 @@ export class Journal {
     this.#forgotten.add(mac);
   }
 
-  /** Resolves when all that came before the call is on the disk, or could not be written now. */
+  /** Resolves once everything queued before the call has been written, or a write has failed. */
   async flush(): Promise<void> {
     while (this.#writing !== undefined) await this.#writing;
     this.#writing = this.#writeAll().finally(() => {
@@ -76,7 +76,7 @@ export class Journal {
     }
   }
 
-  /** Events before what is to be forgotten: a machine's last events go with it. */
+  /** Removes the next batch from the queue. Deletions wait for all queued events, so that they also delete a machine's last events. */
   #take(): TrackerBatch | undefined {
     const { state, machine } = this.#deps;
     const batch: TrackerBatch = {
@@ -101,7 +101,7 @@ export class Journal {
   }
 }
 
-/** Removes the first ones of a set or a map, and returns them. */
+/** Removes and returns up to `rowsOfCommit` entries from the start of a set or map. */
 function takeFrom<T>(from: Set<T>): T[];
 function takeFrom<K, V>(from: Map<K, V>): [K, V][];
 function takeFrom(from: Set<unknown> | Map<unknown, unknown>): unknown[] {

@@ -1,12 +1,12 @@
-/** Counted at most between two looks; they are half a second apart. */
+/** The most time that counts as silence between two checks. Checks normally run every half second. */
 export const longestListenedMs = 1000;
 
 /**
- * For how long each of the nodes that are up has been silent, so that finding the silent ones costs nothing while none is.
- * Only time in which the head could have heard them counts: not that in which it stood still, nor what its clock was set by.
+ * Tracks how long each running node has been silent, in sorted order, so that a check costs almost nothing if none is silent. Only
+ * time in which the head could receive reports counts. Pauses of the head and jumps of its clock do not.
  */
 export class HeardOrder {
-  /** By node, what `#listenedMs` was when it was heard, the longest silent first. */
+  /** Maps each node ID to the value of `#listenedMs` at its last report. The node that has been silent longest comes first. */
   readonly #heardMs = new Map<number, number>();
   #listenedMs = 0;
   #lastMs: number | undefined;
@@ -25,7 +25,7 @@ export class HeardOrder {
     return this.#heardMs.has(nodeId);
   }
 
-  /** Those not heard for `limitMs`, `most` of them at most, the longest silent first. */
+  /** Returns up to `most` nodes that have been silent for at least `limitMs`, the longest silence first. */
   silentFor(
     limitMs: number,
     nowMs: number,

@@ -19,7 +19,7 @@ export type StorageWatchDeps = {
   log: Log;
 };
 
-/** What is kept in memory of every node with disks: the rest is only shown, and in the database. */
+/** The part of a node's storage report that is kept in memory. The rest is only needed for display and stays in the database. */
 export type StorageState = {
   arrays: readonly ArrayReport[];
   refusals: readonly StorageRefusal[];
@@ -54,11 +54,11 @@ export class StorageWatch {
       for (const change of storageChanges(before, after))
         record({ kind: "storage", ...subject, atMs, ...change });
     }
-    // Progress is in memory alone.
+    // A change of only the progress percentage is not written to the database.
     if (before !== undefined && JSON.stringify(settled(before)) === JSON.stringify(settled(after))) return;
     store.saveReport(node.id, report).catch((error: unknown) => {
       log.error({ node: node.name, error: messageOf(error) }, "cannot save the node's storage report");
-      this.#states.delete(node.id); // the next report is written again
+      this.#states.delete(node.id); // This makes the next report retry the write.
     });
   }
 

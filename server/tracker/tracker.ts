@@ -40,12 +40,12 @@ import {
   UnknownMachines,
 } from "./unknown-machines.ts";
 
-/** What the tracker needs of the database. */
+/** The database operations that the tracker uses. */
 export type TrackerStore = {
   load: () => Promise<{
-    /** With the boot each node is in. */
+    /** The state and the current boot of each node. */
     states: { state: NodeState; boot: Boot | undefined; facts?: BootFacts }[];
-    /** With the last boot of each, in the order last seen. */
+    /** The unknown machines with their last boots, in the order last seen. */
     discovered: { machine: DiscoveredMachine; boot: Boot | undefined }[];
     lastBootId: number;
     lastSequence: number;
@@ -64,18 +64,18 @@ type TrackerDeps = {
   onOffered?: (event: BootEvent & { kind: "offered" }, node: ClusterNode | undefined) => void;
 };
 
-/** A node's place, and what it said of itself last. */
+/** A node's boot state and the data from its latest report. */
 type NodeBootState = BootState &
   BootFacts & {
     lastHeartbeatMs: number | undefined;
     load: Load | undefined;
-    /** As reported last in this boot. */
+    /** The bonds in the latest report of this boot. */
     bonds: readonly BondReport[] | undefined;
-    /** Described ports that it has not, as reported last. */
+    /** The configured interfaces for which the node has no NIC, according to its latest report. */
     missingPorts: readonly string[];
     problems: readonly NodeProblem[];
     wait: BootWait | undefined;
-    /** Its jobs, as reported last. */
+    /** The job data in the latest report. */
     jobs: HeardJobs | undefined;
   };
 
@@ -94,14 +94,14 @@ function newNodeBootState(phaseSinceMs: number): NodeBootState {
   };
 }
 
-/** How often what has gathered is written, and how often silence is looked for. */
+/** The intervals for writing queued changes and for checking for silent nodes. */
 const writeEveryMs = 100;
 const lookEveryMs = 500;
-/** A heartbeat alone is written this seldom: it is only shown. */
+/** A heartbeat causes a write only after a gap of this length, because the stored time is used only for display. */
 const heartbeatWriteMs = 300_000;
-/** Nodes declared lost in one turn of the event loop. */
+/** The maximum number of nodes to mark as lost in one iteration of the event loop. */
 const lostAtOnce = 1000;
-/** Nodes that were removed are looked for this seldom. */
+/** The interval for discarding the state of nodes that were removed from the inventory. */
 const sweepEveryMs = 600_000;
 
 /**
@@ -112,9 +112,9 @@ export class Tracker {
   readonly #deps: TrackerDeps;
   readonly #bus = new Bus<RecordedEvent>();
   readonly #nodes = new Map<number, NodeBootState>();
-  /** By port: a machine that is not in the inventory has no other name. */
+  /** Unknown machines are keyed by MAC address, because they have no name or ID. */
   readonly #unknownMachines: UnknownMachines;
-  /** The nodes that are up. */
+  /** Tracks how long each node that is up has been silent. */
   readonly #heard = new HeardOrder();
   readonly #held = new HeldEvents();
   readonly #journal: Journal;
@@ -213,7 +213,7 @@ export class Tracker {
     bootState.bonds = report.bonds;
   }
 
-  /** Processes a node's report of what delays its boot. It is repeated every few seconds, so it is not an event. */
+  /** Processes a node's report of what delays its boot. The node repeats it every few seconds, so it is not stored as an event. */
   waiting(node: ClusterNode, waitingFor: string): void {
     const atMs = this.#deps.clock.nowMs();
     const subject = this.subjectOf(node);
@@ -225,7 +225,7 @@ export class Tracker {
     bootState.wait = { waitingFor, atMs };
   }
 
-  /** Declares nodes lost that were up and have been silent for too long. @returns true when there may be more. */
+  /** Marks nodes as lost if they were up and have been silent for too long. Returns true if more such nodes may remain. */
   lookForSilence(): boolean {
     const nowMs = this.#deps.clock.nowMs();
     const silent = this.#heard.silentFor(lostAfterMs, nowMs, lostAtOnce);
@@ -266,13 +266,13 @@ export class Tracker {
     return this.#nodes.get(node.id)?.load;
   }
 
-  /** Its bonds, while it is up. */
+  /** Returns the bonds that the node reports, while it is up. */
   bondsOf(node: ClusterNode): readonly BondReport[] {
     const bootState = this.#nodes.get(node.id);
     return bootState?.phase === "up" ? (bootState.bonds ?? []) : [];
   }
 
-  /** The ports of its description that it has not, while it is up. */
+  /** Returns the configured interfaces for which the node has no NIC, while it is up. */
   missingPortsOf(node: ClusterNode): readonly string[] {
     const bootState = this.#nodes.get(node.id);
     return bootState?.phase === "up" ? bootState.missingPorts : [];
@@ -289,17 +289,17 @@ export class Tracker {
     return this.#nodes.get(node.id)?.wait;
   }
 
-  /** What it said of its jobs in its last report, if that was since `forgetJobs`. */
+  /** Returns the job data in the node's latest report, or undefined if it has not reported since `forgetJobs`. */
   jobsOf(node: ClusterNode): HeardJobs | undefined {
     return this.#nodes.get(node.id)?.jobs;
   }
 
-  /** Other rules are in force: what it said before is no answer to them. */
+  /** Discards the reported job data after the node's job rules change, because that data does not reflect the new rules. */
   forgetJobs(node: ClusterNode): void {
     this.#bootStateOf(node).jobs = undefined;
   }
 
-  /** What nodes last reported to be made of, by their numbers. Kept in the database: it is only shown. */
+  /** Returns the last reported hardware by node ID. It is only needed for display, so it is read from the database. */
   async hardwareOf(nodeIds: readonly number[]): Promise<Map<number, Hardware>> {
     await this.flush();
     return this.#deps.store.hardwareOf(nodeIds);
@@ -310,25 +310,25 @@ export class Tracker {
     return this.#hardwareRevision;
   }
 
-  /** The last boot of a node, or of a machine that is none's. */
+  /** Returns the last boot of a node, or of an unknown machine by its MAC address. */
   lastBootOf(subject: ClusterNode | Mac): Boot | undefined {
     return typeof subject === "string"
       ? this.#unknownMachines.get(subject)?.boot
       : this.#nodes.get(subject.id)?.boot;
   }
 
-  /** The node under the port it booted by last, else under its first; undefined while it has had neither. */
+  /** Returns the node's event subject, with the NIC of its last boot or else its first NIC. Returns undefined if it has neither. */
   subjectOf(node: ClusterNode): Subject | undefined {
     const booted = this.#nodes.get(node.id)?.boot?.mac;
     const owner = booted === undefined ? undefined : this.#deps.directory.byMac(booted);
-    // A port that is nobody's: the machine is known by something else. One that is another node's by now does not count.
+    // An unregistered NIC counts, since the node was matched by another identifier. A NIC that now belongs to another node does not.
     const isOwn = owner === undefined || owner.id === node.id;
-    // Without a port of its own it still runs, and can fall silent.
+    // A running node without any MAC of its own keeps its boot NIC, so that it can still be reported as lost.
     const mac = isOwn ? (booted ?? node.macs[0]) : (node.macs[0] ?? booted);
     return mac === undefined ? undefined : { mac, nodeId: node.id };
   }
 
-  /** Returns what was seen of a NIC while it was not in the inventory. */
+  /** Returns the record of a NIC from the time when it was not in the inventory. */
   machineAt(mac: Mac): DiscoveredMachine | undefined {
     return this.#unknownMachines.get(mac)?.machine;
   }
@@ -337,9 +337,7 @@ export class Tracker {
     return this.#unknownMachines.get(mac)?.phase ?? "new";
   }
 
-  /**
-   * Returns the node that a waiting machine has since been added as, matched by the identifiers in its DHCP request.
-   */
+  /** Returns the node that now matches the DHCP identifiers of a waiting machine, once that machine has been added. */
   nodeSeenAt(mac: Mac): ClusterNode | undefined {
     const machine = this.#unknownMachines.get(mac)?.machine;
     return machine === undefined ? undefined : nodeOfSeen(machine, this.#deps.directory);
@@ -358,12 +356,12 @@ export class Tracker {
     return this.#bus.subscribe(listener);
   }
 
-  /** Resolves when all that was recorded before the call is on the disk, or could not be written now. */
+  /** Resolves once everything recorded before the call has been written, or a write has failed. */
   flush(): Promise<void> {
     return this.#journal.flush();
   }
 
-  /** When a switch takes a whole rack with it, packets are answered in between. */
+  /** Checks for silent nodes in batches, so that the head still handles packets when a failed switch cuts off a whole rack. */
   #lookOn(): void {
     if (this.lookForSilence()) setImmediate(() => this.#lookOn());
   }
@@ -373,7 +371,7 @@ export class Tracker {
     return bootState?.phase === "up" && stepOf(bootState, event).begins;
   }
 
-  /** Records the held events of a silent node, which was therefore reset. Returns true if they began a boot. */
+  /** Records the held events of a node that has gone silent, which shows that it was reset. Returns true if they started a boot. */
   #beginHeldBoot(node: ClusterNode): boolean {
     for (const event of this.#held.take(node.id)) this.#recordNode(event, node);
     return this.stateOf(node).phase !== "up";
@@ -385,7 +383,7 @@ export class Tracker {
     if (event.kind === "offered" && event.client !== "system")
       bootState.firmware = { mac: event.mac, name: event.firmware };
     if (event.kind === "kernel" || event.kind === "initrd") bootState.image = event.file;
-    // A running system that renews its address.
+    // Ignore a running system that only renews its address and has no recorded boot.
     if (!step.begins && bootState.boot === undefined && event.kind === "offered") return;
     if (!isWithinRate(bootState, event, step)) return;
     this.#advance(bootState, event, step, node.id);

@@ -5,24 +5,24 @@ import type { DiscoveredMachine } from "../model/node.ts";
 import { Allowance } from "./allowance.ts";
 import type { BootState } from "./boot-state.ts";
 
-/** A machine that is in no node's ports. */
+/** The boot state of a machine that is not in the inventory. */
 export type UnknownMachine = BootState & { machine: DiscoveredMachine };
 
 export type UnknownMachineLimits = {
-  /** How many are remembered. */
+  /** The maximum number of machines to remember. */
   most: number;
-  /** How many new ones are taken in: somebody who makes up addresses must not keep the head busy. */
+  /** The rate limit for new machines, so that a client with forged addresses cannot keep the head busy. */
   newcomers: { burst: number; perSecond: number };
 };
 
-/** As many racks as one head serves may show up at once; made-up addresses then need minutes to push a real machine out. */
+/** The burst lets all racks of a head appear at once. After it, forged addresses need minutes to evict a real machine. */
 const defaultLimits: UnknownMachineLimits = { most: 10_000, newcomers: { burst: 10_000, perSecond: 50 } };
 
 /** The machines that are not in the inventory. When the table is full, the least recently seen one is dropped. */
 export class UnknownMachines {
   readonly #limits: UnknownMachineLimits;
   readonly #newcomers: Allowance;
-  /** The longest silent first. */
+  /** The least recently seen machine comes first. */
   readonly #byMac = new Map<Mac, UnknownMachine>();
 
   constructor(limits: UnknownMachineLimits = defaultLimits) {
@@ -38,12 +38,12 @@ export class UnknownMachines {
     return this.#byMac.values();
   }
 
-  /** False when too many have come of late. */
+  /** Returns false if too many new machines have appeared recently. */
   admits(nowMs: number): boolean {
     return this.#newcomers.take(nowMs);
   }
 
-  /** Adds one, or notes that it was seen again. @returns those that were forgotten for it. */
+  /** Adds a machine or marks it as seen again. Returns the MAC addresses of the machines that were evicted to make space. */
   seen(entry: UnknownMachine): Mac[] {
     const { mac } = entry.machine;
     this.#byMac.delete(mac);
@@ -58,7 +58,7 @@ export class UnknownMachines {
   }
 }
 
-/** What is known of a machine that is none's, after an event. */
+/** Returns the record of an unknown machine, updated with an event. */
 export function machineSeen(known: DiscoveredMachine | undefined, event: BootEvent): DiscoveredMachine {
   const machine = { ...(known ?? { mac: event.mac, firstSeenMs: event.atMs }), lastSeenMs: event.atMs };
   if (event.kind !== "offered" || event.client === "system") return machine;

@@ -6,7 +6,7 @@ function taken(allowance: Allowance, times: number, nowMs: number): number {
   return Array.from({ length: times }, () => allowance.take(nowMs)).filter(Boolean).length;
 }
 
-test("a burst, then so many a second, never more than the burst", () => {
+test("allows a burst, then refills at a fixed rate up to the burst size", () => {
   const allowance = new Allowance({ burst: 10, perSecond: 2 });
   assert.equal(taken(allowance, 50, 1_000_000), 10);
   assert.equal(taken(allowance, 50, 1_000_400), 0);
@@ -15,7 +15,7 @@ test("a burst, then so many a second, never more than the burst", () => {
   assert.equal(taken(allowance, 50, 9_000_000), 10);
 });
 
-test("a clock that is set back neither fills nor locks it", () => {
+test("setting the clock back neither refills the bucket nor stops it from refilling", () => {
   const allowance = new Allowance({ burst: 3, perSecond: 1 });
   assert.equal(taken(allowance, 9, 1_000_000), 3);
   assert.equal(taken(allowance, 9, 0), 0);

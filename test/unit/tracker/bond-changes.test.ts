@@ -21,7 +21,7 @@ function news(before: BondReport | undefined, after: BondReport): string[] {
   return bondChanges(known, [after]).map(({ change, message }) => `${change}: ${message}`);
 }
 
-test("a lost link is told once, with the failover that it causes, and its return", () => {
+test("a lost link, the resulting failover and the recovery are each reported once", () => {
   const whole = bond("zn1");
   const cut = bond("zn2", ["zn1"], 1);
   assert.deepEqual(news(whole, cut), ["failover: failed over from zn1 to zn2", "degraded: no link on zn1"]);
@@ -34,18 +34,18 @@ test("a lost link is told once, with the failover that it causes, and its return
   assert.deepEqual(news(cut, bond("zn2", [], 1)), ["recovered: all member NICs have link again"]);
 });
 
-test("there and back between two reports is a failover, too", () => {
+test("a failover and failback between two reports is reported as a failover", () => {
   assert.deepEqual(news(bond("zn1"), bond("zn1", [], 2)), ["failover: failed over from zn1 to zn1"]);
 });
 
-test("a failover by way of no port at all is one, once it has come to a port", () => {
-  // With ARP monitoring the ports that wait hear nothing either when the active one is cut: the driver finds them one by one.
+test("a failover is reported even if the previous report had no active NIC", () => {
+  // With ARP monitoring, the backup NICs also appear down when the active one is cut. The driver then probes them one by one.
   const none = bond(undefined, ["zn1", "zn2", "zn3"], 0);
   assert.deepEqual(news(none, bond("zn2", ["zn1"], 1)), ["failover: failed over to zn2"]);
   assert.deepEqual(news(none, bond("zn1", [], 0)), ["recovered: all member NICs have link again"]);
 });
 
-test("of the first report only what is bad is news", () => {
+test("the first report produces events only for problems", () => {
   assert.deepEqual(news(undefined, bond("zn1")), []);
   assert.deepEqual(news(undefined, bond("zn1", ["zn3"])), ["degraded: no link on zn3"]);
   assert.deepEqual(news(bond("zn1"), bond(undefined, ["zn1", "zn2", "zn3"])), [
@@ -53,7 +53,7 @@ test("of the first report only what is bad is news", () => {
   ]);
 });
 
-test("what is wrong with a node's links: ports that are not there, bonds that are not whole", () => {
+test("link problems include missing NICs and degraded bonds", () => {
   assert.deepEqual(linkTroubles([bond("zn1")], []), []);
   assert.deepEqual(linkTroubles([bond("zn1", ["zn3"])], ["zn4"]), [
     "interface zn4: configured, but the node has no matching NIC",
@@ -61,7 +61,7 @@ test("what is wrong with a node's links: ports that are not there, bonds that ar
   ]);
 });
 
-test("a bond is in trouble while a port has no link or it has no port", () => {
+test("a bond without member NICs is a problem, and a healthy bond is not", () => {
   assert.equal(bondTrouble(bond("zn1")), undefined);
   assert.equal(bondTrouble({ ...bond("zn1"), ports: [], up: false }), "has no member NICs");
 });

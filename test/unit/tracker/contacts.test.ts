@@ -43,7 +43,7 @@ test("a flood of made-up addresses is bounded and does not displace a node", () 
   assert.equal(contacts.of(node.id, []).length, 1);
 });
 
-test("a path is cut, and shows neither control characters nor a boot ID", () => {
+test("a path is truncated, and shows neither control characters nor a boot ID", () => {
   const contacts = new Contacts(directoryOf([node]));
   const request = `GET /\u001B[2J/${"ab".repeat(20)}/${"x".repeat(5000)}`;
   contacts.note(

@@ -33,7 +33,7 @@ const steps: object[] = [
   { kind: "up", uptimeSeconds: 60 },
 ];
 
-/** The first `count` steps of a boot, ten seconds apart, then `more`. */
+/** Returns the first `count` steps of a boot followed by the events in `more`, ten seconds apart. */
 function timeline(count: number, ...more: object[]): BootEvent[] {
   return [...steps.slice(0, count), ...more].map(
     (event, index) => ({ mac, atMs: index * 10_000, ...event }) as BootEvent,
@@ -56,7 +56,7 @@ function caseOf(phase: Phase, events: BootEvent[], silentMs: number, change: Par
   };
 }
 
-test("a healthy node: how long it took, when it was heard, every step with its bytes", () => {
+test("a healthy node shows its boot time, its last heartbeat and every step with its size", () => {
   const events = timeline(9);
   const answer = diagnose(caseOf("up", events, 5000, { lastHeartbeatMs: 84_000 }));
   assert.match(answer.summary, /^n1 is up: it booted 5\.0 s ago in 80 s; last heartbeat 1\.0 s ago$/);
@@ -69,7 +69,7 @@ test("a healthy node: how long it took, when it was heard, every step with its b
   assert.deepEqual(answer.tryNext, []);
 });
 
-test("a node under way is booting, not stuck", () => {
+test("a node that is making progress is booting, not stalled", () => {
   const answer = diagnose(caseOf("kernel", timeline(4), 3000));
   assert.match(
     answer.summary,
@@ -89,7 +89,7 @@ for (const [count, phase, expected] of [
   [7, "starting", /has not mounted the root/],
   [8, "root", /agent has not contacted the head/],
 ] as const) {
-  test(`stopped after the step "${phase}": says so and what usually does it`, () => {
+  test(`a stall after the step "${phase}" is reported with its usual causes`, () => {
     const answer = diagnose(caseOf(phase, timeline(count), 600_000));
     assert.match(answer.summary, new RegExp(`^n1 stalled after boot step "${phase}", 10 min ago`));
     assert.match(answer.summary, expected);
@@ -99,7 +99,7 @@ for (const [count, phase, expected] of [
   });
 }
 
-test("a machine that nobody knows and that waits: how to make it a node", () => {
+test("an unknown machine that waits in its loader gets the command to add it", () => {
   const machine = { mac, firstSeenMs: 0, lastSeenMs: 8000, firmware: "uefi-x64", ip: "10.0.1.200" as Ipv4 };
   const { node: _, ...rest } = caseOf("script", timeline(3), 0, { subject: mac, machine, nowMs: 10_000 });
   const answer = diagnose(rest);
@@ -110,24 +110,24 @@ test("a machine that nobody knows and that waits: how to make it a node", () => 
   assert.match(answer.tryNext[0] ?? "", /^provision add-node NAME --from-discovered 52:54:00:00:00:01/);
 });
 
-test("a MAC that was never seen", () => {
+test("a MAC that was never seen is reported as having sent no request", () => {
   const { node: _, ...rest } = caseOf("new", [], 0, { subject: mac });
   assert.match(diagnose(rest).summary, /no record of a request from it/);
 });
 
-test("a node never seen to boot: unknown machines that may be it", () => {
+test("for a node that never booted, unknown machines are suggested as its hardware", () => {
   const machine = { mac: "52:54:00:00:00:99" as Mac, firstSeenMs: 0, lastSeenMs: 0 };
   const answer = diagnose(caseOf("new", [], 60_000, { unknownMachines: [machine] }));
   assert.match(answer.summary, /no record of a request from n1/);
   assert.ok(answer.tryNext.some((line) => line.includes("set-node n1 --add-mac 52:54:00:00:00:99")));
 });
 
-test("a node without a MAC is told to get one", () => {
+test("a node without a MAC gets the command to set one", () => {
   const answer = diagnose(caseOf("new", [], 0, { node: { ...node, macs: [] } }));
   assert.match(answer.tryNext[0] ?? "", /set-node n1 --mac/);
 });
 
-test("a kernel that is missing on the head: the refusal, the fault and its mend", () => {
+test("a kernel that is missing on the head is reported with the refusal and its fix", () => {
   const refused = { kind: "refused", step: "kernel", message: "/store/vmlinuz is missing" };
   const fault = {
     stops: "kernel",
@@ -139,18 +139,18 @@ test("a kernel that is missing on the head: the refusal, the fault and its mend"
   assert.equal(answer.tryNext[0], fault.fix);
 });
 
-test("a refusal that was overcome is no reason any more", () => {
+test("a refusal is no longer reported once the boot has passed that step", () => {
   const refused = { kind: "refused", step: "kernel", message: "gone" };
   const events = timeline(3, refused, steps[3] ?? {}, steps[4] ?? {});
   assert.match(diagnose(caseOf("initrd", events, 1000)).summary, /is booting/);
 });
 
-test("a refused credential is not why a node does not boot", () => {
+test("a refused credential is not reported as the cause of a failed boot", () => {
   const refused = { kind: "refused", step: "credential", message: "somebody sent a wrong token" };
   assert.match(diagnose(caseOf("starting", timeline(7, refused), 1000)).summary, /is booting/);
 });
 
-test("a root that could not be mounted: the head's fault before the node's words, and both are told", () => {
+test("for a failed root mount, the summary prefers the head's problem and the findings include the node's error", () => {
   const failed = { kind: "failed", message: "mount.nfs4: Connection refused\nmore" };
   const fault = {
     stops: "root",
@@ -165,7 +165,7 @@ test("a root that could not be mounted: the head's fault before the node's words
   assert.match(without.summary, /: mount\.nfs4: Connection refused$/);
 });
 
-test("powered off and shut down are told apart", () => {
+test("a lost node is distinguished from one that shut down cleanly", () => {
   const lost = diagnose(
     caseOf("lost", timeline(9, { kind: "lost", silentMs: 9000 }), 30_000, { lastHeartbeatMs: 81_000 }),
   );
@@ -178,13 +178,13 @@ test("powered off and shut down are told apart", () => {
   assert.deepEqual(down.findings, []);
 });
 
-test("without a head nothing boots", () => {
+test("a stopped head is reported as the cause", () => {
   const answer = diagnose(caseOf("up", timeline(9), 0, { headRuns: false }));
   assert.match(answer.summary, /the head is not running/);
   assert.deepEqual(answer.tryNext, ["provision serve"]);
 });
 
-test("an iPXE in ROM fetches no loader: the step is left out, not missing", () => {
+test("the loader step is omitted for an iPXE in ROM, which fetches no loader", () => {
   const events = timeline(9).filter((event) => event.kind !== "loader");
   assert.deepEqual(
     diagnose(caseOf("up", events, 0)).steps.map((step) => step.step),
@@ -192,7 +192,7 @@ test("an iPXE in ROM fetches no loader: the step is left out, not missing", () =
   );
 });
 
-test("beside another DHCP server: an address that is not the inventory's is told, at whatever phase", () => {
+test("an address from another DHCP server that differs from the inventory is reported in any phase", () => {
   const taken = (ip: string) => ({
     kind: "offered",
     client: "firmware",
@@ -210,7 +210,7 @@ test("beside another DHCP server: an address that is not the inventory's is told
   assert.deepEqual(findings, [], "the last word counts");
 });
 
-test("a machine that was taken for two nodes is told of, whether the node boots or is up", () => {
+test("a machine that matches two nodes is reported, whether the node is booting or up", () => {
   const message = "52:54:00:00:00:99 is not guessed to be any of them: MAC … is n1's, UUID … is n2's";
   const refused = { kind: "refused", step: "offered", message };
   assert.equal(diagnose(caseOf("new", timeline(0, refused), 1000)).summary, `n1 cannot boot: ${message}`);
@@ -219,7 +219,7 @@ test("a machine that was taken for two nodes is told of, whether the node boots 
   assert.deepEqual(up.findings, [`DHCP reported a problem 1.0 s ago: ${message}`]);
 });
 
-test("a node that is up with a cable too few, or by its boot port alone, is told of", () => {
+test("a running node's lost link and its fallback to the boot NIC are reported", () => {
   const message =
     "the described network (bond0) did not lead to the root within 90 s: this boot goes on by the port that booted alone; network up on lan2";
   const events = timeline(9, { kind: "starting", message });

@@ -37,7 +37,7 @@ function made(number: number): string {
   return `02:00:00:${(number >> 16).toString(16).padStart(2, "0")}:${((number >> 8) & 255).toString(16).padStart(2, "0")}:${(number & 255).toString(16).padStart(2, "0")}`;
 }
 
-test("made-up addresses by the thousand: a bounded number is remembered, in memory and on the disk", async (t) => {
+test("only a bounded number of forged addresses is kept, in memory and on disk", async (t) => {
   const r = await rack(t);
   for (let number = 0; number < 20_000; number += 1) {
     r.see(made(number), asks);
@@ -50,7 +50,7 @@ test("made-up addresses by the thousand: a bounded number is remembered, in memo
   assert.equal(await r.count("boot_events"), unknownMachineLimits.most);
 });
 
-test("a machine that keeps asking stays among the strangers, however many others come", async (t) => {
+test("an unknown machine that keeps sending requests is not evicted by other machines", async (t) => {
   const r = await rack(t);
   r.see(made(1), asks);
   for (let number = 1000; number < 2000; number += 1) {
@@ -62,7 +62,7 @@ test("a machine that keeps asking stays among the strangers, however many others
   assert.equal(r.tracker.discovered()[0]?.mac, made(1), "it was seen first");
 });
 
-test("a stranger that was forgotten and comes back is there, on the disk too", async (t) => {
+test("an evicted unknown machine that returns is stored again", async (t) => {
   const r = await rack(t);
   for (let number = 0; number <= unknownMachineLimits.most; number += 1) r.see(made(number), asks);
   r.see(made(0), asks);
@@ -73,7 +73,7 @@ test("a stranger that was forgotten and comes back is there, on the disk too", a
   assert.ok(again.lastBootOf(made(0) as Mac) !== undefined);
 });
 
-test("a flood in a node's name is recorded in part, and does not hide what the node says", async (t) => {
+test("a flood in a node's name is rate-limited and does not hide the node's own reports", async (t) => {
   const r = await rack(t);
   const node = r.directory.byName("n1") ?? assert.fail();
   r.see("52:54:00:00:00:01", asks);
@@ -89,7 +89,7 @@ test("a flood in a node's name is recorded in part, and does not hide what the n
   assert.equal(r.tracker.stateOf(node).phase, "offered");
 });
 
-test("one boot keeps a bounded number of events, and still moves on", async (t) => {
+test("a boot stores a bounded number of events, and its phase still advances", async (t) => {
   const r = await rack(t);
   const node = r.directory.byName("n1") ?? assert.fail();
   r.see("52:54:00:00:00:01", asks);
@@ -103,7 +103,7 @@ test("one boot keeps a bounded number of events, and still moves on", async (t) 
   assert.equal(await r.count("boot_events"), 1001);
 });
 
-test("a node that comes and goes for ever keeps a bounded number of events, and its phase", async (t) => {
+test("a node that is repeatedly lost stores a bounded number of events, and its phase stays correct", async (t) => {
   const r = await rack(t);
   const node = r.directory.byName("n1") ?? assert.fail();
   let told = 0;
@@ -122,7 +122,7 @@ test("a node that comes and goes for ever keeps a bounded number of events, and 
   assert.deepEqual([r.tracker.stateOf(node).phase, kept?.state.phase], ["lost", "lost"]);
 });
 
-test("a machine that boots for ever leaves the newest boots only, without anybody tidying up", async (t) => {
+test("a machine in a reboot loop keeps only its newest boots, without a separate cleanup", async (t) => {
   const r = await rack(t);
   for (let boot = 0; boot < 40; boot += 1) {
     r.clock.now += 10_000;
@@ -134,7 +134,7 @@ test("a machine that boots for ever leaves the newest boots only, without anybod
   assert.equal(await r.count("boot_events"), 6);
 });
 
-test("nodes that were removed leave nothing behind in memory", async (t) => {
+test("the state of a removed node is dropped from memory", async (t) => {
   const r = await rack(t);
   const node = r.directory.byName("n1") ?? assert.fail();
   r.see("52:54:00:00:00:01", asks);

@@ -14,7 +14,7 @@ const step = fc.oneof(
   { weight: 3, arbitrary: fc.record({ kind: fc.constant("look"), ms: fc.integer({ min: 0, max: 100 }) }) },
 );
 
-test("whatever is heard and forgotten, and however the clock is set, the silent are those that a walk finds", () => {
+test("the silent nodes match a full scan, for any sequence of reports, removals and clock changes", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const order = new HeardOrder();
@@ -46,7 +46,7 @@ test("whatever is heard and forgotten, and however the clock is set, the silent 
   );
 });
 
-test("the longest silent come first", () => {
+test("the node that has been silent longest comes first", () => {
   const order = new HeardOrder();
   for (const node of [3, 1, 2]) order.hear(node, node * 10);
   order.hear(3, 40);

@@ -22,7 +22,7 @@ test("a node that reports what it waits for is booting, until the reports stop",
   assert.match(stale.findings.join(), /last report.* waiting for storage setup/);
 });
 
-test("the problems of a node that is up are findings, also those of an unknown kind", () => {
+test("the problems of a running node become findings, including problems of an unknown kind", () => {
   const problems = [
     { kind: "unit", subject: "site.service", message: "failed" },
     { kind: "constructor", subject: "x", message: "y" },

@@ -48,7 +48,7 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.tuple(fc.constant("set" as const), fc.integer({ min: -20_000, max: 20_000 })) },
 );
 
-test("the lost are those that a walk over every node finds, whatever they do and however the clock jumps", () => {
+test("the lost nodes match a full scan, for any sequence of events and clock changes", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const clock = { now: 1_000_000, nowMs: () => clock.now };
@@ -95,7 +95,7 @@ test("the lost are those that a walk over every node finds, whatever they do and
   );
 });
 
-test("a whole rack that falls silent is declared lost in turns, all of it", () => {
+test("all nodes of a silent rack are marked as lost, in several batches", () => {
   const clock = { now: 1_000_000, nowMs: () => clock.now };
   const directory = new LiveDirectory();
   const rack = Array.from({ length: 2500 }, (_, index) => ({
@@ -115,7 +115,7 @@ test("a whole rack that falls silent is declared lost in turns, all of it", () =
   assert.ok(rack.every((each) => tracker.stateOf(each).phase === "lost"));
 });
 
-test("a node that has booted again is not lost by the silence before: it was heard when it came up", () => {
+test("silence before a reboot does not mark the node as lost once it is up again", () => {
   const clock = { now: 1_000_000, nowMs: () => clock.now };
   const directory = new LiveDirectory();
   directory.apply(nodes);

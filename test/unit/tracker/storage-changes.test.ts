@@ -19,7 +19,7 @@ const standing = (array: Partial<ArrayReport>, refusals: { subject: string; reas
   unmounted: [],
 });
 
-test("the life of an array in the record: made, degraded, being rebuilt, whole again", () => {
+test("an array's creation, degradation, rebuild and failure each produce one event", () => {
   const reports = [
     standing({ created: true, state: "building", percent: 4 }),
     standing({ created: true, state: "building", percent: 50 }),
@@ -39,7 +39,7 @@ test("the life of an array in the record: made, degraded, being rebuilt, whole a
   assert.deepEqual(seen, ["created", "degraded", "rebuilding", "rebuilt", "failed"]);
 });
 
-test("a refusal is told once, and again when it is another", () => {
+test("a refusal is reported once, and again if its reason changes", () => {
   const refusal = { subject: "disk sdb", reason: "it holds ext4" };
   const [first] = storageChanges(undefined, standing({}, [refusal]));
   assert.deepEqual(first, { change: "refused", message: "disk sdb: it holds ext4" });
@@ -50,7 +50,7 @@ test("a refusal is told once, and again when it is another", () => {
   );
 });
 
-test("a word for a list: the worst", () => {
+test("the storage summary shows the most severe state", () => {
   assert.equal(storageWord(standing({})), "ok");
   assert.equal(storageWord(standing({ state: "rebuilding", percent: 45 })), "rebuilding safe 45%");
   const refused = [{ subject: "disk sdb", reason: "it holds ext4" }];

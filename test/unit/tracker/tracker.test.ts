@@ -47,7 +47,7 @@ const report: NodeReport = {
   load: { average: [0, 0, 0], runnable: 1, memoryAvailableBytes: 1, cpuBusy: 0 },
 };
 
-test("a boot walks through its phases in one boot, whatever is repeated on the way", async (t) => {
+test("a boot advances through its phases, and repeated requests do not start a new boot", async (t) => {
   const r = await rack(t);
   t.after(r.close);
   const phases: string[] = [];
@@ -91,7 +91,7 @@ test("a boot walks through its phases in one boot, whatever is repeated on the w
   assert.equal(r.tracker.lastBootOf(r.node())?.id, 1);
 });
 
-test("a firmware that asks again after the system was up begins another boot, by any port", async (t) => {
+test("a boot request from any NIC of a running node starts a new boot once the node goes silent", async (t) => {
   const r = await rack(t);
   t.after(r.close);
   r.see(offered("ipxe"));
@@ -104,7 +104,7 @@ test("a firmware that asks again after the system was up begins another boot, by
   assert.equal(r.tracker.subjectOf(r.node())?.mac, "52:54:00:00:01:01");
 });
 
-test("a machine that is known as a node by something else than its port is that node all along", async (t) => {
+test("a node that was matched by an identifier other than its MAC is tracked throughout its boot", async (t) => {
   const r = await rack(t);
   t.after(r.close);
   const nodeId = r.node().id;
@@ -120,7 +120,7 @@ test("a machine that is known as a node by something else than its port is that 
   assert.deepEqual(r.tracker.subjectOf(r.node()), { mac, nodeId }, "the port is another node's by now");
 });
 
-test("a node that runs on without a port of its own is seen to fall silent and to stop", async (t) => {
+test("a running node whose MACs were removed can still become lost or down", async (t) => {
   const r = await rack(t);
   t.after(r.close);
   r.see(offered("ipxe"));
@@ -135,7 +135,7 @@ test("a node that runs on without a port of its own is seen to fall silent and t
   assert.equal(r.tracker.stateOf(r.node()).phase, "down");
 });
 
-test("ports that a node says it has not are known while it is up", async (t) => {
+test("the missing NICs that a node reports are returned only while it is up", async (t) => {
   const r = await rack(t);
   t.after(r.close);
   r.see(offered("ipxe"));
@@ -149,7 +149,7 @@ test("ports that a node says it has not are known while it is up", async (t) => 
   assert.deepEqual(r.tracker.missingPortsOf(r.node()), []);
 });
 
-test("silent for the limit is lost, and heard again is up; within the limit nothing is said", async (t) => {
+test("a node is lost exactly at the silence limit, and is up again after a heartbeat", async (t) => {
   const r = await rack(t);
   t.after(r.close);
   r.see(offered("ipxe"));
@@ -164,7 +164,7 @@ test("silent for the limit is lost, and heard again is up; within the limit noth
   assert.ok(lostAfterMs + 500 < 10_000, "lost within ten seconds, the interval of looking included");
 });
 
-test("a head that stood still, or whose clock was set, takes no node for lost before it has listened", async (t) => {
+test("a pause of the head or a jump of its clock does not count as silence", async (t) => {
   const r = await rack(t);
   t.after(r.close);
   r.see(offered("ipxe"));
@@ -181,7 +181,7 @@ test("a head that stood still, or whose clock was set, takes no node for lost be
   assert.equal(r.tracker.stateOf(r.node()).phase, "lost");
 });
 
-test("a node that said it stops is down, not lost", async (t) => {
+test("a node that reported its shutdown is down, not lost", async (t) => {
   const r = await rack(t);
   t.after(r.close);
   r.see(offered("ipxe"));
@@ -191,7 +191,7 @@ test("a node that said it stops is down, not lost", async (t) => {
   assert.equal(r.tracker.stateOf(r.node()).phase, "down");
 });
 
-test("phases, boots, hardware and strangers outlive the head; a node that was up gets the full time to be heard", async (t) => {
+test("phases, boots, hardware and unknown machines survive a restart, which also resets the silence timer", async (t) => {
   const r = await rack(t);
   r.see(offered("ipxe"));
   r.see({ kind: "script", bytes: 3, known: true });
@@ -229,7 +229,7 @@ test("phases, boots, hardware and strangers outlive the head; a node that was up
   assert.ok(again.tracker.lastBootOf(stranger) !== undefined);
 });
 
-test("a stranger that only renews an address is no machine that asks for a boot", async (t) => {
+test("an unknown machine that only renews an address is not listed as discovered", async (t) => {
   const r = await rack(t);
   t.after(r.close);
   r.see(offered("system"), stranger);
@@ -240,7 +240,7 @@ test("a stranger that only renews an address is no machine that asks for a boot"
   assert.deepEqual(r.tracker.discovered(), []);
 });
 
-test("what cannot be written is kept and written later, in order", async (t) => {
+test("events are kept after a failed write and written later, in order", async (t) => {
   const r = await rack(t);
   t.after(r.close);
   let full = true;
@@ -265,7 +265,7 @@ test("what cannot be written is kept and written later, in order", async (t) => 
   assert.deepEqual(written, [1, 2, 3]);
 });
 
-test("a subscriber hears every event, and one that throws does not silence the others", async (t) => {
+test("a subscriber receives every event, even if another subscriber throws", async (t) => {
   const r = await rack(t);
   t.after(r.close);
   const heard: string[] = [];
@@ -280,7 +280,7 @@ test("a subscriber hears every event, and one that throws does not silence the o
   assert.deepEqual(heard, ["offered", "script"]);
 });
 
-test("old boots are forgotten with their events, the newest of each machine stay", async (t) => {
+test("old boots are deleted with their events, and the newest boots of each machine are kept", async (t) => {
   const r = await rack(t, temporaryDirectory(t), 2);
   t.after(r.close);
   for (let boot = 0; boot < 5; boot += 1) {
