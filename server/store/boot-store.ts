@@ -14,11 +14,11 @@ import type { Tables } from "./tables.ts";
 
 const addBoot = insertInto("boots", ["id", "mac", "node_id", "started_at_ms"]);
 const eventColumns = ["sequence", "mac", "node_id", "at_ms", "kind", "event"] as const;
-/** An event goes with its boot, which may have been forgotten since. */
+/** Inserts an event only if its boot still exists. The boot may have been deleted since the event was recorded. */
 const addEvent = `insert into boot_events (${eventColumns.join(", ")}, boot_id)
   select ${eventColumns.map(() => "?").join(", ")}, id from boots where id = ?`;
 const stateColumns = ["phase", "phase_since_ms", "boot_id", "last_heartbeat_ms"] as const;
-/** What is known of a node goes with it. */
+/** Saves the state only if the node still exists. */
 const saveState = `insert into node_states (${stateColumns.join(", ")}, node_id)
   select ${stateColumns.map(() => "?").join(", ")}, id from nodes where id = ?
   ${onConflict("node_id", stateColumns)}`;
@@ -34,15 +34,15 @@ const saveMachine = upsertInto("discovered", "mac", [
   "relay_port",
 ]);
 const forgetMachine = "delete from discovered where mac = ?";
-/** With their events. What a node booted by the same port before is the node's. */
+/** Deletes the boots of an unregistered machine, with their events. Earlier boots of a node from the same MAC are retained. */
 const forgetBoots = "delete from boots where mac = ? and node_id is null";
-/** The one that says which image the node runs (`lastImage`) stays, however many scripts have been asked for since. */
+/** Deletes a MAC's oldest boots, but never the boot that identifies the node's running image (`lastImage`). */
 const forgetOldBoots = `delete from boots where mac = ? and id <=
   (select id from boots where mac = ? order by id desc limit 1 offset ?)
   and id is not (select fetched.id from boots as fetched join boot_events on boot_id = fetched.id
     where fetched.node_id = boots.node_id and kind in ('kernel', 'initrd') order by fetched.id desc limit 1)`;
 
-/** Selects a value from the newest event of a node that meets a condition. A damaged event is passed over. */
+/** Selects a value from the newest event of a node that meets a condition. Damaged events are skipped. */
 function ofLastEvent(value: string, condition: string): RawBuilder<string | null> {
   return sql.raw(`(select ${value} from boots as own join boot_events on boot_events.boot_id = own.id
     where own.node_id = node_states.node_id and ${condition} order by own.id desc, sequence desc limit 1)`);
@@ -55,7 +55,7 @@ const lastFirmware = ofLastEvent(
 
 type StoredState = { state: NodeState; boot: Boot | undefined; facts: BootFacts };
 
-/** Rows read at once. */
+/** Number of rows read per query. */
 const rowsAtOnce = 5000;
 
 /** Stores the tracker's state: boots, events, node states, hardware and discovered machines. */
@@ -63,7 +63,7 @@ export class BootStore {
   readonly #database: Database;
   readonly #bootsKept: () => number;
 
-  /** `bootsKept`: of each machine, the newest; older ones go, with their events, when another begins. */
+  /** `bootsKept` returns how many boots to retain per machine. Older boots and their events are deleted when a new boot starts. */
   constructor(database: Database, { bootsKept }: { bootsKept: () => number }) {
     this.#database = database;
     this.#bootsKept = bootsKept;
@@ -91,7 +91,7 @@ export class BootStore {
     };
   }
 
-  /** One commit. */
+  /** Saves the batch in one transaction. */
   async save(batch: TrackerBatch): Promise<void> {
     const begun = batch.events.flatMap((event) => event.begun ?? []);
     const macs = new Set(begun.map((boot) => boot.mac));
@@ -108,7 +108,7 @@ export class BootStore {
     ]);
   }
 
-  /** What nodes last reported to be made of, by their numbers. */
+  /** Returns the hardware that the nodes last reported, by node ID. */
   async hardwareOf(nodeIds: readonly number[]): Promise<Map<number, Hardware>> {
     const found = new Map<number, Hardware>();
     for (let at = 0; at < nodeIds.length; at += rowsAtOnce) {
@@ -123,8 +123,8 @@ export class BootStore {
   }
 
   /**
-   * A boot of which there is only a script does not count for the node's image, because any client can request one while the
-   * node runs.
+   * Loads the node states. A boot that fetched only a script does not determine the node's image, because any client can request a script
+   * while the node runs.
    */
   async #states(): Promise<StoredState[]> {
     const states: StoredState[] = [];
@@ -163,7 +163,7 @@ export class BootStore {
     return rows.map((row) => ({ machine: machineFromRow(row), boot: bootOf(row, undefined) }));
   }
 
-  /** Events of one boot, oldest first. */
+  /** Returns the events of one boot, oldest first. */
   async eventsOfBoot(bootId: number): Promise<RecordedEvent[]> {
     const rows = await this.#database.db
       .selectFrom("boot_events")
@@ -211,14 +211,14 @@ export class BootStore {
   }
 }
 
-/** Events read by one query. Packets are answered between queries. */
+/** Number of events read per query. The head handles network packets between queries. */
 const eventsAtOnce = 2000;
 
 function bootRow(boot: Boot): SqlValue[] {
   return [boot.id, boot.mac, boot.nodeId ?? null, boot.startedAtMs];
 }
 
-/** What has a column of its own is not in the JSON as well: the record is the greater part of the database. */
+/** Omits fields that have their own column from the JSON. This saves space, because events make up most of the database. */
 function eventRow({ sequence, bootId, nodeId, event }: RecordedEvent): SqlValue[] {
   const { mac, atMs, kind, ...rest } = event;
   return [sequence, mac, nodeId ?? null, atMs, kind, JSON.stringify(rest), bootId];
@@ -259,7 +259,7 @@ function factsFromRow(row: { image: string | null; firmware: string | null }): B
   };
 }
 
-/** The boot of a row that was joined with one, or with none. */
+/** Returns the boot from a row that was left-joined with `boots`, or undefined if no boot matched. */
 function bootOf(
   row: { boot_id: number | null; mac: string | null; started_at_ms: number | null },
   nodeId: number | undefined,

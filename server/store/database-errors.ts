@@ -5,7 +5,7 @@ import { backupDirectory, databaseFile } from "./state-files.ts";
 /** Why SQLite or the file system failed. */
 export type Failure = "locked" | "damaged" | "full" | "unwritable";
 
-/** By SQLite's primary result code. */
+/** Maps SQLite's primary result codes to failures. */
 const sqliteFailures: Readonly<Record<number, Failure>> = {
   3: "unwritable", // SQLITE_PERM
   5: "locked", // SQLITE_BUSY
@@ -40,7 +40,7 @@ export function lostDatabase(stateDirectory: string, state: string, cause?: unkn
   });
 }
 
-/** Returns the error for a write to `subject`, a file in the state directory, that the disk refused. */
+/** Returns the error for a failed write to `subject`, which is a file in the state directory. */
 export function writeFailure(subject: string, stateDirectory: string, cause: unknown): AppError {
   return failureOf(cause) === "full"
     ? new AppError("environment", `cannot write ${subject}: the disk is full`, {
@@ -53,7 +53,7 @@ export function writeFailure(subject: string, stateDirectory: string, cause: unk
       });
 }
 
-/** Explains an error of the disk or the stored data. Returns undefined for any other error. */
+/** Converts a disk or data error to an AppError with a hint. Returns undefined for any other error. */
 export function explainFailure(error: unknown, stateDirectory: string): AppError | undefined {
   const failure = failureOf(error);
   if (failure === undefined || failure === "locked") return undefined;

@@ -15,7 +15,7 @@ import { backupDirectory, databaseFile, leaseFile } from "./state-files.ts";
  */
 export type Creation = "never" | "if-unused" | "explicitly";
 
-/** Tables that are only displayed. With 100,000 nodes, checking them takes longer than the head may take to start. */
+/** Tables whose content is only displayed. They are not checked at startup, because that is too slow with 100,000 nodes. */
 export const displayedTables: readonly string[] = ["boots", "boot_events", "node_hardware", "history"];
 
 /** @throws AppError if the database is missing or empty and may not be created. Changes nothing. */
@@ -23,7 +23,7 @@ export function checkPresent(stateDirectory: string, creation: Creation): void {
   const file = databaseFile(stateDirectory);
   const size = statSync(file, { throwIfNoEntry: false })?.size;
   if (size !== undefined && size > 0) return;
-  // SQLite would delete the log of an empty database.
+  // SQLite would delete the write-ahead log of an empty database file, so an existing log prevents creation.
   if (mayCreate(stateDirectory, creation) && !existsSync(`${file}-wal`)) return;
   throw lostDatabase(stateDirectory, size === undefined ? "is missing" : "is empty");
 }
@@ -32,7 +32,7 @@ function mayCreate(stateDirectory: string, creation: Creation): boolean {
   const backups = backupDirectory(stateDirectory);
   if (creation === "never" || backupNames(backups).length > 0 || existsSync(leaseFile(stateDirectory)))
     return false;
-  // The directory is created with the first database.
+  // The backup directory is created with the first database, so it shows that a database has existed.
   return creation === "explicitly" || !existsSync(backups);
 }
 
@@ -69,7 +69,7 @@ export function openExclusive(stateDirectory: string, creation: Creation): Datab
   }
 }
 
-/** Returns SQLite's first complaint about these tables. */
+/** Returns the first error that SQLite's `quick_check` finds in these tables. */
 export function firstDamage(raw: DatabaseSync, tables: readonly string[]): string | undefined {
   for (const table of tables) {
     try {
@@ -91,7 +91,7 @@ export function checkNotInUse(stateDirectory: string): void {
   if ((statSync(file, { throwIfNoEntry: false })?.size ?? 0) === 0) return;
   try {
     using raw = new DatabaseSync(file, { readOnly: true, timeout: 3000 });
-    // A read-only connection in exclusive mode gets as far as the lock, and no further.
+    // A read-only connection in exclusive mode tests the lock without changing any file.
     raw.exec("PRAGMA locking_mode=EXCLUSIVE; SELECT 1 FROM sqlite_schema");
   } catch (error) {
     if (failureOf(error) === "locked") throw inUse(file, error);

@@ -9,7 +9,7 @@ const minFreeBytes = 256 * 1024;
 /** Tracks what is wrong with an open database, for `status` and `doctor`. */
 export class DatabaseHealth {
   readonly #stateDirectory: string;
-  /** The database and its write-ahead log, as they were last seen. */
+  /** The last observed inode and size of the database and its write-ahead log. */
   readonly #files: { path: string; inode: number; size: number }[];
   #lost: AppError | undefined;
   #damage: AppError | undefined;
@@ -54,7 +54,7 @@ export class DatabaseHealth {
     return this.#damage;
   }
 
-  /** Records an error of SQLite, and returns the error to report in its place. */
+  /** Records a SQLite error and returns the error to report instead. */
   failed(error: unknown): unknown {
     const explained = explainFailure(error, this.#stateDirectory);
     if (explained === undefined) return error;

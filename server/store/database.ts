@@ -17,7 +17,7 @@ import type { Write } from "./statements.ts";
 import type { Tables } from "./tables.ts";
 
 export type Database = {
-  /** For queries and migrations. All other writes go through `write`. */
+  /** Use this for queries and migrations only. All other writes go through `write`. */
   db: Kysely<Tables>;
   /** Runs the writes in one transaction. Resolves when they are on disk, with the rows that each statement returned. */
   write: (writes: readonly Write[]) => Promise<unknown[][]>;
@@ -32,7 +32,7 @@ export type Database = {
   parse: (json: string, reviver?: (key: string, value: unknown) => unknown) => unknown;
   /** @throws AppError if the head's key or the certificate authority is lost or invalid */
   checkKeys: () => void;
-  /** Verifies the tables that opening skips; `health` has the result. Blocks the event loop. */
+  /** Verifies the tables that are skipped at startup and records any damage in `health`. Blocks the event loop. */
   checkDisplayedTables: () => void;
 };
 
@@ -48,7 +48,7 @@ export async function openDatabase(
   let raw: DatabaseSync | undefined;
   try {
     checkPresent(stateDirectory, creation);
-    // Users reach the agent's socket through it. Each secret file has its own mode.
+    // Mode 0711 lets users reach the agent's socket in this directory. Each secret file has its own restrictive mode.
     mkdirSync(stateDirectory, { recursive: true, mode: 0o711 });
     raw = openExclusive(stateDirectory, creation);
     chmodSync(databaseFile(stateDirectory), 0o600);
@@ -70,7 +70,7 @@ async function prepare(raw: DatabaseSync, stateDirectory: string): Promise<Datab
     const damage = firstDamage(raw, tables);
     if (damage !== undefined) health.damaged(damage);
   };
-  // Its size is limited. Nodes can boot without it, so damage is reported but does not prevent the start.
+  // The history has a size limit, so this check is fast. Nodes can boot without it, so damage is reported but is not fatal.
   checkTables(["history"]);
   const writer = new DurableWriter(raw, `${file}-wal`);
   let copying: Promise<unknown> = Promise.resolve();

@@ -3,32 +3,32 @@ import { availableParallelism } from "node:os";
 import { promisify } from "node:util";
 import { AppError, messageOf } from "../lib/errors.ts";
 
-/** How a file's data is forced to its disk: while the caller waits, or beside it. Both throw what the disk says. */
+/** Functions that flush a file to disk: `waiting` blocks, `beside` runs in the background. Both throw on a disk error. */
 export type ForceToDisk = { waiting: (fd: number) => void; beside: (fd: number) => Promise<void> };
 
 export type DiskSyncOptions = {
-  /** Default: as many as this process may run on. */
+  /** Default: the number of CPU cores available to this process. */
   cores?: number;
   force?: ForceToDisk;
-  /** Milliseconds, from any moment on. */
+  /** Returns a monotonic time in milliseconds. */
   now?: () => number;
 };
 
 const forceData: ForceToDisk = { waiting: fdatasyncSync, beside: promisify(fdatasync) };
 
 /**
- * A disk that takes longer is no longer waited for: others have to be answered meanwhile. Twice what a quick one takes: a
- * millisecond at every commit, as when other programs use the disk too, is enough to make most answers late.
+ * After a flush slower than this, flushes move to the background so that they do not block requests. The value is twice the time of a fast
+ * disk. Blocking for 1 ms per commit, as on a disk shared with other programs, already makes most responses late.
  */
 const slowMs = 0.6;
 
-/** So many in a row must have been quick before a disk is waited for. */
+/** Number of consecutive fast flushes required before blocking flushes are used. */
 const quickInRow = 32;
 
 /**
- * Forces what was written to one file to the disk: once for all that asked since the last time began, off the event loop,
- * so that packets are answered while the disk works. On a single core, where the thread that waits for the disk takes
- * the core from the one that answers, and one must wait for the other after each time, a quick disk is waited for instead.
+ * Flushes one file to disk. All calls made since the previous flush started share the next flush. Flushes run off the event loop, so the
+ * head can handle packets meanwhile. On a single core with a fast disk, the flush blocks instead, because a background thread would compete
+ * with the event loop for the core and each flush would need a thread switch.
  */
 export class DiskSync {
   readonly #fd: number;
@@ -54,7 +54,7 @@ export class DiskSync {
     this.#now = now;
   }
 
-  /** @throws AppError("unavailable") once the disk has failed: nothing that is written then is known to be kept. */
+  /** @throws AppError("unavailable") once a flush has failed, because later writes are not guaranteed to be durable */
   check(): void {
     if (this.#broken !== undefined) throw this.#broken;
   }
@@ -64,15 +64,15 @@ export class DiskSync {
     return this.#broken;
   }
 
-  /** Resolves when all that has been written is on the disk. @throws AppError("unavailable") */
+  /** Resolves when all data written so far is on disk. @throws AppError("unavailable") */
   async sync(): Promise<void> {
     if (this.#cores === 1 && this.#quick >= quickInRow) return this.#waitForDisk();
-    // One that has begun may have missed what was just written: it is the one after that counts.
+    // A running flush may have missed the latest write, so wait for the next one.
     this.#next ??= this.#syncAfter(this.#syncing);
     return await this.#next;
   }
 
-  /** Resolves when nothing is on its way any more. Nothing may be asked for then. */
+  /** Waits for pending flushes and closes the file. Do not call `sync` afterwards. */
   async close(): Promise<void> {
     await Promise.allSettled([this.#syncing, this.#next]);
     closeSync(this.#fd);
@@ -107,7 +107,7 @@ export class DiskSync {
     this.#quick = ms > slowMs ? 0 : this.#quick + 1;
   }
 
-  /** What the disk has of it is unknown, and a second fdatasync would not tell (fsync(2), Linux since 4.13). */
+  /** Makes the failure permanent: data may be lost, and a second fdatasync would not report it (fsync(2), Linux since 4.13). */
   #fail(error: unknown): AppError {
     this.#broken = new AppError("unavailable", `cannot flush the database to disk: ${messageOf(error)}`, {
       hint: "fix the disk problem, then restart the head",

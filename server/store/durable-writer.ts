@@ -4,35 +4,34 @@ import type { AppError } from "../lib/errors.ts";
 import { DiskSync } from "./disk-sync.ts";
 import type { Write } from "./statements.ts";
 
-/** More rows than this would hold up the event loop. */
+/** A write with more rows than this is split into slices, so that it does not block the event loop. */
 const rowsAtOnce = 2000;
 
 type Prepared = { statement: StatementSync; returns: boolean };
 
 /**
- * The only writer of a SQLite database. A write is one transaction of prepared statements, made in this very turn of the
- * event loop: nothing else can come between. It goes into the write-ahead log without waiting for the disk
- * (synchronous=NORMAL), and the log is then forced to the disk (disk-sync.ts). That is what synchronous=FULL does, except
- * that packets are answered while the disk works.
+ * The only writer of a SQLite database. Each write is one transaction of prepared statements. It runs synchronously, so nothing can
+ * interleave with it. SQLite appends it to the write-ahead log without a flush (synchronous=NORMAL), and disk-sync.ts then flushes the log.
+ * This is as durable as synchronous=FULL, but the head can handle packets during the flush.
  *
- * A write of thousands of rows is spread over many turns instead. Other writes wait for it, and queries can see its rows early.
+ * A write of thousands of rows spans many event-loop iterations. Other writes wait for it, and queries can see its uncommitted rows.
  */
 export class DurableWriter {
   readonly #raw: DatabaseSync;
   readonly #log: DiskSync;
   readonly #prepared = new Map<string, Prepared>();
-  /** Settles when the transaction that spans several turns has ended. */
+  /** Settles when the current long transaction, which spans several event-loop iterations, has ended. */
   #long: Promise<unknown> | undefined;
 
-  /** `logFile`: SQLite's `-wal`, which stays the same file for as long as the database is open. */
+  /** `logFile` is SQLite's `-wal` file. SQLite does not replace it while the database is open. */
   constructor(raw: DatabaseSync, logFile: string) {
     this.#raw = raw;
     this.#log = new DiskSync(logFile);
   }
 
   /**
-   * All of it or nothing. Resolves when it is on the disk, with the rows that each write's statement returned.
-   * @throws the database's own error when nothing was written; AppError("unavailable") once the disk has failed.
+   * Runs the writes atomically. Resolves when they are on disk, with the rows that each statement returned.
+   * @throws SQLite's error if nothing was written; AppError("unavailable") once a flush has failed
    */
   async write(writes: readonly Write[]): Promise<unknown[][]> {
     while (this.#long !== undefined) await this.#long;
@@ -48,7 +47,7 @@ export class DurableWriter {
     return this.#log.failure();
   }
 
-  /** Resolves when nothing is on its way to the disk any more. Further writes are not allowed. */
+  /** Waits for pending writes and flushes. Further writes are not allowed. */
   async close(): Promise<void> {
     while (this.#long !== undefined) await this.#long;
     await this.#log.close();
@@ -59,7 +58,7 @@ export class DurableWriter {
     this.#long = promise;
     const pages = Number(this.#raw.prepare("PRAGMA wal_autocheckpoint").get()?.["wal_autocheckpoint"]);
     try {
-      // The commit would also flush the whole log and copy it to the database. Only the copy has to run on this thread.
+      // An automatic checkpoint would flush the whole log and copy it to the database. Only the copy has to run on this thread.
       this.#raw.exec("PRAGMA wal_autocheckpoint=0");
       const returned = await inSlices(this.#transaction(writes));
       await this.#log.sync();
@@ -90,7 +89,7 @@ export class DurableWriter {
       this.#run("commit");
       return returned;
     } catch (error) {
-      // SQLite has rolled back by itself after some faults, a full disk among them.
+      // SQLite rolls back automatically after some errors, such as a full disk.
       if (this.#raw.isTransaction) this.#run("rollback");
       throw error;
     }

@@ -5,13 +5,13 @@ import type { ClusterNode, Group, SshHostKey } from "../model/node.ts";
 import type { Database } from "./database.ts";
 import { insertInto, type Write } from "./statements.ts";
 
-/** Who changes the inventory: as the command says it of itself. */
+/** The user and command that change the inventory, as reported by the command itself. */
 export type Author = { user: string; command: string };
 
-/** What a node was; of one that was removed, its keys are kept apart. */
+/** A node as it was before a change. The SSH keys of removed nodes are stored separately, in `removed_nodes`. */
 export type FormerNode = Omit<ClusterNode, "id" | "sshPublicKey">;
 
-/** What led back to the state before one change: by machine id and by name, undefined for what was not there. */
+/** The data needed to undo one change: the previous value of each changed object, or undefined if it did not exist. */
 export type Before = {
   nodes: readonly (readonly [machineId: string, node: FormerNode | undefined])[];
   groups: readonly (readonly [name: string, group: Group | undefined])[];
@@ -23,13 +23,13 @@ export type HistoryRecord = Author & {
   number: number;
   atMs: number;
   summary: string;
-  /** As people read them; of secrets only that they are others. */
+  /** Human-readable description of the change. For secrets, it shows only that they changed. */
   lines: readonly string[];
   before: Before;
   removedIds: readonly number[];
 };
 
-/** How much of the past is kept. */
+/** Limits on the size of the retained history. */
 export type HistoryLimits = { changes: number; bytes: number };
 
 export const defaultHistoryLimits: HistoryLimits = { changes: 1000, bytes: 64 * 1024 * 1024 };
@@ -44,14 +44,14 @@ const addChange = insertInto("history", [
   "lines",
   "before",
 ]);
-/** A node that comes back has the keys that it had. */
+/** Saves the SSH keys of a removed node, so that a restored node gets the same keys. */
 const keepKeys =
   "insert into removed_nodes (machine_id, ssh_private_key, ssh_public_key, change) " +
   "select machine_id, ssh_private_key, ssh_public_key, ? from nodes where id = ? " +
   "on conflict (machine_id) do update set ssh_private_key = excluded.ssh_private_key, " +
   "ssh_public_key = excluded.ssh_public_key, change = excluded.change";
 const forgetMany = "delete from history where number <= ?";
-/** The newest change always stays, however much there is of it. */
+/** Deletes the oldest changes that exceed the byte limit. The newest change is always retained, even if it is too large. */
 const forgetLarge =
   "delete from history where number < (select number from (select number, sum(bytes) over (order by number desc) as total from history) " +
   "where total > ? order by number desc limit 1)";
@@ -67,7 +67,7 @@ export class HistoryStore {
     this.#limits = limits;
   }
 
-  /** The number of the newest change; 0: there is none. */
+  /** Returns the number of the newest change, or 0 if the history is empty. */
   async newest(): Promise<number> {
     const { db } = this.#database;
     const row = await db
@@ -77,7 +77,7 @@ export class HistoryStore {
     return row?.number ?? 0;
   }
 
-  /** What has to be written, before what it is a record of. */
+  /** Returns the writes that record a change. They must run before the change itself, because they copy the keys of removed nodes. */
   async writesOf({
     number,
     atMs,
@@ -118,7 +118,7 @@ export class HistoryStore {
     }));
   }
 
-  /** The oldest state that can be gone back to: before the oldest change that is kept. */
+  /** Returns the number of the oldest state that can be restored, which is the state before the oldest retained change. */
   async oldestState(): Promise<number> {
     const { db } = this.#database;
     const row = await db
@@ -128,7 +128,7 @@ export class HistoryStore {
     return (row?.number ?? 1) - 1;
   }
 
-  /** What leads back to the state after change `number`, all later changes taken together. */
+  /** Returns the combined data needed to undo all changes after change `number`. */
   async before(number: number): Promise<{
     nodes: Map<string, FormerNode | undefined>;
     groups: Map<string, Group | undefined>;
@@ -148,7 +148,7 @@ export class HistoryStore {
       const before = await inSlices(parseBefore(row.before)).catch((error: unknown) => {
         throw this.#database.health.damaged("a change in the history is invalid", error);
       });
-      // Of what was changed several times, the oldest of these is what it was.
+      // Rows are sorted newest first, so the oldest value wins for an object that changed several times.
       for (const [id, node] of before.nodes) nodes.set(id, node ?? undefined);
       for (const [name, group] of before.groups) groups.set(name, group ?? undefined);
       for (const [name, service] of before.services ?? []) services.set(name, service ?? undefined);
@@ -157,7 +157,7 @@ export class HistoryStore {
     return { nodes, groups, services };
   }
 
-  /** The keys of a node that was removed. */
+  /** Returns the SSH host key of a removed node. */
   async removedKey(machineId: string): Promise<SshHostKey | undefined> {
     const row = await this.#database.db
       .selectFrom("removed_nodes")
@@ -168,7 +168,7 @@ export class HistoryStore {
   }
 }
 
-/** Returns JSON with the nodes on lines of their own, a batch on each, so that it can be written and parsed in steps. */
+/** Returns JSON with one batch of nodes per line, so that it can be written and parsed in steps. */
 async function beforeText({ nodes, groups, services = [] }: Before): Promise<string> {
   const lines = await mapInSlices(inBatches(nodes, 50), (batch) =>
     JSON.stringify(batch, asJson).slice(1, -1),
@@ -190,7 +190,7 @@ function* parseBefore(text: string): Steps<Before> {
   return { ...before, nodes };
 }
 
-/** Bytes of DHCP options in hexadecimal; `value` of a Buffer has been through its toJSON already. */
+/** JSON replacer that encodes DHCP option bytes as hex. It reads `this[key]`, because `value` is already the result of `toJSON`. */
 function asJson(this: unknown, key: string, value: unknown): unknown {
   const original = (this as Record<string, unknown>)[key];
   return original instanceof Uint8Array ? { hex: Buffer.from(original).toString("hex") } : value;

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { type JobRules, without } from "../model/job-rules.ts";
 
 export type JobRulesStore = {
-  /** All or none; undefined takes a node's away. On the disk when it resolves. */
+  /** Saves the rules atomically and resolves when they are on disk. A value of undefined deletes the node's rules. */
   saveAll: (rules: readonly (readonly [nodeId: number, rules: JobRules | undefined])[]) => Promise<void>;
   all: () => Promise<Map<number, JobRules>>;
 };
@@ -26,17 +26,17 @@ export class JobRulesTable {
   }
 
   of = (nodeId: number): JobRules => this.#rules.get(nodeId) ?? none;
-  /** Changes whenever the member list is affected. Reboots do not count: each rebooting node would cause a rebuild of that long list. */
+  /** Changes whenever the member list is affected. Reboot requests are ignored, because each would cause a rebuild of that long list. */
   revision = (): number => this.#revision;
 
-  /** The node runs another boot: an order to reboot is spent, on the disk when this resolves. */
+  /** Clears the node's reboot request after it has booted again. Resolves when the change is on disk. */
   async booted(nodeId: number): Promise<void> {
     await this.change([nodeId], (rules) => without(rules, "rebooting"));
   }
 
   /**
-   * Changes those nodes' rules for which `change` returns others than it was given, one request after the other.
-   * @returns the numbers of the nodes that were changed, or would be with `dryRun`
+   * Applies `change` to the rules of each node. Returning the same object means no change. Concurrent calls run in sequence.
+   * @returns the IDs of the nodes that were changed, or that would be changed with `dryRun`
    */
   change(
     nodeIds: readonly number[],

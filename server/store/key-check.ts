@@ -28,7 +28,7 @@ export function keyDamage(raw: DatabaseSync): string | undefined {
       isUsed: stored.has("cluster-keys") || stored.has("cluster-head") || hasRows("member_keys"),
       isValid: isAuthority,
     },
-    // The agents accept a new gossip key.
+    // A missing gossip key is not damage, because the agents accept a new one.
     { name: "the gossip key", text: stored.get("cluster-keys"), isUsed: false, isValid: isKeyList },
   ];
   for (const { name, text, isUsed, isValid } of keys) {

@@ -10,13 +10,13 @@ import type { Database } from "./database.ts";
 import { insertInto, onConflict, type SqlValue, type Write } from "./statements.ts";
 import type { Tables } from "./tables.ts";
 
-/** A node before the database has numbered it. */
+/** A node that has no database ID yet. */
 export type NewNode = Omit<ClusterNode, "id" | "sshPublicKey"> & { sshHostKey: SshHostKey };
 
-/** What can be set of a node. */
+/** The editable fields of a node. */
 export type NodeValues = Omit<NewNode, "machineId" | "sshHostKey" | "addedAtMs">;
 
-/** Everything one command changes: all of it is committed, or none. */
+/** All changes made by one command. They are committed atomically. */
 export type InventoryChange = {
   added?: readonly NewNode[];
   updated?: readonly { before: ClusterNode; after: ClusterNode }[];
@@ -25,11 +25,11 @@ export type InventoryChange = {
   removedGroups?: readonly string[];
   savedServices?: readonly HttpService[];
   removedServices?: readonly string[];
-  /** Written with it: the record of the change. */
+  /** The history record, which is written in the same transaction. */
   record?: readonly Write[];
 };
 
-/** Its keys and its machine id are made once. */
+/** The columns that can be updated. A node's SSH keys and machine ID are generated once and never change. */
 const settingColumns = [
   "name",
   "ip",
@@ -51,12 +51,12 @@ const addNode = `${insertInto("nodes", [
   "added_at_ms",
 ])} returning id`;
 const setNode = `update nodes set ${settingColumns.map((column) => `${column} = ?`).join(", ")} where id = ?`;
-/** Ports, names, addresses and identifiers may change places between nodes: all old ones go before any new one comes. */
+/** Clears a node's unique values before new ones are written, so that nodes can swap MACs, names, addresses and identifiers. */
 const clearNode =
   "update nodes set name = '#' || id, ip = '#' || id, uuid = null, relay_port = null where id = ?";
 const clearPorts = "delete from node_ports where node_id = ?";
 const clearGroups = "delete from node_groups where node_id = ?";
-/** By the node's name: the number of a node that is being added is not known yet. */
+/** Looks up the node by name, because the ID of a new node is not known yet. */
 const addPort = "insert into node_ports (mac, position, node_id) select ?, ?, id from nodes where name = ?";
 const addMembership =
   "insert into node_groups (group_name, position, node_id) select ?, ?, id from nodes where name = ?";
@@ -67,7 +67,7 @@ const removeGroup = "delete from groups where name = ?";
 const saveService = `${insertInto("services", ["name", "value"])} ${onConflict("name", ["value"])}`;
 const removeService = "delete from services where name = ?";
 
-/** Rows read at once: all of 100,000 nodes' rows together would take more memory than the nodes do. */
+/** Number of rows read per query. Reading 100,000 rows at once would take more memory than the loaded nodes do. */
 const rowsAtOnce = 5000;
 
 /** Stores nodes, groups and services. Writes are on disk when their promise resolves. */
@@ -96,7 +96,7 @@ export class NodeStore {
     return rows.map(({ value }) => JSON.parse(value) as HttpService);
   }
 
-  /** @returns the added nodes with their numbers, in the order given. */
+  /** @returns the added nodes with their IDs, in the order given. */
   async apply(change: InventoryChange): Promise<ClusterNode[]> {
     const {
       added = [],
@@ -155,7 +155,7 @@ export class NodeStore {
     return { privateKey: row.ssh_private_key, publicKey: row.ssh_public_key };
   }
 
-  /** Of all nodes, by their numbers. */
+  /** Returns the SSH host keys of all nodes, by node ID. */
   async sshHostKeys(): Promise<ReadonlyMap<number, SshHostKey>> {
     const keys = new Map<number, SshHostKey>();
     const pause = pacer();
@@ -228,7 +228,7 @@ export class NodeStore {
   }
 }
 
-/** The values of one node after the other, of rows that are sorted by node. */
+/** Returns a function that returns one node's values. The rows and the calls must both be in order of node ID. */
 function valuesInTurn(
   rows: readonly { node_id: number; value: string }[],
 ): (nodeId: number) => readonly string[] {
@@ -301,7 +301,7 @@ function groupFromRow(row: Tables["groups"]): Group {
   };
 }
 
-/** A node or group that sets nothing has no settings; `{}` is what stands for them. */
+/** Serializes settings. A node or group without settings is stored as `{}`. */
 function settingsText(settings: Settings = {}): string {
   return JSON.stringify(settings);
 }
@@ -316,10 +316,10 @@ function optionsFrom(json: string): { options?: readonly DhcpOption[] } {
   return { options: pairs.map(([code, hex]) => ({ code, value: Buffer.from(hex, "hex") })) };
 }
 
-/** Values that thousands of nodes have in common, kept once. */
+/** Deduplicates values that thousands of nodes have in common, to save memory. */
 class SharedValues {
   readonly #texts = new Map<string, string>();
-  /** By their values with commas between: no group's name has one. */
+  /** The key is the list joined with commas. This is unambiguous, because group names cannot contain commas. */
   readonly #lists = new Map<string, readonly string[]>();
   readonly #parsed = new Map<string, readonly string[]>();
 
@@ -344,7 +344,7 @@ class SharedValues {
     return settings;
   }
 
-  /** `json`: string[] */
+  /** Parses a JSON array of strings. */
   parsed(json: string): readonly string[] {
     let list = this.#parsed.get(json);
     if (list === undefined) this.#parsed.set(json, (list = JSON.parse(json) as string[]));

@@ -4,10 +4,10 @@ import { onConflict } from "./statements.ts";
 /** Tables that have at most one JSON value for each node. */
 type Table = "node_storage" | "wipe_orders" | "member_keys" | "job_rules" | "node_addresses";
 
-/** Rows read at once. */
+/** Number of rows read per query. */
 const rowsAtOnce = 5000;
 
-/** A JSON value for each node that has one, in the database. A method that has returned is on the disk. */
+/** Stores at most one JSON value per node. Writes are on disk when their promise resolves. */
 export class NodeValuesStore<T> {
   readonly #database: Database;
   readonly #table: Table;
@@ -21,7 +21,7 @@ export class NodeValuesStore<T> {
     return this.saveAll([[nodeId, value]]);
   }
 
-  /** All or none. Undefined takes a node's away; a node that has been removed since is passed over. */
+  /** Saves the values atomically. Undefined deletes a node's value. Nodes that no longer exist are skipped. */
   async saveAll(values: readonly (readonly [nodeId: number, value: T | undefined])[]): Promise<void> {
     const table = this.#table;
     const kept = values.filter(([, value]) => value !== undefined);

@@ -3,15 +3,15 @@ import type { Database } from "./database.ts";
 import { insertInto, onConflict, type SqlValue } from "./statements.ts";
 import type { Tables } from "./tables.ts";
 
-// Of a node that is still there.
+// `saveSecret` writes these columns only if the node still exists.
 const secretColumns = ["boot_nonce", "spent_on", "credential_digest"] as const;
 const saveSecret = `insert into node_secrets (node_id, ${secretColumns.join(", ")}) select id, ?, ?, ? from nodes where id = ? ${onConflict("node_id", secretColumns)}`;
 const keepSetting = `${insertInto("settings", ["key", "value"])} on conflict (key) do nothing`;
 
-/** Rows read at once: all of them together would take more memory than the secrets do. */
+/** Number of rows read per query. Reading all rows at once would take more memory than the loaded secrets do. */
 const rowsAtOnce = 5000;
 
-/** Boot tokens and credentials in the database. */
+/** Stores the state of boot tokens and the digests of credentials. */
 export class SecretStore {
   readonly #database: Database;
 
@@ -35,12 +35,12 @@ export class SecretStore {
     }
   }
 
-  /** One commit. A node that has been removed since is passed over: its secrets went with it. */
+  /** Saves the secrets in one transaction. Nodes that no longer exist are skipped. */
   async save(secrets: readonly NodeSecret[]): Promise<void> {
     await this.#database.write([{ sql: saveSecret, rows: secrets.map(secretRow) }]);
   }
 
-  /** The head's own key, from which boot tokens are derived; `make` is kept the first time. */
+  /** Returns the head's key, from which boot tokens are derived. Stores the result of `make` if there is no key yet. */
   async headKey(make: () => string): Promise<string> {
     await this.#database.write([{ sql: keepSetting, rows: [["head-key", make()]] }]);
     const row = await this.#database.db

@@ -5,7 +5,7 @@ import { insertInto, onConflict } from "./statements.ts";
 const key = "slurm";
 const saveSetting = `${insertInto("settings", ["key", "value"])} ${onConflict("key", ["value"])}`;
 
-/** The Slurm set-up in the database. */
+/** Stores the Slurm setup. */
 export class SlurmStore {
   readonly #database: Database;
 

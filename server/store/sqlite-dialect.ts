@@ -13,8 +13,8 @@ import {
 type Explain = (error: unknown) => unknown;
 
 /**
- * All migrations in one transaction: Kysely does so for PostgreSQL alone, though SQLite can. A head that is killed, or has no
- * room on its disk, as it is brought up to date has its former database then, not one between two versions.
+ * Runs all migrations in one transaction. SQLite supports this, but Kysely does not enable it for SQLite. If the head is killed or the disk
+ * fills up during an upgrade, the database stays at its old version instead of being half migrated.
  */
 class Adapter extends SqliteAdapter {
   override get supportsTransactionalDdl(): boolean {
@@ -30,13 +30,13 @@ class Driver extends SqliteDriver {
     this.#database = database;
   }
 
-  /** SQLite has rolled back by itself after some faults, a full disk among them; to ask for it again fails, and would hide why. */
+  /** SQLite rolls back automatically after some errors, such as a full disk. A second rollback would fail and hide the cause. */
   override async rollbackTransaction(connection: DatabaseConnection): Promise<void> {
     if (this.#database.isTransaction) await super.rollbackTransaction(connection);
   }
 }
 
-/** Node's built-in driver lacks only the `reader` mark. */
+/** Adapts Node's built-in driver to Kysely's interface. The driver lacks only the `reader` flag. */
 function asKyselyHasIt(database: DatabaseSync, explain: Explain): SqliteDatabase {
   const explained = <T>(call: () => T): T => {
     try {

@@ -20,7 +20,7 @@ export async function syncPath(path: string): Promise<void> {
   await handle.sync();
 }
 
-/** Returns the status of a file, `missing`, or undefined if the disk does not respond. Never throws. */
+/** Returns the status of a file, `missing`, or undefined if `stat` fails for another reason. Never throws. */
 export function probeFile(path: string): Stats | "missing" | undefined {
   try {
     return statSync(path, { throwIfNoEntry: false }) ?? "missing";

@@ -2,16 +2,16 @@ import type { Tables } from "./tables.ts";
 
 type Column<Table extends keyof Tables> = keyof Tables[Table] & string;
 
-/** A value of a row, as both dialects take it; JSON goes in as text. */
+/** A value for a statement parameter. JSON is passed as text. */
 export type SqlValue = string | number | null;
 
 /**
- * One statement and the rows it is run for, one after the other. Its text is the same for every write of its kind, so
- * that a database can keep it prepared. `?` stands for a value, in the order of the row.
+ * A statement that runs once for each row, in order. The SQL text is constant for each kind of write, so the prepared statement can be
+ * cached. Each `?` is bound to the next value of the row.
  */
 export type Write = { sql: string; rows: readonly (readonly SqlValue[])[] };
 
-/** Rows hold the values of `columns`, in that order. */
+/** Returns an INSERT statement. Each row must hold the values of `columns`, in that order. */
 export function insertInto<Table extends keyof Tables>(
   table: Table,
   columns: readonly Column<Table>[],
@@ -19,7 +19,7 @@ export function insertInto<Table extends keyof Tables>(
   return `insert into ${table} (${columns.join(", ")}) values (${columns.map(() => "?").join(", ")})`;
 }
 
-/** As `insertInto`; a row whose `key` is there already has its other columns replaced. */
+/** Like `insertInto`, but updates the other columns if a row with the same `key` exists. */
 export function upsertInto<Table extends keyof Tables>(
   table: Table,
   key: Column<Table>,
@@ -28,7 +28,7 @@ export function upsertInto<Table extends keyof Tables>(
   return `${insertInto(table, [key, ...columns])} ${onConflict(key, columns)}`;
 }
 
-/** The end of an insert that replaces `columns` of a row whose `key` is there already. */
+/** Returns an ON CONFLICT clause that updates `columns` if a row with the same `key` exists. */
 export function onConflict(key: string, columns: readonly string[]): string {
   const replaced = columns.map((column) => `${column} = excluded.${column}`);
   return `on conflict (${key}) do update set ${replaced.join(", ")}`;

@@ -17,7 +17,7 @@ export class StorageStore {
     return this.#reports.save(nodeId, report);
   }
 
-  /** Undefined for a node that has never reported any. */
+  /** Returns undefined if the node has never reported its storage. */
   reportOf(nodeId: number): Promise<StorageReport | undefined> {
     return this.#reports.of(nodeId);
   }

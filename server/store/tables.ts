@@ -64,15 +64,15 @@ export type Tables = {
     boot_id: number | null;
     last_heartbeat_ms: number | null;
   };
-  /** JSON: Hardware. Apart from the states, which are read at the start and written all the time. */
+  /** JSON: Hardware. It is separate from `node_states`, which is read at startup and written often. */
   node_hardware: { node_id: number; hardware: string };
   node_secrets: {
     node_id: number;
-    /** Names the boot in its URLs; the boot token is derived from it. */
+    /** The boot ID, which appears in the boot's URLs. The boot token is derived from it. */
     boot_nonce: string;
-    /** SHA-256 of the credential the token was spent on. */
+    /** SHA-256 of the credential that the token was exchanged for. */
     spent_on: string | null;
-    /** SHA-256 of the credential in force. */
+    /** SHA-256 of the current credential. */
     credential_digest: string | null;
   };
   /** JSON: StorageReport */
@@ -97,7 +97,7 @@ export type Tables = {
     /** JSON: Before */
     before: string;
   };
-  /** `change`: that removed it. */
+  /** `change` is the number of the change that removed the node. */
   removed_nodes: { machine_id: string; ssh_private_key: string; ssh_public_key: string; change: number };
   api_tokens: {
     name: string;

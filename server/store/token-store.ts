@@ -58,7 +58,7 @@ export class TokenStore {
     this.#byDigest.delete(digest);
   }
 
-  /** Updates the memory at once, because the time is only displayed. */
+  /** Updates the in-memory copy before the database write. This is safe because the time is only displayed. */
   async markUsed(token: StoredToken, atMs: number): Promise<void> {
     token.lastUsedAtMs = atMs;
     await this.#database.write([

@@ -6,7 +6,7 @@ import { insertInto, onConflict } from "./statements.ts";
 const keepSetting = `${insertInto("settings", ["key", "value"])} on conflict (key) do nothing`;
 const saveSetting = `${insertInto("settings", ["key", "value"])} ${onConflict("key", ["value"])}`;
 
-/** The head's own binding: it is no row of the nodes. */
+/** The settings key for the head's own binding, because the head has no row in `nodes`. */
 const headSetting = "cluster-head";
 
 /** Stores the cluster's CA, the gossip keys and each member's certified key. Writes are on disk when their promise resolves. */
@@ -19,7 +19,7 @@ export class TrustStore {
     this.#bindings = new NodeValuesStore(database, "member_keys");
   }
 
-  /** `make` is kept the first time. */
+  /** Returns the certificate authority. If there is none yet, creates it with `make` and stores it. */
   async authority(make: () => Authority): Promise<Authority> {
     const kept = await this.#setting<Authority>("cluster-authority");
     if (kept !== undefined) return kept;
@@ -41,7 +41,7 @@ export class TrustStore {
     return [...(head === undefined ? [] : [head]), ...(await this.#bindings.all()).values()];
   }
 
-  /** One of a node that has been removed since is passed over. */
+  /** Saves a binding, unless its node no longer exists. Node ID 0 is the head. */
   async saveBinding(binding: MemberBinding): Promise<void> {
     if (binding.nodeId === 0) await this.#save(headSetting, binding);
     else await this.#bindings.save(binding.nodeId, binding);

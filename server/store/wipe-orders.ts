@@ -28,13 +28,13 @@ export class WipeOrders {
     this.#orders = await this.#store.orders();
   }
 
-  /** What a node's next boot will carry. */
+  /** Returns the wipe request that the node's next boot will receive. */
   pending(nodeId: number): WipeOrder | undefined {
     const order = this.#orders.get(nodeId);
     return order === undefined || order.boot !== undefined ? undefined : order;
   }
 
-  /** Replaces an order that was not used. */
+  /** Requests a wipe. Replaces any earlier request for the node. */
   order(
     nodeId: number,
     { id, disks, nowMs }: { id: string; disks: readonly DiskIdentity[]; nowMs: number },
@@ -42,7 +42,7 @@ export class WipeOrders {
     return this.#inTurn(() => this.#set(nodeId, { id, disks, orderedAtMs: nowMs }));
   }
 
-  /** @returns false when there was none */
+  /** @returns false if the node had no wipe request */
   cancel(nodeId: number): Promise<boolean> {
     return this.#inTurn(async () => {
       if (!this.#orders.has(nodeId)) return false;
@@ -51,9 +51,9 @@ export class WipeOrders {
     });
   }
 
-  /** The order for the overlay of the boot with this token. Another boot's is gone for good. */
+  /** Binds the request to the boot with this token and returns it. Returns undefined if it is consumed or bound to another boot. */
   carry(nodeId: number, token: string): Promise<WipeOrder | undefined> {
-    // Nearly every node has none.
+    // Fast path: almost no node has a wipe request.
     if (!this.#orders.has(nodeId)) return Promise.resolve(undefined);
     return this.#inTurn(async () => {
       const order = this.#orders.get(nodeId);
@@ -65,7 +65,7 @@ export class WipeOrders {
     });
   }
 
-  /** @returns the order when this run may carry it out; the same nonce is answered alike */
+  /** Consumes the request and returns it if this run may wipe the disks. A retry with the same nonce gets the same result. */
   spend(
     nodeId: number,
     request: { id: string; nonce: string; token: string },

@@ -9,7 +9,7 @@ const userVersionOffset = 60;
 const applicationIdOffset = 68;
 const headerBytes = 100;
 
-/** "PRVB". It is combined with the change counter, so that a backup edited with SQLite has no checksum, not a wrong one. */
+/** The text "PRVB". It is XORed with the change counter, so a backup edited with SQLite has no checksum instead of a wrong one. */
 const magic = 0x50_52_56_42;
 
 export async function addChecksum(file: string): Promise<void> {

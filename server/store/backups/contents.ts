@@ -1,10 +1,10 @@
 import { DatabaseSync } from "node:sqlite";
 import { immutableUri } from "./integrity.ts";
 
-/** What a backup holds besides the database, so that it is enough to set up another head. */
+/** The files that a backup holds besides the database. With them, the backup is enough to set up another head. */
 export type HeadFiles = {
   configuration?: Uint8Array;
-  /** By path relative to the template directory. */
+  /** The keys are paths relative to the template directory. */
   templates: ReadonlyMap<string, Uint8Array>;
 };
 

@@ -3,7 +3,7 @@ import { backup, type BackupOptions, type DatabaseSync } from "node:sqlite";
 import { setImmediate } from "node:timers/promises";
 import { promisify } from "node:util";
 
-/** Pages copied in one step. A write of the head waits for at most one step, a fraction of a millisecond. */
+/** Number of pages copied per step. A database write waits for at most one step, which takes less than a millisecond. */
 const pagesOfStep = 100;
 
 /**
@@ -22,8 +22,8 @@ export async function copyTo(raw: DatabaseSync, file: string): Promise<void> {
 }
 
 /**
- * False: the first step met a write. SQLite answers SQLITE_BUSY then, before it has counted the pages; Node.js 26, which repeats any
- * later step, sees that none remain and rejects with SQLITE_OK, "not an error".
+ * Returns false if the first step collided with a write. SQLite then returns SQLITE_BUSY before it has counted the pages. Node.js 26
+ * retries later steps, but here it sees no remaining pages and rejects with SQLITE_OK ("not an error").
  */
 async function copied(raw: DatabaseSync, file: string, options: BackupOptions): Promise<boolean> {
   try {
@@ -35,7 +35,7 @@ async function copied(raw: DatabaseSync, file: string, options: BackupOptions): 
   }
 }
 
-/** The last step forces the copy to the disk with the database locked: this leaves it next to nothing to force. */
+/** Returns a progress callback that flushes the copy early. The last step flushes with the database locked, so it must be short. */
 function syncing(descriptor: number): () => void {
   const sync = promisify(fdatasync);
   let running = false;
@@ -43,7 +43,7 @@ function syncing(descriptor: number): () => void {
     if (running) return;
     running = true;
     void sync(descriptor)
-      .catch(() => undefined) // the backup's own sync will fail, too, and is reported
+      .catch(() => undefined) // The backup's own sync will also fail, and that error is reported.
       .finally(() => (running = false));
   };
 }

@@ -63,7 +63,7 @@ export async function inspectBackup(file: string): Promise<Backup> {
   }
 }
 
-/** Takes the time from the name, else from the content, else from the file system. */
+/** Returns the creation time from the file name. Falls back to the time stored in the backup, then to the modification time. */
 function createdAtMs(file: string): number {
   return parseBackupName(basename(file))?.atMs ?? storedTimeMs(file) ?? Math.round(statSync(file).mtimeMs);
 }

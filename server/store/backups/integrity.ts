@@ -20,7 +20,7 @@ const check = `
   database?.close();
 `;
 
-/** Verifies every table and index of a closed database in a worker thread, and returns SQLite's first complaint. */
+/** Verifies every table and index of a closed database in a worker thread. Returns the first error that SQLite finds. */
 export async function integrityError(file: string): Promise<string | undefined> {
   const worker = new Worker(check, { eval: true, workerData: immutableUri(file).href });
   const [verdict] = (await once(worker, "message")) as [string];

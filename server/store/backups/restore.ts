@@ -112,7 +112,7 @@ function edit<T>(file: string, change: (raw: DatabaseSync) => T): T {
   return change(raw);
 }
 
-/** Moves the database aside and the staged one into its place. If this is interrupted, the database is missing, not mixed. */
+/** Moves the old database away and installs the staged one. An interruption can leave no database, but never a mix of both. */
 async function install(staged: string, stateDirectory: string, nowMs: number): Promise<string | undefined> {
   const file = databaseFile(stateDirectory);
   await syncPath(staged);

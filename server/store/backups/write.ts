@@ -14,7 +14,7 @@ import { copyTo } from "./copy.ts";
 import { backupNames, namesIn, nextBackupName } from "./directory.ts";
 import { immutableUri, integrityError } from "./integrity.ts";
 
-/** Number of automatic backups that are retained, and of manual ones. */
+/** Number of backups to retain. Automatic and manual backups are counted separately. */
 const backupsKept = 14;
 
 const unfinished = ".unfinished";
@@ -22,8 +22,8 @@ const dayMs = 86_400_000;
 
 export type BackupOptions = {
   /**
-   * Default: `automatic`. A `temporary` backup is for the caller to copy and delete. A `migration` backup is not verified
-   * and deletes no other, so that damage in a table that is only displayed does not prevent an upgrade.
+   * Default: `automatic`. The caller copies and deletes a `temporary` backup. A `migration` backup is not verified and does not rotate out
+   * older backups, so that damage in a display-only table does not prevent an upgrade.
    */
   kind?: "automatic" | "manual" | "temporary" | "migration";
   files?: HeadFiles;
@@ -63,7 +63,7 @@ export async function writeBackup(
   }
 }
 
-/** Removes what a killed head or command has left. */
+/** Removes unfinished and stale temporary backups, which remain when the head or a command is killed. */
 async function removeLeftovers(directory: string): Promise<void> {
   for (const name of namesIn(directory)) {
     const file = join(directory, name);
@@ -92,8 +92,8 @@ async function finish(draft: string, files: HeadFiles, nowMs: number): Promise<v
 }
 
 /**
- * Deletes the oldest backups of the kind of the `latest` one. It replaces only backups of the same cluster, and if it has
- * no nodes, only those without nodes. Files that cannot be read are left for the administrator.
+ * Deletes the oldest backups of the same kind (manual or automatic) as `latest`. A backup that contains nodes is deleted only if `latest`
+ * also contains nodes and is from the same cluster. Unreadable files are left for the administrator.
  */
 async function rotate(directory: string, latest: string, manual: boolean): Promise<void> {
   const candidates = backupNames(directory).filter((backup) => backup.manual === manual);

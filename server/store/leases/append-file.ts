@@ -4,19 +4,18 @@ import { DiskSync, type DiskSyncOptions } from "../disk-sync.ts";
 const zeros = Buffer.alloc(65_536);
 
 /**
- * A new file that is only added to. Behind what it holds may lie room: zeros that are on the disk already. An addition that
- * fits changes no more than the blocks it is written to, so that forcing it to the disk need not wait for the journal of
- * the file system, as it must where a file grows.
+ * A new, append-only file. Space can be preallocated after the content by writing zeros. An append that fits in this space changes only
+ * data blocks, so its flush does not wait for the file system's journal, as it would if the file grew.
  */
 export class AppendFile {
   readonly path: string;
   readonly #fd: number;
   readonly #disk: DiskSync;
-  /** Bytes of content, and of the whole file. */
+  /** `#end` is the length of the content. `#size` also includes the preallocated space. */
   #end = 0;
   #size = 0;
 
-  /** What was there under that name is gone. Only its owner may read the new one. */
+  /** Creates the file, or truncates an existing one. Only the owner can read it. */
   constructor(path: string, disk?: DiskSyncOptions) {
     this.path = path;
     this.#fd = openSync(path, "w", 0o600);
@@ -29,7 +28,7 @@ export class AppendFile {
     }
   }
 
-  /** Bytes that fit without the file growing. */
+  /** Number of bytes that can be appended without growing the file. */
   get room(): number {
     return this.#size - this.#end;
   }
@@ -38,7 +37,7 @@ export class AppendFile {
     return this.#end;
   }
 
-  /** All of it or nothing; not yet on the disk. @throws what the disk says, that it is full above all. */
+  /** Appends all of the bytes or none, without flushing. @throws the file system's error, usually ENOSPC */
   add(bytes: Uint8Array): void {
     try {
       this.#write(bytes, this.#end);
@@ -51,13 +50,13 @@ export class AppendFile {
     this.#size = Math.max(this.#size, this.#end);
   }
 
-  /** 64 KiB more of it. @throws as `add` does */
+  /** Preallocates another 64 KiB. @throws the same errors as `add` */
   addRoom(): void {
     this.#write(zeros, this.#size);
     this.#size += zeros.length;
   }
 
-  /** Resolves when all that was added is on the disk. @throws AppError("unavailable") */
+  /** Resolves when all appended data is on disk. @throws AppError("unavailable") */
   async sync(): Promise<void> {
     await this.#disk.sync();
   }

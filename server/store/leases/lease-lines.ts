@@ -8,11 +8,11 @@ import type { Lease } from "../../model/node.ts";
 /** The first line of the file. */
 export const leaseFileHeader = "provision leases 1\n";
 
-/** A lease takes about 200 bytes. A longer line than this is damage. */
+/** A lease takes about 200 bytes, so a line longer than this is corrupt. */
 const maxLineBytes = 65_536;
 const newline = 0x0a;
 
-/** The last lease of each address. `damaged` counts unreadable lines that others follow: a crash may cut the last one short. */
+/** The last lease of each address. `damaged` counts corrupt lines, except at the end, where a crash can leave a partial line. */
 export type LeaseFile = { leases: Lease[]; damaged: number };
 
 /** Returns a lease's line: the CRC-32 of its JSON in eight hexadecimal digits, and the JSON. */
@@ -48,7 +48,7 @@ export class LeaseParser {
   readonly #file: string;
   readonly #leases = new Map<string, Lease>();
   #hasHeader = false;
-  /** The start of a line whose end has not arrived. */
+  /** The incomplete last line of the chunks received so far. */
   #partial: Buffer = Buffer.alloc(0);
   #damaged = 0;
   /** Unreadable lines since the last readable one. */
@@ -63,7 +63,7 @@ export class LeaseParser {
     const bytes = Buffer.concat([this.#partial, chunk]);
     const end = bytes.lastIndexOf(newline);
     if (end !== -1) for (const line of bytes.toString("utf8", 0, end).split("\n")) this.#line(line);
-    // A prefix of an overlong line is enough to find it invalid. The preallocated zeros at the end are such a line.
+    // Truncate an overlong line, such as the preallocated zeros at the end of the file. A prefix is enough to reject it.
     this.#partial = bytes.subarray(end + 1, end + 2 + maxLineBytes);
   }
 

@@ -11,10 +11,10 @@ import { leaseFile, probeFile, syncPath } from "../state-files.ts";
 import type { DiskSyncOptions } from "../disk-sync.ts";
 import { leaseFileHeader, lineOf, readLeases } from "./lease-lines.ts";
 
-/** Written in one turn of the event loop: less than a tenth of a millisecond of it. */
+/** Number of leases written per event-loop iteration. Writing them takes less than 0.1 ms. */
 const leasesOfTurn = 50;
 
-/** Of what is free on the disk, that is made room of at most: others write, too. */
+/** Maximum share of the free disk space to preallocate. Other programs also need space. */
 const freeShare = 1 / 16;
 
 export type LeaseLogOptions = {
@@ -51,7 +51,7 @@ export class LeaseLog {
     this.#disk = disk;
   }
 
-  /** @throws AppError("environment") for a file of another kind, or one that the disk does not give */
+  /** @throws AppError("environment") if the file is not a lease file or cannot be read */
   async loadLeases(): Promise<Lease[]> {
     const { leases, damaged } = await readLeases(this.#file).catch((error: unknown) => {
       if (error instanceof AppError) throw error;
@@ -68,9 +68,9 @@ export class LeaseLog {
   }
 
   /**
-   * Resolves when all of them are on the disk. One call at a time. `all`: every lease there is, these among them; it may be
-   * read, bit by bit, until `close`.
-   * @throws what the disk says, and none of them counts
+   * Saves `leases` and resolves when they are on disk. Calls must not overlap. `all` contains every lease, including `leases`. A compaction
+   * may iterate over it in the background until `close` is called.
+   * @throws the file system's error, in which case none of the leases counts as saved
    */
   async saveLeases(leases: readonly Lease[], all: Iterable<Lease>): Promise<void> {
     try {
@@ -116,7 +116,7 @@ export class LeaseLog {
     try {
       current.add(lines);
     } catch (error) {
-      this.#mostBytes = 0; // without what has been outlived there may be enough
+      this.#mostBytes = 0; // Compact on the next save: dropping obsolete lines may free enough space.
       throw error;
     }
     await this.#closeOnFailure(current.sync());
@@ -132,8 +132,8 @@ export class LeaseLog {
   }
 
   /**
-   * What the disk has is unknown after a failure, and what was refused may be among it: the next call writes another file,
-   * of the leases that count.
+   * Closes the file if the flush fails. Its content on disk is then unknown and may include the rejected leases, so the next save writes a
+   * new file with only the valid leases.
    */
   async #closeOnFailure(kept: Promise<void>): Promise<void> {
     try {
@@ -169,11 +169,11 @@ export class LeaseLog {
     this.#current = next.file;
     this.#mostBytes = next.file.length + 0.75 * this.#roomFor(next.file.length);
     await former?.close();
-    // Before, a power cut may bring the former file back.
+    // Until the directory is flushed, a power failure can undo the rename.
     await this.#closeOnFailure(syncPath(dirname(this.#file)));
   }
 
-  /** The old file serves on for a while. */
+  /** Delays the next compaction after a failed one. The old file stays in use. */
   #postpone(fault: unknown): void {
     if (this.#current !== undefined) this.#mostBytes = this.#current.length + this.#roomBytes / 8;
     this.#log.warn({ error: messageOf(fault) }, "could not compact the lease file");
@@ -181,8 +181,8 @@ export class LeaseLog {
 }
 
 /**
- * Those that an older version had in its database. There may be a file already: the database is from a backup then, or the
- * older version has served since. Of each address the lease that lasts longest counts.
+ * Moves the leases that an older version stored in the database to the lease file. The file already exists if the database is from a
+ * backup, or if the older version has run again. For each address, the lease that expires last wins.
  */
 export async function keepFormerLeases(stateDirectory: string, leases: readonly Lease[]): Promise<void> {
   if (leases.length === 0) return;
@@ -201,16 +201,16 @@ class Rewriting {
   state: "writing" | "whole" | "failed" = "writing";
   fault: unknown;
   #syncedSize = 0;
-  /** Resolves when it is whole or has failed. */
+  /** Resolves when the new file is complete or the compaction has failed. */
   readonly ended: Promise<void>;
 
-  /** `file`: nothing is in it yet. `roomFor`: bytes behind a file of some length. */
+  /** `file` must be empty. `roomFor` returns the number of bytes to preallocate for a given content length. */
   constructor(file: AppendFile, all: Iterable<Lease>, roomFor: (length: number) => number) {
     this.file = file;
     this.ended = this.#write(all, roomFor).catch((error: unknown) => this.#fail(error));
   }
 
-  /** What has become of leases since it began; true when it is in the file. */
+  /** Appends lease changes made since the compaction started. Returns true on success. */
   add(lines: Uint8Array): boolean {
     if (this.state === "failed") return false;
     try {
@@ -222,7 +222,7 @@ class Rewriting {
     }
   }
 
-  /** As if it had never been. */
+  /** Cancels the compaction and deletes its file. */
   async discard(): Promise<void> {
     this.#fail(new Error("the compaction was cancelled"));
     await this.ended;
@@ -252,7 +252,7 @@ class Rewriting {
     if (this.state === "writing") this.state = "whole";
   }
 
-  /** Others have their turn; and the disk gets its work a little at a time. @throws when all further work is in vain */
+  /** Yields to the event loop, and flushes regularly to keep each flush small. @throws if the compaction failed or was cancelled */
   async #pause(): Promise<void> {
     const size = this.file.length + this.file.room;
     if (size - this.#syncedSize >= unsyncedMost) {

@@ -26,7 +26,7 @@ export async function up(db: Kysely<unknown>): Promise<void> {
     .addColumn("image", "text")
     .addColumn("kernel_arguments", "text", (column) => column.notNull())
     .execute();
-  // Every rack has them; further groups are the user's.
+  // Every cluster starts with the `compute` group. The administrator creates any others.
   await db
     .insertInto("groups" as never)
     .values({ name: "compute", kernel_arguments: "[]" })

@@ -1,6 +1,6 @@
 import type { Kysely } from "kysely";
 
-/** Without them, every node that is changed or removed costs a walk through all ports and memberships. */
+/** Adds indexes, so that changing or removing a node does not scan all NICs and group memberships. */
 export async function up(db: Kysely<unknown>): Promise<void> {
   const create = db.schema;
   await create.createIndex("node_ports_by_node").on("node_ports").column("node_id").execute();

@@ -1,6 +1,6 @@
 import { type Kysely, sql } from "kysely";
 
-/** What a node is made of is long, and only shown: in a table of its own it is not in the way of what is written often. */
+/** Moves hardware reports to their own table. They are large and only displayed, while node states are written often. */
 export async function up(db: Kysely<unknown>): Promise<void> {
   await db.schema
     .createTable("node_hardware")

@@ -1,6 +1,6 @@
 import type { Kysely } from "kysely";
 
-/** What nodes are known by besides their ports, and the DHCP options of nodes and groups. */
+/** Adds node identifiers other than the MAC (UUID, client IDs, relay port), and DHCP options for nodes and groups. */
 export async function up(db: Kysely<unknown>): Promise<void> {
   const { schema } = db;
   for (const table of ["nodes", "groups"]) {

@@ -1,6 +1,6 @@
 import type { Kysely } from "kysely";
 
-/** The loader of nodes and groups, where it is not the site's. */
+/** Adds a loader for nodes and groups, which overrides the site default. */
 export async function up(db: Kysely<unknown>): Promise<void> {
   for (const table of ["nodes", "groups"])
     await db.schema.alterTable(table).addColumn("loader", "text").execute();

@@ -1,6 +1,6 @@
 import type { Kysely } from "kysely";
 
-/** What nodes are to be (network, disks, files, services), and groups that inherit from groups. */
+/** Adds node and group settings (network, disks, files, services), and inheritance between groups. */
 export async function up(db: Kysely<unknown>): Promise<void> {
   for (const table of ["nodes", "groups"]) {
     await db.schema

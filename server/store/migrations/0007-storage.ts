@@ -1,6 +1,6 @@
 import type { Kysely } from "kysely";
 
-/** What nodes report of their disks, and orders to empty some. */
+/** Adds the nodes' storage reports and pending disk wipes. */
 export async function up(db: Kysely<unknown>): Promise<void> {
   for (const table of ["node_storage", "wipe_orders"]) {
     await db.schema

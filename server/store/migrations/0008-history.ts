@@ -1,6 +1,6 @@
 import { type Kysely, sql } from "kysely";
 
-/** Every change of the inventory with what leads back, and the keys of nodes that were removed. */
+/** Adds the history of inventory changes with their undo data, and the SSH keys of removed nodes. */
 export async function up(db: Kysely<unknown>): Promise<void> {
   const { schema } = db;
   await schema

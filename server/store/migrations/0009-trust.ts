@@ -1,6 +1,6 @@
 import type { Kysely } from "kysely";
 
-/** Which key each member was last certified with. */
+/** Adds the most recently certified public key of each cluster member. */
 export async function up(db: Kysely<unknown>): Promise<void> {
   await db.schema
     .createTable("member_keys")

@@ -11,14 +11,14 @@ type Row = {
   expires_at_ms: number;
 };
 
-/** A lease as it was, with the names of its fields as they are now. */
+/** A lease from the old table, with the current field names. */
 export type FormerLease = Omit<Row, "hostname" | "started_at_ms" | "expires_at_ms"> & {
   hostname?: string;
   startedAtMs: number;
   expiresAtMs: number;
 };
 
-/** Leases go into a file of their own: `keep` writes it. */
+/** Moves the leases from the database to their own file. `keep` writes that file. */
 export function leasesApart(keep: (leases: readonly FormerLease[]) => Promise<void>): Migration {
   return {
     up: async (db: Kysely<{ leases: Row }>) => {

@@ -40,14 +40,14 @@ function migrationsOf(stateDirectory: string): Record<string, Migration> {
   };
 }
 
-/** Returns the names of the migrations that a database has had, oldest first. An empty database has had none. */
+/** Returns the names of the migrations applied to a database, oldest first. The list is empty for an empty database. */
 export function appliedMigrations(raw: DatabaseSync): string[] {
   if (!hasTable(raw, "kysely_migration")) return [];
   const rows = raw.prepare("SELECT name FROM kysely_migration ORDER BY name").all();
   return rows.map((row) => String(row["name"]));
 }
 
-/** Returns the last of these migrations that this version does not have. */
+/** Returns the last applied migration that this version of Provision does not know. */
 export function unknownMigration(applied: readonly string[]): string | undefined {
   const known = migrationsOf("");
   return applied.findLast((name) => !Object.hasOwn(known, name));

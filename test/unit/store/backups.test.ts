@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { copyTo } from "../../../server/store/backups/copy.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
-test("a copy that begins in the middle of a write waits for it, and has it", async (t) => {
+test("a copy that starts during a write waits for the commit and includes the write", async (t) => {
   const directory = temporaryDirectory(t);
   using raw = new DatabaseSync(join(directory, "source.db"));
   raw.exec("CREATE TABLE nodes (name); BEGIN IMMEDIATE; INSERT INTO nodes VALUES ('n1')");
@@ -15,7 +15,7 @@ test("a copy that begins in the middle of a write waits for it, and has it", asy
   assert.equal(copy.prepare("SELECT name FROM nodes").get()?.["name"], "n1");
 });
 
-test("a copy that cannot be made is not tried for ever", async (t) => {
+test("a copy of a closed database fails instead of retrying forever", async (t) => {
   const raw = new DatabaseSync(":memory:");
   raw.close();
   await assert.rejects(copyTo(raw, join(temporaryDirectory(t), "copy.db")), /not open/);

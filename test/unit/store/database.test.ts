@@ -9,7 +9,7 @@ import { AppError } from "../../../server/lib/errors.ts";
 import { openInventory } from "../../support/inventory.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
-test("the database and its backups are for their owner's eyes only", async (t) => {
+test("only the owner can access the database and its backups", async (t) => {
   const state = temporaryDirectory(t);
   const database = await openDatabase(state);
   t.after(() => database.close());
@@ -29,7 +29,7 @@ test("only the newest fourteen backups are kept", async (t) => {
   assert.match(names[0] ?? "", /1970-01-04/);
 });
 
-test("what is written while a backup is made goes on, and the backup is sound and whole", async (t) => {
+test("writes continue during a backup, and the backup is valid and complete", async (t) => {
   const state = temporaryDirectory(t);
   const { inventory, database } = await openInventory(state);
   await inventory.addNodes({ range: "n[1-150]" });
@@ -46,7 +46,7 @@ test("what is written while a backup is made goes on, and the backup is sound an
   assert.equal(restored.directory.nodes().length, 150);
 });
 
-test("a backup that a killed head left half-made is cleared away and never counted", async (t) => {
+test("an unfinished backup left by a killed head is deleted by the next backup", async (t) => {
   const state = temporaryDirectory(t);
   const database = await openDatabase(state);
   t.after(() => database.close());
@@ -56,7 +56,7 @@ test("a backup that a killed head left half-made is cleared away and never count
   assert.deepEqual(readdirSync(join(state, "backups")), ["provision-1970-01-01T00-00-00-000Z.db"]);
 });
 
-test("one process at a time: the second is told who has it", async (t) => {
+test("a second process cannot open the database, and the error names the first process", async (t) => {
   const state = temporaryDirectory(t);
   const database = await openDatabase(state);
   t.after(() => database.close());
@@ -86,7 +86,7 @@ test("a damaged database is refused, and a backup that is copied into its place 
   assert.equal(restored.directory.byName("n1")?.name, "n1");
 });
 
-test("a database that has lost its second half is found to be damaged", async (t) => {
+test("a database truncated to half its size is reported as damaged", async (t) => {
   const state = temporaryDirectory(t);
   const { inventory, database } = await openInventory(state);
   for (let batch = 0; batch < 5; batch += 1) await inventory.addNodes({ range: `b${batch}n[1-30]` });

@@ -6,7 +6,7 @@ import { fc } from "../../support/fast-check.ts";
 import { DiskSync } from "../../../server/store/disk-sync.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
-/** A disk whose times and faults the test says; `calls` is what was asked of it. */
+/** Creates a DiskSync on a fake disk whose latency and errors the test controls. `calls` records each flush. */
 function driven(t: TestContext, { cores }: { cores: number }) {
   const file = join(temporaryDirectory(t), "log");
   writeFileSync(file, "");
@@ -43,12 +43,12 @@ function driven(t: TestContext, { cores }: { cores: number }) {
   return { sync, disk, calls, times };
 }
 
-test("with two cores the disk works beside, however quick it is", async (t) => {
+test("with two cores, flushes run in the background even on a fast disk", async (t) => {
   const { times } = driven(t, { cores: 2 });
   assert.deepEqual(new Set(await times(200)), new Set(["beside"]));
 });
 
-test("with one core a disk is waited for once it has been quick for a while, and no longer once it is slow", async (t) => {
+test("with one core, flushes block after 32 fast ones and return to the background after a slow one", async (t) => {
   const { times, disk } = driven(t, { cores: 1 });
   assert.deepEqual(new Set(await times(32)), new Set(["beside"]));
   assert.deepEqual(new Set(await times(100)), new Set(["waiting"]));
@@ -59,7 +59,7 @@ test("with one core a disk is waited for once it has been quick for a while, and
   assert.deepEqual(await times(1), ["waiting"]);
 });
 
-test("who asks while the disk works is told after the next time, with all others who asked", async (t) => {
+test("all calls made during a flush share the next flush", async (t) => {
   const { sync, calls } = driven(t, { cores: 2 });
   const first = sync.sync();
   while (calls.length === 0) await Promise.resolve();
@@ -69,7 +69,7 @@ test("who asks while the disk works is told after the next time, with all others
   assert.equal(calls.length, 2);
 });
 
-test("once the disk has failed nothing is said to be kept any more, whichever way it is asked", async (t) => {
+test("after a failed flush, every later sync fails, whether blocking or in the background", async (t) => {
   await fc.assert(
     fc.asyncProperty(fc.integer({ min: 0, max: 80 }), fc.constantFrom(1, 2), async (before, cores) => {
       const { sync, disk, times } = driven(t, { cores });

@@ -21,7 +21,7 @@ async function open(state: string) {
   return { database, settings };
 }
 
-test("writes at the same time are each whole, and in the order of the calls", async (t) => {
+test("concurrent writes all complete, in the order of the calls", async (t) => {
   const { database, settings } = await open(temporaryDirectory(t));
   t.after(() => database.close());
   const sql = upsertInto("settings", "key", ["value"]);
@@ -38,7 +38,7 @@ test("writes at the same time are each whole, and in the order of the calls", as
   assert.deepEqual(rows.at(-1), ["last", "49"]);
 });
 
-test("of a write that fails in its last row nothing stays, and the next one goes through", async (t) => {
+test("a write that fails in its last row is rolled back, and the next write succeeds", async (t) => {
   const { database, settings } = await open(temporaryDirectory(t));
   t.after(() => database.close());
   const rows = [
@@ -55,7 +55,7 @@ test("of a write that fails in its last row nothing stays, and the next one goes
   ]);
 });
 
-test("rows that a statement returns come back in the order of its rows", async (t) => {
+test("a statement's results are returned in the order of its input rows", async (t) => {
   const { database } = await open(temporaryDirectory(t));
   t.after(() => database.close());
   const returned = await database.write([
@@ -74,7 +74,7 @@ test("rows that a statement returns come back in the order of its rows", async (
   );
 });
 
-test("the log that is forced to the disk is the one that SQLite writes to, checkpoints and backups later too", async (t) => {
+test("SQLite still uses the same log file after checkpoints and a backup", async (t) => {
   const state = temporaryDirectory(t);
   const { database } = await open(state);
   t.after(() => database.close());
@@ -90,11 +90,11 @@ test("the log that is forced to the disk is the one that SQLite writes to, check
   assert.equal(statSync(log).ino, before);
 });
 
-test("kill -9 in the middle of writes: of each all or nothing, and nothing of what was acknowledged is lost", async (t) => {
+test("after kill -9, no write is partial and no acknowledged write is lost", async (t) => {
   const state = temporaryDirectory(t);
   const source = (path: string): string =>
     JSON.stringify(join(import.meta.dirname, "../../../server/store", path));
-  // Many writes under way at once, thirty rows each; each says so when it is on the disk.
+  // The child runs concurrent writes of 30 rows each, and prints the number of each write once it is on disk.
   const script = `import { openDatabase } from ${source("database.ts")};
     import { insertInto } from ${source("statements.ts")};
     const database = await openDatabase(${JSON.stringify(state)});

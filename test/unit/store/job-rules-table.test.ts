@@ -9,7 +9,7 @@ import { temporaryDirectory } from "../../support/temporary.ts";
 
 const blocked = (): JobRules => ({ blocked: true });
 
-/** The table of a head that is started on the store. */
+/** Opens the database and loads the rules, as the head does at startup. */
 async function table(state: string) {
   const database = await openDatabase(state);
   const rules = new JobRulesTable(new NodeValuesStore(database, "job_rules"));
@@ -17,7 +17,7 @@ async function table(state: string) {
   return { rules, database };
 }
 
-test("what is said of nodes is there after a restart, and goes with them", async (t) => {
+test("rules survive a restart and are deleted with their node", async (t) => {
   const state = temporaryDirectory(t);
   const first = await openInventory(state);
   await first.inventory.addNodes({ range: "n[1-3]", ip: "10.0.1.11+" });
@@ -40,7 +40,7 @@ test("what is said of nodes is there after a restart, and goes with them", async
   await after.database.close();
 });
 
-test("what cannot be written is not so, and a dry run writes nothing", async () => {
+test("a failed write and a dry run leave the rules unchanged", async () => {
   let full = true;
   const rows = new Map<number, JobRules | undefined>();
   const rules = new JobRulesTable({

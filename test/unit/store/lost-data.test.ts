@@ -44,7 +44,7 @@ for (const [state, lose] of [
   ["empty", (file: string) => writeFileSync(file, "")],
   ["empty", (file: string) => (rmSync(file), editDatabase(file, "VACUUM"))],
 ] as const) {
-  test(`a database that is ${state} is not taken for a new cluster, even without backups`, async (t) => {
+  test(`a database that is ${state} is not mistaken for a new cluster, even without backups`, async (t) => {
     const head = await headWithNode(t);
     lose(head.database);
     const before = readdirSync(head.state);
@@ -54,7 +54,7 @@ for (const [state, lose] of [
   });
 }
 
-test("a missing state directory is not taken for a new cluster after init", async (t) => {
+test("a missing state directory is not mistaken for a new cluster after init", async (t) => {
   const head = await headWithNode(t);
   markInitialized(head.config);
   rmSync(head.state, { recursive: true });
@@ -103,7 +103,7 @@ for (const [what, sql, message] of [
   });
 }
 
-test("a damaged history names the cause and the restore command", async (t) => {
+test("the error for a damaged history includes the cause and the restore command", async (t) => {
   const head = await headWithNode(t);
   damageTable(head.database, "history");
   assert.match(await head.failure("history"), /is damaged: .*\n.*provision restore/);
@@ -158,7 +158,7 @@ test("after the clock is set back by 400 days, a new backup is retained and is t
   });
 });
 
-test("a lease log from a newer version, or an empty one, is named as such", async (t) => {
+test("the error for a lease log states whether it is empty or from a newer version", async (t) => {
   const head = await headWithNode(t);
   head.write("state/leases.log", "provision leases 2\n");
   assert.match(await head.failure("list-leases"), /written by a newer Provision.*\nupgrade Provision$/);
@@ -166,7 +166,7 @@ test("a lease log from a newer version, or an empty one, is named as such", asyn
   assert.match(await head.failure("list-leases"), /leases\.log: it is empty/);
 });
 
-test("a configuration has version 1 unless it names a newer one", async (t) => {
+test("a configuration with version 1 is accepted, and a newer version is rejected", async (t) => {
   const head = await headWithNode(t);
   const text = readFileSync(head.config, "utf8");
   writeFileSync(head.config, `version: 1\n${text}`);
@@ -200,7 +200,7 @@ for (const [what, change, message] of [
   });
 }
 
-test("a tag history that is damaged or from a newer version is named as such", async (t) => {
+test("the error for a tag history states whether it is damaged or from a newer version", async (t) => {
   const head = offlineHead(t);
   const versions = ["20260101-aaaaaaaa", "20260102-bbbbbbbb"];
   writeImageVersions(join(head.directory, "images"), versions);

@@ -26,7 +26,7 @@ const upTo4 = {
   "0004-identity-and-options": identityAndOptions,
 };
 
-/** A database as the version before loaders left it: one group and one node in it. */
+/** Writes a database with the schema from before the loader migration, containing one group and one node. */
 async function writeFormer(state: string): Promise<void> {
   const raw = new DatabaseSync(databaseFile(state));
   const db = new Kysely<unknown>({ dialect: sqliteDialect(raw) });
@@ -49,7 +49,7 @@ function backupsIn(state: string): string[] {
   return readdirSync(join(state, "backups")).filter((name) => name.endsWith(".db"));
 }
 
-test("a database of the version before is backed up, gets its new columns, and keeps what is in it", async (t) => {
+test("an older database is backed up, gets the new columns and keeps its data", async (t) => {
   const state = temporaryDirectory(t);
   await writeFormer(state);
   const first = await openInventory(state);
@@ -83,7 +83,7 @@ test("a database of the version before is backed up, gets its new columns, and k
   assert.deepEqual(backupsIn(state), [backup], "nothing was to be changed any more");
 });
 
-test("the backup of the version before can be brought up to date again", async (t) => {
+test("the backup made before a migration can itself be migrated", async (t) => {
   const [state, other] = [temporaryDirectory(t), temporaryDirectory(t)];
   await writeFormer(state);
   await (await openInventory(state)).database.close();
@@ -93,13 +93,13 @@ test("the backup of the version before can be brought up to date again", async (
   assert.equal(restored.directory.byName("n1")?.ip, "10.0.1.11");
 });
 
-test("a new database has nothing to back up", async (t) => {
+test("creating a new database makes no backup", async (t) => {
   const state = temporaryDirectory(t);
   await (await openInventory(state)).database.close();
   assert.deepEqual(backupsIn(state), []);
 });
 
-test("down takes the columns away and leaves the rest", async (t) => {
+test("reverting migrations drops the added columns and keeps the other data", async (t) => {
   const state = temporaryDirectory(t);
   await writeFormer(state);
   await (await openInventory(state)).database.close();
@@ -119,7 +119,7 @@ test("down takes the columns away and leaves the rest", async (t) => {
   await db.destroy();
 });
 
-test("leases of a former database are in their own file then; of those that are there already the later ones count", async (t) => {
+test("leases move from an older database to the lease file, and the later expiry wins on a conflict", async (t) => {
   const state = temporaryDirectory(t);
   const leases = (): Promise<Lease[]> => new LeaseLog(state, silentLog).loadLeases();
   await writeFormer(state);
@@ -147,7 +147,7 @@ test("leases of a former database are in their own file then; of those that are 
   assert.deepEqual(await leases(), [renewed, guest]);
 });
 
-test("a database that cannot migrate the database to this version stays what it was", async (t) => {
+test("a failed migration leaves the schema unchanged", async (t) => {
   const state = temporaryDirectory(t);
   await writeFormer(state);
   const schema = (): unknown => {
@@ -171,7 +171,7 @@ test("a database that cannot migrate the database to this version stays what it 
   assert.equal(directory.byName("n1")?.ip, "10.0.1.11");
 });
 
-test("a database that has no room to be brought up to date says so", async () => {
+test("a migration that runs out of space reports a full disk", async () => {
   const raw = new DatabaseSync(":memory:");
   raw.exec("PRAGMA max_page_count = 100");
   const db = new Kysely<unknown>({ dialect: sqliteDialect(raw) });

@@ -12,7 +12,7 @@ import type { BootEvent } from "../../../server/model/boot-event.ts";
 import { anySettings } from "../../support/settings.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
-/** What a store has saved, another one on the same file loads again. */
+/** Runs `first` on a new store, reopens the database, and runs `then` on a second store. */
 async function reopened<Store>(
   t: TestContext,
   make: (database: Awaited<ReturnType<typeof openDatabase>>) => Store,
@@ -42,7 +42,7 @@ type Bare<T> = { [Key in keyof T as undefined extends T[Key] ? never : Key]: T[K
   [Key in keyof T as undefined extends T[Key] ? Key : never]?: Exclude<T[Key], undefined>;
 };
 
-/** Without the keys that are undefined: as it comes out of a store. */
+/** Removes properties whose value is undefined, as a store does. */
 function bare<T extends object>(value: T): Bare<T> {
   return Object.fromEntries(Object.entries(value).filter(([, each]) => each !== undefined)) as Bare<T>;
 }
@@ -58,7 +58,7 @@ const settings = {
   settings: optional(anySettings.filter((each) => Object.keys(each).length > 0)),
 };
 
-test("nodes and groups, added, changed and removed", async (t) => {
+test("added, changed and removed nodes and groups are loaded correctly after reopening", async (t) => {
   const node = fc.record({
     name,
     macs: fc.uniqueArray(mac, { maxLength: 3 }),
@@ -117,7 +117,7 @@ test("nodes and groups, added, changed and removed", async (t) => {
   );
 });
 
-test("boot tokens and credentials, and the head's key", async (t) => {
+test("boot tokens, credentials and the head's key survive reopening", async (t) => {
   const secret = fc.record({
     nodeId: fc.integer({ min: 1, max: 3 }),
     bootNonce: text,
@@ -156,7 +156,7 @@ test("boot tokens and credentials, and the head's key", async (t) => {
   );
 });
 
-test("events, states, hardware and strangers", async (t) => {
+test("events, states, hardware and discovered machines survive reopening", async (t) => {
   const event = fc.record({
     mac,
     atMs: time,

@@ -11,7 +11,7 @@ const bindingOf = (nodeId: number, boot: number) => ({
   publicKey: `k${boot}`,
 });
 
-test("the head's own binding outlives it as the nodes' do, and one of a removed node is forgotten with it", async (t) => {
+test("the bindings of the head and the nodes survive a restart, and a binding for a missing node is skipped", async (t) => {
   const state = temporaryDirectory(t);
   const first = await openInventory(state);
   await first.inventory.addNodes({ range: "n1", macs: ["52:54:00:00:00:01"], ip: "10.0.1.11" });

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { WipeOrders } from "../../../server/store/wipe-orders.ts";
 import type { WipeState } from "../../../server/model/wipe-orders.ts";
 
-/** A database that a head which dies leaves as it is. */
+/** Creates an in-memory store. Calling `open` again simulates a restart of the head. */
 function memory(): { rows: Map<number, WipeState>; open: () => Promise<WipeOrders>; failing: boolean } {
   const rows = new Map<number, WipeState>();
   const place = {
@@ -28,7 +28,7 @@ function memory(): { rows: Map<number, WipeState>; open: () => Promise<WipeOrder
 const disks = [{ bytes: 1000, serial: "d1" }];
 const order = { id: "1", disks, nowMs: 5 };
 
-test("one boot carries an order, however often it asks; the next has none, whatever became of that one", async () => {
+test("one boot can fetch a wipe request repeatedly, but a later boot never gets it", async () => {
   const place = memory();
   const orders = await place.open();
   await orders.order(7, order);
@@ -41,7 +41,7 @@ test("one boot carries an order, however often it asks; the next has none, whate
   assert.equal(await orders.carry(8, "boot one"), undefined);
 });
 
-test("it is spent by one run of the boot that carries it, and by no other boot, order or run", async () => {
+test("a wipe request is consumed only by one run, with the matching boot token and request ID", async () => {
   const place = memory();
   const orders = await place.open();
   await orders.order(7, order);
@@ -63,7 +63,7 @@ test("it is spent by one run of the boot that carries it, and by no other boot, 
   );
 });
 
-test("nobody acts on what is not on the disk", async () => {
+test("a wipe request is not released or consumed if the write to disk fails", async () => {
   const place = memory();
   const orders = await place.open();
   await orders.order(7, order);
@@ -77,7 +77,7 @@ test("nobody acts on what is not on the disk", async () => {
   assert.equal((await orders.spend(7, { id: "1", nonce: "m".repeat(16), token: "boot one" }))?.id, "1");
 });
 
-test("an order is taken back, or takes the place of one that was not used", async () => {
+test("a wipe request can be cancelled, and a new one replaces an unused one", async () => {
   const orders = await memory().open();
   assert.equal(await orders.cancel(7), false);
   await orders.order(7, order);

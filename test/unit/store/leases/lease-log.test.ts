@@ -36,7 +36,7 @@ function leaseOf(number: number, more: Partial<Lease> = {}): Lease {
   };
 }
 
-/** The leases of a head, as the log sees them: in a table, and saved a batch at a time. */
+/** Simulates a head that holds its leases in a map and saves them in batches. */
 function headOn(state: string, options: { roomBytes?: number } = {}) {
   const table = new Map<string, Lease>();
   const log = new LeaseLog(state, silentLog, options);
@@ -66,7 +66,7 @@ const anyLease: fc.Arbitrary<Lease> = fc
     leaseOf(number, { ...rest, ...(hostname === undefined ? {} : { hostname }) }),
   );
 
-test("the last lease of each address is there again, however often the file was written anew", async (t) => {
+test("the last lease of each address is loaded after any number of compactions", async (t) => {
   const batches = fc.array(fc.array(anyLease, { maxLength: 20 }), { maxLength: 12 });
   await fc.assert(
     fc.asyncProperty(batches, fc.constantFrom(1, 500, 1 << 20), async (saved, roomBytes) => {
@@ -81,7 +81,7 @@ test("the last lease of each address is there again, however often the file was 
   );
 });
 
-test("a file that leases are added to for long stays small, and whole", async (t) => {
+test("after many renewals, the file is still small and contains every lease", async (t) => {
   const state = temporaryDirectory(t);
   const head = headOn(state, { roomBytes: 100_000 });
   for (let round = 0; round < 400; round += 1) {
@@ -97,7 +97,7 @@ test("a file that leases are added to for long stays small, and whole", async (t
   assert.equal(mode & 0o777, 0o600, "for the head's eyes only");
 });
 
-test("more leases than are read at once", async (t) => {
+test("a file larger than one read chunk is loaded completely", async (t) => {
   const state = temporaryDirectory(t);
   const head = headOn(state);
   await head.save(Array.from({ length: 20_001 }, (_, n) => leaseOf(n, { hostname: `ä${n}` })));
@@ -106,7 +106,7 @@ test("more leases than are read at once", async (t) => {
   assert.deepEqual(await loaded(state), head.table);
 });
 
-/** A file with leases 0, 1 and 2, saved one after the other, without the room behind them. */
+/** Saves leases 0, 1 and 2 in separate writes. Returns the file's text without the preallocated zeros. */
 async function threeLeases(t: TestContext): Promise<{ state: string; text: string }> {
   const state = temporaryDirectory(t);
   const head = headOn(state);
@@ -116,7 +116,7 @@ async function threeLeases(t: TestContext): Promise<{ state: string; text: strin
   return { state, text };
 }
 
-test("wherever a power cut ended the last line, all before it count, and new ones are kept", async (t) => {
+test("if the last line is cut off at any position, earlier leases are loaded and new ones can be saved", async (t) => {
   const { state, text } = await threeLeases(t);
   const lastLine = text.lastIndexOf("\n", text.length - 2) + 1;
   for (let end = lastLine; end < text.length; end += 1) {
@@ -132,7 +132,7 @@ test("wherever a power cut ended the last line, all before it count, and new one
   assert.deepEqual([...(await loaded(state)).keys()], ["10.0.0.0", "10.0.0.1", "10.0.0.7"]);
 });
 
-test("a damaged line is passed over, and said", async (t) => {
+test("a corrupt line is skipped with a warning", async (t) => {
   const { state, text } = await threeLeases(t);
   writeFileSync(join(state, "leases.log"), text.replace("mac:1", "mac:9"));
   const warnings: object[] = [];
@@ -142,7 +142,7 @@ test("a damaged line is passed over, and said", async (t) => {
   assert.deepEqual(warnings, [{ file: join(state, "leases.log"), lines: 1 }]);
 });
 
-test("a block that the disk lost costs the leases in it, not those behind it", async (t) => {
+test("a zeroed disk block loses only the leases in that block", async (t) => {
   const state = temporaryDirectory(t);
   const head = headOn(state);
   for (let number = 0; number < 30_000; number += 1000) {
@@ -160,7 +160,7 @@ test("a block that the disk lost costs the leases in it, not those behind it", a
   assert.deepEqual(warnings, [{ file, lines: 1 }]);
 });
 
-test("a file of another kind is refused, and left as it is", async (t) => {
+test("a file that is not a lease file is rejected and left unchanged", async (t) => {
   const state = temporaryDirectory(t);
   const file = join(state, "leases.log");
   copyFileSync(import.meta.filename, file);
@@ -168,7 +168,7 @@ test("a file of another kind is refused, and left as it is", async (t) => {
   assert.deepEqual(readFileSync(file), readFileSync(import.meta.filename));
 });
 
-test("what the disk did not take never counts, and the next leases are saved as soon as it takes them", async (t) => {
+test("a lease whose flush failed is not loaded, and saving resumes when the disk recovers", async (t) => {
   const state = temporaryDirectory(t);
   let isBroken = false;
   const waiting = (fd: number): void => {
@@ -188,7 +188,7 @@ test("what the disk did not take never counts, and the next leases are saved as 
   assert.deepEqual([...(await loaded(state)).values()], [first, last]);
 });
 
-test("while no second file can be made the first one serves", async (t) => {
+test("the old file stays in use if the compaction cannot create a new file", async (t) => {
   const state = temporaryDirectory(t);
   const head = headOn(state, { roomBytes: 1000 });
   await head.save([leaseOf(0)]);
@@ -200,7 +200,7 @@ test("while no second file can be made the first one serves", async (t) => {
 
 test("kill -9 loses no lease that was acknowledged", async (t) => {
   const state = temporaryDirectory(t);
-  // Saves lease after lease and says so after each: what it has said must be there. The file is written anew all the time.
+  // The child saves one lease at a time and prints its number once it is saved. The small `roomBytes` forces frequent compactions.
   const script = `import { LeaseLog } from ${JSON.stringify(join(import.meta.dirname, "../../../../server/store/leases/lease-log.ts"))};
     const say = (fields, message) => { throw new Error(message); };
     const log = new LeaseLog(${JSON.stringify(state)}, { warn: say }, { roomBytes: 1000 });
@@ -227,7 +227,7 @@ test("kill -9 loses no lease that was acknowledged", async (t) => {
   }
 });
 
-test("a megabyte of garbage costs the leases in it, not those behind it", async (t) => {
+test("leases after a corrupt line of several megabytes are still loaded", async (t) => {
   const state = temporaryDirectory(t);
   const text = `${leaseFileHeader}${lineOf(leaseOf(1))}${"x".repeat(3 << 20)}\n${lineOf(leaseOf(2))}`;
   writeFileSync(join(state, "leases.log"), text);
