@@ -18,7 +18,7 @@ export type BootAccessDeps = {
   clock: Clock;
 };
 
-/** The source address of a request, and the NIC that its path names. */
+/** The source address of a request, and the MAC address in its path. */
 export type Caller = { address: string; mac?: Mac };
 
 /** `head`: an address of the head. `address`: not the node's address. `running`: the node is still reporting. */
@@ -61,8 +61,8 @@ export class BootAccess {
   }
 
   /**
-   * Guards a boot whose token is unused. Such a boot can have started while the node was briefly silent, and must not
-   * replace the system that has resumed reporting.
+   * Checks a boot whose token is unused. Such a boot may have started during a short gap in the node's reports, and must not replace the
+   * running system once the reports resume.
    * @throws AppError "forbidden" if the node has reported recently
    */
   requireSilence(node: ClusterNode, caller: Caller, step: Step): void {

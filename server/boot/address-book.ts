@@ -21,7 +21,7 @@ export type AddressBookDeps = {
   /** The head's IPv6 address, if it has one. */
   ipv6: Ipv6 | undefined;
   phaseOf: (node: ClusterNode) => Phase;
-  /** Returns what the head saw of a NIC while it was not in the inventory. */
+  /** Returns the discovery record of a MAC address, from the time before it was added to the inventory. */
   discovered: (mac: Mac) => DiscoveredMachine | undefined;
   onUnsaved: (error: unknown) => void;
 };
@@ -103,7 +103,7 @@ export class AddressBook {
       const others = seen.assigned.filter((each) => each.address !== address);
       this.#set(node, { ...seen, assigned: [{ address, mac }, ...others].slice(0, maxPerList) });
     }
-    // DHCP is not authenticated, so it grants NFS access only between the release of an overlay and the first report.
+    // DHCP is not authenticated, so an assignment grants NFS access only between the overlay download and the first report.
     if (client === "system" && mountingPhases.has(this.#deps.phaseOf(node))) this.confirm(node, address);
   }
 
@@ -135,7 +135,7 @@ export class AddressBook {
     clearTimeout(this.#timer);
   }
 
-  /** A machine that is added while it waits in its loader keeps its pool address until the initrd starts. */
+  /** Returns the node's discovery record. A machine added while it waits in its loader has its pool address until the initrd starts. */
   #discoveredAs(
     node: ClusterNode,
     mac: Mac,

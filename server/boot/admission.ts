@@ -1,14 +1,14 @@
-/** Times in milliseconds. */
+/** Limits of the boot queue. Times are in milliseconds. */
 export type AdmissionLimits = {
-  /** Machines that fetch kernel and initrd at a time. */
+  /** Number of download slots: the machines that may fetch kernel and initrd at the same time. */
   machines: number;
-  /** A turn ends when its machine has taken nothing for so long: it was switched off. */
+  /** A slot is released after this time without download progress, because the machine was probably switched off. */
   progressMs: number;
-  /** A turn ends after so long whatever happens: a machine on a bad cable must not keep the others out. */
+  /** Maximum time that a machine can hold a slot, so that a machine with a bad cable does not block the others. */
   turnMs: number;
-  /** A machine in line that has not asked for so long has lost its place. */
+  /** A queued machine loses its position after this time without a request. */
   placeMs: number;
-  /** Scripts that one turn is good for while others wait: a machine that starts over again and again goes to the end. */
+  /** Maximum script requests per slot while others wait. A machine in a reboot loop then moves to the end of the queue. */
   scripts: number;
 };
 
@@ -19,10 +19,10 @@ export const defaultTurnLimits: Omit<AdmissionLimits, "machines"> = {
   scripts: 3,
 };
 
-/** `before`: machines that come first; `joined`: it was not in line until now. */
+/** `before` is the number of machines ahead in the queue. `joined` is true if this request added the machine to the queue. */
 export type Turn = { kind: "go" } | { kind: "wait"; before: number; joined: boolean };
 
-/** `initrdOpen`: it has begun to take its initrd; `over`: its turn ends with that. */
+/** A download slot. `initrdOpen`: the initrd download is in progress. `over`: the slot is released when that download ends. */
 type Loading = {
   sinceMs: number;
   progressMs: number;
@@ -32,7 +32,7 @@ type Loading = {
 };
 type Waiting = { askedMs: number; before: number };
 
-/** How often places are counted and those that are gone are looked for, at most. */
+/** Minimum interval between scans that update queue positions and remove expired machines. */
 const lookMs = 250;
 
 /**
@@ -43,7 +43,7 @@ const lookMs = 250;
 export class Admission {
   readonly #limits: AdmissionLimits;
   readonly #loading = new Map<number, Loading>();
-  /** In the order of first asking. */
+  /** The queued machines, in the order of their first request. */
   readonly #line = new Map<number, Waiting>();
   #lookedMs = -Infinity;
 
@@ -51,7 +51,7 @@ export class Admission {
     this.#limits = limits;
   }
 
-  /** A machine asks for its boot script. */
+  /** Handles a request for a boot script: grants a download slot or queues the machine. */
   ask(machine: number, nowMs: number): Turn {
     this.#look(nowMs);
     const loading = this.#loading.get(machine);
@@ -76,8 +76,8 @@ export class Admission {
   }
 
   /**
-   * It takes a file that no script stands before: it is among those that load, even as one too many, as its turn may have ended, or been
-   * forgotten with the head, while its kernel started.
+   * Grants a slot, even above the limit, for a download that does not directly follow a script (the root image). While the kernel was
+   * starting, the machine's slot may have expired or been lost in a restart of the head.
    */
   enter(machine: number, nowMs: number): void {
     this.#line.delete(machine);
@@ -85,13 +85,13 @@ export class Admission {
     this.#loading.set(machine, { sinceMs: nowMs, progressMs: nowMs, scripts: 1 });
   }
 
-  /** It has taken a piece of a file. */
+  /** Records that the machine has downloaded part of a file. */
   progress(machine: number, nowMs: number): void {
     const loading = this.#loading.get(machine);
     if (loading !== undefined) loading.progressMs = nowMs;
   }
 
-  /** It begins to take its initrd, or has all of it. */
+  /** Records the start of the initrd download, or its end if `isWhole` is true. */
   initrd(machine: number, isWhole: boolean): void {
     const loading = this.#loading.get(machine);
     if (loading === undefined) return;
@@ -99,14 +99,14 @@ export class Admission {
     if (isWhole && loading.over === true) this.#loading.delete(machine);
   }
 
-  /** It has all that it needs from here but for an initrd that is under way: GRUB takes both at once, and the small one ends first. */
+  /** Releases the slot once the initrd is also complete. GRUB fetches initrd and overlay in parallel, and the overlay ends first. */
   done(machine: number): void {
     const loading = this.#loading.get(machine);
     if (loading?.initrdOpen === true) loading.over = true;
     else this.#loading.delete(machine);
   }
 
-  /** Machines that come before this one; undefined when it is not in line. */
+  /** Returns the number of machines ahead of this one, or undefined if it is not queued. */
   placeOf(machine: number, nowMs: number): number | undefined {
     this.#look(nowMs);
     return this.#line.get(machine)?.before;
@@ -117,7 +117,7 @@ export class Admission {
     return { loading: this.#loading.size, waiting: this.#line.size };
   }
 
-  /** True when a turn is free for this machine: there are more of them than machines before it. */
+  /** Returns true if there are more free slots than machines ahead of this one. */
   #mayLoad(machine: number, nowMs: number): boolean {
     let free = this.#limits.machines - this.#loading.size;
     for (const [other, { askedMs }] of this.#line) {

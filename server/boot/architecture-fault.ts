@@ -7,18 +7,18 @@ import type { BootPlan } from "./boot-plan.ts";
 
 /** Returns the architecture of the images that a machine with this firmware type runs, if the type determines one. */
 export function architectureOfFirmware(firmware: string | undefined): ImageArchitecture | undefined {
-  // A Pi can boot files of the site instead of an image, so `architectureFault` does not apply to its boot ROM.
+  // A Pi can boot site-provided files instead of an image, so `architectureFault` does not apply to its boot ROM.
   if (firmware === raspberryPi.name) return "arm64";
   return firmware === undefined ? undefined : parseArchitecture(processorOf(firmware) ?? "");
 }
 
-/** Returns the command that gives an image reference a version for an architecture. */
+/** Returns the command that builds the referenced image for an architecture. */
 export function buildCommand(reference: string, architecture: ImageArchitecture): string {
   const { name = reference, tag = currentTag } = parseReference(reference) ?? {};
   return `provision build-image ${name} --architecture ${architecture}${tag === currentTag ? "" : ` --tag ${tag}`}`;
 }
 
-/** Returns a fault if a machine with this firmware type cannot run the plan's image. An unknown firmware type is no fault. */
+/** Returns a problem if a machine with this firmware type cannot run the plan's image. An unknown firmware type is accepted. */
 export function architectureFault(
   node: ClusterNode,
   { reference, image }: Pick<BootPlan, "reference" | "image">,

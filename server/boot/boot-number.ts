@@ -2,9 +2,9 @@ import { timingSafeEqual } from "node:crypto";
 import type { KeyedDigest } from "./keyed-digest.ts";
 
 /**
- * The number of a boot, which stands in its URLs: when it began (milliseconds since 1970, 12 hexadecimal digits), 8 random
- * digits, and a seal that only a head with this key can have made for this node (HMAC-SHA-256, cut to 20 digits). So a
- * number says by itself that it was given out, and which of two is the newer: nothing has to be on a disk for that.
+ * The fields of a boot ID, which appears in boot URLs. The ID has 40 hex digits: the start time in milliseconds since 1970 (12), random
+ * digits (8), and a truncated HMAC-SHA-256 (20) that binds it to the head's key and the node. The head can therefore verify an ID, and
+ * determine which of two IDs is newer, without storing anything on disk.
  */
 export type BootNumberFields = { sequence: number; random: string };
 
@@ -16,7 +16,7 @@ export function bootNumber(key: KeyedDigest, nodeId: number, { sequence, random 
   return body + sealOf(key, nodeId, body);
 }
 
-/** True for a number that this head's key made for this node. */
+/** Returns true if the boot ID was issued with this key for this node. */
 export function isGenuine(key: KeyedDigest, nodeId: number, text: string): boolean {
   const found = form.exec(text)?.groups;
   return found !== undefined && equal(found["seal"] ?? "", sealOf(key, nodeId, found["body"] ?? ""));
@@ -31,12 +31,12 @@ export function sequenceOf(text: string): number {
   return Number.isNaN(sequence) ? -1 : sequence;
 }
 
-/** The boot token: the number, and what nobody can make who has only seen the number. */
+/** Returns the boot token: the boot ID followed by an HMAC, which cannot be computed without the key. */
 export function bootToken(key: KeyedDigest, nodeId: number, number: string): string {
   return number + key.of(`${nodeId} ${number}`);
 }
 
-/** The number of a genuine token. */
+/** Returns the boot ID in a token, or undefined if the token is invalid. */
 export function readToken(key: KeyedDigest, nodeId: number, token: string): string | undefined {
   const number = token.slice(0, numberDigits);
   return equal(token, bootToken(key, nodeId, number)) ? number : undefined;
@@ -46,7 +46,7 @@ function sealOf(key: KeyedDigest, nodeId: number, body: string): string {
   return key.of(`number ${nodeId} ${body}`).slice(0, 20);
 }
 
-/** In a time that does not tell how much of it is right. */
+/** Compares two strings in constant time, to prevent timing attacks. */
 export function equal(left: string, right: string): boolean {
   const [a, b] = [Buffer.from(left), Buffer.from(right)];
   return a.length === b.length && timingSafeEqual(a, b);

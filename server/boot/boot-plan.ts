@@ -6,14 +6,14 @@ import type { ImageCatalog, ImageVersion } from "../model/image.ts";
 import { inherited } from "../model/inherited.ts";
 import type { ClusterNode } from "../model/node.ts";
 
-/** What a node boots. `image` is absent while the store has nothing under `reference`, or nothing that it can have its root from. */
+/** What a node boots. `image` is absent if `reference` is not in the image store, or lacks the squashfs for a root in RAM. */
 export type BootPlan = {
-  /** As it was asked for: `debian-13`, `debian-13@20261122-3f9a1c04`. */
+  /** The image reference as configured, such as `debian-13` or `debian-13@20261122-3f9a1c04`. */
   reference: string;
-  /** Who says so: `node`, `group compute`, `site`. */
+  /** The level that sets the image, such as `node`, `group compute` or `site`. */
   from: string;
   image?: ImageVersion;
-  /** Where its root is: on the head, or in its memory. */
+  /** Location of the root file system: on the head (NFS) or in the node's RAM. */
   root: RootPlace;
   /** The architecture of the machine, if it is known. */
   architecture?: ImageArchitecture;
@@ -56,16 +56,16 @@ export type KernelArgumentInput = {
   node: ClusterNode;
   image: Pick<ImageVersion, "kernelArguments">;
   directory: Directory;
-  /** Of every node, from the head's configuration. */
+  /** Kernel arguments for all nodes, from the head's configuration. */
   siteArguments: readonly string[];
   /** `nfs4:10.0.1.1:/images/…:ro,vers=4.1`, `ram:http://10.0.1.1:8080/…/root.squashfs` */
   rootArgument: string;
 };
 
 /**
- * A node's kernel command line, the general before the particular: the kernel takes the last of two that clash.
- * `nfs.nfs4_unique_id` is each node's own: NFSv4 servers take two clients of one identity for one that has rebooted, and
- * revoke its state (RFC 8881 section 2.4). `systemd.hostname` gives the initrd the node's name too.
+ * Returns a node's kernel arguments, from general to specific, because the kernel uses the last of two conflicting arguments.
+ * `nfs.nfs4_unique_id` must be unique: an NFSv4 server treats two clients with the same ID as one client that has rebooted, and revokes its
+ * state (RFC 8881 section 2.4). `systemd.hostname` sets the node's name in the initrd too.
  */
 export function kernelArguments(input: KernelArgumentInput): string[] {
   const { node, image, directory } = input;

@@ -7,8 +7,8 @@ import type { BootFile, BootOf, BootUrls, Dialect, IpFamily, Via } from "./boot-
 import { scriptArguments } from "./command-line.ts";
 
 /**
- * A loader that asks: in which language, and by which protocols, by which it then fetches the rest too: firmware that has
- * booted by one family need not have an address of the other. iPXE has HTTP.
+ * Describes the loader that requests a script: its script language, protocol and IP family. The script uses the same protocol and family
+ * for all files, because the firmware may have no address in the other family. iPXE uses HTTP.
  */
 export type Asker = { dialect: Dialect; via: Via; family: IpFamily };
 
@@ -31,7 +31,7 @@ export type ScriptResponse =
   | { kind: "local"; machine: BootIdentity; node: ClusterNode }
   | { kind: "wait"; machine: BootIdentity };
 
-/** How long a machine that waits sleeps between two questions. */
+/** Delay between two script requests of a waiting machine. */
 const waitSeconds = 5;
 
 /** Returns the URL of a boot file, in the form that the loader uses. */
@@ -69,7 +69,7 @@ export function scriptView(
     scriptUrl: urls.script(answer.machine),
     mac: answer.machine.mac,
     seconds: waitSeconds,
-    // PXELINUX goes on with another configuration where others have loops.
+    // PXELINUX has no loops, so it retries by loading another configuration file.
     againUrl: urls.pxelinuxConfig(via, answer.machine),
   };
   switch (answer.kind) {

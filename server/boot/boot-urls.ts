@@ -3,48 +3,47 @@ import type { BootIdentity } from "../model/boot-identity.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { isNodeName } from "../model/node.ts";
 
-/** Loaders that take a script of ours: what each calls it, and where its templates lie (templates/DIALECT). */
+/** The script languages of the supported loaders. Each name is also a script file extension and a directory (templates/DIALECT). */
 export const dialects = ["ipxe", "grub", "pxelinux"] as const;
 
 export type Dialect = (typeof dialects)[number];
 
-/** The two that a head has addresses of. */
 export type IpFamily = "ipv4" | "ipv6";
 
 export function familyOf(address: string): IpFamily {
   return address.includes(":") ? "ipv6" : "ipv4";
 }
 
-/** What a loader fetches for the kernel's sake: two files of an image version, and the node's own. */
+/** The files that a loader fetches: the kernel and initrd of an image version, and the node overlay. */
 export type BootFile = "kernel" | "initrd" | "overlay";
 
-/** How a loader fetches. */
+/** The protocol that a loader uses for downloads. */
 export type Via = "http" | "tftp";
 
-/** A boot by its number, and the image version of its script: its files are of that version, whatever is current meanwhile. */
+/** A boot ID and the image version in its script. The boot's files come from that version, even if a newer one becomes current. */
 export type BootOf = { nonce: string; image: Pick<ImageVersion, "name" | "version"> };
 
-/** Every URL and path of a boot. The machine's identity is in it, and the number of this boot. */
+/** Builders for all URLs and paths of a boot. They contain the machine's identity and, where needed, the boot ID. */
 export type BootUrls = {
   /** `http://10.0.1.1:8080` */
   base: string;
   script: (machine: BootIdentity) => string;
   file: (machine: BootIdentity, boot: BootOf, file: BootFile) => string;
-  /** The same, as GRUB names a file of a server. */
+  /** Like `file`, but in GRUB's syntax: `(PROTOCOL,SERVER)/PATH`. */
   grubFile: (via: Via, machine: BootIdentity, boot: BootOf, file: BootFile) => string;
-  /** The root as one file, for the initrd of a machine that has its root in memory. Of no boot: it is everybody's. */
+  /** URL of the squashfs that the initrd downloads for a root in RAM. It has no boot ID, because all boots share the file. */
   rootImage: (machine: BootIdentity, image: Pick<ImageVersion, "name" | "version">) => string;
-  /** `machine` undefined: for a port that GRUB knows. */
+  /** If `machine` is undefined, the path contains a variable that GRUB replaces with its MAC address. */
   grubScript: (via: Via, machine: BootIdentity | undefined) => string;
-  /** By TFTP, as a URL. */
+  /** Like `file`, but a TFTP URL. */
   tftpFile: (machine: BootIdentity, boot: BootOf, file: BootFile) => string;
-  /** A configuration for PXELINUX, always by TFTP; `via`: how it is to fetch the files that are named there. */
+  /** TFTP URL of a PXELINUX configuration. `via` is the protocol for the files that the configuration names. */
   pxelinuxConfig: (via: Via, machine: BootIdentity) => string;
-  /** For UEFI HTTP Boot. */
+  /** HTTP URL of a loader, for UEFI HTTP Boot. */
   loader: (machine: BootIdentity, file: string) => string;
-  /** The same, as a path for TFTP. */
+  /** TFTP path of a loader. */
   loaderPath: (machine: BootIdentity, file: string) => string;
-  /** And as a URL, which DHCPv6 asks for (RFC 5970 section 3.1). */
+  /** TFTP URL of a loader. DHCPv6 requires a URL instead of a path (RFC 5970 section 3.1). */
   tftpLoader: (machine: BootIdentity, file: string) => string;
 };
 
@@ -82,12 +81,12 @@ function fileSegments({ nonce, image }: BootOf, file: BootFile): string {
   return file === "overlay" ? `${nonce}/${file}` : `${nonce}/${image.name}/${image.version}/${file}`;
 }
 
-/** The segment after `boot/`: `52-54-00-aa-00-01`, or `52-54-00-aa-00-01~n012` for a machine not known by its port. */
+/** Returns the segment after `boot/`: `52-54-00-aa-00-01`, or `52-54-00-aa-00-01~n012` if the MAC does not identify the node. */
 function identitySegment({ mac, name }: BootIdentity): string {
   return name === undefined ? hyphenated(mac) : `${hyphenated(mac)}~${name}`;
 }
 
-/** Reads that segment; undefined when it is none. The one reader of it, for HTTP and TFTP. */
+/** Parses the result of `identitySegment`, for both HTTP and TFTP. Returns undefined if the segment is invalid. */
 export function readIdentity(segment: string): BootIdentity | undefined {
   const [port = "", name, ...rest] = segment.split("~");
   const mac = parseMac(port);
@@ -101,21 +100,24 @@ export function machineInPath(path: string): BootIdentity | undefined {
   return readIdentity(/^\/*boot\/([^/]{12,81})\//.exec(path)?.[1] ?? "");
 }
 
-/** What a machine asks for by a path of its own. */
+/** A parsed path below `boot/IDENTITY/`: the machine and the file that it requests. */
 export type OwnPath = {
   machine: BootIdentity;
   file:
     | { kind: "script"; dialect: Dialect }
     | { kind: "loader"; name: string }
     | { kind: "overlay"; nonce: string }
-    /** `image`: `name@version`, for the image store to read. */
+    /** `image` is a reference for the image store, in the form `name@version`. */
     | { kind: "image-file"; nonce: string; image: string; file: "kernel" | "initrd" };
 };
 
 const ownPath =
   /^\/*boot\/(?<machine>[^/]{12,81})\/(?:script\.(?<dialect>ipxe|grub)|loader\/(?<name>[A-Za-z0-9][A-Za-z0-9._-]*)|(?<nonce>[0-9a-f]{8,64})\/(?:overlay|(?<image>[a-z0-9.-]{1,64})\/(?<version>[0-9a-f.-]{1,32})\/(?<file>kernel|initrd)))$/;
 
-/** Reads `boot/IDENTITY/{script.ipxe,script.grub,loader/FILE,BOOT/overlay,BOOT/IMAGE/VERSION/{kernel,initrd}}`, with or without slashes before; undefined for any other path. */
+/**
+ * Parses `boot/IDENTITY/{script.ipxe,script.grub,loader/FILE,BOOT/overlay,BOOT/IMAGE/VERSION/{kernel,initrd}}`. Leading slashes are
+ * optional. Returns undefined for any other path.
+ */
 export function readOwnPath(path: string): OwnPath | undefined {
   const match = ownPath.exec(path)?.groups;
   const machine = readIdentity(match?.["machine"] ?? "");
@@ -128,13 +130,13 @@ export function readOwnPath(path: string): OwnPath | undefined {
   return { machine, file: { kind: "image-file", nonce, image, file: file as "kernel" | "initrd" } };
 }
 
-/** `grub.cfg`, or that of one port: GRUB looks for `grub.cfg-01-MAC` before the plain one (grub-core/net/net.c). */
+/** Matches `grub.cfg` and `grub.cfg-01-MAC`, which GRUB requests first (grub-core/net/net.c). */
 const grubConfig = /(?:^|\/)grub\.cfg(?:-01-(?<port>[0-9a-fA-F-]{17}))?$/;
 const besideLoader = /^\/*boot\/(?<machine>[^/]{12,81})\/loader\/[^/]+$/;
 
 /**
- * Reads the path of a GRUB's configuration, in whatever directory it looks for one; undefined for any other path. Whose it
- * is stands in the path of the loader beside which it looks, or in the name; if in neither, GRUB has to put it in.
+ * Parses the path of a GRUB configuration in any directory, or returns undefined for other paths. The machine is identified by the loader's
+ * directory or by the MAC in the file name. If neither identifies it, GRUB must insert its own MAC later.
  */
 export function readGrubConfig(path: string): { machine: BootIdentity | undefined } | undefined {
   const match = grubConfig.exec(path)?.groups;
@@ -149,9 +151,9 @@ const ownPxelinux = /^\/*boot\/(?<machine>[^/]{12,81})\/(?<ours>loader\/)?pxelin
 const pxelinuxPort = /^01-(?<port>[0-9a-f]{2}(?:-[0-9a-f]{2}){5})$/i;
 
 /**
- * Reads the path of a PXELINUX's configuration; undefined for any other path, and for names that say nothing of a port
- * (it then asks for the next: UUID, `01-MAC`, the address in hexadecimal with ever fewer digits, `default`). Beside the
- * loader that DHCP named, the path says whose it is whatever the name, and the loader is the one with HTTP.
+ * Parses the path of a PXELINUX configuration. Returns undefined for other paths and for paths that identify no machine. PXELINUX then
+ * tries its next name: UUID, `01-MAC`, ever shorter prefixes of its address in hex, `default`. In the directory of the loader that DHCP
+ * specified, the path identifies the machine for any file name, and that loader supports HTTP.
  */
 export function readPxelinuxConfig(path: string): { machine: BootIdentity; via: Via } | undefined {
   const name = pxelinuxConfig.exec(path)?.groups?.["name"];

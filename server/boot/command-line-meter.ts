@@ -19,11 +19,11 @@ export type MeterDeps = {
   rootArgument: (image: ImageVersion) => string;
 };
 
-/** Has the length of any MAC address, for nodes that have none yet. */
+/** A placeholder for nodes that have no MAC address yet. Only its length matters. */
 const anyMac = parseMac("02:00:00:00:00:00") as Mac;
 const anyBootId = "0".repeat(40);
 
-/** Typical lengths of what depends on the image, for one that has not been built yet. */
+/** Placeholders of typical length for an image that has not been built yet. */
 const unbuilt = { version: "0".repeat(17), rootArgument: "0".repeat(128) };
 
 /**

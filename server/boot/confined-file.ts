@@ -10,22 +10,22 @@ export type ConfinedFile = {
   sizeBytes: number;
   modifiedAtMs: number;
   /**
-   * The same for two files only when they are one file with the same bytes: device, inode, size and times of change.
-   * Undefined for a file that was changed just now: a second change may leave the same times.
+   * A key that is equal only for the same file with the same content. It consists of device, inode, size, mtime and ctime. It is undefined
+   * for a recently changed file, because a second change could leave the timestamps unchanged.
    */
   identity: string | undefined;
-  /** Exactly `length` bytes from `offset`; AppError "unavailable" when the file has become shorter. */
+  /** Reads exactly `length` bytes at `offset`. Throws AppError "unavailable" if the file was truncated. */
   read: (offset: number, length: number) => Promise<Uint8Array>;
   close: () => Promise<void>;
 };
 
-/** open(2): a descriptor that only names the file. Neither devices nor FIFOs notice. Same on amd64 and arm64. */
+/** Opens a path without opening the file, so devices and FIFOs are not affected (open(2)). The value is the same on amd64 and arm64. */
 const O_PATH = 0o10000000;
 
 /**
- * What a client asked for, as path segments below a root: one slash or more in front, doubled slashes and `.` mean
- * nothing, and backslashes are slashes (Windows loaders and some EFI firmware). AppError "forbidden" for `..` and for
- * a zero byte.
+ * Splits a requested path into segments below a root. Leading slashes, repeated slashes and `.` are ignored. Backslashes count as slashes,
+ * because Windows loaders and some EFI firmware send them.
+ * @throws AppError "forbidden" if the path contains `..` or a NUL byte
  */
 export function confinedSegments(requested: string): readonly string[] {
   if (requested.includes("\0")) throw new AppError("forbidden", "the path contains a NUL byte");
@@ -59,7 +59,7 @@ export async function openConfined(root: string, requested: string): Promise<Con
   }
 }
 
-/** A descriptor's own entry in proc(5): opening below it or by it cannot be led elsewhere. */
+/** Returns the descriptor's path in proc(5). It refers to the same file even if the original path is renamed or replaced. */
 function descriptorPath(handle: FileHandle): string {
   return `/proc/self/fd/${handle.fd}`;
 }
@@ -80,7 +80,7 @@ async function requireInside(base: FileHandle, named: FileHandle): Promise<void>
     throw new AppError("forbidden", "the path leads outside the served directory");
 }
 
-/** The same file, checked to be one, for reading. */
+/** Reopens an O_PATH descriptor for reading, after checking that it is a regular file. */
 async function reopened(named: FileHandle): Promise<ConfinedFile | undefined> {
   const status = await named.stat({ bigint: true });
   if (!status.isFile()) throw new AppError("forbidden", "not a regular file");
@@ -92,7 +92,7 @@ async function reopened(named: FileHandle): Promise<ConfinedFile | undefined> {
   }
 }
 
-/** Longer than a file system's clock stands still between two ticks (4 ms with ext4 and tmpfs, 2 s with FAT). */
+/** Must exceed the timestamp resolution of the file system (4 ms with ext4 and tmpfs, 2 s with FAT). */
 const settledMs = 2500;
 
 function identityOf({ dev, ino, size, mtimeNs, ctimeNs, ctimeMs }: BigIntStats): string | undefined {

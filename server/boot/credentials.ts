@@ -6,15 +6,15 @@ import { KeyedDigest } from "./keyed-digest.ts";
 
 export type SecretStore = {
   load: () => Promise<NodeSecret[]>;
-  /** One commit; a node that is no longer there is passed over. */
+  /** Saves the secrets in one transaction. Nodes that no longer exist are skipped. */
   save: (secrets: readonly NodeSecret[]) => Promise<void>;
   headKey: (make: () => string) => Promise<string>;
 };
 
-/** What a bearer token proves about who sent it. */
+/** What a bearer token proves about its sender. */
 export type Proof = "boot-token" | "spent-token" | "credential" | "nothing";
 
-/** How long the newest numbers gather before they are written. */
+/** New boot IDs are collected for this long and then written in one batch. */
 const saveAfterMs = 200;
 
 /**
@@ -46,8 +46,8 @@ export class Credentials {
   }
 
   /**
-   * Begins another boot, newer than all before even where the clock was set back; the credential of the running system
-   * stays good until the new one is there.
+   * Starts a boot and returns its ID, which is newer than all earlier IDs even if the clock was set back. The credential of the running
+   * system stays valid until the new boot exchanges its token.
    */
   beginBoot(node: ClusterNode, nowMs: number): string {
     const last = sequenceOf(this.#secrets.get(node.id)?.bootNonce ?? "");
@@ -59,14 +59,14 @@ export class Credentials {
     return number;
   }
 
-  /** `spent`: this boot's node has its credential, so nobody needs its overlay any more. `unknown`: overtaken, or no number. */
+  /** `spent`: the token was exchanged, so the overlay is no longer needed. `unknown`: the boot ID is superseded or invalid. */
   stateOfBoot(node: ClusterNode, number: string): "current" | "spent" | "unknown" {
     const secret = this.#secrets.get(node.id);
     if (secret !== undefined && equal(secret.bootNonce, number))
       return secret.spentOn === undefined ? "current" : "spent";
     if (sequenceOf(number) <= sequenceOf(secret?.bootNonce ?? "")) return "unknown";
     if (!isGenuine(this.#headKey, node.id, number)) return "unknown";
-    // Given out by a head that died before it could write it down.
+    // The head issued this ID but crashed before saving it.
     this.#setNewest(node, number);
     return "current";
   }
@@ -86,7 +86,7 @@ export class Credentials {
     return known !== undefined && equal(digest, known) ? "credential" : "nothing";
   }
 
-  /** By which a node knows what was made on its disks: 64 hexadecimal digits, the same for as long as the head has its key. */
+  /** Returns the marker by which a node recognizes its own disks. It has 64 hex digits and changes only with the head's key. */
   storageMark(machineId: string): string {
     return this.#headKey.of(`storage ${machineId}`);
   }
@@ -97,8 +97,9 @@ export class Credentials {
   }
 
   /**
-   * Spends the boot token on a credential. The same digest again is accepted: the answer to the first may have been
-   * lost, and knowing the digest gives nobody the credential. @returns false when it was spent on another.
+   * Exchanges the boot token for a credential. A retry with the same digest is accepted, because the first response may have been lost and
+   * the digest does not reveal the credential.
+   * @returns false if the token is invalid or was exchanged for another credential
    */
   async exchange(node: ClusterNode, bearer: string, credentialDigest: string): Promise<boolean> {
     const proof = this.prove(node, bearer);
@@ -115,7 +116,7 @@ export class Credentials {
     return true;
   }
 
-  /** Resolves when the newest numbers are on the disk, or could not be written now. */
+  /** Writes the unsaved boot IDs. If the write fails, it schedules a retry and still resolves. */
   async flush(): Promise<void> {
     clearTimeout(this.#timer);
     this.#timer = undefined;
@@ -138,7 +139,7 @@ export class Credentials {
     await this.#writing;
   }
 
-  /** Ends the writing that follows; what is unsaved is written once more. */
+  /** Makes a last attempt to write the unsaved boot IDs and stops the timer. */
   async stop(): Promise<void> {
     await this.flush();
     clearTimeout(this.#timer);
@@ -157,10 +158,10 @@ export class Credentials {
     this.#timer ??= setTimeout(() => void this.flush(), saveAfterMs).unref();
   }
 
-  /** In memory first, so that a second exchange in the same moment finds the token spent; undone if the disk refuses. */
+  /** Marks the token as used in memory first, so that a concurrent exchange sees it. Reverts this if the write fails. */
   async #spend(before: NodeSecret, after: NodeSecret): Promise<void> {
     this.#secrets.set(after.nodeId, after);
-    // A batch under way may hold this node as it was.
+    // A batch in progress may contain this node's old state, so it must finish first.
     while (this.#writing !== undefined) await this.#writing;
     try {
       await this.#store.save([after]);
@@ -171,7 +172,7 @@ export class Credentials {
   }
 }
 
-/** 8 hexadecimal digits at a time, drawn from the system for many at once. */
+/** Returns a generator of 8 random hex digits per call. It fetches random bytes in bulk, which is faster. */
 function randomDigits(): () => string {
   let pool = "";
   let at = 0;

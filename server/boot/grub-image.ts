@@ -5,13 +5,13 @@ import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import { grub, grubModuleDirectory } from "../model/arch.ts";
 
-/** Images that grub-mkimage can make of Debian's modules. */
+/** The images that grub-mkimage can build from Debian's GRUB modules. */
 const images = [
   { format: "x86_64-efi", file: grub.x64Http },
   { format: "arm64-efi", file: grub.arm64Http },
 ] as const;
 
-/** What it takes to fetch by HTTP or TFTP, to run a script of ours and to start Linux or a local disk; GRUB adds what these need. */
+/** The modules needed to fetch by HTTP or TFTP, run our scripts, and boot Linux or a local disk. GRUB adds their dependencies. */
 const modules = (
   "all_video boot configfile echo efinet halt http linux minicmd net normal reboot serial sleep terminal test " +
   "tftp true chain fat part_gpt part_msdos search"

@@ -2,12 +2,12 @@ import { hash } from "node:crypto";
 
 const blockBytes = 64;
 const digestBytes = 32;
-/** Room for a text that is not longer than this, which ours are not; a longer one gets memory of its own. */
+/** Size of the reusable buffer for the text. Our texts fit in it; a longer text needs an allocation. */
 const roomBytes = 256;
 
 /**
- * HMAC-SHA-256 (RFC 2104) under one key, of short texts. `createHmac` makes an object for each, which costs twice what the
- * digest does; here the key's two blocks are made once.
+ * Computes HMAC-SHA-256 (RFC 2104) of short texts with a fixed key. `createHmac` creates an object per text, which costs twice as much as
+ * the digest itself. This class prepares the two padded key blocks only once.
  */
 export class KeyedDigest {
   readonly #inner = Buffer.alloc(blockBytes + roomBytes);
@@ -23,9 +23,9 @@ export class KeyedDigest {
     }
   }
 
-  /** 64 hexadecimal digits. */
+  /** Returns the HMAC as 64 hex digits. */
   of(text: string): string {
-    // No character has more than 3 bytes for each of its units of UTF-16.
+    // Each UTF-16 code unit takes at most 3 bytes in UTF-8.
     const message =
       text.length * 3 <= roomBytes
         ? this.#inner.subarray(0, blockBytes + this.#inner.write(text, blockBytes))

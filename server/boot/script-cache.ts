@@ -2,7 +2,7 @@ import type { ImageVersion } from "../model/image.ts";
 import type { Lineage } from "../model/lineage.ts";
 import type { ClusterNode } from "../model/node.ts";
 
-/** All that a node's boot script is made of, but for the boot's number. What changes is another object. */
+/** All inputs of a boot script except the boot ID. They are compared by identity, because a change creates a new object. */
 export type ScriptSource = {
   node: ClusterNode;
   image: ImageVersion;
@@ -13,20 +13,20 @@ export type ScriptSource = {
 
 type Kept = { source: ScriptSource; pieces: readonly string[]; bytes: number };
 
-/** Some 20 MB of scripts. */
+/** Maximum number of cached scripts, which take about 20 MB. */
 const keptScripts = 8192;
 
 /**
- * Rendered scripts, in pieces between which the boot's number goes. A script is kept for as long as it would come out
- * the same: its node, what it inherits from, image and template are the very objects that it was rendered from.
+ * Caches rendered scripts, split at the positions of the boot ID. An entry is valid while the node, its inherited groups, the image and the
+ * template are the same objects that it was rendered from.
  */
 export class ScriptCache {
-  /** In the order of making. */
+  /** The entries are in insertion order, so the oldest is evicted first. */
   readonly #kept = new Map<string, Kept>();
 
   /**
-   * `key` is the machine; `render` gives the script with `placeholder`, of a number's length and found nowhere else, where
-   * the number goes.
+   * Returns the script for the machine `key`. `render` returns the script with `placeholder` in place of the boot ID. The placeholder must
+   * have the length of a boot ID and must not occur anywhere else in the script.
    */
   script(
     key: string,

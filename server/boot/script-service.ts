@@ -22,7 +22,7 @@ import { ScriptCache } from "./script-cache.ts";
 
 export type BootScriptServiceDeps = {
   directory: Directory;
-  /** Whose machine has this port, by what else it said of itself when it asked for an address. */
+  /** Returns the node that matches the other identifiers in the DHCP requests from this MAC address. */
   nodeSeenAt: (mac: Mac) => ClusterNode | undefined;
   /** Returns the firmware type in the latest boot request from a NIC of a node. */
   firmwareOf?: (node: ClusterNode, mac: Mac) => string | undefined;
@@ -32,33 +32,33 @@ export type BootScriptServiceDeps = {
     image: string | undefined;
     phase: Phase;
   };
-  /** Is called when a boot of this version begins. */
+  /** Called when a boot of this image version starts. */
   onBoot?: (image: ImageVersion) => void;
   catalog: ImageCatalog;
   credentials: Credentials;
   access: BootAccess;
   templates: Readonly<Record<Dialect, Templates>>;
-  /** Of a family that the head has no address of: none asks by it. */
+  /** `ipv6` is undefined if the head has no IPv6 address. No request arrives over IPv6 then. */
   urls: Readonly<{ ipv4: BootUrls; ipv6: BootUrls | undefined }>;
   record: RecordEvent;
   clock: Clock;
   /** The head's defaults. */
   image: string;
   kernelArguments: readonly string[];
-  /** `nfs4:10.0.1.1:/var/lib/…/rootfs:ro,vers=4.1` */
+  /** Returns the value of `root=`, such as `nfs4:10.0.1.1:/var/lib/…/rootfs:ro,vers=4.1`. */
   rootArgument: (image: ImageVersion) => string;
   admission: Admission;
-  /** Milliseconds that never go back, for waiting. */
+  /** Returns a monotonic time in milliseconds, for the boot queue. */
   elapsedMs: () => number;
 };
 
-/** An image version, and where a node has its root of it. */
+/** An image version and the location of the node's root file system. */
 type RootedImage = { image: ImageVersion; root: RootPlace };
 
-/** Stands in a rendered script where a real boot would have its own number; of the same length, and nothing else's text. */
+/** Replaces the boot ID in cached scripts. It has the same length, and is random so that it matches no other text. */
 const placeholder = randomBytes(20).toString("hex");
 
-/** Stands in a script that is only shown. */
+/** Replaces the boot ID in previews. */
 const previewNumber = "0".repeat(placeholder.length);
 
 /** In these phases, a node has fetched the kernel of its current boot and may still fetch its overlay. */
@@ -71,10 +71,10 @@ const runningPhases: ReadonlySet<Phase> = new Set(["root", "up", "lost", "down"]
 export class BootScriptService {
   readonly #deps: BootScriptServiceDeps;
   readonly #scripts = new ScriptCache();
-  /** What was looked up on the disk in this turn of the event loop: nobody who asked later is answered from it. */
+  /** Caches disk lookups for one event-loop iteration only, so that later requests see changes. */
   readonly #images = new Map<string, ImageVersion | undefined>();
   readonly #templates = new Map<string, (view: object) => string>();
-  /** The last image of each reference, kept as the same object for as long as it is the same. */
+  /** The last version found for each reference. The object is reused while it is unchanged, because the script cache compares identity. */
   readonly #lastImages = new Map<string, ImageVersion>();
 
   /** The version that each node's latest script named, by node ID. */
@@ -84,7 +84,7 @@ export class BootScriptService {
     this.#deps = deps;
   }
 
-  /** One that waits in its loader asks by its port alone, whatever it was added by meanwhile. */
+  /** Finds the node of a request. A machine waiting in its loader sends only its MAC, even if it was since added by another identifier. */
   #nodeOf(asked: BootIdentity): ClusterNode | undefined {
     const { directory, nodeSeenAt } = this.#deps;
     const node = nodeOfIdentity(asked, directory);
@@ -132,10 +132,10 @@ export class BootScriptService {
     return facts?.image !== undefined && phases.has(facts.phase) ? find(facts.image) : undefined;
   }
 
-  /** `machine`: whose root image it is that it fetches, where its root is in memory. */
+  /** Returns the node's kernel arguments. `machine` is used in the URL of the root image if the root is in RAM. */
   argumentsOf(machine: BootIdentity, node: ClusterNode, { image, root }: RootedImage): string[] {
     const { directory, kernelArguments: siteArguments, urls } = this.#deps;
-    // Its system has an IPv4 address, by whatever its firmware has booted.
+    // The initrd always has an IPv4 address, even if the firmware booted over IPv6.
     const rootArgument =
       root === "ram" ? `ram:${urls.ipv4.rootImage(machine, image)}` : this.#deps.rootArgument(image);
     return kernelArguments({ node, image, directory, siteArguments, rootArgument });
@@ -159,7 +159,7 @@ export class BootScriptService {
     }
     const denial = access.denyBoot(node, caller);
     if (denial !== undefined) {
-      // A node that was reset continues as soon as its previous system counts as silent.
+      // Retry quickly while the node counts as running, so that a reset node boots as soon as its last report has expired.
       const seconds = denial === "running" ? 1 : 10;
       return this.#render(
         { kind: "denied", machine: asked, reason: denialText(denial, address), seconds },
@@ -202,8 +202,8 @@ export class BootScriptService {
   }
 
   /**
-   * What a GRUB runs that has just started: its machine's script, over and over. `machine` undefined: GRUB puts in its own
-   * port's MAC.
+   * Returns GRUB's initial configuration, which runs the machine's boot script in a loop. If `machine` is undefined, GRUB inserts its own
+   * MAC address.
    */
   grubConfig(machine: BootIdentity | undefined, { via, family }: Pick<Asker, "via" | "family">): string {
     const urls = this.#urls(family);
@@ -223,26 +223,26 @@ export class BootScriptService {
     return this.#bootScript({ machine, node, image, root, nonce: previewNumber }, asker).text;
   }
 
-  /** The script as this node would be given it. */
+  /** Returns the script that this node would receive. */
   preview(node: ClusterNode, asker: Asker, architecture?: ImageArchitecture): string {
     const [mac] = node.macs;
     if (mac === undefined) return `# ${node.name} has no MAC address, so its boot script cannot be shown\n`;
     return this.peek({ mac }, asker, architecture);
   }
 
-  /** The node has taken a piece of kernel, initrd, overlay or root. */
+  /** Records that the node has downloaded part of its kernel, initrd, overlay or root image. */
   progress(node: ClusterNode): void {
     this.#deps.admission.progress(node.id, this.#deps.elapsedMs());
   }
 
-  /** The node begins to take a file. */
+  /** Records that the node has started a download. */
   begins(node: ClusterNode, file: BootFile | "image"): void {
     if (file === "image") this.#deps.admission.enter(node.id, this.#deps.elapsedMs());
     this.progress(node);
     if (file === "initrd") this.#deps.admission.initrd(node.id, false);
   }
 
-  /** The node has all of a file. With its root in memory its turn lasts until it has that, which is the most it takes. */
+  /** Records a finished download. The slot is released after the overlay, or after the much larger root image if the root is in RAM. */
   loaded(node: ClusterNode, file: BootFile | "image"): void {
     if (file === "initrd") this.#deps.admission.initrd(node.id, true);
     const last = this.planOf(node).root === "ram" ? "image" : "overlay";
@@ -258,7 +258,7 @@ export class BootScriptService {
     return this.#deps.admission.counts(this.#deps.elapsedMs());
   }
 
-  /** The further back, the longer between two questions: 1,000 machines ask some 100 times a second. */
+  /** Returns a script that waits. The delay grows with the queue position, so 1,000 machines send about 100 requests per second. */
   #busy(machine: BootIdentity, node: ClusterNode, before: number, asker: Asker): string {
     const seconds = Math.min(10, 2 + Math.floor(before / 50));
     return this.#render({ kind: "busy", machine, node, before, seconds }, asker);

@@ -27,7 +27,7 @@ export type TftpFilesDeps<File> = BootOfDeps & {
   clock: Clock;
   /** Opens a file below the loader directories and nowhere else. */
   openLoader: (path: string) => Promise<File | undefined>;
-  /** Opens a file of an image, by its whole path. `onProgress` is to be called as its client takes it. */
+  /** Opens an image file by its absolute path. It must call `onProgress` as the client downloads the file. */
   openImageFile: (path: string, onProgress: () => void) => Promise<File | undefined>;
   fromBytes: (bytes: Uint8Array | Rope) => File;
   /** Builds a node's overlay, which contains its boot token. */
@@ -41,7 +41,7 @@ export type TftpFiles<File> = {
    * `address` is the client's.
    */
   open: (path: string, address: string) => Promise<File | undefined>;
-  /** Notes a whole transfer of a machine's own file. */
+  /** Records a completed transfer of a file below `boot/MACHINE/`. */
   fetched: (path: string, address: string, bytes: number, durationMs: number) => void;
 };
 
@@ -68,7 +68,7 @@ class Files<File> {
       return this.#fromText(this.#deps.desk.grubConfig(grub.machine, { via: "tftp", family }));
     const pxelinux = readPxelinuxConfig(path);
     if (pxelinux !== undefined) {
-      // U-Boot reads these files too, but it cannot load two initrds or wait in the boot queue. Without one, it goes on to GRUB.
+      // U-Boot also requests these files, but it cannot load two initrds or wait in the boot queue. If it gets none, it loads GRUB.
       if (this.#isUboot(pxelinux.machine)) return undefined;
       const asker: Asker = { dialect: "pxelinux", via: pxelinux.via, family };
       return this.#fromText(this.#deps.desk.beginBoot(pxelinux.machine, address, asker));
@@ -115,7 +115,7 @@ class Files<File> {
 
   async #openLoader(machine: BootIdentity, name: string): Promise<File | undefined> {
     const file = await this.#deps.openLoader(name);
-    // Loaders look for further files beside themselves (iPXE: autoexec.ipxe); only what we name must be there.
+    // Loaders also request optional files, such as iPXE's autoexec.ipxe. Only a missing loader is recorded as an error.
     if (file === undefined && loaderFiles().includes(name)) {
       const subject = subjectOf(machine.mac, nodeOfIdentity(machine, this.#deps.directory));
       this.#refuse(subject, "loader", `the boot loader ${name} is missing`);
@@ -161,7 +161,7 @@ class Files<File> {
   }
 }
 
-/** The step of the boot, and what of it was fetched, as HTTP words it. */
+/** Returns the boot step and the file name for an event, in the same form as the HTTP server records them. */
 function stepOf(file: Exclude<OwnPath["file"], { kind: "script" }>): {
   step: "loader" | "overlay" | "kernel" | "initrd";
   file: string;

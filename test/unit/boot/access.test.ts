@@ -23,7 +23,7 @@ const credentialOf = (secret: string): object => ({
 const overlayIn = (script: string | undefined): string | undefined =>
   /boot\/\S+\/overlay/.exec(script ?? "")?.[0];
 
-/** The rack accepts 127.0.0.1 for n1. Other loopback addresses play other hosts. */
+/** The rack accepts 127.0.0.1 for n1. Other loopback addresses simulate other hosts. */
 async function openScene(t: TestContext) {
   const rack = await openTftp(t);
   const time = { now: Date.now() };
@@ -134,7 +134,7 @@ test("while a node reports, DHCP requests and boot scripts in its name change no
   );
 });
 
-test("a node that was reset boots once it is silent, and its timeline starts with its DHCP request", async (t) => {
+test("a reset node boots once its reports have stopped, and its timeline starts with its DHCP request", async (t) => {
   const scene = await openScene(t);
   await scene.bringUp();
   scene.events.length = 0;

@@ -14,7 +14,7 @@ const limits: AdmissionLimits = {
 const goes = { kind: "go" };
 const waits = (before: number, joined = false) => ({ kind: "wait", before, joined });
 
-test("so many at a time, the others in the order of their first asking", () => {
+test("only a limited number of machines download, and the others queue in order of arrival", () => {
   const desk = new Admission(limits);
   assert.deepEqual(desk.ask(1, 0), goes);
   assert.deepEqual(desk.ask(2, 0), goes);
@@ -29,7 +29,7 @@ test("so many at a time, the others in the order of their first asking", () => {
   assert.equal(desk.placeOf(3, 2000), undefined);
 });
 
-test("who takes its root without a turn is counted among those that load, and leaves its place in line", () => {
+test("a machine that fetches its root image without a slot gets one and leaves the queue", () => {
   const desk = new Admission(limits);
   for (const machine of [1, 2, 3]) desk.ask(machine, 0);
   desk.enter(3, 1000);
@@ -41,7 +41,7 @@ test("who takes its root without a turn is counted among those that load, and le
   assert.deepEqual(desk.ask(4, 4000), goes);
 });
 
-test("a machine that stops asking loses its place, and the next does not wait for it any longer", () => {
+test("a machine that stops polling loses its position and no longer delays the next one", () => {
   const desk = new Admission(limits);
   for (const machine of [1, 2, 3, 4]) desk.ask(machine, 0);
   desk.done(1);
@@ -50,7 +50,7 @@ test("a machine that stops asking loses its place, and the next does not wait fo
   assert.deepEqual(desk.ask(3, 30_002), waits(0, true), "and is at the end when it does");
 });
 
-test("a machine that was switched off in the middle frees its turn; one that takes files keeps it", () => {
+test("a slot is released when its download stalls, and kept while it makes progress", () => {
   const desk = new Admission(limits);
   desk.ask(1, 0);
   desk.ask(2, 0);
@@ -62,7 +62,7 @@ test("a machine that was switched off in the middle frees its turn; one that tak
   assert.deepEqual(desk.ask(4, 61_000), waits(0, true), "2 still loads");
 });
 
-test("a turn does not last for ever, however much is taken", () => {
+test("a slot expires after the maximum time even if the download makes progress", () => {
   const desk = new Admission({ ...limits, machines: 1 });
   desk.ask(1, 0);
   for (let at = 0; at <= 600_000; at += 10_000) {
@@ -72,7 +72,7 @@ test("a turn does not last for ever, however much is taken", () => {
   assert.deepEqual(desk.ask(2, 601_000), goes);
 });
 
-test("a machine that starts over again and again goes to the end while others wait, and only then", () => {
+test("a machine in a reboot loop moves to the end of the queue, but only if others are waiting", () => {
   const desk = new Admission({ ...limits, machines: 1 });
   for (let count = 0; count < 10; count += 1) assert.deepEqual(desk.ask(1, count), goes);
   desk.ask(2, 20);
@@ -80,7 +80,7 @@ test("a machine that starts over again and again goes to the end while others wa
   assert.deepEqual(desk.ask(2, 40), goes);
 });
 
-test("a turn goes on while an initrd is under way, though the overlay is there, and a new script begins it anew", () => {
+test("a slot is held until both initrd and overlay are downloaded, and a new script resets this state", () => {
   const desk = new Admission(limits);
   const loading = (): number => desk.counts(0).loading;
   desk.ask(1, 0);
@@ -104,7 +104,7 @@ test("a turn goes on while an initrd is under way, though the overlay is there, 
   assert.equal(loading(), 0);
 });
 
-test("what is not loading or waiting is told nothing and keeps nothing", () => {
+test("calls for a machine that is neither downloading nor queued have no effect", () => {
   const desk = new Admission(limits);
   desk.progress(9, 0);
   desk.done(9);
@@ -112,10 +112,10 @@ test("what is not loading or waiting is told nothing and keeps nothing", () => {
   assert.equal(desk.placeOf(9, 0), undefined);
 });
 
-/** Seconds that a machine needs, and what it does: load and be done, die in the middle, start over for ever, stop asking. */
+/** A simulated machine: its arrival and download time in seconds, and whether it finishes, dies, reboots forever or stops polling. */
 type Life = { arrivesAt: number; loads: number; kind: "good" | "dies" | "loops" | "leaves" };
 
-test("nothing starves, never more than so many at a time: random arrivals, failures and departures", () => {
+test("with random arrivals, failures and departures, no machine starves and the slot limit holds", () => {
   const life = fc.record({
     arrivesAt: fc.nat(120),
     loads: fc.integer({ min: 1, max: 50 }),
@@ -129,7 +129,7 @@ test("nothing starves, never more than so many at a time: random arrivals, failu
         const desk = new Admission({ ...limits, machines });
         const since = new Map<number, number>();
         const served = new Map<number, number>();
-        // Each turn before one's own ends by itself within progressMs; machines that loop come round again.
+        // Each earlier slot is released within about `progressMs`. Machines in a reboot loop join the queue again.
         const bound = 120 + (lives.length / machines + 2) * 70 * 4;
         for (let second = 0; second <= bound; second += 1) {
           const nowMs = second * 1000;

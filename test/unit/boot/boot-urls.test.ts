@@ -16,7 +16,7 @@ const machines = fc.record(
   { requiredKeys: ["mac"], noNullPrototype: true },
 );
 
-test("who a machine is comes back from every path it is given", () => {
+test("the machine's identity can be parsed from every generated path", () => {
   const urls = bootUrls("10.0.1.1", 8080);
   fc.assert(
     fc.property(machines, fc.constantFrom("undionly.kpxe", "snponly.efi"), (machine, file) => {
@@ -54,13 +54,13 @@ test("who a machine is comes back from every path it is given", () => {
   );
 });
 
-test("GRUB names the head's port where it is not 80, and IPv6 in brackets", () => {
+test("GRUB paths include the HTTP port unless it is 80, and put IPv6 addresses in brackets", () => {
   assert.match(bootUrls("10.0.1.1", 80).grubScript("http", undefined), /^\(http,10\.0\.1\.1\)\/boot\//);
   const own = bootUrls("fd77::1", 8080).grubScript("http", undefined);
   assert.equal(own, "(http,[fd77::1]:8080)/boot/${net_default_mac}/script.grub");
 });
 
-test("GRUB's configuration is found wherever it looks, and told whose it is where that is said", () => {
+test("a GRUB configuration path is recognized in any directory, with the machine if the path names one", () => {
   const mac = parseMac("52:54:00:00:00:01");
   const other = "52-54-00-00-00-02";
   for (const [path, machine] of [
@@ -77,7 +77,7 @@ test("GRUB's configuration is found wherever it looks, and told whose it is wher
     assert.equal(readGrubConfig(path), undefined, path);
 });
 
-test("what is no machine is not read as one", () => {
+test("malformed identities and paths are rejected", () => {
   for (const segment of [
     "",
     "~n1",

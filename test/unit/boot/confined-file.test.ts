@@ -52,7 +52,7 @@ async function isForbidden(requested: string): Promise<void> {
   await assert.rejects(textOf(requested), (error) => error instanceof AppError && error.code === "forbidden");
 }
 
-test("files below the root, as firmware writes their paths", async () => {
+test("files below the root are found with every path style that firmware uses", async () => {
   assert.equal(await textOf("loader.efi"), "loader");
   assert.equal(await textOf("/loader.efi"), "loader");
   assert.equal(await textOf("//sub//grub.cfg"), "menu");
@@ -62,7 +62,7 @@ test("files below the root, as firmware writes their paths", async () => {
   assert.equal(await textOf("empty"), "");
 });
 
-test("what is not there is absent, not forbidden", async () => {
+test("a missing file returns undefined instead of a forbidden error", async () => {
   assert.equal(await textOf("missing"), undefined);
   assert.equal(await textOf("sub/missing"), undefined);
   assert.equal(await textOf("loader.efi/more"), undefined);
@@ -71,7 +71,7 @@ test("what is not there is absent, not forbidden", async () => {
   assert.equal(await textOf("loader.efi", join(place, "no-root")), undefined);
 });
 
-test("paths that lead upwards are forbidden, in every spelling", async () => {
+test("paths that contain .. are forbidden, with slashes or backslashes", async () => {
   for (const path of [
     "..",
     "../secret",
@@ -84,12 +84,12 @@ test("paths that lead upwards are forbidden, in every spelling", async () => {
   }
 });
 
-test("an absolute path is taken below the root", async () => {
+test("an absolute path is resolved relative to the root", async () => {
   assert.equal(await textOf("/etc/passwd"), undefined);
   assert.equal(await textOf(join(place, "secret")), undefined);
 });
 
-test("a zero byte is forbidden", async () => {
+test("a path with a NUL byte is forbidden", async () => {
   await isForbidden("loader.efi\0");
   await isForbidden("loader.efi\0.txt");
 });
@@ -101,15 +101,15 @@ test("links are followed inside the root and nowhere else", async () => {
     await isForbidden(path);
 });
 
-test("directories, FIFOs and devices are refused, and none of them is waited for", async () => {
+test("directories, FIFOs and devices are rejected without blocking", async () => {
   for (const path of ["", "/", ".", "sub", "sub/", "fifo", "zero"]) await isForbidden(path);
 });
 
-test("a root whose name only begins alike is another directory", async () => {
+test("a sibling directory whose name starts with the root's name is outside the root", async () => {
   await isForbidden("outside-directory/secret");
 });
 
-test("the file that was opened is read, whatever its name means later", async () => {
+test("an open file keeps its content when its path is replaced", async () => {
   writeFileSync(join(root, "version"), "first");
   const file = await openConfined(root, "version");
   assert.ok(file !== undefined);
@@ -119,7 +119,7 @@ test("the file that was opened is read, whatever its name means later", async ()
   await file.close();
 });
 
-test("reads anywhere; a file that became shorter fails", async () => {
+test("a read works at any offset, and fails if the file was truncated", async () => {
   writeFileSync(join(root, "long"), "0123456789");
   const file = await openConfined(root, "long");
   assert.ok(file !== undefined);
@@ -130,7 +130,7 @@ test("reads anywhere; a file that became shorter fails", async () => {
   await file.close();
 });
 
-test("segments never lead upwards, whatever is asked", () => {
+test("no input produces a segment that can escape the root", () => {
   const piece = fc.oneof(fc.constantFrom("..", ".", "/", "\\", "\0", "a"), fc.string());
   fc.assert(
     fc.property(fc.array(piece), (pieces) => {

@@ -10,7 +10,7 @@ import type { ClusterNode } from "../../../server/model/node.ts";
 const node = { id: 7, name: "n7" } as ClusterNode;
 const other = { id: 8, name: "n8" } as ClusterNode;
 
-/** A disk: what is saved outlives the head; what is not is gone with it. `full` makes it refuse. */
+/** Creates a fake store whose rows survive a restart of the head. Setting `full` makes writes fail. */
 function disk() {
   const rows = new Map<number, NodeSecret>();
   const state = { full: false, saves: 0 };
@@ -29,14 +29,14 @@ function disk() {
   return { rows, state, store };
 }
 
-/** A head that starts on this disk. Leaving one behind without a word is kill -9. */
+/** Starts a head on this store. Abandoning it without calling `stop` simulates kill -9. */
 async function head(on: { store: SecretStore }): Promise<Credentials> {
   const credentials = new Credentials(on.store);
   await credentials.load();
   return credentials;
 }
 
-test("a boot's number and token outlive a head that was killed before it wrote anything", async () => {
+test("a boot ID and its token stay valid if the head is killed before saving them", async () => {
   const on = disk();
   const first = await head(on);
   const number = first.beginBoot(node, 1000);
@@ -51,7 +51,7 @@ test("a boot's number and token outlive a head that was killed before it wrote a
   assert.equal(await third.exchange(node, token, "mine"), true);
 });
 
-test("an overtaken boot stays refused, and under the next head as soon as the newer one has shown itself", async () => {
+test("a superseded boot is rejected, also after a restart once the head has seen the newer boot", async () => {
   const on = disk();
   const first = await head(on);
   const old = first.beginBoot(node, 1000);
@@ -70,7 +70,7 @@ test("an overtaken boot stays refused, and under the next head as soon as the ne
   assert.equal(saved.stateOfBoot(node, old), "unknown", "with the newer one on the disk, from the first");
 });
 
-test("a spent boot is spent for good, and every one before it, whatever else was forgotten", async () => {
+test("after a restart, a used token stays used and earlier boots stay invalid", async () => {
   const on = disk();
   const first = await head(on);
   const older = first.beginBoot(node, 1000);
@@ -85,7 +85,7 @@ test("a spent boot is spent for good, and every one before it, whatever else was
   assert.equal(second.beginBoot(node, 500) > spent, true, "a clock that was set back makes no older boot");
 });
 
-test("a new boot leaves the running system its credential, on the disk too", async () => {
+test("starting a new boot keeps the running system's credential valid, also after a restart", async () => {
   const on = disk();
   const first = await head(on);
   const { createHash } = await import("node:crypto");
@@ -97,7 +97,7 @@ test("a new boot leaves the running system its credential, on the disk too", asy
   assert.equal((await head(on)).prove(node, "secret"), "credential");
 });
 
-test("an exchange that the disk refuses is not acknowledged, and can be made again", async () => {
+test("an exchange fails if it cannot be saved, and can then be retried", async () => {
   const on = disk();
   const credentials = await head(on);
   const token = credentials.tokenOf(node, credentials.beginBoot(node, 1000));
@@ -108,7 +108,7 @@ test("an exchange that the disk refuses is not acknowledged, and can be made aga
   assert.equal(await credentials.exchange(node, token, "other"), true);
 });
 
-test("the same exchange twice at once: neither is acknowledged before it is on the disk", async () => {
+test("two identical concurrent exchanges are both acknowledged only after the write to disk", async () => {
   const on = disk();
   const credentials = await head(on);
   const token = credentials.tokenOf(node, credentials.beginBoot(node, 1000));
@@ -120,7 +120,7 @@ test("the same exchange twice at once: neither is acknowledged before it is on t
   assert.deepEqual(await Promise.all([acknowledged(), acknowledged()]), [true, true]);
 });
 
-test("a boot begun while another is being spent is the one that counts, in memory and on the disk", async () => {
+test("a boot that starts during a token exchange becomes the current one, in memory and on disk", async () => {
   const on = disk();
   const credentials = await head(on);
   const spending = credentials.exchange(
@@ -135,7 +135,7 @@ test("a boot begun while another is being spent is the one that counts, in memor
   assert.equal((await head(on)).stateOfBoot(node, newer), "current");
 });
 
-test("numbers that could not be written are written later, and the failure is told", async () => {
+test("a failed write of boot IDs is reported and retried", async () => {
   const on = disk();
   const told: unknown[] = [];
   const credentials = new Credentials(on.store, (error) => told.push(error));
@@ -149,7 +149,7 @@ test("numbers that could not be written are written later, and the failure is to
   assert.equal(on.rows.get(node.id)?.bootNonce, number);
 });
 
-test("thousands of boots are a few writes", async () => {
+test("thousands of boots are saved in one write", async () => {
   const on = disk();
   const credentials = await head(on);
   for (let id = 1; id <= 5000; id += 1) credentials.beginBoot({ ...node, id: id % 500 }, id);
@@ -158,7 +158,7 @@ test("thousands of boots are a few writes", async () => {
   assert.equal(on.rows.size, 500);
 });
 
-test("no number is good that this head's key did not make for this node", async () => {
+test("a boot ID is valid only if it was issued with this head's key for this node", async () => {
   const on = disk();
   const credentials = await head(on);
   const number = credentials.beginBoot(node, 1000);
@@ -178,7 +178,7 @@ test("no number is good that this head's key did not make for this node", async 
     assert.equal(credentials.stateOfBoot(node, text), "unknown", text);
 });
 
-test("numbers and tokens are read back; of two the newer has the larger sequence", () => {
+test("boot IDs and tokens round-trip, and fail verification with another key, node or digit", () => {
   const [key, other] = [new KeyedDigest("key"), new KeyedDigest("kez")];
   fc.assert(
     fc.property(fc.integer({ min: 0, max: 2 ** 47 }), fc.nat(), (sequence, id) => {

@@ -7,7 +7,7 @@ import { clientAddresses, openTftp } from "./tftp-scene.ts";
 const mac = parseMac("52:54:00:00:00:01");
 assert.ok(mac);
 
-/** The head's addresses that a script or a configuration names. */
+/** Returns the head's addresses that appear in a script or configuration. */
 function addressesIn(text: string | undefined): string[] {
   const found = (text ?? "").matchAll(/(?:https?:\/\/|tftp:\/\/|\((?:tftp|http),)(\[[^\]]+\]|[\d.]+|::1)/g);
   return [...new Set([...found].map((match) => (match[1] ?? "").replaceAll(/[[\]]/g, "")))];
@@ -15,7 +15,7 @@ function addressesIn(text: string | undefined): string[] {
 
 const here = { ipv4: ["127.0.0.1"], ipv6: ["::1"] };
 
-test("every loader is told to fetch by the family by which it asked, the same machine by one and then the other", async (t) => {
+test("every loader's script uses the IP family of the request, even if a machine alternates families", async (t) => {
   const { desk, open } = await openTftp(t);
   const askers = [
     { dialect: "ipxe", via: "http" },

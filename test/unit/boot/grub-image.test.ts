@@ -7,7 +7,7 @@ import { grub, grubModuleDirectory } from "../../../server/model/arch.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 import { join } from "node:path";
 
-test("a GRUB with HTTP in it is made of the modules that the machine has, twice the same, and nothing else is left", async (t) => {
+test("GRUB images with HTTP are built reproducibly from the installed modules, with no leftover files", async (t) => {
   const directory = join(temporaryDirectory(t), "loaders");
   await makeGrubImages(directory, silentLog);
   const formats = { "x86_64-efi": grub.x64Http, "arm64-efi": grub.arm64Http } as const;

@@ -10,10 +10,10 @@ import { openTftp } from "./tftp-scene.ts";
 
 const mac = "52-54-00-00-00-01";
 
-/** The desk looks a thing up once in a turn of the event loop. */
+/** Waits for the next event-loop iteration, when the boot script service clears its lookup cache. */
 const turn = promisify(setImmediate);
 
-test("a GRUB that has just started is told to run its machine's script for ever", async (t) => {
+test("GRUB's initial configuration runs the machine's script in an endless loop", async (t) => {
   const { open } = await openTftp(t);
   const any = (await open("/grub/grub.cfg")) ?? "";
   assert.match(
@@ -27,7 +27,7 @@ test("a GRUB that has just started is told to run its machine's script for ever"
   assert.equal(await open("/grub/grub.cfg.bak"), undefined);
 });
 
-test("a GRUB that was fetched by HTTP fetches all the rest so, and is told to wait when the head is busy", async (t) => {
+test("GRUB loaded over HTTP fetches all files over HTTP, and waits when the head is busy", async (t) => {
   const rack = await openTftp(t);
   const text = async (path: string): Promise<string> => (await fetch(`${rack.base}${path}`)).text();
   const device = `(http,${rack.base.slice("http://".length)})`;
@@ -54,7 +54,7 @@ test("a GRUB that was fetched by HTTP fetches all the rest so, and is told to wa
   assert.equal(peeked.headers.get("content-length"), String(before.length));
 });
 
-test("a node's script names its own files, as GRUB writes them, and what is odd in an argument reaches the kernel", async (t) => {
+test("a node's script has its file paths in GRUB syntax, and quotes special characters in kernel arguments", async (t) => {
   const { open, inventory, fetched, events } = await openTftp(t);
   await inventory.setNodes({ range: "n1", kernelArguments: ["quiet", "test=a;b$c'd"] });
   const script = (await open(`/boot/52:54:00:00:00:01/script.grub`)) ?? "";
@@ -78,7 +78,7 @@ test("a node's script names its own files, as GRUB writes them, and what is odd 
   await assert.rejects(open(kernel), (error) => error instanceof AppError && error.code === "not-found");
 });
 
-test("kernel and initrd by TFTP are of the image version of the script, and that is said when it is gone", async (t) => {
+test("TFTP serves the kernel of the script's image version, and reports an error if that version was removed", async (t) => {
   const { open, images, image, files, events } = await openTftp(t);
   const script = (await open(`/boot/${mac}/script.grub`)) ?? "";
   const kernel = /linux \(tftp,[\d.]+\)(\S+)/.exec(script)?.[1] ?? "";
@@ -98,14 +98,14 @@ test("kernel and initrd by TFTP are of the image version of the script, and that
   assert.ok(refused?.kind === "refused" && refused.step === "kernel" && /20260102/.test(refused.message));
 });
 
-test("a stranger's GRUB says how to add the machine, and comes back", async (t) => {
+test("the GRUB script for an unknown machine shows how to add it, then sleeps before retrying", async (t) => {
   const { open } = await openTftp(t);
   const script = (await open("/boot/52-54-00-00-99-99/script.grub")) ?? "";
   assert.match(script, /provision add-node NAME --from-discovered 52:54:00:00:99:99/);
   assert.match(script, /^sleep \d+$/m);
 });
 
-test("whatever is told, a GRUB never reaches a prompt: each script only prints, loads, boots and sleeps", async (t) => {
+test("GRUB never reaches a prompt, because every script only prints, loads, boots and sleeps", async (t) => {
   const rack = await openTftp(t);
   const told = [
     await rack.open(`boot/${mac}/script.grub`),
@@ -120,7 +120,7 @@ test("whatever is told, a GRUB never reaches a prompt: each script only prints, 
   }
 });
 
-test("why misses nothing of shim where the site's own directory has it, and names the package where nothing has", async (t) => {
+test("why accepts shim from the site's loader directory, and names the package if shim is missing", async (t) => {
   const { desk, node, files } = await openTftp(t);
   const loaderFaults = (): string[] =>
     diskFaults(desk.planOf(node), [files], "shim").flatMap(({ stops, message, fix }) =>
@@ -139,7 +139,7 @@ test("why misses nothing of shim where the site's own directory has it, and name
   assert.deepEqual(loaderFaults(), []);
 });
 
-test("why looks for a loader in every directory that one is served from", async (t) => {
+test("why searches all loader directories", async (t) => {
   const { desk, node, files } = await openTftp(t);
   const missing = (places: readonly string[]): string[] =>
     diskFaults(desk.planOf(node), places, "grub").flatMap(({ stops, message }) =>

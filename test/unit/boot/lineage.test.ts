@@ -13,7 +13,7 @@ const groups: Record<string, Group> = {
 const node = { ...nodeOf("n1", "10.77.0.5", []), groups: ["compute"], kernelArguments: ["own"] };
 const image = { kernelArguments: ["image"] } as never;
 
-test("the particular comes after the general on a kernel command line: a group after its parents", () => {
+test("kernel arguments are ordered from general to specific, with a group after its parents", () => {
   const directory = { ...directoryOf([node]), lineage: lineagesOf((name) => groups[name]) };
   const list = kernelArguments({ node, image, directory, siteArguments: ["site"], rootArgument: "x" });
   assert.deepEqual(
@@ -22,7 +22,7 @@ test("the particular comes after the general on a kernel command line: a group a
   );
 });
 
-test("a script is rendered anew when a group that the node inherits from has changed", () => {
+test("a script is rendered again when a group that the node inherits from has changed", () => {
   const cache = new ScriptCache();
   const script = (lineage: ReturnType<ReturnType<typeof lineagesOf>>, text: string): string =>
     cache.script(

@@ -6,7 +6,7 @@ import { openTftp } from "./tftp-scene.ts";
 const mac = "52-54-00-00-00-01";
 const beside = `boot/${mac}/loader/pxelinux.cfg`;
 
-/** What a label of a configuration says, by its words. */
+/** Returns the directives under a label of a configuration, by keyword. */
 function labelOf(config: string, label: string): Map<string, string> {
   const [, text = ""] = config.split(`LABEL ${label}\n`);
   const lines =
@@ -19,7 +19,7 @@ function labelOf(config: string, label: string): Map<string, string> {
 
 const pathOf = (url: string): string => new URL(url).pathname;
 
-test("the PXELINUX that we name is told its machine's boot by the first name it tries, and takes the files by HTTP", async (t) => {
+test("the PXELINUX that the head serves gets its configuration on the first request and uses HTTP", async (t) => {
   const { open, inventory, base } = await openTftp(t);
   await inventory.setNodes({ range: "n1", kernelArguments: ["quiet", "test=a;b$c"] });
   const config = (await open(`${beside}/4c4c4544-0000-2010-8020-80c04f202020`)) ?? "";
@@ -34,7 +34,7 @@ test("the PXELINUX that we name is told its machine's boot by the first name it 
   }
 });
 
-test("one that came from elsewhere is known by its port, and takes everything by TFTP", async (t) => {
+test("a PXELINUX from another server is identified by its MAC and uses TFTP for all files", async (t) => {
   const { open, fetched, events } = await openTftp(t);
   const config = (await open(`/pxelinux.cfg/01-${mac}`)) ?? "";
   const boot = labelOf(config, "boot");
@@ -54,7 +54,7 @@ test("one that came from elsewhere is known by its port, and takes everything by
     assert.equal(await open(`pxelinux.cfg/${name}`), undefined, name);
 });
 
-test("a machine that takes its files by TFTP has its turn for as long as it goes on", async (t) => {
+test("a TFTP download keeps its slot while it makes progress", async (t) => {
   const clock = { ms: 0 };
   const { open, desk, progresses } = await openTftp(t, { elapsedMs: () => clock.ms });
   const config = (await open(`/pxelinux.cfg/01-${mac}`)) ?? "";
@@ -68,7 +68,7 @@ test("a machine that takes its files by TFTP has its turn for as long as it goes
   assert.equal(desk.counters().loading, 0);
 });
 
-test("whatever it is told, it comes back for the same machine in the same way, and waits in between", async (t) => {
+test("every configuration retries after a delay, with the same machine identity and protocol", async (t) => {
   const { open, images } = await openTftp(t);
   const stranger = "52-54-00-00-99-99";
   const guest = "52-54-00-00-88-88~n1";
@@ -91,7 +91,7 @@ test("whatever it is told, it comes back for the same machine in the same way, a
     assert.match(config, /^DEFAULT again$/m);
     assert.match(config, /^TIMEOUT [1-9]\d+$/m);
     assert.match(config, /^TOTALTIMEOUT \d+$/m);
-    // Nor is there a wait with it: PXELINUX leaves its prompt out.
+    // With NOESCAPE, PXELINUX would skip its prompt and therefore also the delay.
     assert.doesNotMatch(config, /NOESCAPE/);
     assert.match(labelOf(config, "again").get("CONFIG") ?? "", /\/pxelinux\.cfg\/again$/);
   }

@@ -7,7 +7,7 @@ import { openBootRack } from "../../support/boot-rack.ts";
 
 const squashfs = Buffer.from("hsqs".repeat(5000));
 
-/** n1 has its root in memory by its group; n2 by NFS, of the same image. */
+/** Opens a rack in which n1 inherits a root in RAM from its group, and n2 mounts the same image over NFS. */
 async function openRack(t: Parameters<typeof openBootRack>[0]) {
   const rack = await openBootRack(t);
   t.after(rack.close);
@@ -25,7 +25,7 @@ async function openRack(t: Parameters<typeof openBootRack>[0]) {
 
 const rootOf = (script: string): string | undefined => / root=(\S+)/.exec(script)?.[1];
 
-test("nodes of one image have their roots in memory or by NFS, each as its settings say", async (t) => {
+test("nodes with the same image have their root in RAM or on NFS, according to their settings", async (t) => {
   const rack = await openRack(t);
   const script = await (await fetch(`${rack.base}/boot/52-54-00-00-00-01/script.ipxe`)).text();
   const other = await (await fetch(`${rack.base}/boot/52-54-00-00-00-02/script.ipxe`)).text();
@@ -49,7 +49,7 @@ test("nodes of one image have their roots in memory or by NFS, each as its setti
   assert.equal(rack.tracker.stateOf(rack.node).phase, "script", "a download is no step of a boot");
 });
 
-test("the turn of a node with its root in memory lasts until it has all of it", async (t) => {
+test("a node with its root in RAM holds its download slot until it has the whole root image", async (t) => {
   const rack = await openRack(t);
   const take = async (url: string): Promise<void> => void (await (await fetch(url)).arrayBuffer());
   const scriptOf = async (mac: string): Promise<string> =>
@@ -57,7 +57,7 @@ test("the turn of a node with its root in memory lasts until it has all of it", 
   const urlsOf = (script: string): string[] =>
     [...script.matchAll(/http:\S+\/(?:vmlinuz|kernel|initrd|overlay)\b/g)].map(([url]) => url);
   const loading = async (count: number): Promise<void> => {
-    // The server knows that the last byte is out a moment after the client has it.
+    // The server may notice the end of a transfer shortly after the client has received the last byte.
     for (let tries = 0; rack.desk.counters().loading !== count && tries < 200; tries += 1)
       await new Promise((resolve) => setTimeout(resolve, 5));
     assert.equal(rack.desk.counters().loading, count);
@@ -70,7 +70,7 @@ test("the turn of a node with its root in memory lasts until it has all of it", 
   await loading(0);
 });
 
-test("a root in memory is given to nodes alone, and by no other name", async (t) => {
+test("the root image is served only to known nodes and only under its exact path", async (t) => {
   const rack = await openRack(t);
   const place = "debian-13/20260101-00000000";
   const statusOf = async (path: string): Promise<number> => (await fetch(`${rack.base}/boot/${path}`)).status;
@@ -80,7 +80,7 @@ test("a root in memory is given to nodes alone, and by no other name", async (t)
   assert.equal(await statusOf(`52-54-00-00-00-01/%2e%2e%2fdebian-13/20260101-00000000/root.squashfs`), 404);
 });
 
-test("an image without a squashfs is not booted into memory, and the reason is told", async (t) => {
+test("an image without a squashfs cannot boot with a root in RAM, and the reason is reported", async (t) => {
   const rack = await openRack(t);
   rack.images.set("debian-13", rack.image);
   const script = await (await fetch(`${rack.base}/boot/52-54-00-00-00-01/script.ipxe`)).text();

@@ -8,12 +8,12 @@ import { openBootRack } from "../../support/boot-rack.ts";
 /** Addresses that the boot rack accepts for n1. */
 export const clientAddresses = { ipv4: "127.0.0.1", ipv6: "fd77::1:5254:0:1" };
 
-/** What TFTP serves of a boot rack, each file as a text, and what is recorded of it. */
+/** Opens a boot rack with a fake TFTP layer that returns each file as text and collects the recorded events. */
 export async function openTftp(t: TestContext, options: Parameters<typeof openBootRack>[2] = {}) {
   const rack = await openBootRack(t, undefined, options);
   t.after(rack.close);
   const events: BootEvent[] = [];
-  /** Of each image's file that was opened: says that its client goes on. */
+  /** The progress callback of each opened image file. */
   const progresses: (() => void)[] = [];
   /** The firmware type that each MAC address reported by DHCP. */
   const firmwares = new Map<string, string>();
