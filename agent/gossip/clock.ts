@@ -1,6 +1,6 @@
 /**
- * Milliseconds since the kernel started (CLOCK_MONOTONIC), with fractions: the clock of gossip. It never jumps, goes on when the agent
- * restarts, and so gives sequences and counters that only grow.
+ * Returns the milliseconds since the kernel started (CLOCK_MONOTONIC), with fractions. This clock never jumps and continues across agent
+ * restarts, so the sequence numbers and counters derived from it only increase.
  */
 export function bootClockMs(): number {
   return Number(process.hrtime.bigint()) / 1e6;

@@ -2,7 +2,7 @@ import type { LoadEntry } from "../../common/contract.ts";
 import { fromSmallFloat, toSmallFloat } from "./small-float.ts";
 
 /**
- * A load entry on the wire, 28 bytes, big-endian, from the high bits down:
+ * Size of an encoded load entry. Each line shows a byte offset and fields with their widths in bits (big-endian, high bits first):
  *
  *      0  id 16 · incarnation 32 · sequence 32 · age 16, in hundredths of a second
  *     12  runnable 12* · serving load 12* · own jobs 8
@@ -10,11 +10,11 @@ import { fromSmallFloat, toSmallFloat } from "./small-float.ts";
  *     20  memory available 12* · cores 12 · CPU pressure 6† · draining 1 · leaving 1
  *     24  guest jobs 10 · free slots 9 · memory pressure 6† · I/O pressure 6† · blocked 1
  *
- * `*` small-float.ts, `†` in steps of 2 %. What does not fit is clamped to the largest value that does.
+ * `*` is a small float (small-float.ts), and `†` is in steps of 2 %. Values that are too large are clamped to the field's maximum.
  */
 export const entryBytes = 28;
 
-/** The fields above, line by line. */
+/** The widths of the fields in bits, in the order of the layout above. */
 export const fieldBits: readonly number[] = [
   [16, 32, 32, 16],
   [12, 12, 8],
@@ -86,7 +86,7 @@ export function writeEntry(bytes: Buffer, offset: number, entry: LoadEntry, ageM
   );
 }
 
-/** Whether the 28 bytes are an entry that `writeEntry` could have written. */
+/** Returns true if all fields of the entry at `offset` are within their valid ranges. */
 export function isEntry(bytes: Buffer, offset: number): boolean {
   const second = bytes.readUInt32BE(offset + at.body + 4);
   const third = bytes.readUInt32BE(offset + at.body + 8);
@@ -99,7 +99,7 @@ export function isEntry(bytes: Buffer, offset: number): boolean {
   );
 }
 
-/** Reads what `isEntry` has let pass. */
+/** Decodes an entry that has passed `isEntry`. */
 export function readEntry(bytes: Buffer, offset: number): LoadEntry {
   const body = offset + at.body;
   const first = bytes.readUInt32BE(body);
@@ -155,7 +155,7 @@ export function entryLeaves(bytes: Buffer, offset: number): boolean {
   return (bytes.readUInt32BE(offset + at.body + 8) & 1) === 1;
 }
 
-/** Fields of so many bits, the first the highest; 32 together. */
+/** Packs fields into one 32-bit word, with the first field in the highest bits. The widths must add up to 32. */
 function packed(...fields: readonly (readonly [bits: number, value: number])[]): number {
   return fields.reduce((word, [bits, value]) => (word << bits) | value, 0) >>> 0;
 }

@@ -14,24 +14,24 @@ import { type Plan, planFor } from "./plan.ts";
 import { type Suspect, Suspicions } from "./suspicion.ts";
 import { LoadTable, type Version } from "./table.ts";
 
-/** What a member says of itself, but for who says it and when. */
+/** The load that a member reports, without its ID and version. */
 export type OwnLoad = Omit<LoadEntry, "id" | "incarnation" | "sequence">;
 
 export type GossipDeps = {
   own: { id: number; incarnation: number };
-  /** Drawn when the agent starts: 1 to 2^32 - 1. */
+  /** A random number from 1 to 2^32 - 1, chosen when the agent starts. */
   session: number;
-  /** 0 to 1. */
+  /** Returns a random number between 0 and 1. */
   chance: () => number;
 };
 
 /** A datagram to send. */
 export type Outgoing = { to: Peer; bytes: Buffer };
 
-/** Why a datagram was not taken in. */
+/** The reason why a datagram was rejected. */
 export type Refusal = DecodeCode | "misdirected" | "unknown sender" | "replayed" | "earlier life";
 
-/** `from`: who it says it is from, where that could be read and was proved by a key. */
+/** The result of `receive`. `from` is the sender's ID, and is set only if the message was authenticated. */
 export type Received = { outgoing: readonly Outgoing[]; refused?: { reason: Refusal; from?: number } };
 
 type Saying = { entries?: Buffer; verdicts?: readonly Verdict[]; answer?: boolean };
@@ -39,16 +39,16 @@ type Saying = { entries?: Buffer; verdicts?: readonly Verdict[]; answer?: boolea
 const nothing = Buffer.alloc(0);
 const beforeAll: Version = { incarnation: -1, sequence: 0 };
 
-/** In one message, at most. */
+/** Maximum number of verdicts per message. */
 const verdictLimit = 8;
-/** Asked in one round, and by way of how many others. */
+/** `suspectLimit` is the maximum number of suspects probed per round. `wayCount` is the number of relays for an indirect probe. */
 const suspectLimit = 8;
 const wayCount = 3;
-/** How long an indirect probe stays pending: news of its target is forwarded to the requester. */
+/** How long an indirect probe stays pending. During this time, a new entry of its target is forwarded to the requester. */
 const askedForMs = 3000;
-/** Members that nothing is known of are greeted one at a time, this often. */
+/** Interval between handshakes with unknown members. Only one member is contacted each time. */
 const greetEveryMs = 1000;
-/** For whom so many are looked at, from some place in the list on. */
+/** Maximum number of members scanned, from a random position in the list, to find one for a handshake. */
 const greetLimit = 64;
 
 /**
@@ -60,14 +60,14 @@ export class Gossip {
   readonly #deps: GossipDeps;
   readonly #suspicions: Suspicions;
   readonly #acquaintances = new Acquaintances();
-  /** Who asked after whom. */
+  /** The requesters of pending indirect probes, by the ID of the probed member. */
   readonly #asked = new Map<number, { by: Peer; untilMs: number }[]>();
   #roster: Roster = rosterOf([], []);
   #plan: Plan;
   #counter = 0;
   #sequence = 0;
   #heads: readonly Peer[] = [];
-  /** Members in random order, to be sent to in turn; so many are still to come. */
+  /** Member IDs in random order, used as round-robin targets. `#queued` is the number that remain in this pass. */
   #queue = new Uint16Array();
   #queued = 0;
   #sentToHeadsAtMs = -Infinity;
@@ -95,7 +95,7 @@ export class Gossip {
     this.#queued = 0;
   }
 
-  /** Once a period. */
+  /** Runs one gossip round and returns the messages to send. Call it once per period. */
   tick(own: OwnLoad, nowMs: number): readonly Outgoing[] {
     this.#setOwn(own, nowMs);
     if (!this.#isMember(this.#deps.own.id)) return [];
@@ -109,14 +109,14 @@ export class Gossip {
     ];
   }
 
-  /** The last word: others need not find out. */
+  /** Returns the messages that announce this member's departure, so that others do not have to wait for a timeout. */
   leave(own: OwnLoad, nowMs: number): readonly Outgoing[] {
     this.#setOwn({ ...own, leaving: true }, nowMs);
     const others = this.#targets(this.#plan.fanout + wayCount).filter(({ role }) => role !== "head");
     return [...this.#heads, ...others].map((peer) => this.#say(peer, this.#news(nowMs), nowMs));
   }
 
-  /** `arrivedMs`: where it has waited since. */
+  /** Handles a datagram. `arrivedMs` is its arrival time at the socket, which can be earlier than `nowMs`. */
   receive(bytes: Buffer, nowMs: number, arrivedMs = nowMs): Received {
     const message = this.#read(bytes);
     if ("reason" in message) return { outgoing: [], refused: message };
@@ -134,7 +134,7 @@ export class Gossip {
     }
     const news = this.table.merge(message.entries, arrivedMs, this.#isMember);
     const outgoing = [...this.#tellAskers(news, nowMs), ...this.#hear(message, peer, nowMs)];
-    // A member that knows no others gets all entries; otherwise an acknowledgement is enough.
+    // Send all entries if the sender missed our last message or knows no other members. Otherwise an acknowledgement is enough.
     if (unheard || (message.answer && message.entries.length > 0))
       outgoing.push(this.#say(peer, this.#news(nowMs), nowMs));
     else if (message.answer) outgoing.push(this.#sayOwn(peer, nowMs));
@@ -162,7 +162,7 @@ export class Gossip {
     const verdicts = this.#suspicions
       .verdicts(verdictLimit)
       .map(({ kind, id, version }) => ({ kind, id, ...version }));
-    // A member that knows of nobody wants to.
+    // Request a reply while no other member is known.
     return {
       entries: fittingEntries(this.table.freshest(this.#plan.window, nowMs), verdicts.length),
       verdicts,
@@ -170,7 +170,7 @@ export class Gossip {
     };
   }
 
-  /** To a member whose session is not known, only a greeting goes: it would not take in more. */
+  /** Builds a message. If the recipient's session is unknown, it is an empty handshake, because any content would be ignored. */
   #say(to: Peer, { entries = nothing, verdicts = [], answer = false }: Saying, nowMs: number): Outgoing {
     const [key] = this.#roster.keys;
     if (key === undefined) throw new Error("the member list has no gossip key");
@@ -203,7 +203,7 @@ export class Gossip {
     return this.#say(to, { entries: entries ?? nothing }, nowMs);
   }
 
-  /** Contacts members that were never seen or have left: they may be reachable again. */
+  /** Contacts a member that was never seen, has left or is dead, because it may be reachable again. */
   #greetUnknown(nowMs: number): readonly Outgoing[] {
     if (nowMs - this.#greetedAtMs < greetEveryMs - 1) return [];
     this.#greetedAtMs = nowMs;
@@ -222,7 +222,7 @@ export class Gossip {
     return state === "alive" || state === "suspect";
   }
 
-  /** The next in a random order that all of them have a place in, so that nobody waits for chance. */
+  /** Returns the next members in a shuffled round-robin order. Unlike independent random picks, this reaches every member regularly. */
   #targets(count: number): readonly Peer[] {
     const targets: Peer[] = [];
     for (let seen = 0; targets.length < count && seen <= this.#queue.length; seen += 1) {
@@ -238,7 +238,7 @@ export class Gossip {
     return targets;
   }
 
-  /** A suspect is asked itself, and at first by way of others too. */
+  /** Probes a suspect directly. A new suspect is also probed indirectly, through other members. */
   #ask({ id, version, isNew }: Suspect, nowMs: number): readonly Outgoing[] {
     const peer = this.#roster.byId.get(id);
     if (peer === undefined) return [];
@@ -255,7 +255,7 @@ export class Gossip {
     for (const { kind, id, incarnation, sequence } of verdicts.slice(0, verdictLimit)) {
       const version = { incarnation, sequence };
       if (id === this.#deps.own.id) {
-        // Refute it immediately.
+        // Another member suspects this one or considers it dead, so refute that immediately.
         if (kind !== "ask") outgoing.push(this.#sayOwn(peer, nowMs));
       } else if (kind === "ask") {
         outgoing.push(...this.#askFor(peer, id, version, nowMs));

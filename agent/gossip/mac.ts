@@ -1,17 +1,17 @@
-// Not by `import`, as in head-client.ts.
+// An `import` would evaluate every export of the module, which slows startup (see session/head-client.ts).
 const { hash } = process.getBuiltinModule("node:crypto");
 
 const blockBytes = 64;
 const digestBytes = 32;
 
-/** The blocks that begin the two digests, with room for what follows. */
+/** The padded key blocks for the inner and outer hash, each followed by space for its input. */
 type Pads = { inner: Buffer; outer: Buffer };
 
 const padsOf = new WeakMap<Uint8Array, Pads>();
 
 /**
- * HMAC-SHA256 (RFC 2104) as a string of bytes ("latin1"). `createHmac` makes a stream, a key and a native object for every message, which costs an agent
- * that has nothing else to do more than twice as much.
+ * Returns the HMAC-SHA256 (RFC 2104) as a "latin1" byte string. `createHmac` creates a stream, a key and a native object for every message,
+ * which costs an idle agent more than twice as much.
  */
 export function hmacSha256(secret: Uint8Array, message: Uint8Array): string {
   let pads = padsOf.get(secret);

@@ -1,13 +1,13 @@
 import type { GossipKey } from "./message.ts";
 
-/** A member as far as gossip needs to know it. */
+/** The properties of a cluster member that gossip needs. */
 export type Peer = { id: number; name: string; address: string; role: "node" | "head" };
 
-/** Who is in the cluster, and what they know each other by. */
+/** The cluster members and the keys that authenticate their messages. */
 export type Roster = {
-  /** The newest first: it is what messages are made with; all are taken. */
+  /** The keys, newest first. Outgoing messages are signed with the newest, and incoming ones are accepted with any of them. */
   keys: readonly GossipKey[];
-  /** The own one too. */
+  /** All members, including this one. */
   peers: readonly Peer[];
   byId: ReadonlyMap<number, Peer>;
 };
@@ -16,12 +16,12 @@ export function rosterOf(keys: readonly GossipKey[], peers: readonly Peer[]): Ro
   return { keys, peers, byId: new Map(peers.map((peer) => [peer.id, peer])) };
 }
 
-/** Where the agent's membership comes from, and is changed from. */
+/** Provides the member list and reports changes to it. */
 export type MembershipSource = {
-  /** The own number, and that of this boot: the newer is the larger. */
+  /** This member's ID and incarnation. The incarnation increases with each boot. */
   own: { id: number; incarnation: number };
-  /** Undefined: not known yet. */
+  /** Returns undefined until the member list is known. */
   roster: () => Roster | undefined;
-  /** What it returns ends it. */
+  /** Adds a listener and returns a function that removes it. */
   onChange: (listener: () => void) => () => void;
 };

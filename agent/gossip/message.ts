@@ -2,36 +2,36 @@ import { entryBytes, isEntry } from "./entry.ts";
 import { hmacSha256 } from "./mac.ts";
 import { countPacked, packEntries, unpackEntries } from "./packing.ts";
 
-// Not by `import`, as in head-client.ts.
+// An `import` would evaluate every export of the module, which slows startup (see session/head-client.ts).
 const { timingSafeEqual } = process.getBuiltinModule("node:crypto");
 
-/** A key of the membership, by which members know each other's messages. */
+/** A shared key that authenticates the messages between members. */
 export type GossipKey = { id: number; secret: Uint8Array };
 
 /**
- * What one member tells another. `to` and `toSession` bind it to one life of one receiver, `counter` to its place among all that
- * its sender ever said: a message that is sent again, to whomever and whenever, is known as such.
+ * A message from one member to another. To detect replays, `to` and `toSession` bind it to one run of one receiver's agent, and `counter`
+ * gives its position among all messages of the sender.
  */
 export type GossipMessage = {
   from: number;
   fromIncarnation: number;
-  /** Drawn at random when the sender's agent started; never 0. */
+  /** A random number chosen when the sender's agent started. It is never 0. */
   fromSession: number;
-  /** Microseconds since the sender's kernel started, larger with every message. */
+  /** Microseconds since the sender's kernel started. The value increases with every message. */
   counter: number;
   to: number;
-  /** As the receiver last said. 0: not known; such a message only greets. */
+  /** The receiver's last known session. It is 0 if unknown, and the message is then only a handshake. */
   toSession: number;
-  /** The receiver is to send a message at once. */
+  /** If true, the receiver must reply immediately. */
   answer: boolean;
-  /** `entryBytes` each; all have passed `isEntry`. */
+  /** The encoded entries, `entryBytes` each. All have passed `isEntry`. */
   entries: Buffer;
   verdicts: readonly Verdict[];
 };
 
 /**
- * About another member, as of its entry with this incarnation and sequence: `suspect`, the sender has had no news of it for too
- * long; `dead`, it counts as dead; `ask`, the receiver is to try whether it hears.
+ * A failure report about another member, based on its entry with this incarnation and sequence. `suspect`: the member has been silent for
+ * too long. `dead`: it is considered dead. `ask`: the receiver should probe it for the sender (an indirect probe).
  */
 export type Verdict = { kind: VerdictKind; id: number; incarnation: number; sequence: number };
 export type VerdictKind = "suspect" | "dead" | "ask";
@@ -43,17 +43,17 @@ const version = 1;
 const answerFlag = 1;
 export const headerBytes = 30;
 export const verdictBytes = 11;
-/** HMAC-SHA256, the first half. */
+/** The authentication tag is the first half of an HMAC-SHA256. */
 export const tagBytes = 16;
 
-/** So that no message is ever cut into fragments, whatever tunnel it goes through. */
+/** Maximum message size. It is below the usual MTU to avoid IP fragmentation, even in a tunnel. */
 export const messageLimitBytes = 1400;
 
 const largestCounter = 2 ** 48 - 1;
 
 export type DecodeCode = "size" | "version" | "key" | "forged" | "flags" | "entry" | "verdict";
 
-/** Bytes that are no message of a member. `code` says why, `offset` where. */
+/** Thrown for an invalid or unauthenticated message. `code` is the reason and `offset` is the byte position. */
 export class DecodeError extends Error {
   readonly code: DecodeCode;
   readonly offset: number;
@@ -76,12 +76,12 @@ export const decodeTexts: Readonly<Record<DecodeCode, string>> = {
   verdict: "unknown type of failure report",
 };
 
-/** Entries that fit beside so many verdicts as they are; more are packed. */
+/** Returns how many unpacked entries fit in a message with this many verdicts. A larger number must be packed. */
 export function roomForEntries(verdicts: number): number {
   return Math.floor(roomBytes(verdicts) / entryBytes);
 }
 
-/** Those of 255 entries at most, from the first on, that fit into a message beside so many verdicts. */
+/** Returns the longest prefix of `entries` that fits in a message with this many verdicts. Pass at most 255 entries. */
 export function fittingEntries(entries: Buffer, verdicts: number): Buffer {
   const plain = roomForEntries(verdicts);
   if (entries.length <= plain * entryBytes) return entries;
@@ -97,7 +97,7 @@ function roomBytes(verdicts: number): number {
  *     22  to 16 · its session 32 · number of entries 8 · of verdicts 8
  *     30  entries, verdicts (kind 8 · id 16 · incarnation 32 · sequence 32), tag 128
  *
- * More entries than `roomForEntries` are packed (packing.ts); they must have passed `fittingEntries`.
+ * Encodes a message in this layout. Entries are packed (packing.ts) if they exceed `roomForEntries`; limit them with `fittingEntries`.
  */
 export function encodeMessage(message: GossipMessage, key: GossipKey): Buffer {
   const entries = message.entries.length / entryBytes;
@@ -124,7 +124,7 @@ export function encodeMessage(message: GossipMessage, key: GossipKey): Buffer {
   return bytes;
 }
 
-/** Throws `DecodeError` for whatever no member has sent. `entries` of the message may be a part of `bytes`. */
+/** Authenticates and decodes a message. The returned `entries` may share memory with `bytes`. @throws DecodeError */
 export function decodeMessage(bytes: Buffer, keys: readonly GossipKey[]): GossipMessage {
   const tagAt = bytes.length - tagBytes;
   if (tagAt < headerBytes || bytes.length > messageLimitBytes) throw new DecodeError("size", bytes.length);

@@ -1,16 +1,16 @@
 import { entryBytes, fieldBits } from "./entry.ts";
 
 /**
- * Many entries in fewer bytes, and nothing lost: frame of reference (Goldstein, Ramakrishnan, Shaft 1998). Machines of one cluster are
- * much alike, so of each field only what it has above the least of them is sent, in as many bits as the largest needs.
+ * Entries are compressed losslessly with frame-of-reference encoding (Goldstein, Ramakrishnan, Shaft 1998). Machines in a cluster are
+ * similar, so each field is sent as its difference from the minimum, in as many bits as the largest difference needs. Byte offsets:
  *
- *      0  an entry of each field's least value
- *     28  each field's width in bits, a byte each
- *     49  field after field, its value in every entry, from the high bits down; zeros up to a whole byte
+ *      0  one entry that holds the minimum of each field
+ *     28  each field's width in bits, one byte per field
+ *     49  for each field, the differences of all entries, high bits first; padded with zeros to a whole byte
  */
 const frameBytes = entryBytes + fieldBits.length;
 
-/** In the 32 bits at byte `at` of an entry it has `bits`, with `below` others below it. */
+/** The position of a field in an entry: it is `bits` wide and `below` bits from the low end of the 32-bit word at byte `at`. */
 type Field = { at: number; bits: number; below: number };
 
 const fields = fieldBits.map((bits, index): Field => {
@@ -19,10 +19,10 @@ const fields = fieldBits.map((bits, index): Field => {
   return { at, bits, below: 32 - (start - at * 8) - bits };
 });
 
-/** How many of the entries, from the first on, `packEntries` gets into so many bytes. */
+/** Returns how many of the leading entries `packEntries` can fit into `roomBytes`. */
 export function countPacked(entries: Buffer, roomBytes: number): number {
   const view = viewOf(entries);
-  // Of an entry, were it the last that is packed.
+  // `bits[i]` is the packed size of one entry, in bits, if entries 0 to i are packed.
   const bits = new Uint16Array(entries.length / entryBytes);
   for (const field of fields) {
     let [least, most] = [Infinity, 0];
@@ -36,7 +36,7 @@ export function countPacked(entries: Buffer, roomBytes: number): number {
   return bits.findLastIndex((each, index) => packedBytes(index + 1, each) <= roomBytes) + 1;
 }
 
-/** `entries`: one at least, `entryBytes` each. */
+/** Packs one or more entries of `entryBytes` each. */
 export function packEntries(entries: Buffer): Buffer {
   const [view, count] = [viewOf(entries), entries.length / entryBytes];
   const packed = Buffer.alloc(frameBytes + entries.length + slackBytes);
@@ -53,7 +53,7 @@ export function packEntries(entries: Buffer): Buffer {
   return packed.subarray(0, Math.ceil(bit / 8));
 }
 
-/** Undefined: the bytes are not so many entries, or a value does not fit its field. */
+/** Unpacks `count` entries. Returns undefined if the length is wrong or a value does not fit its field. */
 export function unpackEntries(packed: Buffer, count: number): Buffer | undefined {
   const widths = packed.subarray(entryBytes, frameBytes);
   const bits = widths.reduce((sum, width) => sum + width, 0);
@@ -107,7 +107,7 @@ function addField(view: DataView, index: number, { at, below }: Field, value: nu
   view.setInt32(offset, view.getInt32(offset) + (value << below));
 }
 
-/** 32 bits that begin within a byte reach into the fifth: five are read and written, whatever the width. */
+/** Padding at the end of a buffer. `readBits` and `addBits` always access five bytes, because an unaligned 32-bit value spans five. */
 const slackBytes = 4;
 
 function readBits(view: DataView, bit: number, width: number): number {
@@ -116,7 +116,7 @@ function readBits(view: DataView, bit: number, width: number): number {
   return ((view.getInt32(at) << skipped) | (view.getUint8(at + 4) >> (8 - skipped))) >>> (32 - width);
 }
 
-/** Behind all that was written before. */
+/** Appends a value at position `bit`. Values must be written in order, because this overwrites the following bits. */
 function addBits(view: DataView, bit: number, width: number, value: number): void {
   const at = bit >> 3;
   const skipped = bit & 7;

@@ -4,22 +4,22 @@ type Acquaintance = {
   incarnation: number;
   counter: number;
   session: number;
-  /** When it was last told something. */
+  /** The time at which a handshake or entries were last sent to this peer. */
   sentAtMs: number;
 };
 
-/** For so long what somebody could not take in, not having been named by its session, is worth saying again. */
+/** If a peer ignored a message because it named the wrong session, the content is sent again, but only within this time. */
 const owedForMs = 1000;
 
 /**
- * What a member knows of the others' messages: which of them it has had, and for which life of theirs its own have to be.
- * Every member's counters only grow, from boot to boot and from one start of its agent to the next; so one number tells what is new from
- * what somebody recorded and sends again. Messages that overtook each other are lost with the replayed, as datagrams may be.
+ * Tracks the session and the latest message counter of each peer. A peer's incarnation and counter together only increase, across reboots
+ * and agent restarts, so the latest values are enough to detect a replay. Reordered messages are dropped like replays, which is acceptable
+ * because UDP can lose them anyway.
  */
 export class Acquaintances {
   readonly #known = new Map<number, Acquaintance>();
 
-  /** False: it, or one later, has been heard before. */
+  /** Returns false if this message, or a later one from the same sender, was already received. */
   isNew({ from, fromIncarnation, counter }: GossipMessage): boolean {
     const known = this.#known.get(from);
     if (known === undefined) return true;
@@ -38,7 +38,7 @@ export class Acquaintances {
     return fromSession !== known?.session && nowMs - sentAtMs <= owedForMs;
   }
 
-  /** 0: not known. */
+  /** Returns the peer's session, or 0 if it is unknown. */
   sessionOf(id: number): number {
     return this.#known.get(id)?.session ?? 0;
   }

@@ -1,18 +1,18 @@
 import type { Peer } from "./membership.ts";
 
-/** How gossip goes in a cluster of some size: what the simulator was asked for (test/simulate-cluster). */
+/** The gossip parameters for a cluster size. The values were chosen with the simulator (test/simulate-cluster). */
 export type Plan = {
-  /** Between two rounds of messages. */
+  /** Interval between two gossip rounds. */
   periodMs: number;
-  /** Number of members sent to in each round. */
+  /** Number of members that receive a message in each round. */
   fanout: number;
-  /** Number of most recent entries to send, as far as they fit into a message. */
+  /** Maximum number of entries per message. The most recent ones are sent, as far as they fit. */
   window: number;
-  /** Entries of other members that a table keeps; of more, the oldest go. */
+  /** Maximum number of entries in the table. The oldest ones are evicted. */
   tableLimit: number;
   /** Interval at which each member reports directly to every head; 0: heads receive ordinary gossip only. */
   headEveryMs: number;
-  /** Whether it watches for deaths: where what members hear of each other may be old, only the heads do, which hear of everybody directly. */
+  /** Whether this member detects failures. In large clusters only heads do, because they get direct reports and gossip can be stale. */
   watches: boolean;
   /** A member that is silent for this long is suspected and probed. */
   suspectAfterMs: number;
@@ -20,15 +20,15 @@ export type Plan = {
   deadAfterMs: { least: number; most: number };
 };
 
-/** What arrives waits so long at most until a member takes it in, and answers; every period is a multiple of it. */
+/** Maximum delay before a member reads a received message and replies. Every period is a multiple of it. */
 export const listenEveryMs = 250;
 
-/** As many as one message holds: all of them are sent in every message. */
+/** Up to this cluster size, the entries of all members fit in every message. */
 const smallCluster = 48;
-/** As many as every member keeps in its table. */
+/** Up to this cluster size, every member stores the entries of all others. */
 const largeCluster = 2000;
 
-/** For `members`, heads counted, as seen by a member of this role. */
+/** Returns the parameters for a member with this role. `members` includes the heads. */
 export function planFor(members: number, role: Peer["role"]): Plan {
   if (members <= smallCluster) {
     return {

@@ -11,11 +11,11 @@ const texts: Readonly<Record<Refusal, string>> = {
 
 const quietMs = 60_000;
 
-/** Refused messages, for the journal: one line for each sender and reason, then how many more there were, at most once a minute. */
+/** Rate-limits log lines about rejected messages to one per minute for each sender and reason. Suppressed lines are counted. */
 export class RefusalLog {
   readonly #seen = new Map<string, { saidAtMs: number; more: number }>();
 
-  /** `sender`: a member's name, or an address. Undefined: said already. */
+  /** Returns the line to log, or undefined if it is suppressed. `sender` is a member's name or an address. */
   note(reason: Refusal, sender: string, nowMs: number): string | undefined {
     const key = `${reason} ${sender}`;
     const seen = this.#seen.get(key);
@@ -25,7 +25,7 @@ export class RefusalLog {
     }
     const more =
       seen === undefined || seen.more === 0 ? "" : ` (and ${seen.more} more since the last log entry)`;
-    // Addresses may be made up: what is kept of them is bounded.
+    // Source addresses can be spoofed, so the map must have a size limit.
     if (this.#seen.size > 256) this.#seen.clear();
     this.#seen.set(key, { saidAtMs: nowMs, more: 0 });
     return `gossip: rejected a message from ${sender}: ${texts[reason]}${more}`;

@@ -2,19 +2,19 @@ import { runnableSmoothingMs } from "../../common/contract.ts";
 import { busyShare, type CpuTimes, parseCpuTimes, parseLoadAverage, parseMemory } from "../probes/load.ts";
 import type { OwnLoad } from "./gossip.ts";
 
-/** What only the part that minds jobs knows; asked for every sample. */
+/** The values that the job manager provides for each sample. */
 export type OwnJobs = Pick<OwnLoad, "jobsGuest" | "jobsOwn" | "freeSlots" | "blocked" | "draining"> & {
-  /** Promised to jobs that run, and not taken by them yet. */
+  /** Memory that is reserved for running jobs but not yet used by them. */
   memoryOwedMiB: number;
 };
 
 export type SamplerDeps = {
-  /** The text of a file below `/`, by its path without the first slash. Undefined: there is none. */
+  /** Reads a file, given its path relative to `/`. Returns undefined if it does not exist. */
   read: (path: string) => string | undefined;
   jobs: () => OwnJobs;
   /** Whether an HTTP service selects this machine. */
   isBackend?: () => boolean;
-  /** Control groups below /sys/fs/cgroup. `serving`: whose processor time is that of services; `batch`: what of it is not. */
+  /** Control groups below /sys/fs/cgroup. The serving load is the CPU time of `serving` minus that of the `batch` groups. */
   groups?: { serving: string; batch: readonly string[] };
 };
 
@@ -26,11 +26,11 @@ const systemGroups = {
   ),
 };
 
-/** What costs more to read, or means nothing for shorter times, is read this often. */
+/** Sampling interval for values that are expensive to read or meaningless over shorter times. */
 const slowMs = 990;
 const coresEveryMs = 60_000;
 
-/** A backend reads its CPU times for every message of gossip: requests reach it until the front end learns of its batch work. */
+/** A backend samples its CPU times in every gossip round, so that the front end can quickly lower its weight when batch work starts. */
 const backendCpuMs = 200;
 
 type Slow = {
@@ -46,7 +46,7 @@ type CpuSample = {
   figures: Pick<OwnLoad, "cpuBusy" | "servingLoad">;
 };
 
-/** The load of this machine, from /proc and the control groups. */
+/** Samples the load of this machine from /proc and the control groups. */
 export class LoadSampler {
   readonly #deps: SamplerDeps;
   readonly #groups: NonNullable<SamplerDeps["groups"]>;
@@ -61,7 +61,7 @@ export class LoadSampler {
     this.#groups = deps.groups ?? systemGroups;
   }
 
-  /** Of one core, in per cent of the reference, once it is known. */
+  /** Sets the measured speed of one core, in percent of the reference core. */
   setSpeed(speed: number): void {
     this.#speed = speed;
   }
@@ -151,14 +151,14 @@ export class LoadSampler {
 
 export type Smoothed = { value: number; atMs: number };
 
-/** One look at the run queue says little: those before count too, the less the older they are. */
+/** Returns an exponentially weighted moving average, because a single sample of the run queue is noisy. */
 export function smoothed(before: Smoothed | undefined, value: number, atMs: number): Smoothed {
   if (before === undefined) return { value, atMs };
   const weight = 1 - Math.exp((before.atMs - atMs) / runnableSmoothingMs);
   return { value: before.value + (value - before.value) * weight, atMs };
 }
 
-/** Per cent of the last 10 s in which some task waited: `some avg10=1.53 avg60=…` (Linux: Documentation/accounting/psi.rst). */
+/** Returns the percentage of the last 10 s in which a task was stalled: `some avg10=1.53` (Linux: Documentation/accounting/psi.rst). */
 export function parsePressure(text: string): number {
   return Math.min(100, Number(/^some avg10=(\d+\.\d+)/m.exec(text)?.[1] ?? 0));
 }
@@ -168,7 +168,7 @@ export function parseGroupUs(text: string): number {
   return Number(/^usage_usec (\d+)$/m.exec(text)?.[1] ?? 0);
 }
 
-/** How many a list of the kernel's has: `0-3,8`. */
+/** Counts the CPUs in a kernel CPU list such as `0-3,8`. */
 export function countListed(text: string): number {
   return text
     .trim()

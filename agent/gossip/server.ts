@@ -6,26 +6,26 @@ import { RefusalLog } from "./refusal-log.ts";
 import { GossipSocket } from "./socket.ts";
 import type { LoadTable } from "./table.ts";
 
-// Not by `import`, as in head-client.ts.
+// An `import` would evaluate every export of the module, which slows startup (see session/head-client.ts).
 const { randomInt } = process.getBuiltinModule("node:crypto");
 
-/** UDP, at every member's address. */
+/** The UDP port on which every member listens. */
 const gossipPort = 7946;
 
 export type GossipServerDeps = {
   membership: MembershipSource;
-  /** Once a period. */
+  /** Returns this member's load. It is called once per period. */
   sample: (nowMs: number) => OwnLoad;
-  /** One plain line per event, for the journal. */
+  /** Writes one line of plain text to the journal. */
   say: (line: string) => void;
 };
 
 const rebindMs = 2000;
-/** Datagrams taken in at a time; jobs have their turn before the next. */
+/** Maximum number of datagrams read in one batch, so that job handling can run between batches. */
 const batchDatagrams = 256;
-/** Where so many had gathered, as at the head of a large cluster, it is listened again so soon. */
+/** If a poll finds at least `datagrams`, as on the head of a large cluster, the next poll follows after `everyMs`. */
 const busy = { datagrams: 16, everyMs: 10 } as const;
-/** One choice of a node asks for the table many times. */
+/** `table()` does not poll the socket again within this time, because placing one job calls it many times. */
 const freshForMs = 5;
 
 /**
@@ -51,18 +51,18 @@ export class GossipServer {
     this.#wake(bootClockMs());
   }
 
-  /** With all that has arrived by now. Asked with `bootClockMs()`; its own listeners are not to call this. */
+  /** Reads pending datagrams and returns the table. Query it with `bootClockMs()`. The table's listeners must not call this. */
   table(): LoadTable {
     if (bootClockMs() - this.#listenedAtMs > freshForMs) this.#listen();
     return this.#gossip.table;
   }
 
-  /** Tells the others that this member goes, when it does, and ends. */
+  /** Stops gossip. If `leaving` is true, it first announces the departure to other members. */
   stop({ leaving }: { leaving: boolean }): void {
     this.#endMembership();
     clearTimeout(this.#timer);
     if (leaving) {
-      // After a restart, only messages that name the new session are accepted.
+      // Read pending messages first, because a restarted peer accepts only messages that name its new session.
       this.#listen();
       const nowMs = bootClockMs();
       this.#send(this.#gossip.leave(this.#deps.sample(nowMs), nowMs));
@@ -80,14 +80,14 @@ export class GossipServer {
     if (address !== undefined) this.#open(address);
   }
 
-  /** At the member's own address only: what arrives by another network is nobody's business here. */
+  /** Binds only to this member's cluster address, so that datagrams for its other addresses are ignored. */
   #open(address: string): void {
     try {
       this.#socket = new GossipSocket(address, gossipPort);
       this.#failure = "";
     } catch (error) {
       this.#failed(error);
-      // Its address may not be there yet.
+      // The address may not be configured yet, so retry later.
       this.#rebinding = setTimeout(() => this.#membershipChanged(), rebindMs).unref();
     }
   }
@@ -98,7 +98,7 @@ export class GossipServer {
     this.#socket = undefined;
   }
 
-  /** Listens, and speaks if its round is due. Node's timers may come a millisecond early. */
+  /** Reads pending datagrams and runs a round if one is due. Node's timers can fire a millisecond early. */
   #wake(roundMs: number): void {
     const heard = this.#listen();
     const nextMs = bootClockMs() > roundMs - freshForMs ? this.#round(roundMs) : roundMs;
@@ -107,7 +107,7 @@ export class GossipServer {
     this.#timer = setTimeout(() => this.#wake(nextMs), waitMs);
   }
 
-  /** @returns when the next is due: a period after this one was, not after it was done */
+  /** Runs a round and returns when the next is due. The period counts from the due time, so that the schedule does not drift. */
   #round(dueMs: number): number {
     const nowMs = bootClockMs();
     this.#send(this.#gossip.tick(this.#deps.sample(nowMs), nowMs));
@@ -115,14 +115,14 @@ export class GossipServer {
     return Math.max(dueMs + periodMs, nowMs + periodMs / 2);
   }
 
-  /** @returns how many datagrams it has taken in */
+  /** Reads one batch of datagrams and returns their number. */
   #listen(): number {
     let heard = 0;
     while (heard < batchDatagrams && this.#socket !== undefined && this.#receive(this.#socket)) heard += 1;
     return heard;
   }
 
-  /** False: nothing waits. */
+  /** Handles one datagram. Returns false if none is pending. */
   #receive(socket: GossipSocket): boolean {
     const nowMs = bootClockMs();
     this.#listenedAtMs = nowMs;
@@ -150,7 +150,7 @@ export class GossipServer {
     }
   }
 
-  /** Gossip does without, and says so once. */
+  /** Logs a socket error unless it repeats the previous one. The error is not fatal. */
   #failed(error: unknown): void {
     const failure = error instanceof Error ? error.message : String(error);
     if (this.#failure !== failure) this.#deps.say(`gossip: ${failure}`);

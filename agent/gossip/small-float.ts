@@ -1,7 +1,7 @@
-/** Twelve bits for 0 to 8,380,416: exact below 512, then within 0.4 %. Eight bits of mantissa, four of exponent. */
+/** The maximum of a 12-bit float (8 bits of mantissa, 4 of exponent). Values below 512 are exact, and others are within 0.4 %. */
 export const smallFloatLimit = 511 * 2 ** 14;
 
-/** Rounded down, so that what is free is never more than it is. */
+/** Encodes a value. It rounds down, so that free capacity is never overstated. */
 export function toSmallFloat(value: number): number {
   const whole = Math.floor(Math.min(Math.max(value, 0), smallFloatLimit));
   if (whole < 256) return whole;

@@ -2,10 +2,10 @@ import { closeSync } from "node:fs";
 import { bootClockMs } from "./clock.ts";
 import { messageLimitBytes } from "./message.ts";
 
-// Not by `import`, as in head-client.ts.
+// An `import` would evaluate every export of the module, which slows startup (see session/head-client.ts).
 const { getSystemErrorMessage } = process.getBuiltinModule("node:util");
 
-// Linux; the same on amd64 and arm64 (socket(2), socket(7)).
+// These Linux constants are the same on amd64 and arm64 (socket(2), socket(7)).
 const AF_INET = 2;
 const SOCK_DGRAM = 2;
 const SOCK_NONBLOCK = 0o4000;
@@ -17,10 +17,10 @@ const SO_TIMESTAMP = 29;
 const SO_SNDBUFFORCE = 32;
 const SO_RCVBUFFORCE = 33;
 
-/** Rounds of a thousand members may arrive at a head at once, and be answered. */
+/** Size of the socket buffers. A head may receive and reply to messages from a thousand members at once. */
 const bufferBytes = 4 << 20;
 
-/** Where in one block of memory recvmsg(2) finds its struct msghdr, iovec, sockaddr_in, cmsghdr with a timeval, and room for the datagram. */
+/** Offsets of the recvmsg(2) arguments in one memory block: msghdr, iovec, sockaddr_in, cmsghdr with a timeval, and the datagram. */
 const at = {
   header: 0,
   vector: 56,
@@ -31,11 +31,11 @@ const at = {
   bytes: 120,
 } as const;
 const nameBytes = at.control - at.name;
-/** One more than any message has: what is longer is seen to be. */
+/** One byte more than the largest message, so that an oversized datagram can be detected. */
 const roomBytes = messageLimitBytes + 1;
 
 function openLibc() {
-  // Node says of it, when it is loaded, that it is experimental.
+  // Loading node:ffi prints an "experimental" warning, so it is loaded only when needed.
   const { dlopen, getInt32, getRawPointer } = process.getBuiltinModule("node:ffi");
   const { functions } = dlopen("libc.so.6", {
     socket: { arguments: ["i32", "i32", "i32"], return: "i32" },
@@ -53,22 +53,22 @@ function openLibc() {
 let openedLibc: ReturnType<typeof openLibc> | undefined;
 
 /**
- * A UDP socket that wakes nobody: what arrives waits in the kernel, with the time of its arrival, until it is asked for. Node's dgram wakes the
- * process for each datagram, which costs an idle agent more than all that is done with them.
+ * A polled UDP socket. Datagrams wait in the kernel, with their arrival time, until `receive` is called. Node's dgram wakes the process for
+ * each datagram, which costs an idle agent more than processing the datagrams does.
  */
 export class GossipSocket {
   readonly address: string;
   readonly #libc = (openedLibc ??= openLibc());
   readonly #port: number;
   readonly #fd: number;
-  /** Outside V8's heap, where nothing is moved: it has pointers into itself. */
+  /** This block contains pointers into itself, so it is allocated outside V8's heap, where it is never moved. */
   readonly #memory = Buffer.from(new ArrayBuffer(at.bytes + roomBytes));
   readonly #pointer = this.#libc.getRawPointer(this.#memory);
   readonly #name = Buffer.from(new ArrayBuffer(nameBytes));
-  /** Nothing that waits has arrived before. */
+  /** The last time the receive queue was empty. No pending datagram arrived before this time. */
   #emptyAtMs = bootClockMs();
 
-  /** `address`: IPv4. `port`: this member's, and everybody's. @throws Error when it cannot be bound */
+  /** Binds to an IPv4 `address`. `port` is both the local port and the destination port. @throws Error if binding fails */
   constructor(address: string, port: number) {
     const libc = this.#libc;
     this.address = address;
@@ -86,8 +86,8 @@ export class GossipSocket {
   }
 
   /**
-   * The datagram that has waited longest; undefined: there is none. `bytes` are good until the next call. `arrivedMs`: by `bootClockMs`, as
-   * `nowMs` is.
+   * Returns the oldest pending datagram, or undefined if there is none. `bytes` is valid until the next call. `arrivedMs` and `nowMs` are
+   * times of `bootClockMs`.
    */
   receive(nowMs: number): { bytes: Buffer; arrivedMs: number } | undefined {
     const memory = this.#memory;
@@ -97,7 +97,7 @@ export class GossipSocket {
       return undefined;
     }
     const stampMs = memory.readUIntLE(at.seconds, 6) * 1000 + memory.readUInt32LE(at.microseconds) / 1000;
-    // The kernel stamps with the time of day, which somebody may have set since.
+    // The kernel's timestamp uses the wall clock, which may have been changed since, so clamp the result.
     const arrivedMs = Math.min(nowMs, Math.max(this.#emptyAtMs, nowMs - (Date.now() - stampMs)));
     return { bytes: memory.subarray(at.bytes, at.bytes + length), arrivedMs };
   }
@@ -107,7 +107,7 @@ export class GossipSocket {
     return this.#memory.subarray(at.name + 4, at.name + 8).join(".");
   }
 
-  /** It has left, as far as this process is concerned, when this returns. @throws Error for a full queue, a cable that is out */
+  /** Passes a datagram to the kernel synchronously. @throws Error if sending fails, for example with a full queue or no link */
   send(bytes: Buffer, address: string): void {
     const sent = this.#libc.sendto(
       this.#fd,
@@ -124,7 +124,7 @@ export class GossipSocket {
     closeSync(this.#fd);
   }
 
-  /** The structures are pairs of a pointer and a length; the kernel writes the same lengths back. */
+  /** Fills in the pointer and length pairs of msghdr and iovec. Once is enough, because the kernel writes the same lengths back. */
   #layOut(): void {
     const point = (from: number, to: number, length: number): void => {
       this.#memory.writeBigUInt64LE(this.#pointer + BigInt(to), from);
@@ -141,7 +141,7 @@ export class GossipSocket {
     return this.#libc.setsockopt(this.#fd, SOL_SOCKET, option, bytes, bytes.length) === 0;
   }
 
-  /** struct sockaddr_in (ip(7)), good until the next call. */
+  /** Returns a struct sockaddr_in (ip(7)), which is valid until the next call. */
   #nameOf(address: string): Buffer {
     this.#name.writeUInt16LE(AF_INET, 0);
     this.#name.writeUInt16BE(this.#port, 2);

@@ -1,16 +1,16 @@
-/** What one turn of the loop takes on the reference, a core of a 2.3 GHz Xeon of 2017: 100 %. */
+/** Duration of one benchmark run on the reference core (a 2.3 GHz Xeon from 2017), whose speed is defined as 100 %. */
 const referenceMs = 0.7;
 
 /**
- * When it is measured again, in ms after the time before; the last again and again. While racks boot, and on machines that are virtual ones of a busy
- * host, a measurement comes out too low, never too high.
+ * Delays between repeated measurements; the last delay is used indefinitely. Repeating helps because a measurement can be too low, while
+ * the cluster boots or in a VM on a busy host, but never too high.
  */
 export const measuredAgainMs: readonly number[] = [10_000, 20_000, 30_000, 600_000];
 
-/** Enough to forget a speed that a processor has no more, as one that has become hot. */
+/** Number of measurements retained. Old ones expire so that a lasting slowdown, such as thermal throttling, is noticed. */
 const remembered = 6;
 
-/** The best of the last measurements. */
+/** Tracks the highest of the recent measurements. */
 export class BestSpeed {
   #last: readonly number[] = [];
 
@@ -24,8 +24,8 @@ const turns = 12;
 const steps = 200_000;
 
 /**
- * How fast one core of this machine is, in per cent of the reference: a loop of whole numbers and small memory, as compilers are. `pause`
- * lets others run between its turns, which take a millisecond each; the fastest counts, so that what else the machine does matters little.
+ * Measures the speed of one core in percent of the reference. The benchmark uses integers and little memory, like a compiler. `pause`
+ * yields between the runs, which take about 1 ms each. Only the fastest run counts, so other load has little effect.
  */
 export async function measureSpeed(nowMs: () => number, pause: () => Promise<unknown>): Promise<number> {
   let bestMs = Infinity;
@@ -39,7 +39,7 @@ export async function measureSpeed(nowMs: () => number, pause: () => Promise<unk
   return Math.max(1, Math.round((referenceMs / bestMs) * 100));
 }
 
-/** xorshift32 (Marsaglia 2003), stored and read here and there. */
+/** Runs xorshift32 (Marsaglia 2003) with reads and writes at pseudo-random positions in `memory`. */
 function mix(memory: Uint32Array): void {
   let state = 2463534242;
   for (let step = 0; step < steps; step += 1) {

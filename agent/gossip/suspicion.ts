@@ -3,7 +3,7 @@ import { compareVersions, type LoadTable, type Version } from "./table.ts";
 
 type Suspicion = {
   version: Version;
-  /** For how long it has been suspected while this member itself was awake. */
+  /** Duration of the suspicion, not counting the time in which this member itself was stalled. */
   awakeMs: number;
   /** Other members that suspect it too. */
   confirmedBy: Set<number>;
@@ -11,10 +11,10 @@ type Suspicion = {
 
 export type Suspect = { id: number; version: Version; isNew: boolean };
 
-/** So many others who say the same are enough. */
+/** Number of confirmations at which the timeout reaches its minimum. */
 const enoughConfirmations = 3;
 
-/** A round that comes later than this many periods has been slept through. */
+/** If more than this many periods pass between two rounds, this member counts as having been stalled. */
 const lateAfterPeriods = 1.5;
 
 /** How long a death is announced to other members. */
@@ -37,14 +37,14 @@ export class Suspicions {
   readonly #suspected = new Map<number, Suspicion>();
   readonly #dead = new Map<number, { version: Version; untilMs: number }>();
   #lastRoundMs: number | undefined;
-  /** Of the ages in the table, what this member's own sleep may have added. */
+  /** The part of the entries' ages that may be due to this member's own stall. */
   #asleepMs = 0;
 
   constructor(table: LoadTable) {
     this.#table = table;
   }
 
-  /** Once a period. Returns those to ask now. */
+  /** Updates the suspicions and returns the members to probe now. Call it once per period. */
   round(nowMs: number, plan: Plan, members: number): readonly Suspect[] {
     const awakeMs = this.#awake(nowMs, plan);
     for (const [id, { untilMs }] of this.#dead) if (nowMs > untilMs) this.#dead.delete(id);
@@ -53,7 +53,7 @@ export class Suspicions {
       return [];
     }
     const suspects = this.#suspects(nowMs, plan);
-    // The table has the others alive, or gone by their own word.
+    // Drop the suspicions of members that are alive again or have announced their departure.
     for (const id of this.#suspected.keys()) if (!suspects.has(id)) this.#suspected.delete(id);
     const asked: Suspect[] = [];
     for (const id of suspects) {
@@ -73,7 +73,7 @@ export class Suspicions {
     return asked;
   }
 
-  /** What another member says. */
+  /** Handles a verdict from another member. */
   hear(
     kind: "suspect" | "dead",
     { id, version, from }: { id: number; version: Version; from: number },
@@ -83,12 +83,12 @@ export class Suspicions {
     const known = this.#table.get(id, nowMs);
     if (known === undefined || compareVersions(known, version) > 0) return;
     this.#suspected.get(id)?.confirmedBy.add(from);
-    // Recent first-hand news of a member outweighs a report of its death.
+    // A recent entry of the member outweighs a report of its death.
     if (kind === "dead" && (!plan.watches || known.ageMs > plan.suspectAfterMs / 2))
       this.#convict(id, version, nowMs);
   }
 
-  /** What to tell others: suspicions, and deaths that are news. */
+  /** Returns the verdicts to send: current suspicions and recent deaths. */
   verdicts(limit: number): { kind: "suspect" | "dead"; id: number; version: Version }[] {
     const dead = [...this.#dead].map(([id, { version }]) => ({ kind: "dead" as const, id, version }));
     const suspected = [...this.#suspected].map(([id, { version }]) => ({
@@ -96,11 +96,11 @@ export class Suspicions {
       id,
       version,
     }));
-    // The newest last in a Map; of many, those.
+    // A Map keeps insertion order, so the last items are the newest.
     return [...suspected.slice(-limit), ...dead.slice(-limit)].slice(0, limit);
   }
 
-  /** Of the time since the last round, what was spent awake. */
+  /** Returns how much of the time since the last round this member was not stalled. */
   #awake(nowMs: number, { periodMs, suspectAfterMs }: Plan): number {
     const elapsedMs = nowMs - (this.#lastRoundMs ?? nowMs);
     this.#lastRoundMs = nowMs;
@@ -117,7 +117,7 @@ export class Suspicions {
     return new Set([...old, ...older]);
   }
 
-  /** For itself alone: others have ears of their own. */
+  /** Marks long-silent members as dead. This is not announced, because every member applies the same timeout itself. */
   #giveUpSilent(nowMs: number): void {
     if (this.#asleepMs > 0) return;
     for (const id of this.#table.bornBefore(nowMs - silentForMs, ["alive", "suspect"])) {
@@ -139,7 +139,7 @@ export class Suspicions {
   }
 }
 
-/** The more say the same, the shorter. `others`: how many there are who could. */
+/** Returns a suspect's timeout, which shrinks with each confirmation. `others` is the number of members that could confirm. */
 function patienceMs({ deadAfterMs: { least, most } }: Plan, confirmed: number, others: number): number {
   const enough = Math.max(1, Math.min(enoughConfirmations, others));
   const share = Math.min(1, Math.log(confirmed + 1) / Math.log(enough + 1));

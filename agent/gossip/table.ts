@@ -11,30 +11,30 @@ import {
   writeEntry,
 } from "./entry.ts";
 
-/** One state of one member's life: what verdicts are about. */
+/** Identifies one entry of a member. Verdicts refer to a version. */
 export type Version = { incarnation: number; sequence: number };
 
 export type TableOptions = {
-  /** The member whose table it is. */
+  /** The ID of the member that owns the table. */
   own: number;
-  /** Entries it keeps; of more, the oldest go. Default: all. */
+  /** Maximum number of entries. The oldest ones are evicted. Default: unlimited. */
   limit?: number;
 };
 
 type Slot = {
   id: number;
-  /** Where it stands among the others; of the own one nowhere. */
+  /** The index in `#others`, or -1 for this member's own entry. */
   place: number;
-  /** On the table's clock. */
+  /** The time at which the entry was created, on the local clock. */
   bornMs: number;
   state: MemberState;
-  /** As it came; `entryBytes`. */
+  /** The encoded entry as it was received (`entryBytes` long). */
   wire: Buffer;
-  /** Read when somebody first asks. */
+  /** The decoded entry. It is decoded on first use. */
   entry: LoadEntry | undefined;
 };
 
-/** An entry that is as old as this is of no use to anybody: it is not passed on. */
+/** Entries older than this are too stale to be useful and are not forwarded. */
 const passedOnForMs = 30_000;
 
 /** Resolution of ages in messages. */
@@ -42,15 +42,15 @@ const ageStepMs = 10;
 const ageSteps = passedOnForMs / ageStepMs + 1;
 
 /**
- * What one member knows of the load of all. Pure: every `nowMs` is of one clock, that of its agent (`bootClockMs`). Of two entries of a
- * member the one of the newer boot counts, and in one boot the one with the higher sequence; ages come with the entries, so members need
- * no clock in common.
+ * One member's view of the load of all members. It reads no clock: every `nowMs` must come from the agent's `bootClockMs`. Of two entries
+ * for a member, the one from the later boot wins, and within a boot the higher sequence wins. Entries carry their age, so members do not
+ * need synchronized clocks.
  */
 export class LoadTable {
   readonly own: number;
   #limit: number;
   readonly #slots = new Map<number, Slot>();
-  /** All but the own one, in no order: for drawing some of them. */
+  /** All slots except this member's own, unordered, for random sampling. */
   readonly #others: Slot[] = [];
   readonly #listeners = new Set<() => void>();
 
@@ -80,19 +80,19 @@ export class LoadTable {
   /** Returns up to `count` random members, never this one. The cost does not depend on the size of the table. */
   some(count: number, chance: () => number, nowMs: number): readonly KnownLoad[] {
     const drawn = Math.min(count, this.#others.length);
-    // The beginning of Fisher and Yates: who is drawn changes places with who stands there.
+    // A partial Fisher-Yates shuffle moves the sampled members to the front.
     for (let place = 0; place < drawn; place += 1)
       this.#exchange(place, place + Math.floor(chance() * (this.#others.length - place)));
     return this.#others.slice(0, drawn).map((slot) => known(slot, nowMs));
   }
 
-  /** Called after every change, once for all that one message changed. What it returns ends it. */
+  /** Adds a listener and returns a function that removes it. The listener is called after each change, once per message. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** The own entry, as it is now. */
+  /** Replaces this member's own entry. */
   setOwn(entry: LoadEntry, nowMs: number): void {
     const wire = Buffer.allocUnsafe(entryBytes);
     writeEntry(wire, 0, entry, 0);
@@ -108,8 +108,8 @@ export class LoadTable {
   }
 
   /**
-   * Takes in what is newer than what is known. `isMember` says whom entries may be about; the own one is never taken from others.
-   * @returns the members of whom there was something newer
+   * Merges the entries that are newer than the stored ones. Entries about this member or about non-members are ignored.
+   * @returns the IDs of the members whose entries were updated
    */
   merge(entries: Buffer, nowMs: number, isMember: (id: number) => boolean): readonly number[] {
     const news: number[] = [];
@@ -128,9 +128,7 @@ export class LoadTable {
     return news;
   }
 
-  /**
-   * The own one, then the freshest by their age, as they go over the wire now. Entries of the dead are nobody's news.
-   */
+  /** Returns up to `limit` encoded entries with their current ages: this member's first, then the freshest. Dead members are omitted. */
   freshest(limit: number, nowMs: number): Buffer {
     const chosen = this.#freshest(limit, nowMs);
     const bytes = Buffer.allocUnsafe(chosen.length * entryBytes);
@@ -141,7 +139,7 @@ export class LoadTable {
     return bytes;
   }
 
-  /** A member's entry as it goes over the wire now, if it is newer than `version`. */
+  /** Returns a member's encoded entry with its current age, if it is newer than `version`. */
   newerThan(id: number, version: Version, nowMs: number): Buffer | undefined {
     const slot = this.#slots.get(id);
     if (slot === undefined || compareVersions(versionOf(slot), version) <= 0) return undefined;
@@ -150,7 +148,7 @@ export class LoadTable {
     return bytes;
   }
 
-  /** What is known of a member, for verdicts; undefined: nothing. */
+  /** Returns the version of a member's entry, or undefined if there is no entry. */
   version(id: number): Version | undefined {
     const slot = this.#slots.get(id);
     return slot === undefined ? undefined : versionOf(slot);
@@ -160,7 +158,7 @@ export class LoadTable {
     return this.#slots.get(id)?.state;
   }
 
-  /** A verdict on a member as of `version`. What is known to be newer stands. */
+  /** Sets a member's state, unless its entry is newer than `version`. Returns true if the state changed. */
   mark(id: number, version: Version, state: MemberState): boolean {
     const slot = this.#slots.get(id);
     if (slot === undefined || slot.state === state || id === this.own) return false;
@@ -170,14 +168,14 @@ export class LoadTable {
     return true;
   }
 
-  /** Members in one of these states whose newest entry came to be before `bornMs`. */
+  /** Returns the members in one of these states whose newest entry was created before `bornMs`. */
   bornBefore(bornMs: number, states: readonly MemberState[]): readonly number[] {
     return this.#others
       .filter((slot) => slot.bornMs < bornMs && states.includes(slot.state))
       .map(({ id }) => id);
   }
 
-  /** A member that is one no more. */
+  /** Removes the entries of former members. */
   forget(isMember: (id: number) => boolean): void {
     const gone = [...this.#slots.keys()].filter((id) => id !== this.own && !isMember(id));
     for (const id of gone) this.#remove(id);
@@ -211,7 +209,7 @@ export class LoadTable {
     return own === undefined ? chosen : [own, ...chosen];
   }
 
-  /** Some at a time, so that a full table is not sorted for every message. */
+  /** Evicts entries only once the table is 25 % over its limit, so that a full table is not scanned for every message. */
   #evict(nowMs: number): void {
     if (this.#slots.size <= this.#limit * 1.25) return;
     const kept = new Set(freshestOf([...this.#slots.values()], this.#limit, nowMs).map(({ id }) => id));
@@ -238,7 +236,7 @@ export class LoadTable {
   }
 }
 
-/** Above 0: the first is the newer. */
+/** Returns a positive number if `first` is newer, a negative one if it is older, and 0 if they are equal. */
 export function compareVersions(first: Version, second: Version): number {
   return first.incarnation - second.incarnation || first.sequence - second.sequence;
 }
@@ -257,7 +255,7 @@ function known(slot: Slot, nowMs: number): KnownLoad {
   return { ...slot.entry, ageMs: Math.max(0, nowMs - slot.bornMs), state: slot.state };
 }
 
-/** The `count` born last, in no order: those of one `ageStepMs` count as equally old. Sorts nothing: there may be thousands, in every round. */
+/** Returns the `count` newest slots, unordered, to a precision of `ageStepMs`. A histogram avoids sorting thousands in each round. */
 function freshestOf(slots: readonly Slot[], count: number, nowMs: number): Slot[] {
   if (count <= 0) return [];
   const stepsOf = ({ bornMs }: Slot): number =>

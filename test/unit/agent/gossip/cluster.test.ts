@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedCluster } from "../../../simulate-cluster/cluster.ts";
 import { measureAges, measureDeath, measureTraffic } from "../../../simulate-cluster/measures.ts";
 
-/** A head and fourteen nodes that have talked for a while. */
+/** Simulates a head and fourteen nodes that have run gossip for 10 s. */
 function fourteen(more: { loss?: number; seed?: number } = {}): SimulatedCluster {
   const cluster = new SimulatedCluster({ nodes: 14, ...more });
   cluster.start();
@@ -16,7 +16,7 @@ function statesOf(cluster: SimulatedCluster, id: number): Set<string | undefined
   return new Set(others.map((other) => cluster.state(other, id)));
 }
 
-test("fourteen nodes and their head know each other by loads of a third of a second, for less than 4 kB/s", () => {
+test("with fourteen nodes and a head, the mean entry age is at most 450 ms and traffic at most 4 kB/s", () => {
   const cluster = fourteen();
   const { meanMs, p99Ms, unknown } = measureAges(cluster, { rounds: 60, apartMs: 70 });
   assert.equal(unknown, 0);
@@ -30,7 +30,7 @@ test("fourteen nodes and their head know each other by loads of a third of a sec
   );
 });
 
-test("one datagram in ten lost makes ages at most a quarter older, and kills nobody", () => {
+test("10 % packet loss raises entry ages by at most 25 %, and no member is marked dead", () => {
   const cluster = fourteen();
   const lossy = fourteen({ loss: 0.1 });
   const [whole, less] = [cluster, lossy].map((each) => measureAges(each, { rounds: 60, apartMs: 70 }).meanMs);
@@ -39,7 +39,7 @@ test("one datagram in ten lost makes ages at most a quarter older, and kills nob
   for (const id of lossy.ids) assert.deepEqual(statesOf(lossy, id), new Set(["alive"]), `member ${id}`);
 });
 
-test("a node without power is known to be dead by all within five seconds, and to be alive when it is back", () => {
+test("all members mark a powered-off node dead within five seconds, and alive when it returns", () => {
   for (const seed of [1, 2, 3, 4, 5]) {
     const cluster = fourteen({ seed, loss: seed === 5 ? 0.1 : 0 });
     const knownMs = measureDeath(cluster, 7, 20_000);
@@ -51,7 +51,7 @@ test("a node without power is known to be dead by all within five seconds, and t
   }
 });
 
-test("of three members the two that are left find out too, and of two the one", () => {
+test("a death is also detected in clusters of two and three members", () => {
   for (const nodes of [1, 2]) {
     const cluster = new SimulatedCluster({ nodes });
     cluster.start();
@@ -61,7 +61,7 @@ test("of three members the two that are left find out too, and of two the one", 
   }
 });
 
-test("a node that goes in order has left, at once and for good", () => {
+test("a node that shuts down cleanly is marked as left promptly and stays in that state", () => {
   const cluster = fourteen();
   cluster.leave(7);
   cluster.runFor(1500);
@@ -70,7 +70,7 @@ test("a node that goes in order has left, at once and for good", () => {
   assert.deepEqual(statesOf(cluster, 7), new Set(["left"]));
 });
 
-test("a node kept from running for two seconds is not called dead, and one that slept for a minute calls nobody dead", () => {
+test("a node stalled for two seconds is not marked dead, and one stalled for a minute marks no others dead", () => {
   const cluster = fourteen();
   for (let turn = 0; turn < 20; turn += 1) {
     cluster.sleep(1 + (turn % 14), 2000);
@@ -90,7 +90,7 @@ test("a node kept from running for two seconds is not called dead, and one that 
   assert.deepEqual(statesOf(cluster, 3), new Set(["alive"]));
 });
 
-test("members that come one by one, the head last, find each other", () => {
+test("members that start one by one, with the head last, find each other", () => {
   const cluster = new SimulatedCluster({ nodes: 14 });
   for (const id of cluster.ids.toReversed()) {
     cluster.start(id);
@@ -100,7 +100,7 @@ test("members that come one by one, the head last, find each other", () => {
   for (const id of cluster.ids) assert.equal(cluster.table(id).size, 15, `member ${id}`);
 });
 
-test("sixty nodes: less than 12 kB/s each, the head hears of all within a second and says who is dead", () => {
+test("with sixty nodes, traffic is at most 5 kB/s each, the head's entries are fresh, and deaths are detected", () => {
   const cluster = new SimulatedCluster({ nodes: 60 });
   cluster.start();
   cluster.runFor(8000);
@@ -116,7 +116,7 @@ test("sixty nodes: less than 12 kB/s each, the head hears of all within a second
   assert.ok(knownMs !== undefined && knownMs <= 15_000, `${knownMs} ms`);
 });
 
-test("a node that dies while the head is away is dead to all sixty a minute later, and nobody else is", () => {
+test("with sixty nodes and no head, all mark a failed node dead after a minute, and no other node", () => {
   const cluster = new SimulatedCluster({ nodes: 60 });
   cluster.start();
   cluster.runFor(8000);

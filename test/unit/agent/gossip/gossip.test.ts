@@ -20,7 +20,7 @@ function member(id: number, session = id * 100, more: Partial<Roster> = {}): Gos
   return gossip;
 }
 
-/** Delivers what goes from one to the other and back until nothing more is said; returns what was delivered to `second`. */
+/** Exchanges messages between two members until neither replies. Returns the messages delivered to `second`. */
 function converse(first: Gossip, second: Gossip, opening: readonly Outgoing[], nowMs: number): Buffer[] {
   const delivered: Buffer[] = [];
   let toSecond = opening.filter(({ to }) => to.id === second.table.own);
@@ -43,13 +43,13 @@ function acquainted(): { first: Gossip; second: Gossip; delivered: Buffer[] } {
   return { first, second, delivered: converse(first, second, first.tick(idleLoad, 1000), 1000) };
 }
 
-test("two that know nothing of each other greet, and then tell", () => {
+test("two new members do a handshake and then exchange their entries", () => {
   const { first, second } = acquainted();
   assert.equal(first.table.state(2), "alive");
   assert.equal(second.table.state(1), "alive");
 });
 
-test("a load is older by the time that it has waited to be read", () => {
+test("an entry's age includes the time that its datagram waited to be read", () => {
   const { first, second } = acquainted();
   const told = first.tick(idleLoad, 1250).find(({ to }) => to.id === 2);
   assert.ok(told);
@@ -57,7 +57,7 @@ test("a load is older by the time that it has waited to be read", () => {
   assert.equal(second.table.get(1, 1450)?.ageMs, 200);
 });
 
-test("a message that is sent again is refused, whoever sends it", () => {
+test("a replayed message is rejected", () => {
   const { second, delivered } = acquainted();
   for (const bytes of delivered) {
     assert.deepEqual(second.receive(bytes, 1000), {
@@ -67,7 +67,7 @@ test("a message that is sent again is refused, whoever sends it", () => {
   }
 });
 
-test("what was meant for an earlier start of the agent is not taken in by the next, which says who it is", () => {
+test("a restarted agent rejects messages for its previous session and replies with a handshake", () => {
   const { delivered } = acquainted();
   const again = member(2, 201);
   const outcomes = delivered.map((bytes) => again.receive(bytes, 2000));
@@ -76,7 +76,7 @@ test("what was meant for an earlier start of the agent is not taken in by the ne
   assert.equal(outcomes.at(-1)?.outgoing.length, 1);
 });
 
-test("a member whose agent started again is told at once what it missed", () => {
+test("a member whose agent restarted immediately receives the entries that it missed", () => {
   const { first } = acquainted();
   const again = member(2, 201);
   again.tick(idleLoad, 1200);
@@ -84,7 +84,7 @@ test("a member whose agent started again is told at once what it missed", () => 
   assert.equal(again.table.state(1), "alive");
 });
 
-test("a message for another member is refused, and one of a member that was removed", () => {
+test("messages addressed to another member or sent by a removed member are rejected", () => {
   const { first, second, delivered } = acquainted();
   assert.deepEqual(member(3).receive(delivered.at(-1) ?? Buffer.alloc(0), 1000).refused, {
     reason: "misdirected",
@@ -102,7 +102,7 @@ test("a message for another member is refused, and one of a member that was remo
     assert.deepEqual(second.receive(bytes, 1250).refused, { reason: "unknown sender", from: 1 });
 });
 
-test("strangers are refused, without a word", () => {
+test("unauthenticated messages are rejected without a reply", () => {
   const stranger = member(3, 300, { keys: [{ id: 1, secret: Buffer.alloc(32, 9) }] });
   const second = member(2);
   second.tick(idleLoad, 1000);
@@ -113,7 +113,7 @@ test("strangers are refused, without a word", () => {
   assert.deepEqual(second.receive(Buffer.from("hello"), 1000).refused, { reason: "size" });
 });
 
-test("a new key is spoken with at once, and the former is still understood as long as it is in the membership", () => {
+test("a new key is used immediately, and the old key is accepted while it is in the member list", () => {
   const { first, second } = acquainted();
   const newKey = { id: 2, secret: Buffer.alloc(32, 2) };
   second.setRoster({ ...roster, keys: [newKey, key] });
@@ -131,7 +131,7 @@ test("a new key is spoken with at once, and the former is still understood as lo
     assert.equal(second.receive(bytes, 1500).refused, undefined);
 });
 
-test("one who is called dead says at once that it is not", () => {
+test("a member that is reported dead refutes the report immediately", () => {
   const { first, second } = acquainted();
   second.tick(idleLoad, 5000);
   const slander: GossipMessage = {
@@ -154,7 +154,7 @@ test("one who is called dead says at once that it is not", () => {
   assert.ok((first.table.version(2)?.sequence ?? 0) >= 50);
 });
 
-test("in a large cluster one that slept for minutes first listens, and then takes the silent for dead", () => {
+test("in a large cluster, a member that was stalled for minutes waits before marking silent members dead", () => {
   const { first } = acquainted();
   const more = Array.from({ length: 60 }, (_each, index): Peer => {
     const id = index + 1;

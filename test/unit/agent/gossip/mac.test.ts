@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { fc } from "../../../support/fast-check.ts";
 import { hmacSha256 } from "../../../../agent/gossip/mac.ts";
 
-test("it is HMAC-SHA256 as OpenSSL makes it, of any key and message, in any order", () => {
+test("the result equals OpenSSL's HMAC-SHA256 for any sequence of keys and messages", () => {
   const bytes = (most: number) => fc.uint8Array({ maxLength: most });
   const keys = fc.array(bytes(200), { minLength: 1, maxLength: 3 });
   fc.assert(

@@ -57,12 +57,12 @@ test("golden: a message with two entries and a suspicion, byte by byte", () => {
     .replaceAll(" ", "");
   const bytes = encodeMessage(message, key);
   assert.equal(bytes.toString("hex").slice(0, golden.length), golden);
-  // By openssl dgst -sha256 -mac HMAC, the first half.
+  // The expected tag is the first half of the output of `openssl dgst -sha256 -mac HMAC`.
   assert.equal(bytes.toString("hex").slice(golden.length), "41248bb330871bac2e962c75f67e30d9");
   assert.deepEqual(decodeMessage(bytes, [key]), message);
 });
 
-test("an entry survives the wire whatever is in it", () => {
+test("any entry round-trips through encoding and decoding", () => {
   fc.assert(
     fc.property(anyEntry, fc.integer({ min: 0, max: 0xffff }), (entry: LoadEntry, age) => {
       const bytes = Buffer.alloc(entryBytes);
@@ -74,7 +74,7 @@ test("an entry survives the wire whatever is in it", () => {
   );
 });
 
-test("what is too large for the wire is told as the largest that it carries, free memory never as more than it is", () => {
+test("oversized values are clamped to the field's maximum, and free memory is rounded down", () => {
   const huge: LoadEntry = {
     ...someEntry,
     runnable: 1e9,
@@ -95,7 +95,7 @@ test("what is too large for the wire is told as the largest that it carries, fre
   assert.equal(entryAgeMs(wireEntries([huge], [1e9]), 0), oldestAgeMs);
 });
 
-test("small floats are exact where exactness matters, and rounded down by less than 0.4 %", () => {
+test("small floats are exact up to 511, and larger values are rounded down by less than 0.4 %", () => {
   for (let value = 0; value <= 511; value += 1) assert.equal(fromSmallFloat(toSmallFloat(value)), value);
   for (let bits = 0; bits <= 0xfff; bits += 1) assert.equal(toSmallFloat(fromSmallFloat(bits)), bits);
   fc.assert(
@@ -106,7 +106,7 @@ test("small floats are exact where exactness matters, and rounded down by less t
   );
 });
 
-test("a message is at most what never is cut into fragments", () => {
+test("a full message stays within the size limit that avoids fragmentation", () => {
   for (const verdicts of [0, 1, 2, 3, 16]) {
     const full: GossipMessage = {
       ...message,
@@ -119,7 +119,7 @@ test("a message is at most what never is cut into fragments", () => {
   }
 });
 
-test("entries that are alike fit by the hundred; of others no fewer than unpacked", () => {
+test("128 similar entries fit in a message, and packing never reduces the number that fit", () => {
   const alike = wireEntries(Array.from({ length: 128 }, (_each, id) => ({ ...someEntry, id, runnable: id })));
   assert.deepEqual(fittingEntries(alike, 1), alike);
   fc.assert(
@@ -132,7 +132,7 @@ test("entries that are alike fit by the hundred; of others no fewer than unpacke
   );
 });
 
-test("messages survive the wire", () => {
+test("any message round-trips through encoding and decoding", () => {
   fc.assert(
     fc.property(
       fc.array(anyEntry, { maxLength: 40 }),
@@ -158,7 +158,7 @@ test("messages survive the wire", () => {
   );
 });
 
-test("every shorter message, and every longer one, is refused", () => {
+test("truncated and extended messages are rejected", () => {
   const bytes = encodeMessage(message, key);
   for (let length = 0; length < bytes.length; length += 1)
     assert.match(codeOf(bytes.subarray(0, length)), /^(?:size|forged)$/, `${length} bytes`);
@@ -166,7 +166,7 @@ test("every shorter message, and every longer one, is refused", () => {
   assert.equal(codeOf(Buffer.alloc(messageLimitBytes + 1)), "size");
 });
 
-test("no bit can be changed on the way", () => {
+test("a message with any flipped bit is rejected", () => {
   const bytes = encodeMessage(message, key);
   for (let bit = 0; bit < bytes.length * 8; bit += 1) {
     const changed = Buffer.from(bytes);
@@ -175,14 +175,14 @@ test("no bit can be changed on the way", () => {
   }
 });
 
-test("a stranger's message is refused, and so is one of a key that counts no more", () => {
+test("a message signed with a wrong or retired key is rejected", () => {
   assert.equal(codeOf(encodeMessage(message, { id: 7, secret: Buffer.alloc(32, 1) })), "forged");
   assert.equal(codeOf(encodeMessage(message, { id: 6, secret: key.secret })), "key");
   const former = { id: 6, secret: Buffer.alloc(32, 6) };
   assert.deepEqual(decodeMessage(encodeMessage(message, former), [key, former]), message);
 });
 
-test("a member that says what cannot be is refused all the same", () => {
+test("an authenticated message with out-of-range values is rejected", () => {
   const busy = wireEntries([someEntry]);
   busy.writeUInt8((101 << 1) & 0xff, 19);
   assert.equal(codeOf(encodeMessage({ ...message, entries: busy }, key)), "entry");

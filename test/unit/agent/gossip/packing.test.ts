@@ -23,7 +23,7 @@ test("golden: three entries that differ in id, age and one flag", () => {
   assert.equal(packEntries(three).toString("hex"), golden.join("").replaceAll(" ", ""));
 });
 
-test("entries come out as they went in, whatever they are", () => {
+test("any entries round-trip through packing and unpacking", () => {
   fc.assert(
     fc.property(anyEntries, (entries) => {
       assert.deepEqual(unpackEntries(packEntries(entries), entries.length / entryBytes), entries);
@@ -31,7 +31,7 @@ test("entries come out as they went in, whatever they are", () => {
   );
 });
 
-test("as many as are counted fit, and one more does not", () => {
+test("countPacked returns exactly the number of entries that fit", () => {
   fc.assert(
     fc.property(anyEntries, fc.integer({ min: 49, max: 1400 }), (entries, room) => {
       const end = countPacked(entries, room) * entryBytes;
@@ -41,14 +41,14 @@ test("as many as are counted fit, and one more does not", () => {
   );
 });
 
-test("fewer bytes and more are refused", () => {
+test("packed data that is too short or too long is rejected", () => {
   const packed = packEntries(three);
   for (let length = 0; length < packed.length; length += 1)
     assert.equal(unpackEntries(packed.subarray(0, length), 3), undefined, `${length} bytes`);
   assert.equal(unpackEntries(Buffer.concat([packed, Buffer.alloc(1)]), 3), undefined);
 });
 
-test("a value that would run over into its neighbour is refused, and so is a width beyond its field's", () => {
+test("a value or a width that exceeds its field is rejected", () => {
   const high = packEntries(three);
   high.writeUInt16BE(0xfffb, 0);
   assert.equal(unpackEntries(high, 3), undefined);

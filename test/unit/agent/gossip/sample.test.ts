@@ -13,7 +13,7 @@ const jobs: OwnJobs = {
   memoryOwedMiB: 1000,
 };
 
-/** A machine of four processors as it is at its first second; tests change what they are about. */
+/** Returns the initial /proc and /sys files of a machine with four CPUs. Each test changes the files that it needs. */
 function files(): Record<string, string> {
   return {
     "proc/loadavg": "0.50 0.40 0.30 3/97 20443",
@@ -28,7 +28,7 @@ function files(): Record<string, string> {
   };
 }
 
-test("a sample has the machine in it, and of memory what is not promised", () => {
+test("a sample reports the machine's load and subtracts reserved memory from the available memory", () => {
   const machine = files();
   const sampler = new LoadSampler({ read: (path) => machine[path], jobs: () => jobs });
   assert.deepEqual(sampler.sample(1000), {
@@ -52,7 +52,7 @@ test("a sample has the machine in it, and of memory what is not promised", () =>
   });
 });
 
-test("processor time is counted between samples a second apart, that of services without that of jobs below the agent", () => {
+test("CPU time is sampled once a second, and the serving load excludes the agent's jobs", () => {
   const machine = files();
   const sampler = new LoadSampler({ read: (path) => machine[path], jobs: () => jobs });
   sampler.sample(1000);
@@ -85,7 +85,7 @@ test("the CPU time of Slurm's jobs does not count as serving", () => {
   assert.equal(sampler.sample(2000).servingLoad, 25);
 });
 
-test("it swaps when more is out than before", () => {
+test("swapping is reported when swap usage has grown since the previous sample", () => {
   const machine = files();
   const sampler = new LoadSampler({ read: (path) => machine[path], jobs: () => jobs });
   assert.equal(sampler.sample(1000).swapping, false);
@@ -103,14 +103,14 @@ test("the run queue is smoothed over a second", () => {
   assert.deepEqual(seen, [333, 436, 579, 796]);
 });
 
-test("a machine without any of the files is one idle core of unknown memory", () => {
+test("without /proc and /sys files, the sample reports one idle core and no memory", () => {
   const sampler = new LoadSampler({ read: () => undefined, jobs: () => jobs });
   sampler.setSpeed(80);
   const { cores, speed, memoryAvailableMiB, runnable } = sampler.sample(0);
   assert.deepEqual([cores, speed, memoryAvailableMiB, runnable], [1, 80, 0, 0]);
 });
 
-test("lists of processors and pressures are read as the kernel writes them", () => {
+test("the kernel's CPU lists and pressure files are parsed", () => {
   assert.equal(countListed("0-3,8,10-11\n"), 7);
   assert.equal(countListed("0"), 1);
   assert.equal(countListed(""), 0);
@@ -118,7 +118,7 @@ test("lists of processors and pressures are read as the kernel writes them", () 
   assert.equal(parsePressure(""), 0);
 });
 
-test("the fastest turn of the loop is the speed, whatever came in between", async () => {
+test("the fastest benchmark run determines the speed", async () => {
   const takenMs = [9, 1.4, 30, 2];
   let nowMs = 0;
   let looks = 0;
@@ -130,7 +130,7 @@ test("the fastest turn of the loop is the speed, whatever came in between", asyn
   assert.equal(await measureSpeed(clock, () => Promise.resolve()), 50);
 });
 
-test("a refusal is said once a minute for each sender and reason, with how many more there were", () => {
+test("a rejection is logged once a minute per sender and reason, with the number of suppressed ones", () => {
   const log = new RefusalLog();
   assert.match(
     log.note("forged", "10.0.0.66", 0) ?? "",

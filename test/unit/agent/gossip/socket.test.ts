@@ -7,7 +7,7 @@ import { bootClockMs } from "../../../../agent/gossip/clock.ts";
 import { messageLimitBytes } from "../../../../agent/gossip/message.ts";
 import { GossipSocket } from "../../../../agent/gossip/socket.ts";
 
-/** Ours at 127.0.0.2, and one of Node's with the same port at 127.0.0.3. */
+/** Opens a GossipSocket on 127.0.0.2 and a node:dgram socket with the same port on 127.0.0.3. */
 async function pair(t: TestContext) {
   const other = createSocket("udp4").bind(0, "127.0.0.3");
   await once(other, "listening");
@@ -29,7 +29,7 @@ async function pair(t: TestContext) {
   return { socket, other, port, send, next };
 }
 
-test("datagrams go both ways, an empty one too, and one that is too long is seen to be", async (t) => {
+test("datagrams are sent and received, including empty ones, and an oversized one is detectable", async (t) => {
   const { socket, other, send, next } = await pair(t);
   assert.equal(socket.receive(bootClockMs()), undefined);
   for (const [sent, length] of [
@@ -45,9 +45,9 @@ test("datagrams go both ways, an empty one too, and one that is too long is seen
   assert.equal(String((await once(other, "message"))[0]), "answer");
 });
 
-test("a datagram has the time of its arrival, not that of its being read", { timeout: 60_000 }, async (t) => {
+test("a datagram's timestamp is its arrival time, not its read time", { timeout: 60_000 }, async (t) => {
   const { send, next } = await pair(t);
-  // The kernel begins to stamp a moment after it is first asked to.
+  // The kernel enables timestamps with a short delay, so retry until they work.
   for (let waitedMs = 0; waitedMs < 50;) {
     await sleep(100, undefined, { signal: t.signal });
     const sentMs = bootClockMs();
@@ -60,7 +60,7 @@ test("a datagram has the time of its arrival, not that of its being read", { tim
 });
 
 for (const hours of [-1, 1]) {
-  test(`a clock that is set by ${hours} h makes a datagram no older, or younger, than it can be`, async (t) => {
+  test(`the arrival time stays plausible when the wall clock is changed by ${hours} h`, async (t) => {
     const openedMs = bootClockMs();
     const { send, next } = await pair(t);
     await send("load");
@@ -71,7 +71,7 @@ for (const hours of [-1, 1]) {
   });
 }
 
-test("what the kernel refuses is told in words", async (t) => {
+test("errors of system calls are reported with readable messages", async (t) => {
   const { socket, port } = await pair(t);
   assert.throws(
     () => new GossipSocket("127.0.0.3", port),

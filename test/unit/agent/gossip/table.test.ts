@@ -21,7 +21,7 @@ function idsOf(entries: Buffer): number[] {
   );
 }
 
-test("an entry's age goes on growing where it arrived, and is passed on with it", () => {
+test("an entry keeps aging after it arrives, and is forwarded with its current age", () => {
   const table = new LoadTable({ own: 1 });
   table.merge(wireEntries([entry(2, 10)], [300]), 1000, all);
   assert.deepEqual(table.get(2, 1000), { ...entry(2, 10), ageMs: 300, state: "alive" });
@@ -29,7 +29,7 @@ test("an entry's age goes on growing where it arrived, and is passed on with it"
   assert.equal(entryAgeMs(table.freshest(9, 1450), 0), 750);
 });
 
-test("the newer wins: the higher sequence of a boot, and the newer boot whatever its sequence", () => {
+test("the higher sequence wins within a boot, and a later boot wins regardless of sequence", () => {
   const table = new LoadTable({ own: 1 });
   assert.deepEqual(table.merge(wireEntries([entry(2, 10, { runnable: 1 })]), 0, all), [2]);
   assert.deepEqual(table.merge(wireEntries([entry(2, 9), entry(2, 10)]), 0, all), []);
@@ -40,7 +40,7 @@ test("the newer wins: the higher sequence of a boot, and the newer boot whatever
   assert.equal(table.get(2, 0)?.runnable, 3);
 });
 
-test("in whatever order and however often entries come, the same is known in the end", () => {
+test("merging gives the same table for any order and repetition of entries", () => {
   const anyPart = fc.array(
     fc.record({
       id: fc.integer({ min: 2, max: 5 }),
@@ -51,7 +51,7 @@ test("in whatever order and however often entries come, the same is known in the
   );
   fc.assert(
     fc.property(anyPart, fc.infiniteStream(fc.nat()), (parts, chance) => {
-      // What a member said once under one sequence it never says otherwise.
+      // The content depends only on the version, because a member never sends two different entries with the same version.
       const said = parts.map((part) => ({
         ...someEntry,
         ...part,
@@ -78,7 +78,7 @@ test("in whatever order and however often entries come, the same is known in the
   );
 });
 
-test("nobody tells a member about itself, and nobody about one who is not a member", () => {
+test("received entries about the member itself or about non-members are ignored", () => {
   const table = new LoadTable({ own: 1 });
   table.setOwn(entry(1, 5), 0);
   assert.deepEqual(
@@ -89,7 +89,7 @@ test("nobody tells a member about itself, and nobody about one who is not a memb
   assert.equal(table.get(8, 0), undefined);
 });
 
-test("the freshest go out, the own one first and the dead not at all", () => {
+test("the member's own entry is sent first, then the freshest, and dead members are omitted", () => {
   const table = new LoadTable({ own: 1 });
   table.setOwn(entry(1, 5), 10_000);
   table.merge(
@@ -104,11 +104,11 @@ test("the freshest go out, the own one first and the dead not at all", () => {
   assert.deepEqual(idsOf(table.freshest(4, 10_000)), [1, 3, 5, 4]);
   assert.ok(table.mark(5, { incarnation: someEntry.incarnation, sequence: 1 }, "dead"));
   assert.deepEqual(idsOf(table.freshest(9, 10_000)), [1, 3, 4, 6, 2]);
-  // A day later nobody has anything to say of them.
+  // A day later, the other entries are too old to be forwarded.
   assert.deepEqual(idsOf(table.freshest(9, 86_400_000)), [1]);
 });
 
-test("a verdict counts for what it was made on: one who has been heard of since is alive", () => {
+test("a verdict applies only up to its version, and a newer entry marks the member alive again", () => {
   const table = new LoadTable({ own: 1 });
   const boot = someEntry.incarnation;
   table.merge(wireEntries([entry(2, 10)]), 0, all);
@@ -123,7 +123,7 @@ test("a verdict counts for what it was made on: one who has been heard of since 
   assert.equal(table.mark(9, { incarnation: boot, sequence: 1 }, "dead"), false);
 });
 
-test("one who says that it goes has left, and comes back by what it says later", () => {
+test("a member that announces its departure is marked as left until a newer entry arrives", () => {
   const table = new LoadTable({ own: 1 });
   table.merge(wireEntries([entry(2, 10, { leaving: true })]), 0, all);
   assert.equal(table.state(2), "left");
@@ -131,7 +131,7 @@ test("one who says that it goes has left, and comes back by what it says later",
   assert.equal(table.state(2), "alive");
 });
 
-test("a full table keeps the freshest and its own", () => {
+test("a full table keeps the freshest entries and the member's own", () => {
   const table = new LoadTable({ own: 1, limit: 40 });
   table.setOwn(entry(1, 1), 0);
   for (let id = 2; id < 500; id += 1) table.merge(wireEntries([entry(id, 1)]), id * 10, all);
@@ -140,7 +140,7 @@ test("a full table keeps the freshest and its own", () => {
   for (let id = 470; id < 500; id += 1) assert.ok(table.get(id, 5000), `${id}`);
 });
 
-test("whoever listens is told once for a message, and not when there was nothing new", () => {
+test("a listener is called once per message, and not if nothing changed", () => {
   const table = new LoadTable({ own: 1 });
   let told = 0;
   const end = table.onChange(() => {
@@ -157,7 +157,7 @@ test("whoever listens is told once for a message, and not when there was nothing
   assert.equal(told, 2);
 });
 
-test("those not heard of for long are found, in the states asked for", () => {
+test("bornBefore returns the members in the given states whose entries are old", () => {
   const table = new LoadTable({ own: 1 });
   table.setOwn(entry(1, 1), 0);
   table.merge(
@@ -169,7 +169,7 @@ test("those not heard of for long are found, in the states asked for", () => {
   assert.deepEqual(table.version(2), { incarnation: someEntry.incarnation, sequence: 1 });
 });
 
-test("some of the others are drawn by lot, each once, whoever has come and gone", () => {
+test("random sampling of other members is uniform and has no duplicates, also after removals", () => {
   const table = new LoadTable({ own: 1, limit: 40 });
   const random = randomFrom(7);
   for (let id = 2; id <= 81; id += 1) table.merge(wireEntries([entry(id, 10)], [id * 20]), 0, all);
@@ -190,7 +190,7 @@ test("some of the others are drawn by lot, each once, whoever has come and gone"
   for (const id of known) assert.ok(Math.abs((drawn.get(id) ?? 0) - expected) < expected / 3, `member ${id}`);
 });
 
-test("of more than there is room for the youngest are told, whatever their order", () => {
+test("if not all entries fit, the freshest are sent regardless of their arrival order", () => {
   const table = new LoadTable({ own: 1 });
   for (let id = 2; id <= 501; id += 1)
     table.merge(wireEntries([entry(id, 1)], [((id * 37) % 500) * 50]), 0, all);
