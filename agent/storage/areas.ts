@@ -1,19 +1,19 @@
 import { claimBytes, claimOffset, madeOffset } from "./claim.ts";
 
-/** A stretch of a device, in bytes. */
+/** A byte range on a device. */
 export type Area = { at: number; bytes: number };
 
 const mebibyte = 1024 * 1024;
 
-/** Every signature that libblkid knows lies in the first 4 MiB (VMFS is the farthest), in the last, or is a copy of btrfs's. */
+/** Every signature that libblkid knows is in the first 4 MiB (VMFS is the farthest), the last 4 MiB, or the btrfs superblock copy. */
 const edge = 4 * mebibyte;
 const btrfsCopy = 64 * mebibyte;
 
-/** Looked at all over a disk: one whose beginning and end were zeroed is not blank. */
+/** Samples are read across the whole disk, because a disk with zeros at both ends may still hold data. */
 const samples = 64;
 const sampleBytes = 4096;
 
-/** What must be zero of a disk that may be taken for blank, less the two sectors of the claim. */
+/** Returns the areas that must be zero for a disk to count as blank. `isZero` skips the two claim sectors in them. */
 export function blankAreas(bytes: number): Area[] {
   const spread = [...Array(samples).keys()].map((index) => Math.floor((bytes / samples) * index));
   const areas = [
@@ -21,7 +21,7 @@ export function blankAreas(bytes: number): Area[] {
     { at: bytes - edge, bytes: edge },
     ...[btrfsCopy, ...spread].map((at) => ({ at: at - (at % sampleBytes), bytes: sampleBytes })),
   ];
-  // All of a small device.
+  // The areas are clipped to the device, so a small device is checked completely.
   return areas.flatMap(({ at, bytes: length }) => {
     const from = Math.max(0, at);
     const end = Math.min(bytes, at + length);
@@ -29,14 +29,14 @@ export function blankAreas(bytes: number): Area[] {
   });
 }
 
-/** What is zeroed of a device before something is made on it, and of a disk that is wiped. */
+/** Returns the areas to zero when a disk is wiped, or before something is created on a device. */
 export function signatureAreas(bytes: number): Area[] {
   const ends = Math.min(edge, bytes);
   const copy = btrfsCopy + sampleBytes <= bytes ? [{ at: btrfsCopy, bytes: sampleBytes }] : [];
   return [{ at: 0, bytes: ends }, { at: bytes - ends, bytes: ends }, ...copy];
 }
 
-/** Both partition tables, and nothing of the claim. */
+/** Returns the areas of the primary and backup partition tables, without the claim sectors. */
 export function tableAreas(bytes: number): Area[] {
   return [
     { at: 0, bytes: claimOffset },
@@ -44,14 +44,14 @@ export function tableAreas(bytes: number): Area[] {
   ];
 }
 
-/** True when all of a piece of a disk is zero, but for the claim. */
+/** Returns true if the data read at offset `at` is all zero. If `holes` is "claim", the claim sectors are ignored. */
 export function isZero(piece: Uint8Array, at: number, holes: "claim" | "none"): boolean {
   const skipped = holes === "claim" ? [claimOffset, madeOffset] : [];
   const bytes = Buffer.from(piece);
   for (const hole of skipped) {
     if (hole >= at && hole < at + bytes.length) bytes.fill(0, hole - at, hole - at + claimBytes);
   }
-  // Compared with itself, a byte further on: as quick as memcmp.
+  // Comparing the buffer with itself, shifted by one byte, checks for zeros at the speed of memcmp.
   return (
     bytes.length === 0 || (bytes[0] === 0 && bytes.compare(bytes, 1, bytes.length, 0, bytes.length - 1) === 0)
   );

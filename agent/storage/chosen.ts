@@ -2,11 +2,11 @@ import type { StorageConfig, StorageRefusal } from "../../common/contract.ts";
 import type { ObservedDisk } from "./observed.ts";
 import { diskText, type Selection, selectDisks } from "./selection.ts";
 
-/** Which disks every name of the description means now. */
+/** The disks that each selector currently matches, by selector name. */
 export type Chosen = ReadonlyMap<
   string,
   Selection & {
-    /** Disks that fit more than one name in use: neither gets them. */
+    /** Refusals for the disks that match more than one selector in use. No selector gets such a disk. */
     torn: readonly StorageRefusal[];
   }
 >;
@@ -51,7 +51,7 @@ export function chosenDisks(config: StorageConfig, disks: readonly ObservedDisk[
   );
 }
 
-/** The order in which members are taken: by port, since names of disks change from boot to boot. */
+/** Orders disks by their by-path name, because kernel names change from boot to boot. */
 export function byPlace(one: ObservedDisk, other: ObservedDisk): number {
   const place = ({ paths, name }: ObservedDisk): string => paths[0] ?? name;
   return place(one).localeCompare(place(other), "en", { numeric: true });

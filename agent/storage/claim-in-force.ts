@@ -3,7 +3,7 @@ import { isOwnPartition } from "./marks.ts";
 import { identityOf } from "./layout.ts";
 import type { ObservedDisk } from "./observed.ts";
 
-/** A table is of nobody by itself: what it holds says whose it is. */
+/** Signatures of partition tables. A table does not show who owns the disk; only its partitions do. */
 const tables = new Set(["gpt", "PMBR", "dos"]);
 
 /**

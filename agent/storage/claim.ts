@@ -2,12 +2,12 @@ import { createHash } from "node:crypto";
 import { derived } from "./marks.ts";
 
 /**
- * The word on a disk that it is ours: one sector, written before anything else and so never half there, in the gap between the partition
- * table and the first partition.
+ * The ownership marker, which shows that a disk belongs to this node. It is written before any other data, in the gap between the partition
+ * table and the first partition. It fits in one sector, so the write is atomic.
  *
- * `making`: the disk was blank, and nothing that anybody needs is on it yet: whatever is half made may be recreated. `wiped`: emptied by
- * order; as good as blank. A second sector, `made`, is written once everything on all disks of the set is there, and before any of it is
- * used: from then on nothing is ever recreated.
+ * `making`: the disk was blank and holds no user data yet, so anything on it may be recreated. `wiped`: a wipe request emptied the disk, so
+ * it counts as blank. `made`: all disks of the set are set up, and must not be formatted again. `made` goes in a second sector, before
+ * first use.
  */
 export type Claim = {
   state: "making" | "made" | "wiped";
@@ -17,17 +17,17 @@ export type Claim = {
 };
 
 /**
- * What is found in the two sectors. `foreign`: the claim of another node or cluster. `damaged`: neither zeros nor a claim. `used`: it was ours
- * to make something of, and somebody else has made something of it since (claim-in-force.ts).
+ * The result of reading both marker sectors. `foreign`: another node or cluster owns the disk. `damaged`: the sectors hold neither zeros
+ * nor a valid claim. `used`: other software wrote to the disk after this node claimed or wiped it (claim-in-force.ts).
  */
 export type FoundClaim = Claim | { state: "none" | "foreign" | "damaged" | "used" };
 
-/** Bytes from the start of the disk. On 4K disks each is a block of its own. */
+/** Offsets in bytes from the start of the disk. They are 4096 bytes apart, so that each has its own block on a 4K disk. */
 export const claimOffset = 512 * 1024;
 export const madeOffset = claimOffset + 4096;
-/** Here the word `wiped` stays while the disk is in use: old data may lie wherever it has no partition. */
+/** Holds a copy of the `wiped` marker after the disk is claimed, because its unpartitioned space may still contain old data. */
 export const emptiedOffset = madeOffset + 4096;
-/** Up to here nothing lies but tables and claims: the first partition begins here. */
+/** The offset of the first partition. The space before it holds only the partition table and the markers. */
 export const firstPartition = 1024 * 1024;
 export const claimBytes = 512;
 
@@ -47,7 +47,7 @@ export function encodeClaim(mark: string, claim: Claim): Uint8Array {
   return sector;
 }
 
-/** Reads both sectors. */
+/** Decodes the claim from its two sectors. `second` is the sector at `madeOffset`. */
 export function decodeClaim(mark: string, first: Uint8Array, second: Uint8Array): FoundClaim {
   const claim = decodeSector(mark, first);
   const made = decodeSector(mark, second);

@@ -4,10 +4,10 @@ export type CommandResult = { status: number | undefined; stdout: string; stderr
 
 export type Run = (argv: readonly string[]) => Promise<CommandResult>;
 
-/** Longer than mkfs takes of any disk; a program that hangs on a broken disk is not waited for for ever. */
+/** The default timeout. It is long enough for mkfs on any disk, and stops a program that hangs on a broken disk. */
 const longestMs = 240_000;
 
-/** Runs a program, without a shell. Resolves whatever its end; `status` is undefined when there is no such program or it was killed. */
+/** Runs a program without a shell, and resolves even if it fails. `status` is undefined if the program is missing or was killed. */
 export function runProgram(
   argv: readonly string[],
   { input = "", limitMs = longestMs, env = {} } = {},
@@ -32,12 +32,12 @@ export function runProgram(
     if (child.killed) stderr += `\ntimed out after ${limitMs / 1000} s and was killed`;
     resolve({ status: status ?? undefined, stdout, stderr });
   });
-  child.stdin.on("error", () => {}); // it did not want its input
+  child.stdin.on("error", () => {}); // The program may exit without reading its input.
   child.stdin.end(input);
   return promise;
 }
 
-/** @throws Error with its last words unless it ends with 0, or a status up to `accepted` */
+/** Runs a program and returns its stdout. @throws Error with the last output lines unless the exit status is at most `accepted` */
 export async function must(
   argv: readonly string[],
   { input = "", accepted = 0, limitMs = longestMs, env = {} } = {},

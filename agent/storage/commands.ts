@@ -1,12 +1,12 @@
 import type { NewPartition, Step } from "./steps.ts";
 
-/** Type GUIDs of partitions: Linux RAID, and Linux file system data. */
+/** The GPT partition type GUIDs for Linux RAID and Linux file system data. */
 const types = {
   raid: "a19d880f-05fc-4d3b-a006-743f0f84911e",
   files: "0fc63daf-8483-4772-8e79-3d69d8477de4",
 } as const;
 
-/** What sfdisk(8) reads. */
+/** Returns the sfdisk(8) input script that creates the partition table. */
 export function sfdiskScript(step: Extract<Step, { kind: "partition" }>, sectorBytes: number): string {
   return [
     "label: gpt",
@@ -24,7 +24,7 @@ export function sfdiskLine(
   return `start=${startBytes / sectorBytes}, size=${bytes / sectorBytes}, type=${types[use]}, uuid=${guid}, name="${partitionLabel(label)}"`;
 }
 
-/** For people that look: GPT has room for 36 characters, sfdisk a syntax of its own. */
+/** Returns an informational partition label. GPT allows 36 characters, and special characters could break sfdisk's syntax. */
 function partitionLabel(text: string): string {
   return text.replaceAll(/[^\w./-]/g, "_").slice(0, 36);
 }
@@ -45,22 +45,22 @@ export function createArgv(step: Extract<Step, { kind: "create" }>): string[] {
     ...(spares.length === 0 ? [] : [`--spare-devices=${spares.length}`]),
     ...(chunkBytes === undefined || level === 1 ? [] : [`--chunk=${chunkBytes / 1024}K`]),
     ...consistency(level),
-    // Redundant from the start, with a resync: what is degraded and is being written when the power goes does not start again.
+    // --force creates the array with all members active and resyncs it. A degraded array would not restart after a power cut.
     ...(level === 5 || level === 6 ? ["--force"] : []),
     ...[...members, ...spares].map((name) => `/dev/${name}`),
   ];
 }
 
 /**
- * After a power cut. Level 5 with a partial parity log: without one, an array that has lost a disk and was being written when
- * the power went does not start by itself (md.rst, "dirty degraded").
+ * Returns the options that keep an array consistent after a power cut. RAID 5 gets a partial parity log: without one, a degraded array that
+ * was being written when power failed does not start automatically (md.rst, "dirty degraded").
  */
 function consistency(level: number): string[] {
   if (level === 0) return [];
   return level === 5 ? ["--consistency-policy=ppl"] : ["--bitmap=internal"];
 }
 
-/** A level 5 is not reshaped with its log: that is begun again when it has grown. */
+/** Returns the commands that grow an array. RAID 5 cannot be reshaped with its parity log on; a later `log` step enables it again. */
 export function growArgvs({ device, level, devices }: Extract<Step, { kind: "grow" }>): string[][] {
   const grow = ["mdadm", "--grow", `/dev/${device}`];
   return [

@@ -12,8 +12,8 @@ import { type Unit, unitSubject } from "./sets.ts";
 import { type Step, stepKey } from "./steps.ts";
 
 /**
- * What was described after its disks were made is put into what they have left, if that is blank. Its partitions bear another name until all of it is
- * there, and until then whatever is in them may be recreated, as a power cut may have left it.
+ * Plans units that were configured after their disks were set up, using the blank free space. Their partitions have temporary GUIDs until
+ * the unit is complete. Until then their contents may be recreated, because a power cut may have left them incomplete.
  */
 export function decideAdded(made: MadeSet, { chosen, scene }: { chosen: Chosen; scene: Scene }): Plan {
   const { mark } = scene.config;
@@ -22,7 +22,7 @@ export function decideAdded(made: MadeSet, { chosen, scene }: { chosen: Chosen; 
   const added = made.units
     .filter((unit) => !isMade(unit))
     .sort((one, other) => isRest(one) - isRest(other) || (one.name < other.name ? -1 : 1));
-  // One after the other: each takes from what the one before has left.
+  // Units are added one at a time, because each uses the space that the previous one has left.
   const plans: Plan[] = [];
   for (const unit of added) {
     const plan = decideUnit(unit, made, { chosen, scene });
@@ -32,7 +32,7 @@ export function decideAdded(made: MadeSet, { chosen, scene }: { chosen: Chosen; 
   return joinPlans(plans);
 }
 
-/** Partitions whose unit is made, on another disk at least, and that do not say so yet. */
+/** Finishes an interrupted rename: if one partition of a unit has its final GUID, the others get theirs too. */
 export function settleSteps(made: MadeSet, { config: { mark } }: Scene): Step[] {
   return made.units.flatMap(({ name }) => {
     const isMade = partitionsOf(made.disks, partitionPrefix(mark, made.generation, name)).length > 0;
@@ -86,7 +86,7 @@ function decideUnit(unit: Unit, made: MadeSet, { chosen, scene }: { chosen: Chos
     : { ...emptyPlan(), steps: [...steps] };
 }
 
-/** The next stage: partitions on all disks, then the array, then what is on it, then their right name. */
+/** Returns the steps of the next stage: first the partitions, then the array, then the file system, then the final GUIDs. */
 function buildSteps(
   unit: Unit,
   disks: readonly ObservedDisk[],

@@ -5,7 +5,7 @@ import type { ObservedDisk, Signature } from "./observed.ts";
 import { emptyPlan, type Plan, refuse, type Scene } from "./plan.ts";
 import { type Step, stepKey } from "./steps.ts";
 
-/** A file system or swap area of the description, and the device that it lies on, where that is there. */
+/** A configured file system or swap area, and its device if that is present. */
 type WantedContent = {
   wanted: FileSystemWanted;
   device:
@@ -18,14 +18,14 @@ type WantedContent = {
         busy: boolean;
       }
     | undefined;
-  /** It is there, as we made it in this generation. */
+  /** True if the device holds the file system that this generation created. */
   isMade: boolean;
   make: Extract<Step, { kind: "mkfs" }>;
 };
 
 type Made = { generation: string; disks: readonly ObservedDisk[] };
 
-/** Undefined where it lies on disks of another set. */
+/** Finds the device and the state of a configured file system. Returns undefined if it has no partition in this disk set. */
 export function wantedContent(
   target: string,
   made: Made,
@@ -60,7 +60,7 @@ export function wantedContent(
   };
 }
 
-/** What lies on a set that is made: mounted when it is what the description says; made where nothing is, or where nobody can miss it. */
+/** Plans one file system of an existing set: mounts it if it has the configured type, else formats the device if blank or scratch. */
 export function decideFiles(target: string, made: Made, scene: Scene): Plan {
   const content = wantedContent(target, made, scene);
   if (content?.device === undefined) return emptyPlan();
@@ -99,7 +99,7 @@ export function decideFiles(target: string, made: Made, scene: Scene): Plan {
   );
 }
 
-/** After its array has grown. */
+/** Plans to grow an ext4 file system after its array has grown. */
 function resized(target: string, { device, wanted }: WantedContent): Plan {
   const { type } = wanted;
   const has = device?.signature?.bytes;
@@ -108,7 +108,7 @@ function resized(target: string, { device, wanted }: WantedContent): Plan {
   return { ...emptyPlan(), steps: [{ kind: "resize", target, device: device.name, type }] };
 }
 
-/** True for a mount below a file system that is not mounted yet, and would hide it. */
+/** Returns true if the step mounts below a file system that is not mounted yet and would later hide it. */
 export function isEarly(step: Step, { config, observed }: Scene): step is Extract<Step, { kind: "mount" }> {
   return (
     step.kind === "mount" &&
@@ -118,7 +118,7 @@ export function isEarly(step: Step, { config, observed }: Scene): step is Extrac
   );
 }
 
-/** File systems below others wait for those, until nothing else is left to do or to wait for. */
+/** Delays nested mounts until their parents are mounted, or until nothing else is left to do or to wait for. */
 export function mountsInOrder(plan: Plan, scene: Scene): Plan {
   const waiting = plan.steps.filter((step) => isEarly(step, scene));
   const others = plan.steps.filter((step) => !isEarly(step, scene));

@@ -15,19 +15,19 @@ import { type Unit, unitSubject } from "./sets.ts";
 import { type NewPartition, type Step, stepKey } from "./steps.ts";
 import { isInUse } from "./unfinished.ts";
 
-/** One array of a set that is made. */
+/** The state of one unit in an existing disk set. */
 type UnitState = {
   unit: Unit;
   places: readonly Place[];
   running: ObservedArray | undefined;
   plan: Plan;
-  /** A further disk would help it. */
+  /** True if the array needs another disk. */
   hungry: boolean;
 };
 
 /**
- * A set that was made: its arrays are assembled and mounted, with the disks that are here. Nothing is recreated but what is scratch; a blank disk takes
- * the place of one that is missing.
+ * Plans an existing disk set: assembles and mounts its arrays from the disks that are present, and replaces missing disks with blank ones.
+ * Only scratch arrays and file systems are ever recreated.
  */
 export function decideMade(made: MadeSet, chosen: Chosen, scene: Scene): Plan {
   const unsettled = settleSteps(made, scene).filter((step) => !scene.failed.has(stepKey(step)));
@@ -37,7 +37,7 @@ export function decideMade(made: MadeSet, chosen: Chosen, scene: Scene): Plan {
     .filter(({ places }) => places.length > 0);
   const files = Object.keys(scene.config.filesystems).map((target) => decideFiles(target, made, scene));
   const plan = joinPlans([...units.map((unit) => unit.plan), ...files]);
-  // Arrays run before anything joins them. What has not worked is no reason to keep a disk from another array.
+  // Arrays are started before disks are added. Failed steps are ignored, so that they do not block adding a disk to another array.
   if (plan.steps.some((step) => !isEarly(step, scene) && !scene.failed.has(stepKey(step)))) return plan;
   const joining = decideJoining(made, units, { chosen, scene });
   if (joining.steps.some((step) => !scene.failed.has(stepKey(step)))) return joinPlans([plan, joining]);
@@ -114,7 +114,7 @@ function decideStart(
   }
 }
 
-/** 0: as many as there are. */
+/** Returns the configured number of disks including spares, or 0 if a selector has no count. */
 function describedDisks({ disks, spares }: Unit, { config }: Scene): number {
   const counts = [...disks, ...spares].map((name) => config.disks[name]?.count ?? 0);
   return counts.includes(0) ? 0 : counts.reduce((sum, count) => sum + count, 0);
@@ -130,7 +130,7 @@ function assemblePlan(
   return { ...emptyPlan(), steps: [{ kind: "assemble", array: unit.name, uuid, members: names, complete }] };
 }
 
-/** md does not start such an array by itself (md.rst, "dirty degraded"), and says no more than that it did not. */
+/** Explains why a dirty, degraded RAID 5 or 6 array did not start (md.rst, "dirty degraded"), because md gives no reason. */
 function writeHole(
   unit: Unit,
   members: readonly Member[],
@@ -180,12 +180,12 @@ function decideRunning(
   const spares = unit.spares
     .map((name) => chosen.get(name))
     .reduce((sum, spare) => sum + (spare?.count ?? spare?.disks.length ?? 0), 0);
-  // A spare that has taken the place of a lost disk is missing as a spare.
+  // The spares are counted too, because a spare that has replaced a lost disk must itself be replaced.
   const hungry = running.level !== 0 && running.members.length < running.devices + spares;
   return { plan: { ...emptyPlan(), refusals, steps: growSteps(unit, running, scene) }, hungry };
 }
 
-/** A spare that the description has made a member; and the log of a level 5 that has grown. */
+/** Grows the array if the configuration has turned a spare into a member. Afterwards, enables the parity log of RAID 5 again. */
 function growSteps(unit: Unit, running: ObservedArray, { config }: Scene): Step[] {
   const wanted = unit.disks.reduce((sum, name) => sum + (config.disks[name]?.count ?? 1), 0);
   const can = running.action === "idle" && running.degraded === 0 && running.level !== 0;
@@ -196,7 +196,7 @@ function growSteps(unit: Unit, running: ObservedArray, { config }: Scene): Step[
   return level === 5 && running.policy === "resync" ? [{ kind: "log", array: unit.name, device }] : [];
 }
 
-/** Disks that take the place of others: claimed, partitioned for what they are meant for, added. In use, they are finished (unfinished.ts). */
+/** Plans to claim, partition and add replacement disks. Once they are in use, unfinished.ts marks them as `made`. */
 function decideJoining(
   made: MadeSet,
   units: readonly UnitState[],
@@ -234,7 +234,7 @@ function tableFor(
   return joiningTable({ mark, generation }, disk, own, finished);
 }
 
-/** An array that did not run when a disk joined the others may run now. What anything lies on is left to a person. */
+/** Adds a disk's partitions to a running array, which may have started after the disk joined. Old members with data are skipped. */
 function addSteps({ unit, places, running }: UnitState, disk: ObservedDisk, isNew: boolean): Step[] {
   if (running === undefined || running.level === 0) return [];
   return places
@@ -257,7 +257,7 @@ function decideReplacement(
   units: readonly UnitState[],
   { chosen, scene }: { chosen: Chosen; scene: Scene },
 ): Plan {
-  // What is described beside them on other disks as well is no reason to give them these.
+  // Only the selectors of existing units count. A newly configured unit that also uses other disks must not pull them into this set.
   const names = [...new Set(units.flatMap(({ unit }) => [...unit.disks, ...unit.spares]))];
   const described = names.map((name) => chosen.get(name)?.count);
   const extra = described.some((count) => count === undefined)

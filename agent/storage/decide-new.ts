@@ -11,10 +11,10 @@ import { diskText, unfit } from "./selection.ts";
 import { type DiskSet, type Unit, unitSubject } from "./sets.ts";
 import type { Step } from "./steps.ts";
 
-/** Members that a level needs at least. */
+/** The minimum number of members for each RAID level. */
 export const leastDisks = { 0: 2, 1: 2, 5: 3, 6: 4, 10: 2 } as const;
 
-/** A set that is not made yet: every disk of it must be here and free, then all are claimed, and built upon. */
+/** Plans a new disk set. All its disks must be present and blank; they are then claimed and set up. */
 export function decideNew(set: DiskSet, chosen: Chosen, scene: Scene): Plan {
   const { refusals, missing } = faultsOf(set, chosen);
   const disks = [...new Set(set.disks.flatMap((name) => chosen.get(name)?.disks ?? []))];
@@ -31,7 +31,7 @@ export function decideNew(set: DiskSet, chosen: Chosen, scene: Scene): Plan {
     return { steps: [], refusals: [...refusals, ...left], missing };
   }
   const { generation, patient } = scene;
-  // A disk more would be part of it.
+  // A selector without a count would also take disks that appear later.
   const open = set.disks.some((name) => chosen.get(name)?.count === undefined);
   if (patient && open)
     return {
@@ -54,7 +54,7 @@ export function decideNew(set: DiskSet, chosen: Chosen, scene: Scene): Plan {
   };
 }
 
-/** The disks of a unit, spares last. */
+/** Returns the disks of a unit, with the spares last. */
 function disksOf(unit: Unit, chosen: Chosen): ObservedDisk[] {
   return [...unit.disks, ...unit.spares].flatMap((name) => chosen.get(name)?.disks ?? []);
 }
@@ -70,7 +70,7 @@ function faultsOf(set: DiskSet, chosen: Chosen): { refusals: StorageRefusal[]; m
     refusals.push(...disks.flatMap((disk) => unfit(disk) ?? []));
     if (disks.length < (count ?? 1)) {
       missing.push(`found ${disks.length} of ${count ?? 1} disks for selector ${name}`);
-      // Where enough fit, others that do not are others' business.
+      // Disks of the wrong size are reported only when too few disks match.
       refusals.push(...near.map(({ disk, reason }) => ({ subject: `disk ${diskText(disk)}`, reason })));
     }
     if (count !== undefined && disks.length > count) {
@@ -113,7 +113,7 @@ function strayArrays(
     .map(({ name }) => ({ kind: "stop", device: name, array: name }));
 }
 
-/** The next stage of building: all tables, then all arrays, then all that is on them. */
+/** Returns the steps of the next stage: first all partition tables, then all arrays, then all file systems. */
 function buildSteps(
   units: readonly UnitOnDisks[],
   sizes: ReadonlyMap<string, number>,
@@ -147,7 +147,7 @@ function buildSteps(
   });
 }
 
-/** Of the partitions that are there for it. */
+/** Returns the step that creates the unit's array from its existing partitions. */
 export function createStep(
   unit: Unit,
   disks: readonly ObservedDisk[],

@@ -36,7 +36,7 @@ export function decide(given: Scene): Plan {
   return mountsInOrder({ ...plan, steps }, scene);
 }
 
-/** Two file systems on one place would take turns at destroying each other. */
+/** Refuses file systems that are configured on the same disk or array, because each would overwrite the other. */
 function withoutDoubles(config: StorageConfig): { config: StorageConfig; refusals: StorageRefusal[] } {
   const entries = Object.entries(config.filesystems);
   const place = (on: FileSystemWanted["on"]): string => JSON.stringify(on);
@@ -53,7 +53,7 @@ function withoutDoubles(config: StorageConfig): { config: StorageConfig; refusal
   };
 }
 
-/** An order names disks by all that is known of them: a disk that fits in part, or two that fit, are none of it. */
+/** Plans the requested wipes. A disk is wiped only if it is the only one that matches every identifier in the request. */
 function decideWipe({ config, observed, patient, failed }: Scene): Plan {
   const order = config.wipe;
   if (order === undefined) return emptyPlan();

@@ -11,10 +11,10 @@ import {
   madeOffset,
 } from "./claim.ts";
 
-/** Where a partition is, or is to be. */
+/** The position and size of an existing or planned partition. */
 type Place = { startBytes: number; bytes: number };
 
-/** Runs `use` with a device open, and closes it. `exclusive`: fails while anything holds it or a partition of it (EBUSY). */
+/** Opens a device, calls `use` and closes it. `exclusive` fails with EBUSY while the device or one of its partitions is in use. */
 export function withDevice<T>(
   name: string,
   how: "read" | "write" | "exclusive",
@@ -30,7 +30,7 @@ export function withDevice<T>(
   }
 }
 
-/** @throws when it cannot be read */
+/** @throws Error if the claim sectors cannot be read */
 export function readClaim(descriptor: number, mark: string): FoundClaim {
   return decodeClaim(
     mark,
@@ -47,7 +47,7 @@ export function ext4Bytes(descriptor: number): number {
   return blocks * 1024 * 2 ** superblock.readUInt32LE(0x18);
 }
 
-/** Partitions of a making that was given up would count as this one's: their tables go first. */
+/** Writes a claim. Erases the partition tables first, so that partitions of an abandoned setup do not count as part of this one. */
 export function writeClaim(
   descriptor: number,
   { bytes, mark, claim }: { bytes: number; mark: string; claim: Claim },
@@ -58,7 +58,7 @@ export function writeClaim(
   if (isWiped(before, mark)) writeAt(descriptor, emptiedOffset, before);
 }
 
-/** True when it was emptied by order before it was claimed. */
+/** Returns true if a wipe request emptied the disk before it was claimed. */
 export function wasEmptied(descriptor: number, mark: string): boolean {
   return isWiped(readAt(descriptor, emptiedOffset, claimBytes), mark);
 }
@@ -75,12 +75,12 @@ export function contentOf(
   return contentIn(descriptor, blankAreas(bytes), holes);
 }
 
-/** What lies in a part of a disk that has no partition. */
+/** Checks whether an unpartitioned range of a disk is blank. */
 export function contentBetween(descriptor: number, place: Place): "zero" | "data" | "unreadable" {
   return contentIn(descriptor, areasBetween(place), "none");
 }
 
-/** Makes a partition that comes there blank, whatever was on the disk. */
+/** Zeroes the sampled areas of a range, so that a partition created there counts as blank. */
 export function clearBetween(descriptor: number, place: Place): void {
   zero(descriptor, areasBetween(place));
 }
@@ -89,7 +89,7 @@ function areasBetween({ startBytes, bytes }: Place): Area[] {
   return blankAreas(bytes).map((area) => ({ ...area, at: area.at + startBytes }));
 }
 
-/** What lies on a disk besides its claim. One that was wiped may hold old data in between: that was nobody's any more. */
+/** Checks whether a disk is blank apart from its claim. On a wiped disk only the signature areas count, as old data stays elsewhere. */
 export function contentBeside(
   descriptor: number,
   bytes: number,
@@ -112,13 +112,13 @@ function contentIn(
   }
 }
 
-/** On the disk when it returns. */
+/** Writes the bytes and flushes them to the disk. */
 export function writeAt(descriptor: number, at: number, bytes: Uint8Array): void {
   write(descriptor, at, bytes);
   fsyncSync(descriptor);
 }
 
-/** On the disk when it returns, in any order. */
+/** Zeroes the areas and flushes them to the disk. The writes may reach the disk in any order. */
 export function zero(descriptor: number, areas: readonly Area[]): void {
   for (const { at, bytes } of areas) write(descriptor, at, new Uint8Array(bytes));
   fsyncSync(descriptor);

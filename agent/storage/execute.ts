@@ -20,12 +20,12 @@ import {
 import type { ObservedDisk } from "./observed.ts";
 import type { DiskRef, Step } from "./steps.ts";
 
-/** What a step needs besides itself. */
+/** The dependencies for executing a step. */
 export type Tools = {
   mark: string;
-  /** The disks as they were when the step was decided. */
+  /** The disks as they were scanned when the step was planned. */
   disks: readonly ObservedDisk[];
-  /** Spends a wipe order. False: it is not good any more. */
+  /** Consumes a wipe request. Returns false if the request is no longer valid or cannot be confirmed. */
   spend: (order: string) => Promise<boolean>;
 };
 
@@ -54,7 +54,7 @@ export async function execute(step: Step, tools: Tools): Promise<void> {
       for (const name of [...step.members, ...step.spares]) clear(name);
       await must(createArgv(step));
       await settle();
-      // What an older array of the same disks held may lie where this one's data begins.
+      // An older array on the same disks may have left signatures where the data of the new array starts.
       return clear(arrayName(step.array));
     }
     case "assemble": {
@@ -98,14 +98,14 @@ export async function execute(step: Step, tools: Tools): Promise<void> {
   }
 }
 
-/** The kernel's name of an array of ours that runs. @throws Error when mdadm has made no link */
+/** Returns the kernel name of a running array. @throws Error if mdadm did not create its link in /dev/md */
 function arrayName(array: string): string {
   const name = /[^/]+$/.exec(realpathSync(`/dev/md/${array}`))?.[0];
   if (name === undefined) throw new Error(`/dev/md/${array} was not created by mdadm`);
   return name;
 }
 
-/** Another disk may have come in its place, with its name. */
+/** Throws if the disk was resized, or replaced by another with the same name, since the scan. */
 function sameDisk({ name, sequence, bytes }: DiskRef): void {
   const now = {
     sequence: diskSequence(`/sys/block/${name}`),
@@ -115,7 +115,7 @@ function sameDisk({ name, sequence, bytes }: DiskRef): void {
     throw new Error(`${name} was replaced or resized after it was scanned`);
 }
 
-/** All are held, and looked at once more, before the first is written. */
+/** Opens all disks exclusively and checks each again before it writes the first claim. */
 async function claim(step: Extract<Step, { kind: "claim" }>, { mark, disks }: Tools): Promise<void> {
   const held = (rest: readonly DiskRef[], opened: readonly { descriptor: number; bytes: number }[]): void => {
     const [disk, ...others] = rest;
@@ -141,7 +141,7 @@ async function claim(step: Extract<Step, { kind: "claim" }>, { mark, disks }: To
   await forgetPartitions(step.disks);
 }
 
-/** The kernel's, of disks whose tables were taken away. */
+/** Makes the kernel drop the partitions of disks whose partition tables were erased. */
 async function forgetPartitions(disks: readonly DiskRef[]): Promise<void> {
   for (const { name } of disks) await runProgram(["blockdev", "--rereadpt", `/dev/${name}`]);
   await settle();
@@ -153,7 +153,7 @@ async function partition(step: Extract<Step, { kind: "partition" }>, { mark }: T
     sameDisk(step.disk);
     if (readClaim(descriptor, mark).state !== "making")
       throw new Error(`${name} does not have the expected Provision ownership marker`);
-    // A disk that was wiped holds old data in between; and old members of arrays would be there again with their partitions.
+    // A wiped disk keeps old data between its ends. Old RAID superblocks would otherwise reappear in the new partitions.
     for (const place of step.partitions) clearBetween(descriptor, place);
   });
   const sectorBytes = Number(readText(`/sys/block/${name}/queue/logical_block_size`) ?? 512);
@@ -166,7 +166,7 @@ async function sfdisk(args: readonly string[], input = ""): Promise<void> {
   await must(["sfdisk", "--quiet", ...args], { input, env: { LOCK_BLOCK_DEVICE: "yes" } });
 }
 
-/** Of a disk whose other partitions are in use, the kernel does not read the table again: partx reports the new partitions. */
+/** sfdisk options for a disk with partitions in use. The kernel cannot reread its table, so partx registers new partitions. */
 const inUse = ["--no-reread", "--no-tell-kernel"];
 
 async function extend(step: Extract<Step, { kind: "extend" }>, { mark }: Tools): Promise<void> {
@@ -187,7 +187,7 @@ async function extend(step: Extract<Step, { kind: "extend" }>, { mark }: Tools):
   await settle();
 }
 
-/** Takes away what somebody may have left where a new thing is to be. */
+/** Zeroes old signatures on a device before something new is created on it. */
 function clear(name: string): void {
   const bytes = Number(readText(`/sys/class/block/${name}/size`)) * 512;
   withDevice(name, "exclusive", (descriptor) => zero(descriptor, signatureAreas(bytes)));
@@ -218,13 +218,13 @@ async function assemble({
     await must([...argv, ...members.map((name) => `/dev/${name}`)]);
     await settle();
   } catch (error) {
-    // What it has begun would hold the disks.
+    // A partly assembled array would keep its disks busy.
     await runProgram(["mdadm", "--stop", `/dev/md/${array}`]);
     throw error;
   }
 }
 
-/** Over these a node would lose what it needs to come up and be corrected. */
+/** A mount on one of these paths would hide files that the node needs to boot and to receive a corrected configuration. */
 const forbiddenTargets = new Set([
   "/",
   "/dev",
@@ -245,14 +245,14 @@ async function mount(step: Extract<Step, { kind: "mount" }>): Promise<void> {
     target.split("/").includes("..")
   )
     throw new Error("the mount point is invalid or a protected system directory");
-  // Exit status is a sum: 1, repaired; 2, a root file system would need a reboot; 4 and more, needs manual repair.
+  // e2fsck's exit status is a bit mask: 1 means repaired, 2 that a root file system needs a reboot, 4 or more that the check failed.
   if (type === "ext4") await must(["e2fsck", "-p", `/dev/${device}`], { accepted: 3 });
   if (!existsSync(target)) mkdirSync(target, { recursive: true });
   await must(mountArgv(step));
   if (mode !== undefined) chmodSync(target, Number.parseInt(mode, 8));
 }
 
-/** At most once: the order is spent before anything is written. */
+/** Wipes a disk. The request is consumed before the first write, so it runs at most once. */
 async function wipe(disk: DiskRef, order: string, { mark, spend }: Tools): Promise<void> {
   if (!(await spend(order)))
     throw new Error(
@@ -260,7 +260,7 @@ async function wipe(disk: DiskRef, order: string, { mark, spend }: Tools): Promi
     );
   withDevice(disk.name, "exclusive", (descriptor) => {
     sameDisk(disk);
-    // What says whose the disk is goes first: half wiped, it is nobody's, and left alone.
+    // The claim is erased first, so that an interrupted wipe leaves a disk that has no owner and is not formatted.
     zero(descriptor, [{ at: claimOffset, bytes: claimBytes }]);
     zero(descriptor, signatureAreas(disk.bytes));
     writeAt(

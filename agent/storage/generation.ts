@@ -4,23 +4,23 @@ import type { Observed, ObservedDisk } from "./observed.ts";
 import type { Scene } from "./plan.ts";
 import type { DiskSet, Unit } from "./sets.ts";
 
-/** What was made at one time: its disks that are here, joined ones that are not finished among them. */
+/** The disks of one generation that are present, including replacement disks that are not marked `made` yet. */
 export type MadeSet = {
   generation: string;
   disks: readonly ObservedDisk[];
   count: number;
-  /** What lies on them, or is to be added. */
+  /** The units that are on these disks or will be added to them. */
   units: readonly Unit[];
 };
 
-/** Of a set that is not made yet. Each has its own: that one is finished says nothing of another. */
+/** Returns the generation for a new disk set. Each set has its own, so that finishing one set does not mark another as finished. */
 export function newGeneration({ disks }: DiskSet, { config, generation }: Scene): string {
   return sealed(config.mark, derived(generation, ...disks.toSorted()));
 }
 
 /**
- * Older versions made all sets of a run in one generation, and used them when the first was finished: there `making` does not say that nobody has. Of ours,
- * which says so, the last digits follow from the others.
+ * Returns true if the generation covers only one set; its last six digits are then a checksum of the others. Older versions shared one
+ * generation among all sets of a run and used them once the first was finished, so their `making` disks may hold user data.
  */
 export function isOfOneSet(generation: string, mark: string): boolean {
   return generation === sealed(mark, generation);
@@ -32,8 +32,9 @@ function sealed(mark: string, digits: string): string {
 }
 
 /**
- * The makings whose disks hold the units of this set; none: it is not made. Several, where a unit was described later that lies on the disks of more than
- * one. Where several hold the same unit, disks of an earlier making have come back: the one that is whole is meant, else nobody knows which.
+ * Returns the generations that hold this set's units, or none if the set is new. A unit added later may span several generations. If disks
+ * of an earlier setup have returned and hold the same unit, the complete generation wins. If that does not decide it, the result is an
+ * error.
  */
 export function makingsOf(
   set: DiskSet,
@@ -52,7 +53,7 @@ export function makingsOf(
       ({ claim }) => "generation" in claim && claim.state !== "wiped" && claim.generation === generation,
     );
     const units = set.units.filter(({ name }) => all.some((disk) => holds(disk, name)));
-    // Older versions made all sets of a run in one generation: disks of other sets bear it, too.
+    // Older versions used one generation for all sets of a run, so the disks of other sets must be filtered out.
     const disks = all.filter(
       (disk) =>
         units.some(({ name }) => holds(disk, name)) ||
@@ -75,7 +76,7 @@ export function makingsOf(
   return meant.map((made) => ({ ...made, units: set.units.filter((unit) => makingOf(unit) === made) }));
 }
 
-/** Those that are finished on one disk at least. */
+/** Returns the generations that are marked `made` on at least one disk. */
 export function finishedGenerations({ disks }: Observed): Set<string> {
   return new Set(disks.flatMap(({ claim }) => (claim.state === "made" ? [claim.generation] : [])));
 }
@@ -84,7 +85,7 @@ function isWhole({ disks, count }: MadeSet): boolean {
   return disks.length >= count;
 }
 
-/** Makings that hold what this one holds. */
+/** Returns the other generations that hold any of the same units. */
 function rivalsOf(made: MadeSet, all: readonly MadeSet[]): MadeSet[] {
   return all.filter((other) => other !== made && other.units.some((unit) => made.units.includes(unit)));
 }

@@ -7,13 +7,13 @@ import type { NewPartition } from "./steps.ts";
 
 const mebibyte = 1024 * 1024;
 
-/** Smaller ones hold no metadata of RAID beside data. */
+/** The minimum partition size. A smaller partition has no space for both RAID metadata and data. */
 export const leastPartition = 16 * mebibyte;
 
-/** Where the second partition table goes. */
+/** The space at the end of the disk for the backup partition table. */
 const tail = mebibyte;
 
-/** Left free, so that a replacement that is a few sectors smaller will do: makers' disks of one size differ. */
+/** Returns the space to leave unused so that a slightly smaller replacement fits. Disks of one nominal size differ between vendors. */
 function slack(bytes: number): number {
   return Math.min(64 * mebibyte, bytes / 100);
 }
@@ -26,7 +26,7 @@ export function usableBytes(disk: ObservedDisk): number {
   return wholeMebibytes(disk.bytes - firstPartition - tail - slack(disk.bytes));
 }
 
-/** Behind its last partition. */
+/** Returns the usable space after the last partition. */
 export function freeBytes(disk: ObservedDisk): number {
   return wholeMebibytes(firstPartition + usableBytes(disk) - endOf(disk));
 }
@@ -36,13 +36,13 @@ function endOf({ partitions }: ObservedDisk): number {
   return Math.ceil(end / mebibyte) * mebibyte;
 }
 
-/** Of each disk, for a unit that comes to disks that are made. @returns undefined when its size is not understood */
+/** Returns the partition size for a unit that is added to disks in use, or undefined if its configured size is invalid. */
 export function sizeFor({ size }: Unit, disks: readonly ObservedDisk[]): number | undefined {
   const bytes = shareOf(size, Math.min(...disks.map(usableBytes)));
   return bytes === "rest" ? Math.min(...disks.map(freeBytes)) : bytes && wholeMebibytes(bytes);
 }
 
-/** One more partition, under the name that it has until its unit is there. */
+/** Returns a partition to append to a disk. It has a temporary GUID until its unit is complete. */
 export function addedPartition(
   { mark, generation }: { mark: string; generation: string },
   disk: ObservedDisk,
@@ -53,14 +53,14 @@ export function addedPartition(
   return { ...newPartition({ mark, generation }, disk, unit, { startBytes: endOf(disk), bytes }), guid };
 }
 
-/** 1 for a unit that takes what others leave: it comes after them. */
+/** Returns 1 for a unit that takes the remaining space and 0 otherwise, so that such a unit sorts last. */
 export function isRest({ size }: Unit): number {
   return size === undefined || size === "rest" ? 1 : 0;
 }
 
 export type UnitOnDisks = { unit: Unit; disks: readonly ObservedDisk[] };
 
-/** What each unit takes of each of its disks, in bytes; or why it cannot be. */
+/** Returns the partition size of each unit in bytes, or an error if a size is invalid or the units do not fit. */
 export function unitSizes(units: readonly UnitOnDisks[]): Map<string, number> | { fault: string } {
   const sizes = new Map<string, number>();
   const takers = (disk: ObservedDisk): UnitOnDisks[] => units.filter(({ disks }) => disks.includes(disk));
@@ -102,7 +102,7 @@ function shareOf(size: string | undefined, usable: number): number | "rest" | un
   return percent === undefined ? parseSize(size) : (usable * Number(percent)) / 100;
 }
 
-/** The partitions of one disk: by name, so that the order in a description does not matter; what takes the rest comes last. */
+/** Returns a disk's partitions, sorted by unit name so that the configuration order does not matter. A `rest` unit comes last. */
 export function newTable(
   { mark, generation }: { mark: string; generation: string },
   disk: ObservedDisk,
@@ -124,8 +124,8 @@ export function newTable(
 }
 
 /**
- * Of a disk that comes to others that are made: what those have of its units, as large as there.
- * @returns undefined when that does not fit, or is nothing
+ * Returns the partitions for a disk that joins an existing set, with the same sizes as on the other disks. Returns undefined if they do not
+ * fit, or if there are none.
  */
 export function joiningTable(
   key: { mark: string; generation: string },
@@ -161,12 +161,12 @@ function newPartition(
   };
 }
 
-/** Makes the GUIDs of two disks differ. */
+/** Returns an identifier of the disk, which makes its partition GUIDs differ from those of other disks. */
 export function identityOf(disk: Pick<ObservedDisk, "serial" | "paths" | "name">): string {
   return disk.serial ?? disk.paths[0] ?? disk.name;
 }
 
-/** True when a disk has just these partitions. */
+/** Returns true if the disk has exactly these partitions. */
 export function hasTable(disk: ObservedDisk, table: readonly NewPartition[]): boolean {
   return (
     disk.partitions.length === table.length &&

@@ -17,10 +17,10 @@ import { orderFile, withOrderOnce } from "./wipe-order.ts";
 
 const agentConfigFile = "/etc/provision/agent.json";
 
-/** Old disks take this long to spin up one after the other. */
+/** How long to wait for missing disks. Old disks need this long to spin up one after another. */
 const patienceMs = 15_000;
 
-/** For systemd's own programs. */
+/** The timeout for systemctl and systemd-run. */
 const limitMs = 15_000;
 
 function say(line: string): void {
@@ -66,8 +66,8 @@ async function run(): Promise<void> {
 }
 
 /**
- * At most once in a boot, whatever comes between: the file is made before the head is asked, and who finds it there does not ask. The head takes
- * the order back for good before it answers.
+ * Consumes a wipe request, at most once per boot even after a crash. The file is created before the head is contacted, and a process that
+ * finds the file gives up. The head permanently removes the request before it responds.
  */
 async function spend(order: string): Promise<boolean> {
   const file = orderFile(order);
@@ -84,7 +84,7 @@ async function spend(order: string): Promise<boolean> {
   return (await spent.get(order)) ?? false;
 }
 
-/** Of this process: an order that names several disks is spent once. */
+/** The head's responses in this process, so that a request for several disks is consumed only once. */
 const spent = new Map<string, Promise<boolean>>();
 
 async function askHead(request: WipeRequest): Promise<boolean> {
@@ -106,7 +106,7 @@ async function askHead(request: WipeRequest): Promise<boolean> {
   }
 }
 
-/** systemd keeps the time on the node, whether or not there is a head. */
+/** Schedules array scrubs as systemd timers on the node, so that they also run while the head is down. */
 async function scheduleScrubs({ scene }: Outcome): Promise<{ subject: string; reason: string }[]> {
   const refusals: { subject: string; reason: string }[] = [];
   for (const [name, { scrub, level }] of Object.entries(scene.config.arrays)) {
@@ -115,10 +115,10 @@ async function scheduleScrubs({ scene }: Outcome): Promise<{ subject: string; re
     const when = calendarOf(scrub);
     try {
       if (when === undefined) throw new Error(`invalid schedule "${scrub}"`);
-      await runProgram(["systemctl", "stop", `${unit}.timer`], { limitMs }); // of an earlier run in this boot
+      await runProgram(["systemctl", "stop", `${unit}.timer`], { limitMs }); // An earlier run may have started it.
       const times = when.map((each) => `--on-calendar=${each}`);
       const check = ["mdadm", "--misc", "--action=check", `/dev/md/${name}`];
-      // With its usual dependencies the timer would wait for the boot to be further than this program lets it be.
+      // With default dependencies, the timer would wait for a boot stage that itself waits for this program.
       const now = "--timer-property=DefaultDependencies=no";
       await must(["systemd-run", "--quiet", `--unit=${unit}`, now, ...times, "--", ...check], { limitMs });
     } catch (error) {

@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 
 /**
- * What is ours is known by values that nobody else makes: all derived from the node's mark, which the head derives from its own key. A
- * generation is one act of creation, 16 hexadecimal digits: what an earlier one left behind is never taken for this one's.
+ * Derives an identifier from the node's mark, which the head derives from its own key. The node recognizes its disks by these identifiers.
+ * Most include the generation (16 hex digits that identify one setup), so leftovers of an earlier setup never match the current one.
  */
 export function derived(mark: string, ...words: readonly string[]): string {
   return createHash("sha256")
@@ -10,24 +10,24 @@ export function derived(mark: string, ...words: readonly string[]): string {
     .digest("hex");
 }
 
-/** `01234567:89abcdef:…`, as mdadm writes it. */
+/** Returns the UUID of an array in mdadm's format, `01234567:89abcdef:…`. */
 export function arrayUuid(mark: string, generation: string, array: string): string {
   return derived(mark, generation, "array", array)
     .slice(0, 32)
     .replace(/^(.{8})(.{8})(.{8})(.{8})$/, "$1:$2:$3:$4");
 }
 
-/** Of a file system or a swap area. */
+/** Returns the UUID of a file system or swap area. */
 export function contentUuid(mark: string, generation: string, target: string): string {
   return dashed(derived(mark, generation, "content", target).slice(0, 32));
 }
 
-/** What every partition of one array, or file system, begins with; the rest of its GUID is the disk's own. */
+/** Returns the GUID prefix that all partitions of one unit share. The rest of each GUID identifies the disk. */
 export function partitionPrefix(mark: string, generation: string, unit: string): string {
   return derived(mark, generation, "partition", unit).slice(0, 16);
 }
 
-/** The same while a unit is being added to disks that are made: nobody has used what is in such a partition. */
+/** Returns the temporary GUID prefix of a unit that is being added to disks in use. Such a partition holds no user data yet. */
 export function addingPrefix(mark: string, generation: string, unit: string): string {
   return derived(mark, generation, "adding", unit).slice(0, 16);
 }
@@ -40,7 +40,7 @@ export function partitionGuid(mark: string, generation: string, unit: string, di
   return dashed(partitionPrefix(mark, generation, unit) + diskSuffix(mark, disk));
 }
 
-/** True of what any making of ours has put on this disk. */
+/** Returns true if this node created the partition on this disk, in any generation. */
 export function isOwnPartition(guid: string, mark: string, disk: string): boolean {
   return guid.replaceAll("-", "").toLowerCase().endsWith(diskSuffix(mark, disk));
 }
@@ -53,7 +53,7 @@ export function tableGuid(mark: string, generation: string, disk: string): strin
   return partitionGuid(mark, generation, "table", disk);
 }
 
-/** True when a partition's GUID is that of `unit` on any disk. */
+/** Returns true if the partition belongs to the unit with this GUID prefix, on any disk. */
 export function isPartitionOf(guid: string, prefix: string): boolean {
   return guid.replaceAll("-", "").toLowerCase().startsWith(prefix);
 }

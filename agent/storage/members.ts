@@ -1,22 +1,22 @@
 import type { ObservedArray, ObservedDisk, ObservedPartition, RaidMember } from "./observed.ts";
 
-/** One partition that is meant for an array, and its disk. */
+/** A partition that belongs to an array, and its disk. */
 export type Place = { disk: ObservedDisk; partition: ObservedPartition };
 export type Member = Place & { raid: RaidMember };
 
 export type Startable =
   | { kind: "complete" | "degraded"; members: readonly Member[] }
-  /** Too few are here. */
+  /** Too few members are present. */
   | { kind: "short"; here: number; devices: number; needs: number }
-  /** Each says that the other has failed: they were used apart, and only a person knows whose data is meant. */
+  /** Split brain: the members were used separately and list each other as failed. The administrator must choose which to keep. */
   | { kind: "apart"; names: readonly string[] };
 
-/** Whether, and of what, an array that does not run can be started. */
+/** Determines whether a stopped array can be started, and from which members. */
 export function startable(members: readonly Member[]): Startable {
   const apart = membersApart(members);
   if (apart.length > 0) return { kind: "apart", names: apart };
   const newest = Math.max(0, ...members.map(({ raid }) => raid.events));
-  // mdadm takes those that are one event behind: the power may have gone between two writes of one.
+  // mdadm accepts members that are one event behind, because power may have failed between the superblock writes for one event.
   const fresh = members.filter(({ raid }) => raid.events >= newest - 1);
   const roles = new Set(fresh.flatMap(({ raid }) => (raid.role === "spare" ? [] : [raid.role])));
   const [first] = fresh;
@@ -26,7 +26,7 @@ export function startable(members: readonly Member[]): Startable {
   return { kind: roles.size < devices ? "degraded" : "complete", members: fresh };
 }
 
-/** False for one that runs and has lost too many disks since. */
+/** Returns false if a running array has lost too many disks to operate. */
 export function isUsable({ level, devices, members }: ObservedArray): boolean {
   return members.length >= neededDisks(level, devices);
 }
@@ -43,7 +43,7 @@ function neededDisks(level: number, devices: number): number {
     case 6: {
       return devices - 2;
     }
-    // Which half is here, mdadm sees.
+    // This is only a minimum; mdadm checks that each mirror has a member.
     case 10: {
       return Math.ceil(devices / 2);
     }

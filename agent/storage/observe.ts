@@ -104,7 +104,7 @@ async function observeDisk(
     bus: busOf(name, realPath(join(at, "device"))),
     readOnly: readText(join(at, "ro")) !== "0",
     uses: usesOf(name, partitions, facts),
-    // A program that fails has not said that there is nothing.
+    // If wipefs fails, the disk must not be treated as having no signatures.
     signatures:
       wipefs === undefined
         ? []
@@ -153,7 +153,7 @@ function observeArray(name: string, facts: Facts): ObservedArray[] {
   const members = list(join(at, "md"))
     .filter((entry) => entry.startsWith("dev-") && !/faulty/.test(read(`md/${entry}/state`) ?? "faulty"))
     .map((entry) => entry.slice("dev-".length).replaceAll("!", "/"))
-    // A disk that was pulled is a member until the array has noticed.
+    // md lists a removed disk as a member until it detects the removal.
     .filter((member) => existsSync(`/dev/${member}`));
   const known = members.flatMap((member) => facts.raid.get(member) ?? []);
   const [first] = known;
@@ -197,7 +197,7 @@ function isBlank(name: string, bytes: number): boolean {
   }
 }
 
-/** In use by anything but an array. */
+/** Lists the mounts, swap areas and holders of a disk and its partitions, except md arrays. */
 function usesOf(disk: string, partitions: readonly string[], { mounts, swaps }: Facts): string[] {
   const names = [disk, ...partitions];
   const holders = names.flatMap((name) =>
@@ -226,7 +226,7 @@ function linksTo(disk: string): string[] {
   );
 }
 
-/** `sda` of a path that leads there. */
+/** Resolves a device path or link to its kernel name, such as `sda`. */
 function kernelName(path: string): string {
   return basename(realPath(path));
 }

@@ -1,13 +1,13 @@
 import type { FoundClaim } from "./claim.ts";
 
-/** What is seen of one disk, before anything is decided. */
+/** The scanned state of one disk. */
 export type ObservedDisk = {
-  /** `sda` */
+  /** The kernel name, such as `sda`. */
   name: string;
-  /** The kernel's number of this very disk (diskseq): another in its place, under the same name, has another. */
+  /** The kernel's disk sequence number (diskseq). A replacement disk gets a new number, even if it has the same name. */
   sequence: number;
   bytes: number;
-  /** World-wide names where it has no serial number. */
+  /** The serial number, or the world-wide name if the disk has none. */
   serial?: string;
   /** The world-wide identifier, which is the same on every path to the disk. */
   wwid?: string;
@@ -17,11 +17,11 @@ export type ObservedDisk = {
   bus: string;
   rotational: boolean;
   readOnly: boolean;
-  /** Why it is not free, partitions included: `mounted on /data`, `held by dm-0`. Arrays of ours do not count. */
+  /** Current uses of the disk and its partitions, such as `held by dm-0`. Membership in an md array is not listed. */
   uses: readonly string[];
-  /** Everything that wipefs(8) knows, tables included: `gpt`, `ext4`, `linux_raid_member`. */
+  /** All signatures that wipefs(8) finds, including partition tables: `gpt`, `ext4`, `linux_raid_member`. */
   signatures: readonly string[];
-  /** What lies where signatures live, and at samples all over the disk, besides the claim. */
+  /** The content of the signature areas and of samples across the disk, ignoring the claim. */
   content: "zero" | "data" | "unreadable";
   /** Why a partition could not be probed. The disk then counts as unreadable. */
   probeError?: string;
@@ -34,47 +34,47 @@ export type ObservedPartition = {
   startBytes: number;
   bytes: number;
   guid: string;
-  /** Of mdadm --examine, when it is a member of an array. */
+  /** The result of `mdadm --examine`, if the partition is an array member. */
   raid?: RaidMember;
   signature?: Signature;
-  /** Signature areas are all zero. */
+  /** True if the partition has no signature and all sampled areas are zero. */
   blank: boolean;
 };
 
-/** `bytes`: as large as the file system says that it is. */
+/** `bytes` is the size that the file system records for itself. */
 export type Signature = { type: string; uuid: string; bytes?: number };
 
 export type RaidMember = {
   uuid: string;
   level: number;
   devices: number;
-  /** Its place among the members; `spare` has none. */
+  /** The member's slot in the array. A spare has no slot. */
   role: number | "spare";
   events: number;
-  /** What it knows of all places, one letter each: A active, R being replaced, `.` missing. */
+  /** The state of each slot according to this member's superblock: `A` active, `R` being replaced, `.` missing. */
   view: string;
-  /** Whether it was being written or synchronised when its superblock was last updated. */
+  /** True if the array was being written or synchronised when this superblock was last updated. */
   dirty: boolean;
 };
 
-/** An array that runs. */
+/** A running array. */
 export type ObservedArray = {
-  /** `md127` */
+  /** The kernel name, such as `md127`. */
   name: string;
   uuid: string;
   level: number;
   devices: number;
-  /** Places without a member in step. */
+  /** The number of slots that have no in-sync member. */
   degraded: number;
-  /** Partitions that are members or spares, and have not failed. */
+  /** The member and spare partitions that have not failed. */
   members: readonly string[];
-  /** What the kernel is at: `idle`, `resync`, `recover`, `check`, `reshape`. */
+  /** The current sync action: `idle`, `resync`, `recover`, `check` or `reshape`. */
   action: string;
-  /** What makes it consistent after a power cut: `resync`, `bitmap`, `ppl`. */
+  /** The consistency policy, which repairs the array after a power cut: `resync`, `bitmap` or `ppl`. */
   policy: string;
   bytes: number;
   signature?: Signature;
-  /** Why its contents are unknown. */
+  /** The error from probing the array. If it is set, the contents are unknown. */
   probeError?: string;
   blank: boolean;
 };
@@ -82,7 +82,7 @@ export type ObservedArray = {
 export type Observed = {
   disks: readonly ObservedDisk[];
   arrays: readonly ObservedArray[];
-  /** Mounted device names and where: `md127` → `/data`. */
+  /** Mounted devices and their mount points, such as `md127` on `/data`. */
   mounts: readonly { device: string; target: string }[];
   /** Device names in use as swap. */
   swaps: readonly string[];

@@ -1,7 +1,7 @@
 import { octalUnescaped } from "../probes/mounts.ts";
 import type { RaidMember, Signature } from "./observed.ts";
 
-/** Blocks of `KEY=value` lines, one a device (blkid -p -o export), by DEVNAME without /dev/. */
+/** Parses `blkid -p -o export`, which prints one block of `KEY=value` lines per device. The map's key is DEVNAME without /dev/. */
 export function parseBlkid(text: string): Map<string, ReadonlyMap<string, string>> {
   const devices = new Map<string, ReadonlyMap<string, string>>();
   for (const block of text.split(/\n\s*\n/)) {
@@ -31,14 +31,14 @@ export function signatureOf(values: ReadonlyMap<string, string> | undefined): Si
   };
 }
 
-/** All that `wipefs --json` finds: `[]` where it finds nothing, for which older versions print nothing. @throws SyntaxError */
+/** Returns the signature types in `wipefs --json` output. Older versions print nothing if there are none. @throws SyntaxError */
 export function parseWipefs(text: string): string[] {
   if (text.trim() === "") return [];
   const { signatures } = JSON.parse(text) as { signatures?: { type?: string }[] };
   return (signatures ?? []).map(({ type }) => type ?? "unknown");
 }
 
-/** `mdadm --examine` of several devices, by their names. What it cannot read as a member is not in it. */
+/** Parses `mdadm --examine` output into members by device name. Devices without a readable superblock are left out. */
 export function parseExamine(text: string): Map<string, RaidMember> {
   const members = new Map<string, RaidMember>();
   for (const [, name = "", section = ""] of text.matchAll(/^\/dev\/(\S+):\n((?:(?!\/dev\/).*\n?)*)/gm)) {
@@ -64,12 +64,12 @@ export function parseExamine(text: string): Map<string, RaidMember> {
   return members;
 }
 
-/** Members that an array is to have, of md/raid_disks. While it reshapes the former number is behind the new one: `4 (3)`. */
+/** Returns the target number of members from md/raid_disks. During a reshape, the old number follows the new one: `4 (3)`. */
 export function parseRaidDisks(text: string | undefined): number {
   return Number.parseInt(text ?? "0", 10);
 }
 
-/** Paths that lead to devices, and mount points, of /proc/self/mountinfo. Btrfs has a device number of its own: there the source is the device. */
+/** Returns device paths and mount points from /proc/self/mountinfo. Btrfs has a virtual device number, so its mount source is used. */
 export function parseMountinfo(text: string): { device: string; target: string }[] {
   return text.split("\n").flatMap((line) => {
     const [, , number, , target] = line.split(" ");
@@ -89,12 +89,12 @@ export function parseSwaps(text: string): string[] {
     .flatMap((line) => line.split(/\s+/, 1).filter((path) => path.startsWith("/dev/")));
 }
 
-/** `scsi`, `sata`, `nvme`, `virtio`, `usb`, of where a disk's `device` leads in sysfs. */
+/** Derives the bus (`scsi`, `sata`, `nvme`, `virtio`, `usb` or `other`) from the target of a disk's `device` link in sysfs. */
 export function busOf(name: string, devicePath: string): string {
   if (name.startsWith("nvme")) return "nvme";
   if (devicePath.includes("/usb")) return "usb";
   if (/\/ata\d+\//.test(devicePath)) return "sata";
-  // Before virtio: virtio-scsi is a SCSI controller.
+  // This check comes before the one for virtio, because virtio-scsi is a SCSI controller.
   if (/\/host\d+\/|\/target\d/.test(devicePath)) return "scsi";
   return devicePath.includes("/virtio") ? "virtio" : "other";
 }

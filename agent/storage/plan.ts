@@ -2,23 +2,23 @@ import type { StorageConfig, StorageRefusal } from "../../common/contract.ts";
 import type { Observed } from "./observed.ts";
 import type { Step } from "./steps.ts";
 
-/** All that a decision is made from. */
+/** All input to the planner. */
 export type Scene = {
   config: StorageConfig;
   observed: Observed;
-  /** Of this run of the runner: 16 random hexadecimal digits. */
+  /** 16 random hexadecimal digits that identify this run. */
   generation: string;
-  /** Disks may still be on their way: nothing is begun that would be otherwise with one more. */
+  /** True while more disks may appear. The planner then starts nothing that another disk could change. */
   patient: boolean;
-  /** Keys of steps that did not work in this run. */
+  /** The keys of the steps that failed in this run. */
   failed: ReadonlySet<string>;
 };
 
-/** `steps` can be done now; when they are, one looks and decides again. No steps: all is done that can be. */
+/** The runner executes `steps`, then scans and plans again. A plan without steps means that nothing more can be done now. */
 export type Plan = {
   steps: Step[];
   refusals: StorageRefusal[];
-  /** What would be waited for, in words. */
+  /** Describes the missing disks that the runner may wait for. */
   missing: string[];
 };
 

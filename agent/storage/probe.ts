@@ -11,8 +11,8 @@ const blkid = ["blkid", "--probe", "--output", "export"];
 const probeStatuses: ReadonlySet<number | undefined> = new Set([0, 2, 8]);
 
 /**
- * Probes devices, given by their kernel names. blkid stops at the first device without a result, so every device that
- * the common call did not describe is probed alone. The common call saves a process per device in the usual case.
+ * Probes devices, given by their kernel names. One blkid call covers all devices, which usually saves a process per device. blkid stops at
+ * the first device without a result, so each device that is missing from its output is probed separately.
  */
 export async function probeDevices(names: readonly string[], run: Run): Promise<Map<string, Probed>> {
   const probed = new Map<string, Probed>();
@@ -54,8 +54,8 @@ function resultOf(values: ReadonlyMap<string, string> | undefined): Probed {
 }
 
 /**
- * Reads the RAID superblocks of partitions. mdadm goes on after a device without one and then exits with 1, so its
- * status is no guide. `unread` has the reason for each partition that blkid calls a member and mdadm did not describe.
+ * Reads the RAID superblocks of partitions. The exit status is ignored, because mdadm continues after a device without a superblock and
+ * then exits with 1. `unread` holds the error for each partition that blkid reports as a member but mdadm did not describe.
  */
 export async function examineMembers(
   partitions: readonly string[],

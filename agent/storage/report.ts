@@ -17,20 +17,20 @@ import type { Scene } from "./plan.ts";
 import { diskSets } from "./sets.ts";
 import { arrayNow, diskOutline, type StorageStatus } from "./status.ts";
 
-/** What came of a run, after the last look. */
+/** The result of a run, as of its last scan. */
 export type Outcome = {
   scene: Scene;
   refusals: readonly StorageRefusal[];
-  /** One line each. */
+  /** The completed steps, one line each. */
   done: readonly string[];
-  /** Arrays made in this run. */
+  /** The names of the arrays that this run created. */
   created: ReadonlySet<string>;
 };
 
 /** The longest description of a disk's contents or of a finished step, in characters. */
 const summaryLimit = 500;
 
-/** All refusals together, as JSON. The head rejects a whole report above 256 KiB, and the node would count as lost. */
+/** The maximum JSON size of all refusals. The head rejects any report above 256 KiB, and the node would then count as lost. */
 const refusalsLimitBytes = 64 * 1024;
 
 export function statusOf({ scene: scanned, refusals, done, created }: Outcome): StorageStatus {
@@ -47,7 +47,7 @@ export function statusOf({ scene: scanned, refusals, done, created }: Outcome): 
         level: array?.level ?? level,
         bytes: array?.bytes ?? 0,
         created: created.has(name),
-        // The rest is read again at every report.
+        // This state is a placeholder; `currentReport` reads the real one from sysfs for every report.
         ...(array === undefined
           ? { state: "absent", working: 0, devices }
           : arrayNow({ state: "active" }, { devices, level })),

@@ -9,17 +9,17 @@ export type RunnerDeps = {
   config: Scene["config"];
   generation: string;
   observe: () => Promise<Observed>;
-  /** Does one step; throws with the reason. */
+  /** Executes one step, and throws if it fails. */
   execute: (step: Step, observed: Observed) => Promise<void>;
-  /** True when disks that are still missing have been waited for long enough; else comes back after a while. */
+  /** Returns true if the wait for missing disks has timed out. Otherwise, pauses briefly and returns false. */
   waited: () => Promise<boolean>;
-  /** One line for the journal. */
+  /** Writes one line to the journal. */
   say: (line: string) => void;
   /** Receives the current activity, for the progress reports of a slow boot. */
   progress?: (activity: string) => void;
 };
 
-/** More rounds than any description takes: a bound on a mistake of ours. */
+/** Stops an endless loop caused by a planner bug. No configuration should need this many rounds. */
 const mostRounds = 60;
 
 /** A scratch file system is formatted a second time if it does not mount. A third time means that the scan does not see the result. */
@@ -57,7 +57,7 @@ export async function runStorage(deps: RunnerDeps): Promise<Outcome> {
         config =
           left.length === 0 || wipe === undefined ? rest : { ...config, wipe: { ...wipe, disks: left } };
       }
-      // What follows a step that did not work may rest upon it.
+      // Later steps may depend on the step that failed.
       if (!ok) break;
       done.push(stepText(step));
       if (step.kind === "create") created.add(step.array);

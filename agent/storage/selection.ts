@@ -3,12 +3,12 @@ import { formatDiskSize, parseSizeRange } from "../../common/sizes.ts";
 import { notBlank } from "./blank.ts";
 import type { ObservedDisk } from "./observed.ts";
 
-/** Which disks a name of the description means. */
+/** The disks that one selector matches. */
 export type Selection = {
   disks: readonly ObservedDisk[];
-  /** How many it means; undefined: as many as there are. */
+  /** The expected number of disks. Undefined means all disks that match. */
   count: number | undefined;
-  /** Why others do not fit that nearly do. */
+  /** The disks that match in everything but size, each with the reason. */
   near: readonly { disk: ObservedDisk; reason: string }[];
 };
 
@@ -19,7 +19,7 @@ export function selectDisks(wanted: DiskSelector, disks: readonly ObservedDisk[]
     return reason === undefined ? [] : [{ disk, reason }];
   });
   const misfits = new Set(near.map(({ disk }) => disk));
-  // One port or one serial number is one disk.
+  // A serial number, or a path without wildcards, identifies exactly one disk.
   const exact = wanted.serial !== undefined || (wanted.path !== undefined && !/[*?]/.test(wanted.path));
   return {
     disks: named.filter((disk) => !misfits.has(disk)),
@@ -48,7 +48,7 @@ function sizeFault(size: string | undefined, disk: ObservedDisk): string | undef
   return disk.bytes > range.most ? `too large: ${has}` : undefined;
 }
 
-/** `pci-0000:00:05.0-scsi-*`; a name may be given with its directory. */
+/** Matches a by-path name against a glob such as `pci-0000:00:05.0-scsi-*`. The glob may start with /dev/disk/by-path/. */
 function matches(pattern: string, name: string): boolean {
   const source = pattern
     .replace(/^\/dev\/disk\/by-path\//, "")
@@ -58,7 +58,7 @@ function matches(pattern: string, name: string): boolean {
   return new RegExp(`^${source}$`).test(name);
 }
 
-/** What a disk is called for people: `sdb (QEMU HARDDISK, serial d2)`. */
+/** Returns the name of a disk for messages, such as `sdb (QEMU HARDDISK, serial d2)`. */
 export function diskText({ name, model, serial }: ObservedDisk): string {
   const more = [model, serial === undefined ? undefined : `serial ${serial}`].filter(
     (word) => word !== undefined,
@@ -66,7 +66,7 @@ export function diskText({ name, model, serial }: ObservedDisk): string {
   return more.length === 0 ? name : `${name} (${more.join(", ")})`;
 }
 
-/** Why a disk of the description will not do. */
+/** Returns the refusal for a selected disk that must not be formatted, or undefined if it may be. */
 export function unfit(disk: ObservedDisk): StorageRefusal | undefined {
   const reason = notBlank(disk);
   return reason === undefined

@@ -1,6 +1,6 @@
 import type { ArrayWanted, StorageConfig } from "../../common/contract.ts";
 
-/** What takes a partition on each of some disks: an array, or a file system on a single disk (`name` is its mount point then). */
+/** An array, or a file system on one disk (`name` is then its mount point). A unit has one partition on each of its disks. */
 export type Unit = {
   name: string;
   disks: readonly string[];
@@ -9,7 +9,7 @@ export type Unit = {
   array: ArrayWanted | undefined;
 };
 
-/** Disks that are made together, since arrays share them. */
+/** Disks that are set up together because units share them. `disks` holds selector names. */
 export type DiskSet = { disks: readonly string[]; units: readonly Unit[] };
 
 export function diskSets(config: StorageConfig): DiskSet[] {

@@ -4,12 +4,12 @@ import type { ArrayReport, StorageReport } from "../../common/contract.ts";
 import { readText } from "../probes/system.ts";
 import { parseRaidDisks } from "./parse.ts";
 
-/** What the runner leaves for the agent: the report as it was then, and where to look on. */
+/** The status that a run saves for the agent: its final report, and the data that the agent needs to keep it up to date. */
 export type StorageStatus = {
   report: StorageReport;
-  /** Kernel names of the arrays that run, by their own: `md127`. */
+  /** Maps the name of each running array to its kernel name, such as `md127`. */
   devices: Readonly<Record<string, string>>;
-  /** The disks that were seen (diskOutline). */
+  /** The fingerprint of the scanned disks (diskOutline). */
   outline: string;
 };
 
@@ -51,7 +51,7 @@ export type ArrayFiles = {
   action?: string | undefined;
   completed?: string | undefined;
   devices?: string | undefined;
-  /** Members whose disks are there, failed ones among them. */
+  /** The number of members whose disks are present, including failed members. */
   present?: number | undefined;
 };
 
@@ -83,7 +83,7 @@ export function arrayNow(
   const devices = parseRaidDisks(files.devices) || before;
   if (files.state === undefined || files.state === "clear" || files.state === "inactive")
     return { state: "absent", working: 0, devices };
-  // A level that cannot lose a disk: the kernel says so once it has wanted something of it.
+  // The kernel marks a RAID 0 array as broken only after I/O to the lost disk, so the members that are present are counted too.
   const present = files.present ?? devices;
   if (files.state === "broken" || (level === 0 && present < devices))
     return { state: "failed", working: Math.min(present, devices - 1), devices };

@@ -1,6 +1,6 @@
 import type { DiskIdentity } from "../../common/contract.ts";
 
-/** One disk as it was seen when a step was decided: the runner makes sure that it is that disk still. */
+/** Identifies a disk as it was scanned. Before a step writes, it checks that the disk has not been replaced. */
 export type DiskRef = { name: string; sequence: number; bytes: number };
 
 export type NewPartition = {
@@ -11,16 +11,16 @@ export type NewPartition = {
   use: "raid" | "files";
 };
 
-/** One thing to do. Every step can be done again; what a broken one leaves is seen by the next look at the disks. */
+/** An idempotent step. The next scan detects an interrupted one. */
 export type Step =
-  /** Empties a disk by order, once. */
+  /** Wipes a disk, at most once per wipe request. */
   | { kind: "wipe"; disk: DiskRef; identity: DiskIdentity; order: string }
-  /** Writes `making`. The runner looks once more, holding all of them, that each is blank or claimed by us. */
+  /** Writes the `making` marker. The step first opens all disks exclusively and checks again that each may be formatted. */
   | { kind: "claim"; disks: readonly DiskRef[]; generation: string; count: number }
   | { kind: "partition"; disk: DiskRef; table: string; partitions: readonly NewPartition[] }
-  /** Another partition on a disk that is made and in use, for a unit that was described later. */
+  /** Adds a partition to a disk that is in use, for a unit that was configured later. */
   | { kind: "extend"; disk: DiskRef; unit: string; generation: string; partition: NewPartition }
-  /** The unit is there: its partition gets its right name. */
+  /** Replaces the temporary GUID of an added partition with the final one, once its unit is complete. */
   | { kind: "settle"; disk: DiskRef; unit: string; partition: string; guid: string }
   | { kind: "stop"; device: string; array: string }
   | {
@@ -35,16 +35,16 @@ export type Step =
   | { kind: "assemble"; array: string; uuid: string; members: readonly string[]; complete: boolean }
   | { kind: "add"; array: string; device: string; partition: string }
   | { kind: "grow"; array: string; device: string; level: number; devices: number }
-  /** Level 5: after a power cut it starts without one of its disks. */
+  /** Enables the partial parity log, so that a degraded RAID 5 array can start after a power cut. */
   | { kind: "log"; array: string; device: string }
   | { kind: "mkfs"; target: string; device: string; type: string; uuid: string; label?: string }
-  /** Writes `made`: after it nothing is recreated. */
+  /** Writes the `made` marker, which protects the disks from being set up again. */
   | { kind: "commit"; disks: readonly DiskRef[]; generation: string; count: number }
   | { kind: "mount"; target: string; device: string; type: string; options: readonly string[]; mode?: string }
   | { kind: "swapon"; target: string; device: string; options: readonly string[] }
   | { kind: "resize"; target: string; device: string; type: string };
 
-/** What a step is about, whenever it is decided: one that has failed is not tried again in the same run. */
+/** Returns a key that identifies the step across planning rounds, so that a failed step is not retried in the same run. */
 export function stepKey(step: Step): string {
   switch (step.kind) {
     case "wipe":
@@ -82,7 +82,7 @@ export function stepKey(step: Step): string {
   }
 }
 
-/** For people: what is done, or could not be. */
+/** Describes a step for logs, reports and error messages. */
 export function stepText(step: Step): string {
   switch (step.kind) {
     case "wipe": {
@@ -136,7 +136,7 @@ export function stepText(step: Step): string {
   }
 }
 
-/** What of a description a failed step belongs to. */
+/** Returns the array, file system or disks that the error of a failed step is reported for. */
 export function stepSubject(step: Step): string {
   if ("array" in step) return `array ${step.array}`;
   if ("target" in step) return step.target;

@@ -1,17 +1,17 @@
 export type Watched<T> = {
   look: () => Promise<T>;
-  /** The number of the kernel's last event of a device (/sys/kernel/uevent_seqnum); undefined when it cannot be read. */
+  /** Returns the number of the kernel's last device event (/sys/kernel/uevent_seqnum), or undefined if it cannot be read. */
   sequence: () => string | undefined;
-  /** Until what is known to udev has been dealt with. */
+  /** Waits until udev has processed its queued events. */
   settle: () => Promise<unknown>;
 };
 
-/** Looks, at most: devices that never come to rest are seen as they are. */
+/** The maximum number of scans. If device events never stop, the last scan is used. */
 const mostLooks = 8;
 
 /**
- * What is seen while no device comes or goes. When a disk is closed that was open for writing, udevd (udev-watch) has the kernel read its partition table
- * again, at a time of its own: for some milliseconds the disk has no partitions, and who looks then takes a disk that is made for one that nobody knows.
+ * Repeats a scan until no device event occurs during it. Some time after a disk that was open for writing is closed, udevd (udev-watch)
+ * makes the kernel reread its partition table. The disk then has no partitions for a few milliseconds, and a scan would not recognize it.
  */
 export async function undisturbed<T>({ look, sequence, settle }: Watched<T>): Promise<T> {
   for (let looks = 1; ; looks++) {

@@ -5,8 +5,8 @@ import type { Scene } from "./plan.ts";
 import type { Step } from "./steps.ts";
 
 /**
- * Disks that do not say `made` yet though something lies on them that others of the same making say is in use. They may hold its last copy soon, so they
- * say so before anything else is done, another disk is wiped or a file system is mounted. Of what an older version began, the disk that says so may be away.
+ * Marks `making` disks as `made` if they are in use and another disk of their generation is `made`. This comes before any wipe or mount, as
+ * they may soon hold the last copy of the data. Disks from older versions are marked even without a `made` disk, which may be absent.
  */
 export function unfinishedSteps({ config, observed }: Scene): Step[] {
   const finished = finishedGenerations(observed);
@@ -19,8 +19,8 @@ export function unfinishedSteps({ config, observed }: Scene): Step[] {
 }
 
 /**
- * A disk that has been added to an array is a spare until the array has taken it: it is in use when that runs with it. What is in a partition need not have a
- * name: of two signatures blkid tells neither.
+ * Returns true if a partition holds data or belongs to an array. A spare counts only while a running array includes it. The check uses
+ * `blank` and not the signature, because blkid reports no signature for a partition that has two.
  */
 export function isInUse({ partitions }: ObservedDisk, { arrays }: Observed): boolean {
   return partitions.some(({ name, raid, blank }) =>

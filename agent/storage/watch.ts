@@ -1,16 +1,16 @@
 import type { StorageReport } from "../../common/contract.ts";
 
-/** Where the overlay brings what is described of a node's disks. */
+/** Path of the node's storage configuration, which the node overlay provides. */
 export const storageConfigFile = "/etc/provision/storage.json";
 
-/** Longer than systemd lets a run take (provision-storage.service). */
+/** The retry interval for unfinished runs. It is longer than the timeout of provision-storage.service. */
 const againMs = 330_000;
 
 export type DisksSeen = {
-  /** The disks as the last run left them (diskOutline); undefined: none has come to its end. */
+  /** The fingerprint of the disks (diskOutline) after the last run, or undefined if no run has finished. */
   left: string | undefined;
   now: string;
-  /** Since the agent began. */
+  /** The time since the agent started. */
   elapsedMs: number;
 };
 
@@ -24,7 +24,7 @@ export function runWanted({ left, now, elapsedMs }: DisksSeen): string | undefin
   return left === undefined ? `unfinished, ${Math.floor(elapsedMs / againMs)}` : `${left} -> ${now}`;
 }
 
-/** Of a node whose disks are described while no run has come to its end in this boot. */
+/** The report that the agent sends while storage is configured but no run has finished in this boot. */
 export const unfinishedReport: StorageReport = {
   arrays: [],
   filesystems: [],

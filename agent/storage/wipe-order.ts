@@ -3,14 +3,14 @@ import type { StorageConfig } from "../../common/contract.ts";
 
 const stateDirectory = "/run/provision";
 
-/** There once this boot has had the order. */
+/** Returns the path of the file that records that this boot has handled the wipe request. */
 export function orderFile(order: string, directory = stateDirectory): string {
   return `${directory}/wipe-${order}`;
 }
 
 /**
- * Runs with the description, less a wipe order that this boot has had. When a run has come to its end it has had it, whether or not the disks were here: one
- * that comes later may hold what somebody needs.
+ * Calls `run` with the configuration, leaving out a wipe request that this boot has already handled. A finished run uses up the request
+ * even if the disks were absent, because a disk that is attached later may hold valuable data.
  */
 export async function withOrderOnce<T>(
   { wipe, ...config }: StorageConfig,
