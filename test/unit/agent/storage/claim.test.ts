@@ -25,7 +25,7 @@ const anyClaim: fc.Arbitrary<Claim> = fc.record(
   { noNullPrototype: true },
 );
 
-test("a claim is read as it was written, by the node that wrote it", () => {
+test("a claim decodes unchanged on the node that wrote it, and as foreign on another node", () => {
   fc.assert(
     fc.property(anyClaim, (claim) => {
       const sector = encodeClaim(mark, claim);
@@ -36,7 +36,7 @@ test("a claim is read as it was written, by the node that wrote it", () => {
   );
 });
 
-test("both sectors say made, of one making; anything else makes a disk nobody's", () => {
+test("a disk counts as made only if both sectors agree; any other pair is damaged", () => {
   const first = encodeClaim(mark, making);
   assert.deepEqual(decodeClaim(mark, first, encodeClaim(mark, made)), made);
   for (const [one, other] of [
@@ -51,7 +51,7 @@ test("both sectors say made, of one making; anything else makes a disk nobody's"
   }
 });
 
-test("one bit that is wrong, anywhere, is never a claim", () => {
+test("a claim with any single bit flipped is rejected", () => {
   const whole = encodeClaim(mark, making);
   const length = Buffer.from(whole).indexOf(0);
   for (let bit = 0; bit < length * 8; bit++) {
@@ -61,7 +61,7 @@ test("one bit that is wrong, anywhere, is never a claim", () => {
   }
 });
 
-test("a torn sector is never a claim", () => {
+test("a partly written claim counts as damaged", () => {
   const whole = encodeClaim(mark, making);
   const length = Buffer.from(whole).indexOf(0);
   for (let end = 1; end < length; end++) {
@@ -71,7 +71,7 @@ test("a torn sector is never a claim", () => {
   }
 });
 
-test("what must be zero covers both ends, samples between, and all but the claim's sectors", () => {
+test("the blank check covers both ends and samples in between, and skips only the claim sectors", () => {
   const bytes = 18e9;
   const areas = blankAreas(bytes);
   assert.ok(areas.every(({ at, bytes: length }) => at >= 0 && at + length <= bytes));

@@ -4,7 +4,7 @@ import { fc } from "../../../support/fast-check.ts";
 import type { StorageConfig } from "../../../../common/contract.ts";
 import { mark, PowerCut, run, simDisk, type SimDisk, World } from "./world.ts";
 
-/** The original cabinet: RAID 0 and RAID 5 on three disks. */
+/** A RAID 0 and a RAID 5 array that share three disks. */
 const cabinet: StorageConfig = {
   mark,
   disks: { scsi: { bus: "scsi", count: 3 } },
@@ -23,7 +23,7 @@ const three = (): SimDisk[] => [simDisk(0), simDisk(1), simDisk(2)];
 const targets = (world: World): string[] => world.mounts.map(({ target }) => target).sort();
 
 describe("on blank disks", () => {
-  test("arrays and file systems are made, once, and found again", () => {
+  test("arrays and file systems are created once and reassembled after a reboot", () => {
     const world = new World(three());
     const first = run(world, cabinet);
     assert.deepEqual(first.refusals, []);
@@ -67,7 +67,7 @@ describe("on blank disks", () => {
     ],
     ["its switch at read-only", { readOnly: true }, /read-only/],
   ] as const) {
-    test(`one with ${what} stops all of them, and nothing is written to any`, () => {
+    test(`one disk with ${what} blocks the whole set, and no disk is written`, () => {
       const disks = three();
       Object.assign(disks[1] ?? {}, structuredClone(change));
       const world = new World(disks);
@@ -82,7 +82,7 @@ describe("on blank disks", () => {
     });
   }
 
-  test("too few, too many, too small, or meant twice: nothing is made", () => {
+  test("nothing is created if disks are too few, too many, of the wrong size or selected twice", () => {
     for (const [disks, config, reason] of [
       [three().slice(1), cabinet, /2 of 3 disks/],
       [[...three(), simDisk(3)], cabinet, /4 disks match this selector, expected 3/],
@@ -103,7 +103,7 @@ describe("on blank disks", () => {
     ] as const) {
       const world = new World([...disks]);
       const { refusals } = run(world, config);
-      if (reason === undefined) continue; // a name that nothing uses takes no disk away
+      if (reason === undefined) continue; // An unused selector does not reserve a disk.
       assert.equal(world.writes, 0);
       assert.match(refusals.map((refusal) => refusal.reason).join("\n"), reason);
     }
@@ -126,7 +126,7 @@ describe("on blank disks", () => {
   });
 });
 
-test("disks of another size are no matter where enough fit", () => {
+test("disks of another size are ignored when enough disks match", () => {
   const world = new World([simDisk(0, { bytes: 64e6 }), ...[1, 2, 3].map((index) => simDisk(index))]);
   const sized = { ...cabinet, disks: { scsi: { bus: "scsi", size: "200MB", count: 3 } } } as const;
   assert.deepEqual(run(world, sized).refusals, []);
@@ -135,7 +135,7 @@ test("disks of another size are no matter where enough fit", () => {
 });
 
 describe("a disk is missing", () => {
-  test("what can run without it runs, and is not made anew", () => {
+  test("a redundant array starts degraded, and no array is recreated", () => {
     const world = new World(three());
     run(world, cabinet);
     world.reboot();
@@ -146,7 +146,7 @@ describe("a disk is missing", () => {
     assert.deepEqual(world.violations, []);
   });
 
-  test("a blank one in its place is partitioned like its siblings, added and finished", () => {
+  test("a blank replacement is partitioned like the other disks, added and marked as set up", () => {
     const world = new World(three());
     run(world, cabinet);
     world.pull(world.disks[2]!);
@@ -166,7 +166,7 @@ describe("a disk is missing", () => {
     assert.deepEqual(world.violations, []);
   });
 
-  test("a spare takes its place, and a blank disk the spare's", () => {
+  test("a spare replaces it, and a blank disk becomes the new spare", () => {
     const spared: StorageConfig = {
       ...cabinet,
       disks: { scsi: { bus: "scsi", size: "200MB", count: 3 }, hot: { bus: "scsi", size: "300MB" } },
@@ -190,7 +190,7 @@ describe("a disk is missing", () => {
     assert.deepEqual(world.violations, []);
   });
 
-  test("of spares that nobody has counted all are, and each lost one is replaced", () => {
+  test("a spare selector without a count uses all matching disks, and a lost spare is replaced", () => {
     const spared: StorageConfig = {
       ...cabinet,
       disks: { ...cabinet.disks, hot: { bus: "sata" } },
@@ -210,7 +210,7 @@ describe("a disk is missing", () => {
     assert.deepEqual(world.violations, []);
   });
 
-  test("a foreign one in its place is left alone, with the reason", () => {
+  test("a replacement with foreign data is refused with the reason", () => {
     const world = new World(three());
     run(world, cabinet);
     world.pull(world.disks[2]!);
@@ -223,7 +223,7 @@ describe("a disk is missing", () => {
     );
   });
 
-  test("the old one that comes back is out of date: it is not written until somebody has it wiped", () => {
+  test("a former member that returns is out of date and is not written until it is wiped", () => {
     const world = new World(three());
     run(world, cabinet);
     const old = world.disks[2]!;
@@ -242,7 +242,7 @@ describe("a disk is missing", () => {
     assert.deepEqual(world.violations, []);
   });
 
-  test("scratch on a level without redundancy is made anew when all disks are there again", () => {
+  test("a scratch RAID 0 array is recreated once the disk is replaced", () => {
     const scratch: StorageConfig = {
       ...cabinet,
       filesystems: {
@@ -261,7 +261,7 @@ describe("a disk is missing", () => {
   });
 });
 
-test("halves of a mirror that were used apart are not put together", () => {
+test("mirror halves that were used separately are not assembled (split brain)", () => {
   const mirror: StorageConfig = {
     mark,
     disks: { scsi: { bus: "scsi", count: 2 } },
@@ -336,7 +336,7 @@ const anyConfig: fc.Arbitrary<StorageConfig> = fc
     },
   }));
 
-/** What may happen to a node between, and in the middle of, two runs. */
+/** Random events that happen to a node between runs and during them. */
 const anyStory = fc.array(
   fc.oneof(
     fc.record({ act: fc.constant("cut" as const), writes: fc.nat(30) }),
@@ -358,7 +358,7 @@ function withoutSecond(config: StorageConfig): StorageConfig {
   return { ...config, arrays, filesystems };
 }
 
-test("whatever is on the disks and whatever happens, nobody's data is written over", () => {
+test("no data is overwritten, for any disk contents and any sequence of events", () => {
   fc.assert(
     fc.property(
       fc.array(anyDisk, { minLength: 2, maxLength: 5 }),
@@ -367,7 +367,7 @@ test("whatever is on the disks and whatever happens, nobody's data is written ov
       (disks, config, story) => {
         const beside = simDisk(disks.length, { bus: "sata" });
         const world = new World([...disks.map((disk, index) => simDisk(index, disk)), beside]);
-        // What of it comes later is described first with the others left out.
+        // The second array is left out at first, so that a `describe` event can add it later.
         let described = withoutSecond(config);
         for (const { act, writes } of [{ act: "reboot" as const, writes: 0 }, ...story]) {
           const disk = world.disks[writes % world.disks.length];
@@ -398,7 +398,7 @@ test("whatever is on the disks and whatever happens, nobody's data is written ov
   );
 });
 
-/** The cabinet before and after somebody thought of another array, and a file system that is on no array. */
+/** The configuration before (`roomy`) and after (`more`) the administrator adds two arrays. */
 const roomy: StorageConfig = {
   ...cabinet,
   arrays: { safe: { level: 5, disks: ["scsi"], spares: [], size: "80MB" } },
@@ -418,8 +418,8 @@ const more: StorageConfig = {
   },
 };
 
-describe("an array that is described after its disks were made", () => {
-  test("is made in what they have left, after which they are as if made with it", () => {
+describe("an array that is configured after its disks were set up", () => {
+  test("is created in the free space and then behaves like the original arrays", () => {
     const world = new World(three());
     run(world, roomy);
     const { done, refusals } = run(world, more);
@@ -447,7 +447,7 @@ describe("an array that is described after its disks were made", () => {
     assert.deepEqual(world.violations, []);
   });
 
-  test("is refused where they have no room, or where its disks were not made together", () => {
+  test("is refused if its disks have no free space or were not set up together", () => {
     const world = new World(three());
     run(world, cabinet);
     const late = { level: 1 as const, disks: ["scsi"], spares: [], size: "50MB" };
@@ -471,7 +471,7 @@ describe("an array that is described after its disks were made", () => {
     assert.deepEqual(world.violations, []);
   });
 
-  test("cut off after any write of its making, it comes to the same end", () => {
+  test("is completed after a power cut at any write", () => {
     const start = (): World => {
       const world = new World(three());
       run(world, roomy);
@@ -496,7 +496,7 @@ describe("an array that is described after its disks were made", () => {
 });
 
 for (const how of ["partitions", "file system"] as const) {
-  test(`a disk that was emptied, or only begun, and has somebody's ${how} since, is theirs`, () => {
+  test(`a wiped or partly set up disk is refused after other software writes its ${how} to it`, () => {
     for (const from of ["wiped", "making"] as const) {
       const world = new World(three());
       const disk = world.disks[1]!;
@@ -522,7 +522,7 @@ for (const how of ["partitions", "file system"] as const) {
   });
 }
 
-test("cut off after any write of a making, it comes to the same end", () => {
+test("setup is completed after a power cut at any write", () => {
   const whole = new World(three());
   run(whole, cabinet);
   for (let writes = 0; writes < whole.writes; writes++) {
@@ -537,7 +537,7 @@ test("cut off after any write of a making, it comes to the same end", () => {
   }
 });
 
-test("cut off after any write of a replacement, it comes to the same end, with every file", () => {
+test("a disk replacement is completed without data loss after a power cut at any write", () => {
   const start = (): World => {
     const world = new World(three());
     run(world, cabinet);

@@ -19,7 +19,7 @@ import { mark } from "./world.ts";
 const mebibyte = 1024 * 1024;
 const bytes = 20 * mebibyte;
 
-/** Full of what somebody had there. */
+/** Opens a disk image that is full of old data. */
 function oldDisk(t: TestContext): number {
   const descriptor = openSync(join(temporaryDirectory(t), "disk"), "w+");
   t.after(() => closeSync(descriptor));
@@ -27,7 +27,7 @@ function oldDisk(t: TestContext): number {
   return descriptor;
 }
 
-test("a partition is blank where old data was, and nothing beside it is touched", (t) => {
+test("clearing a range makes it blank and leaves the adjacent sectors unchanged", (t) => {
   const disk = oldDisk(t);
   const place = { startBytes: 2 * mebibyte, bytes: 16 * mebibyte };
   clearBetween(disk, place);
@@ -39,7 +39,7 @@ test("a partition is blank where old data was, and nothing beside it is touched"
   }
 });
 
-test("a disk that is claimed has no partition table, and remembers that it was emptied", (t) => {
+test("claiming a disk erases its partition tables and keeps the record of an earlier wipe", (t) => {
   const disk = oldDisk(t);
   const claim = { state: "making", generation: "00112233aabbccdd", disks: 3 } as const;
   const nothing = new Uint8Array(claimBytes);
@@ -47,7 +47,7 @@ test("a disk that is claimed has no partition table, and remembers that it was e
   for (const [before, emptied] of [
     [nothing, false],
     [encodeClaim(mark, { ...claim, state: "wiped" }), true],
-    // Begun anew after a power cut.
+    // Setup restarts after a power cut.
     [encodeClaim(mark, claim), true],
   ] as const) {
     writeAt(disk, claimOffset, before);
@@ -55,7 +55,7 @@ test("a disk that is claimed has no partition table, and remembers that it was e
     assert.deepEqual(readClaim(disk, mark), claim);
     assert.equal(wasEmptied(disk, mark), emptied);
   }
-  // GPT takes 34 sectors, and 33 at the end; of 4096 bytes fewer.
+  // GPT uses 34 sectors at the start and 33 at the end, or fewer if the sectors have 4096 bytes.
   for (const place of [
     { startBytes: 0, bytes: 34 * 512 },
     { startBytes: bytes - 33 * 512, bytes: 33 * 512 },

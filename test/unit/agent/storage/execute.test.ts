@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { execute } from "../../../../agent/storage/execute.ts";
 import { mark } from "./world.ts";
 
-test("nothing is mounted over what a node needs to come up, whatever its description says", async () => {
+test("mounting over a system directory is refused", async () => {
   const tools = { mark, disks: [], spend: async () => false };
   for (const target of ["/", "/usr", "/usr/local", "/usr/local/bin/", "/srv/../etc"]) {
     const step = { kind: "mount", target, device: "no-such-disk", type: "ext4", options: [] } as const;

@@ -7,7 +7,7 @@ import type { Scene } from "../../../../agent/storage/plan.ts";
 import { diskSets } from "../../../../agent/storage/sets.ts";
 import { mark, run, simDisk, type SimDisk, World } from "./world.ts";
 
-/** An array, and a disk by itself, which is finished a round earlier. */
+/** An array and a standalone disk. The standalone disk finishes setup one round earlier. */
 const apart: StorageConfig = {
   mark,
   disks: { scsi: { bus: "scsi", count: 3 }, sata: { bus: "sata", count: 1 } },
@@ -22,7 +22,7 @@ const four = (): SimDisk[] => [...[0, 1, 2].map((index) => simDisk(index)), simD
 
 const kinds = (done: readonly string[]): string[] => done.map((key) => key.split(" ")[0] ?? "");
 
-/** As older versions made them: all sets of a run in one generation, of which the first that was finished had the others taken for finished. */
+/** Sets up the disks like older versions: all sets share one generation, and only the first finished set is marked `made`. */
 function madeInOneGeneration(): World {
   const world = new World(four());
   const scene = { config: apart, generation: "00000000000000aa", patient: false, failed: new Set<string>() };
@@ -59,8 +59,8 @@ for (const [what, start] of [
   ],
   ["made by an older version", madeInOneGeneration],
 ] as const) {
-  describe(`an array and a disk by itself, ${what}`, () => {
-    test("are all finished, and mounted once", () => {
+  describe(`an array and a standalone disk, ${what}`, () => {
+    test("are marked as set up and mounted once each", () => {
       const world = start();
       const { done, refusals } = run(world, apart);
       assert.deepEqual(refusals, []);
@@ -72,7 +72,7 @@ for (const [what, start] of [
       assert.deepEqual(world.violations, []);
     });
 
-    test("while a member is missing, the others are not taken for disks that join the one by itself", () => {
+    test("while a member is missing, the other members are not repartitioned to join the standalone disk", () => {
       const world = start();
       world.disks[1]!.attached = false;
       const { done } = run(world, apart);
@@ -81,7 +81,7 @@ for (const [what, start] of [
       assert.deepEqual(world.violations, []);
     });
 
-    test("when the one by itself has died, or is late, the array stays, and a disk takes a place in it", () => {
+    test("when the standalone disk is absent, the array is preserved and its missing member is replaced", () => {
       const world = start();
       world.disks[3]!.attached = false;
       world.disks[1]!.attached = false;
@@ -95,7 +95,7 @@ for (const [what, start] of [
       assert.deepEqual(world.violations, []);
     });
 
-    test("when the one by itself is wiped, the array stays", () => {
+    test("when the standalone disk is wiped, the array is preserved", () => {
       const world = start();
       const alone = world.disks[3]!;
       alone.mayBeWiped = true;
@@ -107,7 +107,7 @@ for (const [what, start] of [
       assert.deepEqual(world.violations, []);
     });
 
-    test("a blank disk takes the place of a member that is gone", () => {
+    test("a blank disk replaces a missing member", () => {
       const world = start();
       run(world, apart);
       world.pull(world.disks[1]!);
@@ -118,7 +118,7 @@ for (const [what, start] of [
   });
 }
 
-test("what an older version began, and nobody can make out now, is left alone though no other disk says that it is in use", () => {
+test("unrecognized data from an older version's setup is preserved even if no disk is marked as set up", () => {
   const world = madeInOneGeneration();
   world.disks[3]!.attached = false;
   for (const { partitions } of world.disks.slice(0, 3))
@@ -131,7 +131,7 @@ test("what an older version began, and nobody can make out now, is left alone th
   assert.deepEqual(world.violations, []);
 });
 
-test("an array described later on disks that were made apart is refused, and they stay in use", () => {
+test("a new array across disks that were set up separately is refused, and they stay in use", () => {
   const world = new World(four());
   const small = { ...apart, arrays: { data: { ...apart.arrays["data"]!, size: "80MB" } } };
   run(world, small);
@@ -146,7 +146,7 @@ test("an array described later on disks that were made apart is refused, and the
   assert.deepEqual(world.violations, []);
 });
 
-test("a file system is mounted after the one above it, whichever is ready first, and without it when that does not come", () => {
+test("a nested file system is mounted after its parent, or alone if the parent is unavailable", () => {
   const nested: StorageConfig = {
     ...apart,
     filesystems: { "/data/tmp": apart.filesystems["/alone"]!, "/data": apart.filesystems["/data"]! },
@@ -161,7 +161,7 @@ test("a file system is mounted after the one above it, whichever is ready first,
   assert.deepEqual(mounted(), ["mount /data/tmp"]);
 });
 
-test("a file system is mounted after the one above it that is scratch and made anew", () => {
+test("a nested file system is mounted after its scratch parent is recreated", () => {
   const on = { type: "ext4", options: [] } as const;
   const config: StorageConfig = {
     mark,

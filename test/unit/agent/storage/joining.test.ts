@@ -17,7 +17,7 @@ const mirrors: StorageConfig = {
 
 const levels = (world: World): number[] => world.observe().arrays.map(({ members }) => members.length);
 
-/** Of two disks one has died, and the other's half of `home` cannot be read: `sys` alone is on the disk that came. */
+/** One of two disks has failed, and the `home` member on the other is unreadable. The replacement disk has joined only `sys`. */
 function halfJoined(): World {
   const world = new World([simDisk(0), simDisk(1)]);
   run(world, mirrors);
@@ -32,7 +32,7 @@ function halfJoined(): World {
   return world;
 }
 
-test("a disk that has joined one array is not taken for blank though another does not run", () => {
+test("a disk that has joined one array is not treated as blank while another array is stopped", () => {
   const world = halfJoined();
   world.pull(world.disks[1]!);
   world.reboot();
@@ -43,7 +43,7 @@ test("a disk that has joined one array is not taken for blank though another doe
   assert.deepEqual(world.violations, []);
 });
 
-test("it joins the other when that runs; what cannot be read is left to a person", () => {
+test("a replacement joins the second array once that runs, and an unreadable member is only reported", () => {
   const world = halfJoined();
   world.reboot();
   world.disks[0]!.attached = true;
@@ -54,7 +54,7 @@ test("it joins the other when that runs; what cannot be read is left to a person
   assert.deepEqual(world.violations, []);
 });
 
-test("a disk takes a place though an array was taken out of the description", () => {
+test("a missing disk is replaced even if an array was removed from the configuration", () => {
   const world = new World([simDisk(0), simDisk(1)]);
   run(world, mirrors);
   world.pull(world.disks[0]!);
@@ -67,7 +67,7 @@ test("a disk takes a place though an array was taken out of the description", ()
   assert.deepEqual(world.violations, []);
 });
 
-test("a disk gets partitions for all that it is meant for, whatever others have", () => {
+test("a replacement gets a partition for each of its arrays, even if other disks have fewer", () => {
   const world = new World([simDisk(0, { bus: "sata" }), simDisk(1), simDisk(2)]);
   const uneven: StorageConfig = {
     mark,
@@ -87,7 +87,7 @@ test("a disk gets partitions for all that it is meant for, whatever others have"
   assert.deepEqual(world.violations, []);
 });
 
-test("a disk takes the place of one of its own kind, though there are others to spare", () => {
+test("a replacement must match the selector of the missing disk, even if other disks are free", () => {
   const world = new World([0, 1, 2, 3].map((index) => simDisk(index, { bus: index < 2 ? "scsi" : "sata" })));
   const config: StorageConfig = {
     mark,
@@ -108,7 +108,7 @@ test("a disk takes the place of one of its own kind, though there are others to 
   assert.deepEqual(world.violations, []);
 });
 
-test("scratch is made anew when its own disks are there again, whatever others have", () => {
+test("a scratch array is recreated once its own disks are present, regardless of other arrays", () => {
   const world = new World([0, 1, 2, 3].map((index) => simDisk(index, { bus: index < 3 ? "scsi" : "sata" })));
   const config: StorageConfig = {
     mark,
@@ -132,7 +132,7 @@ test("scratch is made anew when its own disks are there again, whatever others h
   assert.deepEqual(world.violations, []);
 });
 
-test("a disk of a making that was given up joins others as a blank one does", () => {
+test("a disk from an abandoned setup joins an array like a blank disk", () => {
   const world = new World(
     [0, 1, 2, 3, 4].map((index) => simDisk(index, { bus: index < 3 ? "scsi" : "sata" })),
   );
@@ -156,7 +156,7 @@ test("a disk of a making that was given up joins others as a blank one does", ()
   assert.deepEqual(world.violations, []);
 });
 
-test("a level 5 that has grown keeps a log of its parity again", () => {
+test("the parity log of a RAID 5 array is enabled again after the array grows", () => {
   const world = new World([simDisk(0), simDisk(1), simDisk(2), simDisk(3, { bus: "sata" })]);
   const disks = { three: { bus: "scsi", count: 3 }, spare: { bus: "sata", count: 1 } } as const;
   const array = { level: 5, disks: ["three"], spares: ["spare"] } as const;

@@ -15,7 +15,7 @@ import {
 import { arrayNow } from "../../../../agent/storage/status.ts";
 import { parseSize, parseSizeRange } from "../../../../common/sizes.ts";
 
-test("members of arrays, as mdadm 4.4 tells of them", () => {
+test("array members are parsed from the output of mdadm 4.4", () => {
   const text = `/dev/sda2:
           Magic : a92b4efc
         Version : 1.2
@@ -54,7 +54,7 @@ test("members of arrays, as mdadm 4.4 tells of them", () => {
   assert.deepEqual(parseExamine("").size, 0);
 });
 
-test("what blkid finds on several devices", () => {
+test("blkid output for several devices is parsed", () => {
   const text = `DEVNAME=/dev/sda1
 UUID=AB-CD
 TYPE=ext4
@@ -73,7 +73,7 @@ PART_ENTRY_SCHEME=gpt
   assert.equal(signatureOf(undefined), undefined);
 });
 
-test("signatures, mounts and swaps", () => {
+test("wipefs output, mountinfo and /proc/swaps are parsed", () => {
   assert.deepEqual(parseWipefs('{"signatures":[{"device":"sda","type":"gpt"},{"type":"PMBR"}]}'), [
     "gpt",
     "PMBR",
@@ -92,7 +92,7 @@ test("signatures, mounts and swaps", () => {
   assert.deepEqual(parseSwaps("Filename Type Size\n/dev/sda2 partition 1 0 -2\n"), ["/dev/sda2"]);
 });
 
-test("the bus of a disk", () => {
+test("the bus of a disk is derived from its sysfs path", () => {
   for (const [name, path, bus] of [
     ["sda", "/sys/devices/pci0000:00/0000:00:05.0/virtio2/host0/target0:0:0/0:0:0:0", "scsi"],
     ["sda", "/sys/devices/pci0000:00/0000:00:1f.2/ata1/host0/target0:0:0/0:0:0:0", "sata"],
@@ -104,7 +104,7 @@ test("the bus of a disk", () => {
   }
 });
 
-test("sizes, and what makers mean by them", () => {
+test("sizes and ranges are parsed, and a nominal disk size allows a tolerance", () => {
   assert.equal(parseSize("64KiB"), 65_536);
   assert.equal(parseSize("1.5 GB"), 1.5e9);
   assert.equal(parseSize("ten"), undefined);
@@ -114,7 +114,7 @@ test("sizes, and what makers mean by them", () => {
   assert.equal(parseSizeRange("19GB-17GB"), undefined);
 });
 
-test("cron's times as systemd's", () => {
+test("cron schedules are converted to systemd calendar expressions", () => {
   for (const [cron, calendar] of [
     ["17 3 * * 0", ["Sun *-*-* 03:17:00"]],
     ["0 2 1 * *", ["*-*-01 02:00:00"]],
@@ -138,7 +138,7 @@ test("cron's times as systemd's", () => {
   }
 });
 
-test("how an array is, of its files in sysfs", () => {
+test("the state of an array is derived from its sysfs files", () => {
   const devices = 3;
   for (const [files, now] of [
     [
@@ -174,14 +174,14 @@ test("how an array is, of its files in sysfs", () => {
   }
 });
 
-test("an array that reshapes has the members that it is to have", () => {
+test("an array reports its target number of members during a reshape", () => {
   const files = { state: "clean", devices: "4 (3)", degraded: "0", action: "reshape", completed: "50 / 200" };
   const now = { state: "reshaping", working: 4, devices: 4, percent: 25 };
   assert.deepEqual(arrayNow(files, { devices: 3, level: 5 }), now);
   assert.deepEqual(["4 (3)", "3", undefined].map(parseRaidDisks), [4, 3, 0]);
 });
 
-test("a program that takes too long is ended, and that is the reason given", async () => {
+test("a program that times out is killed, and the error reports the timeout", async () => {
   await assert.rejects(
     must(["sleep", "600"], { limitMs: 20 }),
     /^Error: sleep: timed out after 0.02 s and was killed$/,

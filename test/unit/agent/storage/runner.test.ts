@@ -43,7 +43,7 @@ function parts(world: World, given: StorageConfig, fail: (step: Step) => boolean
 
 const three = (): World => new World([simDisk(0), simDisk(1), simDisk(2)]);
 
-test("what was done, and how it is in the end, is reported", async () => {
+test("the report lists the completed steps and the final state", async () => {
   const world = three();
   const { runner, said } = parts(world, config);
   const { report, devices, outline } = statusOf(await runStorage(runner));
@@ -59,20 +59,20 @@ test("what was done, and how it is in the end, is reported", async () => {
   assert.match(report.disks[0]?.content ?? "", /this node's arrays or file systems/);
 });
 
-test("a program that fails is called once, and its reason reported; nothing is built upon it", async () => {
+test("a failed step is reported and not retried, and the steps that depend on it are skipped", async () => {
   const world = three();
   const { runner, said } = parts(world, config, ({ kind }) => kind === "create");
   const { report } = statusOf(await runStorage(runner));
   assert.equal(said.filter((line) => line.startsWith("create")).length, 2, said.join("\n"));
   assert.match(report.refusals[0]?.reason ?? "", /could not create array safe.*the program says no/);
   assert.equal(report.arrays[0]?.state, "absent");
-  // The next run, with another number, begins anew and comes to the end.
+  // The next run has a new generation, so it starts over and succeeds.
   const again = await runStorage({ ...parts(world, config).runner, generation: "00000000000000bb" });
   assert.deepEqual(again.refusals, []);
   assert.deepEqual(world.violations, []);
 });
 
-test("missing disks are waited for, for a while", async () => {
+test("the runner waits for a disk that appears late", async () => {
   const world = three();
   await runStorage(parts(world, config).runner);
   world.reboot();
@@ -91,7 +91,7 @@ test("missing disks are waited for, for a while", async () => {
   assert.equal(report.done[0], "assemble array safe from sda1, sdb1, sdc1");
 });
 
-test("an order to wipe is carried out once, on the very disk, and the rest goes on without it", async () => {
+test("a wipe request runs once, only on the exact disk, and setup then continues", async () => {
   const world = three();
   const [first] = world.disks;
   assert.ok(first !== undefined);
@@ -111,7 +111,7 @@ test("an order to wipe is carried out once, on the very disk, and the rest goes 
   assert.deepEqual(world.violations, []);
 });
 
-test("an order to wipe is good for one run: a disk that is slow is waited for, one that comes back later is left alone", async (t) => {
+test("a wipe request is valid for one run: a slow disk is wiped, but a disk attached later is not", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "provision-wipe-"));
   t.after(() => rmSync(directory, { recursive: true }));
   const runOnce = async (world: World, id: string, comes: boolean): Promise<readonly string[]> => {
@@ -146,7 +146,7 @@ test("an order to wipe is good for one run: a disk that is slow is waited for, o
   assert.equal(world.writes, 0);
 });
 
-test("an array that md does not start, since it lacks a disk and was being written, is left to a person, with the command", async () => {
+test("a dirty, degraded array that fails to start is reported with the command to force it", async () => {
   const world = new World([0, 1, 2, 3].map((index) => simDisk(index)));
   const level6: StorageConfig = {
     ...config,
@@ -205,7 +205,7 @@ test("long reasons are reported whole, and many of them do not exceed the size o
   assert.match(report.refusals.at(-1)?.reason ?? "", /^\d+ more/);
 });
 
-test("a file system that the scan does not find is not formatted again and again", async () => {
+test("a file system that the scan does not find is formatted at most twice", async () => {
   const world = three();
   const { runner } = parts(world, config);
   runner.observe = async () => {

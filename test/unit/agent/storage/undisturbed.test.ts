@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { undisturbed } from "../../../../agent/storage/undisturbed.ts";
 
-/** A machine whose kernel tells of a device during the first `disturbed` looks. */
+/** A fake machine whose kernel reports a device event during each of the first `disturbed` scans. */
 function machine(disturbed: number): {
   parts: Parameters<typeof undisturbed<number>>[0];
   settled: () => number;
@@ -20,7 +20,7 @@ function machine(disturbed: number): {
       sequence: () => String(events),
       settle: () => {
         settled += 1;
-        // What is dealt with between two looks disturbs neither.
+        // An event between two scans does not invalidate either of them.
         events += 1;
         return Promise.resolve();
       },
@@ -29,7 +29,7 @@ function machine(disturbed: number): {
   };
 }
 
-test("what is seen while devices come and go is not believed", async () => {
+test("a scan is repeated if a device event occurs during it", async () => {
   for (const disturbed of [0, 1, 3]) {
     const { parts, settled } = machine(disturbed);
     assert.equal(await undisturbed(parts), disturbed + 1);
@@ -37,10 +37,10 @@ test("what is seen while devices come and go is not believed", async () => {
   }
 });
 
-test("devices that never come to rest are seen as they are", async () => {
+test("the eighth scan is used if device events never stop", async () => {
   assert.equal(await undisturbed(machine(Infinity).parts), 8);
 });
 
-test("where the kernel does not number its events, the first look counts", async () => {
+test("the first scan is used if the kernel's event counter is unavailable", async () => {
   assert.equal(await undisturbed({ ...machine(3).parts, sequence: () => undefined }), 1);
 });

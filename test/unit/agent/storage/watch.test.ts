@@ -5,12 +5,12 @@ import { runWanted, unfinishedReport } from "../../../../agent/storage/watch.ts"
 
 const seen = { left: "sda:1", now: "sda:1", elapsedMs: 0 };
 
-test("disks are looked at again when they are others than the last run left them", () => {
+test("setup runs again when the disks have changed since the last run", () => {
   assert.equal(runWanted(seen), undefined);
   assert.equal(runWanted({ ...seen, now: "sda:1 sdb:2", elapsedMs: 1e9 }), "sda:1 -> sda:1 sdb:2");
 });
 
-test("a run that did not come to its end is begun again, as often as one may take", () => {
+test("an unfinished run is retried once per retry interval", () => {
   const keys = [0, 2000, 329_999, 330_000, 700_000].map((elapsedMs) =>
     runWanted({ ...seen, left: undefined, elapsedMs }),
   );
@@ -20,6 +20,6 @@ test("a run that did not come to its end is begun again, as often as one may tak
   );
 });
 
-test("until then the head is told so", () => {
+test("the report for an unfinished run matches the head's schema", () => {
   assert.deepEqual(storageReportSchema.parse(unfinishedReport), unfinishedReport);
 });

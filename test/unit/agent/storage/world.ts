@@ -9,7 +9,7 @@ import { type Step, stepKey } from "../../../../agent/storage/steps.ts";
 
 export const mark = "ab".repeat(32);
 
-/** A disk as it really is. */
+/** The actual state of a simulated disk, as opposed to its scanned state. */
 export type SimDisk = {
   name: string;
   sequence: number;
@@ -18,14 +18,14 @@ export type SimDisk = {
   path: string;
   bus: string;
   readOnly: boolean;
-  /** Somebody else's: never to be written. `undefined`: nothing there. */
+  /** Foreign data, which must never be overwritten. Undefined if the disk has none. */
   foreign:
     | { signatures: string[]; content: ObservedDisk["content"]; claim?: ObservedDisk["claim"] }
     | undefined;
   claim: Claim | undefined;
   made: Claim | undefined;
   partitions: SimPartition[];
-  /** By order of an administrator. */
+  /** True if an administrator has requested a wipe of this disk. */
   mayBeWiped: boolean;
   attached: boolean;
 };
@@ -52,7 +52,7 @@ type SimArray = {
   policy: string;
 };
 
-/** The power goes in the middle of a step. */
+/** Simulates a power failure in the middle of a step. */
 export class PowerCut extends Error {}
 
 let sequences = 0;
@@ -77,15 +77,15 @@ export function simDisk(index: number, change: Partial<SimDisk> = {}): SimDisk {
   };
 }
 
-/** Disks, and a kernel with arrays and mounts, on which steps are carried out in small writes, each of which may be the last. */
+/** Simulates disks, arrays and mounts. Each step is split into small writes, and the power can fail before any of them. */
 export class World {
   readonly disks: SimDisk[];
   arrays: SimArray[] = [];
-  /** What an array holds outlives the array's running: by UUID. */
+  /** The contents of each array by UUID. They persist while the array is stopped. */
   contents = new Map<string, SimContent>();
   mounts: { device: string; target: string }[] = [];
   swaps: string[] = [];
-  /** Writes left until the power goes. */
+  /** The number of writes left before the power fails. */
   writesLeft = Number.POSITIVE_INFINITY;
   writes = 0;
   violations: string[] = [];
@@ -168,7 +168,7 @@ export class World {
     return { ...seen, claim: claimInForce(seen, mark) };
   }
 
-  /** Somebody installs a system of theirs on a disk that is not finished, in its gap our claim stays. */
+  /** Simulates installing another system on a disk that is not fully set up. The claim survives in the gap before the first partition. */
   settle(disk: SimDisk, how: "partitions" | "file system"): void {
     if (disk.made !== undefined || disk.foreign !== undefined || !disk.attached) return;
     if (disk.partitions.some(({ name }) => this.arrays.some(({ members }) => members.includes(name)))) return;
@@ -214,7 +214,7 @@ export class World {
     if (content.precious) this.violations.push(`${what} destroys somebody's files`);
   }
 
-  /** Absent ones count: they may come back. */
+  /** Records data loss if the array cannot do without this member. Detached disks count as members, because they may return. */
   #loseMember(disk: SimDisk, raid: RaidMember): void {
     const others = this.disks
       .filter((other) => other !== disk)
@@ -399,7 +399,7 @@ export class World {
     const [first] = raids;
     if (first === undefined) throw new Error(`nothing to assemble ${name} of`);
     const array = {
-      // One that has lost all its disks may still be there.
+      // The name must be unique, because an older array that has lost all its disks may still exist.
       name: `md_${name}${"_".repeat(this.arrays.filter((each) => each.name.startsWith(`md_${name}`)).length)}`,
       uuid,
       level: first.level,
@@ -413,7 +413,7 @@ export class World {
     this.#touch(array);
   }
 
-  /** The kernel writes down who is there, whenever that changes. */
+  /** Updates the superblocks, as the kernel does whenever the members of an array change. */
   #touch(array: SimArray): void {
     array.events += 2;
     const places = array.members.map((member) => this.#place(member).partition);
@@ -422,7 +422,7 @@ export class World {
     for (const place of places) if (place.raid) place.raid = { ...place.raid, events: array.events, view };
   }
 
-  /** A disk is pulled under a running system. */
+  /** Removes a disk while the system is running. */
   pull(disk: SimDisk): void {
     disk.attached = false;
     const names = new Set(disk.partitions.map(({ name }) => name));
@@ -435,7 +435,7 @@ export class World {
     }
   }
 
-  /** The kernel does it by itself. */
+  /** Moves a spare into a free slot, as the kernel does automatically. */
   #takeSpare(array: SimArray): void {
     const places = array.members.map((name) => this.#place(name).partition);
     const roles = new Set(places.map(({ raid }) => raid?.role));
@@ -457,7 +457,7 @@ function contentOf({ signature, blank }: SimContent): { signature?: Signature; b
 
 let generations = 0;
 
-/** One run of the runner: look, decide, do, until there is nothing to do. @throws PowerCut */
+/** Simulates one run: scans, plans and executes until no steps remain. @throws PowerCut */
 export function run(world: World, config: StorageConfig): Plan & { done: string[] } {
   generations += 1;
   const generation = generations.toString(16).padStart(16, "0");
