@@ -1,4 +1,4 @@
-/* The socket of the agent, requests in JSON, and questions that have one answer. */
+/* Connects to the agent, builds JSON requests and prints the responses to simple queries. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -13,7 +13,7 @@
 #include "client.h"
 
 int connect_agent(void) {
-  /* Another agent's socket, in tests and labs: a user who sets it has the same rights there as here. */
+  /* Tests and labs use this to select another agent. It gives a user no additional rights. */
   const char *path = getenv("PROVISION_AGENT_SOCKET");
   struct sockaddr_un address = {.sun_family = AF_UNIX};
   if (path == NULL || path[0] == '\0') path = "/run/provision/agent.sock";
@@ -24,7 +24,7 @@ int connect_agent(void) {
   strcpy(address.sun_path, path);
   int file = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (file >= 0 && file <= STDERR_FILENO) {
-    /* Not in the place of a standard stream that is closed: what is meant for that would go to the agent. */
+    /* The socket must not take the number of a closed standard stream, or output for that stream would go to the agent. */
     const int low = file;
     file = fcntl(low, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
     close(low);
@@ -43,7 +43,7 @@ static void json_begin(struct buffer *buffer, const char *key) {
   buffer_add(buffer, "\":", 2);
 }
 
-/* Bytes of one UTF-8 character at `text`, 0 where there is none (RFC 3629). */
+/* Returns the length of the UTF-8 character at `text`, or 0 if it is invalid (RFC 3629). */
 static size_t utf8_length(const uint8_t *text) {
   const uint8_t first = text[0];
   const size_t length = first < 0x80 ? 1 : first >= 0xc2 && first < 0xe0 ? 2 : first >= 0xe0 && first < 0xf0 ? 3 : first >= 0xf0 && first < 0xf5 ? 4 : 0;
@@ -119,7 +119,7 @@ static bool read_all(int file, void *bytes, size_t length) {
   return true;
 }
 
-/* Prints what comes until the answer is whole. Returns the exit status. */
+/* Prints the response until it is complete. Returns the exit status. */
 static int print_answer(int file) {
   for (;;) {
     uint8_t header[HEADER_BYTES];
@@ -149,7 +149,7 @@ int ask_agent(const struct buffer *request) {
     return STATUS_FAILED;
   }
   add_frame(&out, FRAME_REQUEST, buffer_bytes(request), request->length);
-  /* Where that fails, there is a reason to be read, or no agent any more. */
+  /* A write error is ignored here: print_answer then reports the agent's error message or the closed connection. */
   write_all(file, buffer_bytes(&out), out.length);
   free(out.data);
   const int status = print_answer(file);

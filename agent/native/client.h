@@ -1,45 +1,46 @@
-/* What the commands of users have in common: the socket of the agent, and a command run by it. */
+/* Code shared by the user commands: connecting to the agent, sending requests and running a command. */
 #ifndef PROVISION_CLIENT_H
 #define PROVISION_CLIENT_H
 
 #include "wire.h"
 
-/* mexec's own failures; the command's status is whatever it is. */
+/* Exit statuses for mexec's own failures. The command's exit status is passed on unchanged. */
 #define STATUS_FAILED 255
 #define STATUS_USAGE 2
 
-/* A command that did not come to its end by the fault of a node or an agent. */
+/* Records that a command did not finish because a node or an agent failed. */
 struct run_loss {
   bool lost;
-  char nodes[4096]; /* that died under it, with commas between their names: not to be asked again */
+  char nodes[4096]; /* comma-separated names of the nodes that failed; a retry excludes them */
 };
 
 struct run_options {
-  const char *nodes;      /* a range, or NULL */
-  const char *architecture; /* NULL: that of this machine */
-  const char *directory;  /* NULL: the present one */
-  const char *output;     /* of a detached command; NULL: by its name */
-  const char *target;     /* of make, or NULL */
-  const char *command;    /* whose memory is learned; NULL: by the first argument */
-  struct run_loss *loss;  /* where it is recorded, kept over several runs; or NULL */
-  uint64_t memory_mib;    /* 0: not said */
-  unsigned cores;         /* 0: not said */
+  const char *nodes;      /* a node range, or NULL */
+  const char *architecture; /* NULL: this machine's architecture */
+  const char *directory;  /* NULL: the current directory */
+  const char *output;     /* output file of a detached command; NULL: mexec.out */
+  const char *target;     /* the make target, or NULL */
+  const char *command;    /* name under which the agent records memory use; NULL: derived from the first argument */
+  struct run_loss *loss;  /* receives node and agent failures, accumulated over several runs; may be NULL */
+  uint64_t memory_mib;    /* 0: not specified */
+  unsigned cores;         /* 0: not specified */
   unsigned retries;
   bool best, all, why, tty, detach, no_stdin, verbose, recipe, migratable;
-  char **environment;     /* NULL: our own */
-  char **arguments;       /* with NULL at its end; none only with `why` */
+  char **environment;     /* NULL: this process's environment */
+  char **arguments;       /* NULL-terminated; may be empty only with `why` */
 };
 
-/* Runs a command where the agent says, here if there is no agent. Returns its status; does not return where it ended by a signal or ran here. */
+/* Runs a command on the node that the agent selects, or locally if there is no agent, and returns its exit status. Does not return if a
+ * signal killed the command, or if this process execs the command locally. */
 int run_command(const struct run_options *options);
 
-/* Connects to the agent. -1 with errno set where there is none. */
+/* Connects to the agent. Returns the socket, or -1 with errno set. */
 int connect_agent(void);
 
-/* Sends one question and prints what comes. Returns the exit status. */
+/* Sends one request and prints the response. Returns the exit status. */
 int ask_agent(const struct buffer *request);
 
-/* "key":"text" of JSON, what is no UTF-8 replaced. */
+/* Appends "key":"text" to a JSON object. Invalid UTF-8 is replaced with U+FFFD. */
 void json_text(struct buffer *buffer, const char *key, const char *text);
 void json_number(struct buffer *buffer, const char *key, uint64_t number);
 void json_flag(struct buffer *buffer, const char *key, bool flag);

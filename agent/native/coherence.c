@@ -1,15 +1,15 @@
 /*
- * What one node wrote is there for the next.
+ * Makes the files that one node wrote over NFS visible to the next node.
  *
- * Linux's NFS client flushes a file when it is closed and asks the server about it when it is opened (close-to-open), so contents are not the
- * trouble. Names are: a name that was not there is remembered (negative dentry) while the attributes of its directory are believed, up to
- * acdirmax seconds (of 60; Provision mounts with 1), and so are sizes and times that stat(2) tells. To open a directory asks the server for its
- * attributes whatever is believed, and with its change attribute all remembered names below it are in doubt; statx(2) with AT_STATX_FORCE_SYNC does
- * the same for a file. What was written through a mapping is not flushed by close(2), but by fsync(2), through any descriptor.
+ * File contents need no help: Linux's NFS client flushes a file on close and revalidates it on open (close-to-open). But it caches
+ * missing names (negative dentries) as long as the directory's attributes, for up to acdirmax seconds (default 60; Provision mounts with
+ * 1). It also caches the sizes and times that stat(2) returns. Opening a directory always fetches its attributes from the server, and a
+ * new change attribute invalidates the names cached in it. statx(2) with AT_STATX_FORCE_SYNC refreshes a file in the same way. Data
+ * written through mmap is flushed not by close(2) but by fsync(2), on any descriptor.
  *
- * Asked are the directories that a line names, and, since a compiler finds headers in many that no line names, those where lines of the build have
- * written for as long as this node may believe what it knew of them before: mpmake keeps a list and gives it to each line (news.c). An older change no
- * node can have missed. A name that a server no longer knows (ESTALE) the kernel looks up again by itself.
+ * Before a line runs, the directories that it names are revalidated. A compiler also finds headers in other directories, so those that
+ * the build wrote to within the cache time are revalidated too; mpmake sends that list to each line (news.c). Older changes are already
+ * visible on every node. The kernel itself repeats the lookup of a stale name (ESTALE).
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -26,14 +26,14 @@
 #include "recipe.h"
 
 #define NFS_MAGIC 0x6969
-/* Of a line that names thousands of files, a linker's, these are looked at one by one; the rest by their directories. */
+/* A linker line may name thousands of files. Only this many are handled individually; the others only through their directories. */
 #define FILES_MOST 24
 #define DIRECTORIES_MOST 256
-/* nfs(5): what a mount believes of a directory when it does not say. */
+/* The default time for which an NFS mount caches directory attributes (nfs(5)). */
 #define ACDIRMAX_SECONDS 60
-/* Between the end of a line and the moment when the next reads its list, and what clocks of milliseconds round away. */
+/* Allows for the delay until the next line reads the directory list, and for rounding to milliseconds. */
 #define MARGIN_MS 1000
-/* How far a node's clock may be from the server's. */
+/* Maximum expected difference between the clocks of a node and the NFS server. */
 #define CLOCKS_APART_SECONDS 60
 
 static bool on_nfs(const char *path) {
@@ -93,7 +93,7 @@ static void ask_file(const char *path) {
   statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC, STATX_BASIC_STATS, &status);
 }
 
-/* Each directory on the way is asked once a call, from the outside in: one that was recreated is found by the one around it. */
+/* The directories already revalidated in this call. Parents go first, because a recreated directory is found through its parent. */
 struct asked {
   unsigned count;
   char names[DIRECTORIES_MOST][256];
@@ -118,7 +118,7 @@ static void ask_way(struct asked *asked, const char *file) {
   }
 }
 
-/* -Ifoo and -I foo, --out=foo, foo.c: the part that may be a file's name. Absolute ones of the system are the same everywhere. */
+/* Returns the possible path in an argument (-Ifoo, --out=foo, foo.c), or NULL. Skips system paths, which are equal on all nodes. */
 static const char *file_part(const char *word) {
   if (word[0] == '-') {
     const char *equals = strchr(word, '=');
@@ -131,7 +131,7 @@ static const char *file_part(const char *word) {
   return strpbrk(word, "./") == NULL ? NULL : word;
 }
 
-/* MS PATH, one a line, the outer directories first. */
+/* Revalidates the directories in `news` that may still be cached. `news` has one line "AGE_MS PATH" each, parents first. */
 static void ask_news(struct asked *asked, const char *news) {
   char path[PATH_MAX];
   static struct cache_times times;
@@ -171,10 +171,10 @@ void coherence_before(const char *target, const char *script, const char *news) 
   ask_named(&asked, target, script);
 }
 
-/* `recent`: no file that has not been written just now. */
+/* Flushes a regular file to the server. With `recent`, skips the file unless it was modified recently. */
 static void flush_file(const char *path, bool recent) {
   struct statx status;
-  /* As this node believes it to be, which knows best of what it has written itself. */
+  /* Cached attributes are sufficient, because only this node's own writes matter. */
   if (statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW | AT_STATX_DONT_SYNC, STATX_BASIC_STATS, &status) != 0 || !S_ISREG(status.stx_mode)) return;
   if (recent && status.stx_mtime.tv_sec < time(NULL) - CLOCKS_APART_SECONDS) return;
   const int file = open(path, O_RDONLY | O_NOCTTY | O_CLOEXEC);
@@ -222,7 +222,7 @@ static void add_directory(struct list *list, const char *here, const char *path,
   list->used += (size_t)wrote + 1;
 }
 
-/* The directories on the way, and what is one itself. */
+/* Adds every parent directory in the path, and the path itself if it is a directory. */
 static void add_way(struct list *list, const char *here, const char *file) {
   struct stat status;
   size_t length = strlen(file);

@@ -17,14 +17,14 @@
 #endif
 
 #define BUCKETS 4096u
-/* A connection that leaves so much unread is not one that anybody looks at. */
+/* A client that leaves this much output unread is considered stuck and is disconnected. */
 #define CONNECTION_BEHIND_BYTES (64u << 20)
-/* But for root: against one who wants all descriptors. mpmake has up to 2,049 for itself. */
+/* Keeps one user from using up all descriptors. Root is exempt. One mpmake needs up to 2,049 connections. */
 #define CONNECTIONS_OF_ONE_USER 4096
-/* Of frames that are not yet whole; what mexec sends is, but for moments. */
+/* Limit on the buffered bytes of incomplete frames. mexec's frames are incomplete only briefly. */
 #define UNFINISHED_OF_ONE_USER (128u << 20)
 
-/* Somebody who has connections. */
+/* Resource counts for a user who has open connections. */
 struct user {
   uint32_t uid;
   unsigned connections;
@@ -37,9 +37,9 @@ struct connection {
   struct user *user;
   struct endpoint socket;
   struct buffer in, out;
-  size_t unfinished;   /* of `in`, as they are counted with its user */
-  uint32_t unreported; /* bytes written of which the agent does not know */
-  uint64_t written;    /* and not yet granted again */
+  size_t unfinished;   /* bytes of `in` that are included in user->unfinished */
+  uint32_t unreported; /* bytes written but not yet reported to the agent */
+  uint64_t written;    /* bytes written for which the client has not yet sent a GRANT */
   bool hanging_up, dirty, gone;
   struct connection *next, *next_dirty;
 };
@@ -60,7 +60,7 @@ bool connections_listen(const char *path) {
   unlink(path);
   listener.file = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (listener.file < 0 || bind(listener.file, (struct sockaddr *)&address, sizeof address) != 0) return false;
-  /* Everybody may ask; who asks is known. */
+  /* Any user may connect, because the kernel reports each client's identity. */
   if (chmod(path, 0666) != 0 || listen(listener.file, 4096) != 0) return false;
   spare = open("/dev/null", O_RDONLY | O_CLOEXEC);
   watch(&listener, EPOLLIN);
@@ -80,7 +80,7 @@ static void mark_dirty(struct connection *connection) {
   dirty = connection;
 }
 
-/* Gone for epoll and the agent; its memory goes when this round is over. */
+/* Closes the socket and notifies the agent. connections_flush frees the memory after this event loop iteration. */
 static void drop_connection(struct connection *connection) {
   if (connection->gone) return;
   connection->gone = true;
@@ -89,7 +89,7 @@ static void drop_connection(struct connection *connection) {
   mark_dirty(connection);
 }
 
-/* NULL where the user has as many as one may have. */
+/* Counts a new connection for the user. Returns NULL if the user has reached the limit. */
 static struct user *count_in(uint32_t uid) {
   struct user *user = users;
   while (user != NULL && user->uid != uid) user = user->next;
@@ -159,13 +159,13 @@ void connections_flush(void) {
 static void refuse(int file, const char *why) {
   struct buffer words = {0};
   add_frame(&words, FRAME_ERROR, why, strlen(why));
-  /* As much as there is room for in a socket that nothing was written to. */
+  /* One send is enough, because the message fits into the empty socket buffer. */
   send(file, buffer_bytes(&words), words.length, MSG_DONTWAIT | MSG_NOSIGNAL);
   free(words.data);
   close(file);
 }
 
-/* There is no descriptor left. A connection that waited for one would wake us for ever. */
+/* Uses the spare descriptor to reject a connection when no other is left. Otherwise the pending connection would wake epoll forever. */
 static void refuse_next(void) {
   close(spare);
   const int file = accept4(listener.file, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
@@ -213,7 +213,7 @@ static bool is_client_frame(uint8_t type, uint32_t length) {
   return type >= FRAME_REQUEST && type <= FRAME_CLOSED && length <= (type == FRAME_PROCESS ? FRAME_LIMIT : WINDOW_BYTES);
 }
 
-/* False where the program grants output that it cannot have taken: a job that writes for ever would fill us with what nobody reads. */
+/* Returns false if the client grants more output than it has received. A job could otherwise fill mexecd's memory with unread output. */
 static bool count_grant(struct connection *connection, const uint8_t *frame) {
   if (frame[4] != FRAME_GRANT || read32(frame) != 5) return true;
   const uint32_t granted = read32(frame + HEADER_BYTES + 1);

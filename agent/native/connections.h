@@ -1,19 +1,19 @@
-/* Connections of the local socket: programs of users, each with the identity that the kernel tells of it. */
+/* Client connections on the local socket. The kernel provides each client's identity. */
 #ifndef PROVISION_CONNECTIONS_H
 #define PROVISION_CONNECTIONS_H
 
 #include "endpoint.h"
 #include "wire.h"
 
-/* Listens there, for everybody. False with errno set. */
+/* Listens at `path` and lets all users connect. Returns false with errno set on failure. */
 bool connections_listen(const char *path);
 
 void connection_accept(void);
-/* Passes on what the program says. */
+/* Handles an epoll event on a connection, and forwards the client's frames to the agent. */
 void connection_serve(struct endpoint *endpoint, uint32_t events);
-/* A frame of the agent for the program, or FRAME_HANG_UP; nothing where the program has gone. */
+/* Queues a frame from the agent for the client, or handles FRAME_HANG_UP. Does nothing if the client has disconnected. */
 void connection_take_frame(enum frame type, uint32_t id, const uint8_t *payload, size_t length);
-/* Sends what can be sent now, and forgets those that are gone: between two rounds, when no event is left that has one of them. */
+/* Sends queued output without blocking and frees closed connections. Do not call it while epoll events are still pending. */
 void connections_flush(void);
 
 #endif

@@ -9,9 +9,9 @@
 
 #include "endpoint.h"
 
-/* The agent is behind with so much: nothing more is read until it has caught up. */
+/* When more than this is queued for the agent, mexecd stops reading from jobs and clients until the agent catches up. */
 #define BEHIND_BYTES (4u << 20)
-/* The longest there is: three words, the groups, PROCESS. */
+/* Size of the largest frame, SPAWN: three u32 fields, the groups and a PROCESS payload. */
 #define SPAWN_LIMIT (12u + 4u * GROUPS_MOST + FRAME_LIMIT)
 
 static struct endpoint control = {.place = PLACE_CONTROL};

@@ -1,4 +1,4 @@
-/* mexecd's end of its socket pair with the agent: frames with a stream, both ways (wire.h). */
+/* mexecd's end of its socket pair with the agent. Frames in both directions carry a stream ID (wire.h). */
 #ifndef PROVISION_CONTROL_H
 #define PROVISION_CONTROL_H
 
@@ -6,24 +6,24 @@
 
 #include "wire.h"
 
-/* As many groups as a user can have (NGROUPS_MAX). */
+/* Maximum number of supplementary groups of a user (NGROUPS_MAX). */
 #define GROUPS_MOST 65536u
 
 void control_begin(int file);
 
-/* Both leave with the next flush. */
+/* Both functions queue a frame for the agent. control_flush sends it. */
 void tell(enum frame type, uint32_t stream, const void *payload, size_t length);
 void tell32(enum frame type, uint32_t stream, uint32_t value);
-/* Reads `most` bytes, CHUNK at the most, from the file straight into a frame. Returns as read(2), with errno; there is a frame only of what came. */
+/* Reads up to min(`most`, CHUNK) bytes directly into a new frame. Returns the result of read(2); queues no frame without data. */
 ssize_t tell_from(int file, size_t most, enum frame type, uint32_t stream);
 
-/* Sends what can be sent now. False when the agent has gone. */
+/* Sends queued frames without blocking. Returns false if the agent has disconnected. */
 bool control_flush(void);
-/* The agent has so much still to take that nothing but what it says is to be read. */
+/* Returns whether so much is queued for the agent that mexecd must read only from the agent. */
 bool control_is_behind(void);
-/* Until the agent speaks or takes something, or so many ms have gone by. True when it speaks. */
+/* Waits up to `timeout` ms for the agent's socket to become readable or writable. Returns true if it is readable. */
 bool control_wait(int timeout);
-/* Gives each whole frame to `take`, which may change its payload. False when the agent has gone, or is not understood. */
+/* Passes each complete frame to `take`, which may modify the payload. Returns false on disconnection or an oversized frame. */
 bool control_read(void (*take)(enum frame type, uint32_t stream, uint8_t *payload, size_t length));
 
 #endif

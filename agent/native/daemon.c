@@ -1,6 +1,7 @@
 /*
- * mexecd: the hands of a node's agent. It owns the local socket, takes the caller's identity from the kernel, and makes, feeds and buries the processes of
- * jobs, since Node can do none of this. The agent starts it with its end of a socket pair, and decides everything. When the agent is gone, so is every job.
+ * mexecd is the agent's native helper. It does what Node.js cannot: it owns the local socket, gets each caller's identity from the
+ * kernel, and starts job processes, relays their streams and reaps them. The agent starts it with one end of a socket pair and makes all
+ * decisions. When the agent exits, mexecd kills every job.
  *
  *     mexecd CONTROL-DESCRIPTOR [SOCKET-PATH]
  */
@@ -32,7 +33,7 @@ static void take_frame(enum frame type, uint32_t stream, uint8_t *payload, size_
 
 static void serve(const struct epoll_event *event) {
   struct endpoint *endpoint = event->data.ptr;
-  /* What an earlier event of this round has closed. */
+  /* An earlier event in this iteration may have closed the endpoint. */
   if (endpoint->file < 0) return;
   switch (endpoint->place) {
     case PLACE_LISTENER: connection_accept(); return;
@@ -52,11 +53,11 @@ static void bury_dead(void) {
   jobs_reap();
 }
 
-/* Outputs first and the dead last, and one of them in a round: a job that is freed must not be in events still to be served. */
+/* Runs one event loop iteration. Agent frames and reaping come last, because they can free a job that a pending event refers to. */
 static bool round_once(void) {
   struct epoll_event events[128];
   const int timeout = jobs_check_ending();
-  /* First, as it tells the agent what programs have taken. */
+  /* This must precede control_flush, because it queues WRITTEN frames for the agent. */
   connections_flush();
   if (!control_flush()) return false;
   if (control_is_behind()) return !control_wait(timeout) || control_read(take_frame);

@@ -1,4 +1,4 @@
-/* Descriptors that mexecd's loop watches. */
+/* File descriptors that mexecd's event loop watches. */
 #ifndef PROVISION_ENDPOINT_H
 #define PROVISION_ENDPOINT_H
 
@@ -11,18 +11,18 @@ enum place { PLACE_CONTROL, PLACE_LISTENER, PLACE_SIGNALS, PLACE_CONNECTION, PLA
 struct endpoint {
   enum place place;
   int file;         /* -1: closed */
-  uint32_t watched; /* events */
+  uint32_t watched; /* the epoll events that are currently watched */
   void *owner;      /* the connection or the job */
 };
 
-/* False with errno set. */
+/* Creates the epoll instance. Returns false with errno set on failure. */
 bool endpoints_begin(void);
 
-/* `events` 0: not at all, since a pipe without a writer would wake us for ever. */
+/* Sets the events to watch. 0 removes the descriptor from epoll, because a pipe without a writer would report EPOLLHUP forever. */
 void watch(struct endpoint *endpoint, uint32_t events);
 void close_endpoint(struct endpoint *endpoint);
 
-/* What has happened within so many ms (-1: however long it takes); each event's data.ptr is its endpoint. Returns how many, or -1. */
+/* Waits up to `timeout` ms (-1: no limit). Returns the number of events, or -1. Each event's data.ptr is its endpoint. */
 int endpoints_wait(struct epoll_event *events, int most, int timeout);
 
 #endif

@@ -23,7 +23,7 @@ static bool divided;
 #define IDLE_MOST 64
 #define KILL_PASSES_MOST 100
 
-/* False with errno set. Most callers ignore that: what the kernel does not have is not counted. */
+/* Returns false with errno set on failure. Most callers ignore that: a missing controller only means missing accounting. */
 static bool write_to(const char *directory, const char *name, const char *text) {
   char path[PATH_MAX];
   snprintf(path, sizeof path, "%s/%s", directory, name);
@@ -34,7 +34,7 @@ static bool write_to(const char *directory, const char *name, const char *text) 
   return written;
 }
 
-/* Our own group: where cgroup v2 is mounted, and our place in it. */
+/* Sets `parent` to the directory of mexecd's own cgroup: the cgroup v2 mount point plus the path from /proc/self/cgroup. */
 static bool find_parent(void) {
   char line[PATH_MAX + 256], mount[PATH_MAX / 2] = "", place[PATH_MAX / 2 - 256] = "";
   FILE *mounts = fopen("/proc/self/mounts", "re");
@@ -68,7 +68,7 @@ static bool is_delegated(const char *path) {
   return getxattr(path, "trusted.delegate", mark, sizeof mark - 1) > 0 && mark[0] == '1';
 }
 
-/* Processes cannot be in a group whose controllers are given to groups below it, so all of them move to one of their own. */
+/* A cgroup that enables controllers for its children cannot contain processes, so the unit's processes move to the child "agent". */
 static void divide_unit(void) {
   char path[PATH_MAX], line[64];
   if (!is_delegated(parent)) return;
@@ -125,7 +125,7 @@ static void remove_tree(const char *path, bool kills) {
 
 static void kill_tree(const char *path) {
   const bool killed = write_to(path, "cgroup.kill", "1");
-  /* The dead leave at once, but for those whose disk or file server does not answer. */
+  /* Killed processes exit almost immediately, unless they are blocked on a disk or a file server. */
   for (int i = 0; i < 50; i++) {
     remove_tree(path, !killed);
     if (access(path, F_OK) != 0) return;
@@ -133,7 +133,7 @@ static void kill_tree(const char *path) {
   }
 }
 
-/* What a mexecd left that was killed together with its agent. */
+/* Removes the cgroups of an earlier mexecd that was killed together with its agent. */
 static void remove_leftovers(void) {
   DIR *directory = opendir(parent);
   if (directory == NULL) return;
@@ -151,7 +151,7 @@ const char *groups_begin(char *fault, size_t length) {
     snprintf(fault, length, "cgroup v2 is not mounted");
     return NULL;
   }
-  /* A mexecd that follows another in the same unit is in the part of it that the first has made. */
+  /* A restarted mexecd runs in the "agent" child cgroup that its predecessor created, so the unit's cgroup is one level up. */
   char *slash = strrchr(parent, '/');
   char above[sizeof parent];
   snprintf(above, sizeof above, "%.*s", (int)(slash - parent), parent);
@@ -187,7 +187,8 @@ static uint64_t number_in(const struct group *group, const char *file, const cha
 
 void group_usage(const struct group *group, uint64_t *processor, uint64_t *memory) {
   *processor = number_in(group, "cpu.stat", "usage_usec ") - group->processor_before;
-  /* Not memory.current, which has all files that were read or written, by the group's former jobs too. Those in tmpfs are memory, but for what former jobs left there. */
+  /* memory.current is not used, because it includes the page cache, even that of earlier jobs in this cgroup. tmpfs files count as
+   * memory, except those that earlier jobs left. */
   const uint64_t shared = number_in(group, "memory.stat", "shmem ");
   *memory = number_in(group, "memory.stat", "anon ") + (shared > group->shared_before ? shared - group->shared_before : 0);
 }
@@ -238,7 +239,7 @@ static bool discard(struct group *group) {
   return true;
 }
 
-/* The dead leave when the kernel gets to it. */
+/* Retries removing the cgroups that still contained processes, because killed processes exit asynchronously. */
 static void sweep(void) {
   for (struct group **place = &lingering; *place != NULL;) {
     struct group *group = *place, *next = group->next;

@@ -1,4 +1,4 @@
-/* Control groups of jobs: one each, kept for the next job, so that a short command does not pay for making one. */
+/* Each job has its own control group. Groups are reused, so that short commands do not pay the cost of creating one. */
 #ifndef PROVISION_GROUPS_H
 #define PROVISION_GROUPS_H
 
@@ -9,31 +9,30 @@ struct group {
   int kill; /* cgroup.kill; -1 before Linux 5.14 */
   int events;
   char name[24];
-  uint64_t processor_before; /* µs used by the jobs before */
-  uint64_t shared_before;    /* bytes that they left in tmpfs and the like */
+  uint64_t processor_before; /* CPU time in µs that earlier jobs used in this group */
+  uint64_t shared_before;    /* bytes that earlier jobs left in tmpfs and other shared memory */
   bool killed;
   struct group *next;
 };
 
-/*
- * Makes the directory of all groups, below our own, once no process of a mexecd that is gone is left. Returns its path or NULL, with `fault` saying why.
- */
+/* Kills the jobs of any dead mexecd, then creates the parent cgroup of all jobs below mexecd's own. Returns its path, or NULL with the
+ * reason in `fault`. */
 const char *groups_begin(char *fault, size_t length);
 
-/* NULL with errno set when the kernel refuses. */
+/* Returns an idle or new group, or NULL with errno set. */
 struct group *group_take(void);
-/* Moves a process into it. False with errno set. */
+/* Moves a process into the group. Returns false with errno set on failure. */
 bool group_add_process(const struct group *group, int pid);
-/* Every process in it dies now. */
+/* Kills every process in the group. */
 void group_kill(struct group *group);
-/* Gives it back after a job that used so many µs of processor: whatever is left in it is killed. */
+/* Releases the group and kills any remaining processes. `processor` is the job's CPU time in µs. */
 void group_return(struct group *group, uint64_t processor);
-/* Microseconds of processor and bytes of memory, without files on disks; memory is 0 where the kernel does not count it. */
+/* Returns the CPU time in µs and the memory in bytes, without page cache. The memory is 0 if the kernel does not account for it. */
 void group_usage(const struct group *group, uint64_t *processor, uint64_t *memory);
-/* Appends the path of its directory. */
+/* Appends the path of the group's directory. */
 void group_add_path(const struct group *group, struct buffer *buffer);
 
-/* Kills all and removes all. */
+/* Kills all jobs and removes all groups. */
 void groups_end(void);
 
 #endif

@@ -10,12 +10,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* The first child in a new PID namespace. */
+/* The command is init's first child in the new PID namespace, so its PID is always 2. */
 #define COMMAND_PID 2
 
 static uint64_t microseconds(struct timeval time) { return (uint64_t)time.tv_sec * 1000000u + (uint64_t)time.tv_usec; }
 
-/* Process 1 cannot die by a signal of its own, so its exit status could not tell "exit 130" from SIGINT. */
+/* PID 1 cannot kill itself with a signal, so its exit status cannot distinguish "exit 130" from SIGINT. It reports through a pipe. */
 static void report(int status, const struct rusage *usage) {
   const struct init_report words = {(uint64_t)status, microseconds(usage->ru_utime) + microseconds(usage->ru_stime), (uint64_t)usage->ru_maxrss};
   if (write(INIT_STATUS_FILE, &words, sizeof words) < 0) _exit(255);

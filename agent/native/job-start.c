@@ -1,4 +1,4 @@
-/* A job's process: its streams, its control group, and a child that becomes it. */
+/* Starts a job: creates its streams and forks its process into a control group. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -21,7 +21,7 @@ bool jobs_begin(void) {
 
 int job_null_file(void) { return nothing_file; }
 
-/* A pipe of which the user may open the job's end again, as /dev/stdout. False with errno set. */
+/* Creates a pipe owned by the user, so that the job can reopen it, e.g. as /dev/stdout. Returns false with errno set on failure. */
 bool job_make_pipe(int ends[2], int of_job, const struct owner *owner) {
   if (pipe2(ends, O_CLOEXEC) != 0) return false;
   const int ours = ends[1 - of_job];
@@ -110,7 +110,7 @@ pid_t job_fork(const struct group *group, uint64_t flags) {
   return pid < 0 && (errno == ENOSYS || errno == E2BIG) ? fork_and_move(group, flags) : pid;
 }
 
-/* A plain fork, as a directory on a file server that is silent must hold up nobody but the child. */
+/* Uses fork semantics, not vfork, so that a working directory on an unresponsive file server blocks only the child. */
 bool job_start(struct job *job, const struct process *process, const struct owner *owner) {
   int streams[3] = {nothing_file, nothing_file, nothing_file};
   bool made = job_make_streams(job, process, owner, streams) && (job->group = group_take()) != NULL;

@@ -1,4 +1,4 @@
-/* What goes into a job and what comes out of it, each no faster than the other end has granted. */
+/* Relays a job's input and output, with credit-based flow control in both directions. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -53,7 +53,7 @@ void job_write_input(struct job *job) {
     job->rest = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     close_endpoint(&job->in);
   } else {
-    /* EPOLLERR comes unasked when the job closes its end. */
+    /* epoll always reports EPOLLERR when the job closes its end, so no other event is needed. */
     watch(&job->in, job->terminal ? 0 : EPOLLET);
   }
 }
@@ -71,7 +71,7 @@ bool job_read_output(struct job *job, int stream) {
   const ssize_t got = tell_from(out->file, job->credit[stream], stream == 0 ? FRAME_STDOUT : FRAME_STDERR, job->id);
   if (got < 0 && (errno == EINTR || errno == EAGAIN)) return true;
   if (got <= 0) {
-    /* A terminal ends with EIO. */
+    /* A terminal reports the end of its output as EIO. */
     close_endpoint(out);
     return false;
   }

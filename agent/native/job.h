@@ -1,4 +1,4 @@
-/* A job of this machine as mexecd has it, for the files that make, feed and bury it. */
+/* mexecd's state for one job on this machine, shared by the files that start it, relay its streams and reap it. */
 #ifndef PROVISION_JOB_H
 #define PROVISION_JOB_H
 
@@ -15,12 +15,12 @@ struct job {
   pid_t pid;
   struct group *group;
   struct endpoint in, out[2];
-  int rest; /* of stdin, once it has ended: the pipe's other end, to see at last how much nobody read */
+  int rest; /* read end of the stdin pipe, opened when the input ends, to count the bytes that the job leaves unread */
   struct buffer input;
   bool input_ends, terminal, reaped, killed;
-  uint32_t taken;     /* bytes of stdin that left `input` and are not yet granted again */
+  uint32_t taken;     /* bytes of stdin written to the job for which the client has not yet received new credit */
   uint32_t credit[2]; /* bytes of output that may still be sent */
-  uint64_t consumed;  /* bytes of stdin that the job has read: all that were written, less what lay in the pipe in the end */
+  uint64_t consumed;  /* bytes of stdin that the job has read: all bytes written, minus those left in the pipe at the end */
   int status;
   struct rusage usage;
   int64_t deadline;
@@ -29,35 +29,35 @@ struct job {
   struct migratable *migratable; /* NULL for other jobs */
 };
 
-/* Makes the process, with its streams. False with errno set. */
+/* Starts the job's process and creates its streams. Returns false with errno set on failure. */
 bool job_start(struct job *job, const struct process *process, const struct owner *owner);
 
-/* The steps of job_start. Streams without a pipe are job_null_file(); `of_job` is the index of the job's end. False with errno set. */
+/* The steps of job_start. Streams without a pipe use job_null_file(). `of_job` is the index of the job's end. Failures set errno. */
 int job_null_file(void);
 bool job_make_pipe(int ends[2], int of_job, const struct owner *owner);
 bool job_make_streams(struct job *job, const struct process *process, const struct owner *owner, int streams[3]);
 void job_close_streams(const int streams[3]);
-/* Like fork(2), into the control group and with these flags of clone(2). */
+/* Like fork(2), but creates the child in the control group, with the given clone(2) flags. */
 pid_t job_fork(const struct group *group, uint64_t flags);
 
-/* The command has exited. Frees the job if all its output has been read. */
+/* Records the command's exit. Frees the job if all its output has been read. */
 void job_exited(struct job *job, int status, const struct rusage *usage);
 /* Kills and frees a job whose command never ran, and reports the error. */
 void job_abandon(struct job *job, const char *error);
 
-/* Sends on what the job has been given, as far as it takes it now. */
+/* Writes as much buffered input to the job's stdin as is possible without blocking. */
 void job_write_input(struct job *job);
 void job_end_input(struct job *job);
-/* What the job has not read by now it never will. */
+/* Closes the job's stdin and discards the unread input. */
 void job_close_input(struct job *job);
-/* The job has closed it. */
+/* Notifies the client that the job has closed its stdin. */
 void job_input_refused(struct job *job);
 
-/* `stream`: 0 stdout, 1 stderr. False when it has come to its end. */
+/* Forwards output to the agent. `stream` is 0 for stdout and 1 for stderr. Returns false at the end of the stream. */
 bool job_read_output(struct job *job, int stream);
-/* Payload of GRANT. */
+/* Handles a GRANT frame: adds credit for an output stream. */
 void job_grant_output(struct job *job, const uint8_t *payload, size_t length);
-/* Payload of WINDOW. */
+/* Handles a WINDOW frame: resizes the job's terminal. */
 void job_resize(const struct job *job, const uint8_t *payload, size_t length);
 
 #endif

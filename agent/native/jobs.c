@@ -14,7 +14,7 @@
 #include "migratable.h"
 
 #define BUCKETS 4096u
-/* What a command leaves running may go on for so long while it holds the command's outputs. */
+/* After the command exits, background processes that keep its output open may run for this long. */
 #define LINGER_MS 1000
 
 static struct job *jobs[BUCKETS], *ending;
@@ -31,7 +31,7 @@ static struct job *job_of(uint32_t id) {
   return job;
 }
 
-/* One that has ended may be here still, for its output, when another has its number. */
+/* Skips reaped jobs: they stay in the table until their output is drained, and a new process may reuse their PID meanwhile. */
 static struct job *job_of_pid(pid_t pid) {
   for (unsigned i = 0; i < BUCKETS; i++)
     for (struct job *job = jobs[i]; job != NULL; job = job->next)
@@ -119,7 +119,7 @@ void job_spawn(uint32_t id, uint8_t *payload, size_t length, bool migratable) {
   owner.group_count = read32(payload + 8);
   owner.groups = payload + 12;
   const size_t head = 12 + 4 * (size_t)owner.group_count;
-  /* For setresuid(2), "as it is": root. */
+  /* setresuid(2) and setresgid(2) treat -1 as "unchanged", so the job would run as root. */
   if (owner.uid == UINT32_MAX || owner.gid == UINT32_MAX) {
     errno = EINVAL;
     refuse(id, "cannot start the job");
@@ -184,13 +184,13 @@ void jobs_reap(void) {
     const pid_t pid = wait4(-1, &status, WNOHANG, &usage);
     if (pid <= 0) return;
     struct job *job = job_of_pid(pid);
-    if (job == NULL) continue; /* left by a job, and ours as we are its nearest subreaper */
+    if (job == NULL) continue; /* an orphan of a job, inherited because mexecd is a subreaper */
     if (job->migratable != NULL) migratable_reaped(job, status, &usage);
     else job_exited(job, status, &usage);
   }
 }
 
-/* Output that nobody has fetched yet, as the agent is behind. */
+/* Returns whether the job's pipes hold unread output, which happens when the agent is slow. */
 static bool has_unread(const struct job *job) {
   struct pollfd files[2] = {{.fd = job->out[0].file, .events = POLLIN}, {.fd = job->out[1].file, .events = POLLIN}};
   return poll(files, 2, 0) > 0 && ((files[0].revents | files[1].revents) & POLLIN) != 0;
@@ -207,7 +207,7 @@ int jobs_check_ending(void) {
         job->killed = true;
         group_kill(job->group);
       } else if (!has_unread(job)) {
-        /* Somebody outside the job has its outputs, and has nothing to say. */
+        /* A process outside the job keeps the output pipes open, but has written nothing. */
         end_job(job);
         continue;
       }
@@ -220,17 +220,17 @@ int jobs_check_ending(void) {
 
 static void signal_job(const struct job *job, const uint8_t *payload, size_t length) {
   if (length != 1 || payload[0] < 1 || payload[0] > 64 || job->reaped) return;
-  /* A session's only process group is an orphaned one, which the kernel does not stop by SIGTSTP. */
+  /* The job's process group is orphaned (it is alone in its session), and the kernel does not stop such a group on SIGTSTP. */
   const int number = payload[0] == SIGTSTP ? SIGSTOP : payload[0];
   if (job->migratable != NULL) migratable_signal(job, number);
-  /* A child that was made just now may not have its session yet. */
+  /* A child that has only just been forked may not have called setsid yet. */
   else if (kill(-job->pid, number) != 0 && errno == ESRCH) kill(job->pid, number);
 }
 
 static void kill_job(struct job *job) {
   group_kill(job->group);
   job->killed = true;
-  /* Nobody hears it any more. */
+  /* No client reads the output any more. */
   close_endpoint(&job->out[0]);
   close_endpoint(&job->out[1]);
   finish(job);
@@ -255,12 +255,12 @@ static void tell_usage(const struct job *job) {
 
 void job_take_frame(enum frame type, uint32_t id, const uint8_t *payload, size_t length) {
   struct job *job = job_of(id);
-  /* It may have ended meanwhile. */
+  /* The job may have exited while the frame was in transit. */
   if (job == NULL) return;
   switch (type) {
     case FRAME_STDIN:
       if (job->in.file < 0 || job->input_ends) return;
-      /* More than was granted: somebody else than mexec, who would have our memory. */
+      /* mexec never exceeds its credit. Another client that does could exhaust mexecd's memory. */
       if (job->input.length + length > WINDOW_BYTES) {
         kill_job(job);
         return;

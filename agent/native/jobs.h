@@ -1,24 +1,24 @@
-/* The jobs of this machine: processes that the agent has had made, each with a number that the agent gave it. */
+/* The jobs on this machine: processes that mexecd starts for the agent. The agent assigns their IDs. */
 #ifndef PROVISION_JOBS_H
 #define PROVISION_JOBS_H
 
 #include "endpoint.h"
 #include "wire.h"
 
-/* Before the first of them. False with errno set. */
+/* Must be called before the first job starts. Returns false with errno set on failure. */
 bool jobs_begin(void);
 
-/* Payloads of SPAWN and RESTORE. Failures are reported to the agent. */
+/* Handle SPAWN and RESTORE frames. Failures are reported to the agent. */
 void job_spawn(uint32_t id, uint8_t *payload, size_t length, bool migratable);
 void job_restore(uint32_t id, uint8_t *payload, size_t length);
-/* Any other frame of the agent for a job; nothing where it has ended meanwhile. */
+/* Handles any other frame that the agent sends for a job. Ignores it if the job no longer exists. */
 void job_take_frame(enum frame type, uint32_t id, const uint8_t *payload, size_t length);
-/* Something has happened at one of a job's streams. */
+/* Handles an epoll event on one of a job's streams. */
 void job_serve(struct endpoint *endpoint, uint32_t events);
 
-/* Takes note of processes that have ended. Frees jobs: no event still to be served may have one of them. */
+/* Reaps exited processes. This frees jobs, so do not call it while epoll events are still pending. */
 void jobs_reap(void);
-/* Ends jobs whose command has ended and whose outputs have not. Returns ms until it is to be called again, or -1. */
+/* Kills jobs whose output stays open after their command has exited. Returns the ms until the next call is due, or -1. */
 int jobs_check_ending(void);
 
 #endif

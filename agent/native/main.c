@@ -1,4 +1,4 @@
-/* One program with several names: mexec, mps, mkill, mpmake for users, mexecd for the agent, sh for make. */
+/* A multi-call program. It runs as mexec, mps, mkill and mpmake for users, as mexecd for the agent, and as sh for make. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <getopt.h>
@@ -23,7 +23,7 @@ static unsigned long whole_number(const char *program, const char *option, const
   return number;
 }
 
-/* MiB, rounded up. */
+/* Parses a size such as 500M or 2G. Returns MiB, rounded up. */
 static uint64_t memory_size(const char *text) {
   char *end;
   errno = 0;
@@ -51,7 +51,7 @@ static bool always_goes(const char *entry) {
   return strncmp(entry, "LC_", 3) == 0;
 }
 
-/* The environment as the words of -e have it. */
+/* Builds the command's environment from the -e options: NAME=VALUE sets a variable, and NAME selects one to pass on. */
 static char **chosen_environment(char **words, size_t count) {
   size_t before = 0, kept = 0;
   bool some_only = false;

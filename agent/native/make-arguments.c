@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Short options of GNU make 4.4 that take an argument, always or if it is a number. */
+/* Short options of GNU make 4.4 that take an argument. -l takes the next argument only if it is a number. */
 static const char with_argument[] = "CEfIloW";
 
 static bool is_number(const char *text) {
@@ -32,7 +32,7 @@ static void read_long(struct make_arguments *found, const char *word) {
   if (is_long(word, "--silent") || is_long(word, "--quiet")) found->silent = true;
 }
 
-/* Copies the letters but for j and its number. True when the option's argument is the next word. */
+/* Copies a group of short options without -j and its number. Returns true if the last option's value is the next argument. */
 static bool read_short(struct make_arguments *found, const char *word, const char *next, char *copy, bool *takes_number) {
   char *to = copy;
   *to++ = '-';

@@ -1,14 +1,14 @@
-/* Make's command line, as far as mpmake must know it: pure. */
+/* Parses the parts of make's command line that mpmake needs. Does no I/O. */
 #ifndef PROVISION_MAKE_ARGUMENTS_H
 #define PROVISION_MAKE_ARGUMENTS_H
 
 #include <stdbool.h>
 
 struct make_arguments {
-  char **words;  /* all but -j, with room for one more and NULL; the first is free */
+  char **words;  /* all arguments except -j, with space for one more and NULL; words[0] is reserved for the program */
   int count;
-  unsigned jobs; /* 0: not said, or without a number */
-  bool passive;  /* runs no recipes: -n, -q, -t, -v, -h; -p prints */
+  unsigned jobs; /* value of -j; 0 if -j is absent or has no number */
+  bool passive;  /* make runs no recipes (-n, -q, -t, -v, -h) or prints its database (-p); nothing is distributed */
   bool silent;
 };
 

@@ -46,7 +46,7 @@ void migratable_free(struct job *job) {
   free(job->migratable);
 }
 
-/* Completes the job's descriptors with the status pipe, and records which pipes they are. */
+/* Creates the status pipe as the job's fourth descriptor, and records the inodes of all four pipes. */
 static bool add_status_pipe(struct migratable *migratable, int files[4]) {
   int ends[2];
   if (!job_make_pipe(ends, 1, &root)) return false;
@@ -146,7 +146,7 @@ bool migratable_start(struct job *job, const struct process *process, const stru
   return finish_start(job, files, true);
 }
 
-/* Returns the offset behind the arguments, or 0 if they are malformed. */
+/* Returns the offset after the arguments, or 0 if they are malformed. */
 static size_t take_arguments(uint8_t *payload, size_t length, char **arguments) {
   const uint32_t count = length < 12 ? 0 : read32(payload + 8);
   if (count == 0 || count > RESTORE_ARGUMENTS_MOST) return 0;
@@ -237,7 +237,7 @@ static void command_exited(struct job *job, int status, const struct rusage *usa
   job_exited(job, status, usage);
 }
 
-/* True if init has reported the command's exit; the job may have been freed then. */
+/* Returns true if init has reported the command's exit. In that case the job may have been freed. */
 static bool read_status(struct job *job) {
   struct endpoint *status = &job->migratable->status;
   struct init_report report;
@@ -275,7 +275,7 @@ void migratable_reaped(struct job *job, int status, const struct rusage *usage) 
     /* Init was killed, and the kernel has killed the command with it. */
     command_exited(job, status, usage);
   } else if (status == 0 && migratable->init > 0) {
-    /* CRIU has left init to its nearest subreaper, which is mexecd. */
+    /* CRIU has exited, so init is now a child of mexecd, the nearest subreaper. */
     migratable->restoring = false;
     job->pid = migratable->init;
     tell_running(job);

@@ -6,9 +6,9 @@
 
 struct migratable {
   struct job *job;
-  struct endpoint status; /* init's report */
-  struct endpoint gate;   /* of a restore: CRIU's action script writes init's PID to it, */
-  int release;            /* and then waits for a line from this pipe */
+  struct endpoint status; /* pipe on which init reports the command's exit */
+  struct endpoint gate;   /* during a restore, CRIU's action script writes init's PID to this pipe */
+  int release;            /* the action script then waits for a line from this pipe */
   uint64_t inodes[4];     /* of the pipes for stdin, stdout, stderr and status; 0 where there is none */
   pid_t init;             /* 0 until a restore has created it. job->pid is CRIU while `restoring` */
   bool restoring, held;
@@ -17,7 +17,7 @@ struct migratable {
 
 /* Like job_start, but under an init process in new PID and time namespaces. */
 bool migratable_start(struct job *job, const struct process *process, const struct owner *owner);
-/* Starts CRIU as the payload of RESTORE specifies. The job stays held until RESUME. False with errno set. */
+/* Starts CRIU as the RESTORE payload specifies. The job stays held until RESUME. Returns false with errno set on failure. */
 bool migratable_restore(struct job *job, uint8_t *payload, size_t length);
 void migratable_free(struct job *job);
 
@@ -28,12 +28,12 @@ void migratable_signal(const struct job *job, int number);
 
 /* Reads the status pipes and gates of all jobs. May free jobs. */
 void migratable_poll(void);
-/* job->pid has exited. May free the job. */
+/* Handles the exit of job->pid. May free the job. */
 void migratable_reaped(struct job *job, int status, const struct rusage *usage);
 
-/* Appends the state of the job's three streams, without changing it. False with errno set. */
+/* Appends the state of the job's three streams, without changing it. Returns false with errno set on failure. */
 bool snapshot_take(const struct job *job, struct buffer *snapshot);
-/* Creates pipes in that state. `streams` gets the job's ends, and is left as it is for streams without a pipe. False with errno set. */
+/* Recreates the pipes from a snapshot and stores the job's ends in `streams`; entries without a pipe are unchanged. Failures set errno. */
 bool snapshot_load(struct job *job, const uint8_t *snapshot, size_t length, const struct owner *owner, int streams[3]);
 
 #endif

@@ -1,4 +1,4 @@
-/* What mpmake knows of the other nodes: the load, as the agent of this machine tells it. */
+/* Receives the cluster's load from the local agent and derives the number of remote slots from it. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 #include "client.h"
 #include "mpmake.h"
 
-/* Each is a process of the kernel's here that waits. */
+/* Maximum number of remote slots. It is limited because each remote recipe keeps a waiting process on this machine. */
 #define PLACES_MOST 2048
 
 int view_begin(bool any_architecture) {

@@ -1,10 +1,11 @@
 /*
- * mpmake: make, with the recipes spread over the cluster.
+ * mpmake runs make and distributes the recipes over the cluster.
  *
- * Make is the one of the machine, unpatched, with our shell for its recipes (mpsh.c) by a makefile in MAKEFILES, which reaches the makes that it
- * starts as well. (--eval would do the same, but puts words into MAKEFLAGS that makefiles look through: Kbuild would find an `s` in it, and be silent.)
- * mpmake is make's jobserver: the pipe has a token for every place in the cluster but the one that make has itself, more or fewer as the load goes.
- * Where a line runs is answered to our shell on a socket; a line has its place until the process that asked has ended, seen by its pidfd.
+ * It uses the machine's unpatched make. A makefile in MAKEFILES sets mpmake's shell (mpsh.c) for all recipes, including those of
+ * sub-makes. (--eval would work too, but it adds text to MAKEFLAGS, which makefiles search: Kbuild would find an `s` and build
+ * silently.)
+ * mpmake is make's jobserver. The pipe holds one token per slot in the cluster, minus make's implicit one, and follows the load.
+ * The shell asks mpmake over a socket where to run each recipe line. The line holds its slot until a pidfd reports the shell's exit.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -36,10 +37,9 @@
 #include "signals.h"
 
 #define PROGRESS_SECONDS 0.25
-/* Linux has pidfds since 5.3. Without them, the processes of lines are polled at this interval. */
+/* Linux has pidfds since 5.3. Without them, mpmake polls the processes of recipe lines at this interval. */
 #define PROCESS_POLL_MS 10
 
-/* On a clock that nobody sets. */
 static double now_seconds(void) {
   struct timespec time;
   clock_gettime(CLOCK_MONOTONIC, &time);
@@ -66,7 +66,7 @@ static void adjust_tokens(struct driver *driver) {
   for (; driver->tokens < wanted; driver->tokens++)
     if (write(driver->token_pipe[1], "+", 1) != 1) return;
   while (driver->tokens > wanted) {
-    /* Reopened, since O_NONBLOCK on what make has would be make's too; and a make may take the token before us. */
+    /* make may take the token first, so the read must not block. The pipe is reopened, or O_NONBLOCK would affect make too. */
     struct pollfd ready = {.fd = driver->token_pipe[0], .events = POLLIN};
     char token;
     if (poll(&ready, 1, 0) != 1) return;
@@ -80,9 +80,9 @@ static void adjust_tokens(struct driver *driver) {
   }
 }
 
-/* --- What is shown -------------------------------------------------------------------------------------------------- */
+/* --- Recipe lines and progress -------------------------------------------------------------------------------------- */
 
-/* False: it says nothing that we know. It sends at once, and is ours. */
+/* Returns false if the request is missing or malformed. Blocking briefly is safe, because mpmake's shell sends it immediately. */
 static bool read_question(int connection, struct running *line, struct recipe_question *question) {
   struct pollfd ready = {.fd = connection, .events = POLLIN};
   if (poll(&ready, 1, 1000) != 1) return false;
@@ -116,7 +116,7 @@ static void line_returned(struct driver *driver, pid_t pid, const struct recipe_
   fprintf(stderr, "mpmake: warning: a node lacks a program that the recipe for %.127s needs (%.31s); such recipes run on this machine\n", question->target, question->command);
 }
 
-/* A line of a recipe has come and asks, or tells. */
+/* Accepts a connection from a recipe's shell, which requests a slot or only reports the directories that it may change. */
 static void line_accept(struct driver *driver) {
   struct ucred peer;
   socklen_t size = sizeof peer;
@@ -133,16 +133,16 @@ static void line_accept(struct driver *driver) {
       driver->running[driver->running_count++] = line;
       return;
     }
-    /* It has ended already, being one that does not wait for us. */
+    /* The process has already exited. A RECIPE_AT_ONCE line does not wait for a response. */
     news_add(&driver->news, line.touched, line.touched_length, now_seconds());
   }
-  /* Hung up on: it runs here. */
+  /* When the connection closes without a response, the shell runs the line locally. */
   close(connection);
   if (line.process >= 0) close(line.process);
   free(line.touched);
 }
 
-/* Answers those for which there is a place, the longest waiting first. */
+/* Responds to each waiting line for which a slot is free, oldest first. */
 static void lines_answer(struct driver *driver) {
   static char answer[NEWS_BYTES];
   for (unsigned i = 0; i < driver->running_count; i++) {
@@ -162,7 +162,7 @@ static void lines_answer(struct driver *driver) {
   }
 }
 
-/* The process that asked has ended, and gives its place back. */
+/* Releases the slot of a line whose process has exited, and records its duration and the directories that it may have changed. */
 static void line_end(struct driver *driver, unsigned index) {
   struct running *line = &driver->running[index];
   news_add(&driver->news, line->touched, line->touched_length, now_seconds());
@@ -198,13 +198,13 @@ static void sum_up(const struct driver *driver) {
 /* --- Make ----------------------------------------------------------------------------------------------------------- */
 
 /*
- * The makefile before all others. The SHELL and .SHELLFLAGS that the makefiles set are hidden by ours for every target, but not for one whose patterns have not
- * been looked up: while a makefile is read they are not, and what $(eval) does is reading. So the inner $(SHELL) is the makefiles' own. (`+=` to
- * .SHELLFLAGS would do with 4.3; 4.4.1 takes the last part alone.) MAKEFILE_LIST is emptied
- * for those that look for themselves at its first place.
+ * Creates the makefile that make reads before all others. It overrides SHELL and .SHELLFLAGS for every target through the pattern `%`.
+ * make does not apply pattern-specific variables while it parses, and $(eval) counts as parsing, so the inner $(SHELL) expands to the
+ * project's own value. (`+=` on .SHELLFLAGS would work with make 4.3, but 4.4.1 uses only the appended part.) MAKEFILE_LIST is cleared
+ * for makefiles that expect to be its first entry.
  *
- * make 4.3, unless patched as in Debian and EL, leaves an inherited jobserver open in every line until it has run a recursive one.
- * All lines would then look recursive and stay here, so it runs one first, to remake an optional makefile.
+ * make 4.3, unless patched as in Debian and EL, leaves an inherited jobserver open in every line until it has run a recursive one. All
+ * lines would then look recursive and run locally, so this makefile first runs a recursive line that remakes an optional makefile.
  */
 static void make_first_makefile(char *path, size_t size, const char *shell) {
   const int file = memfd_create("mpmake", 0);
@@ -246,7 +246,7 @@ static void set_environment(const struct driver *driver, const char *socket_name
   setenv("MAKEFLAGS", text, 1);
 }
 
-/* A descriptor for each line that runs. Make gets the limit that we had. */
+/* mpmake needs a descriptor for each running line. `before` receives the original limit, which is restored for make. */
 static void raise_file_limit(struct rlimit *before) {
   if (getrlimit(RLIMIT_NOFILE, before) != 0 || before->rlim_cur >= 2 * RUNNING_MOST) return;
   const rlim_t wanted = before->rlim_max < 2 * RUNNING_MOST ? before->rlim_max : 2 * RUNNING_MOST;
@@ -255,7 +255,7 @@ static void raise_file_limit(struct rlimit *before) {
 
 static void start_make(struct driver *driver, char **words, const sigset_t *before) {
   const pid_t parent = getpid();
-  /* Quicker than fork; until make is there, nothing here has to run. */
+  /* vfork is faster than fork, and the parent has nothing to do until make has started. */
   driver->make = vfork();
   if (driver->make != 0) return;
   prctl(PR_SET_PDEATHSIG, SIGTERM);
@@ -267,7 +267,8 @@ static void start_make(struct driver *driver, char **words, const sigset_t *befo
   become_make(words);
 }
 
-/* True when make has ended. The terminal's Ctrl-C make has had itself, and a second would end it before it has tidied up. */
+/* Returns true when make has exited. Forwards only signals sent by a process: make receives the terminal's Ctrl-C directly, and a second
+ * signal would kill it before it has cleaned up. */
 static bool take_signal(struct driver *driver, int *status) {
   struct signalfd_siginfo signal_info;
   if (read(driver->signals, &signal_info, sizeof signal_info) != sizeof signal_info) return false;
@@ -290,7 +291,7 @@ static int serve(struct driver *driver) {
     if (poll(files, 3 + count, count > 0 && driver->running[0].process < 0 ? PROCESS_POLL_MS : -1) < 0) continue;
     if (files[1].revents != 0) {
       line_accept(driver);
-      /* Lines that it comes after have ended by now, perhaps since we looked: what they wrote is news for it. */
+      /* The new line's prerequisites may have exited since the last poll. Poll again, so that the response lists their directories. */
       if (count > 0) poll(files + 3, count, 0);
     }
     for (unsigned i = count; i-- > 0;)
@@ -303,7 +304,7 @@ static int serve(struct driver *driver) {
   }
 }
 
-/* The shell of recipes, mpmake/sh beside this program: a name that make knows. Whether make could use it: its path goes into a makefile. */
+/* Finds the recipe shell, mpmake/sh beside this program. Returns false if it is missing or its path is unsafe in a makefile. */
 static bool shell_path(char *path, size_t size) {
   const ssize_t length = readlink("/proc/self/exe", path, size - 1);
   if (length < 0) return false;
@@ -357,7 +358,7 @@ int mpmake_main(int argc, char **argv) {
   arguments.words[0] = getenv("MPMAKE_MAKE") != NULL ? getenv("MPMAKE_MAKE") : "make";
   driver.slots.here = processors();
   driver.limit = arguments.jobs;
-  /* Within an mpmake the jobs are the outer one's; in nothing that is only shown or asked there is anything to spread. */
+  /* Runs plain make with options such as -n, with -j1, or inside another mpmake, which already distributes the recipes. */
   if (arguments.passive || driver.limit == 1 || getenv(RECIPE_SOCKET) != NULL) {
     argv[0] = arguments.words[0];
     become_make(argv);

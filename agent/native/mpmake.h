@@ -1,4 +1,4 @@
-/* What mpmake keeps while make runs, for the files that do it. */
+/* mpmake's state while make runs, shared by mpmake.c and mpmake-view.c. */
 #ifndef PROVISION_MPMAKE_H
 #define PROVISION_MPMAKE_H
 
@@ -23,15 +23,15 @@ struct running {
   char command[32];
   enum slots_choice choice;
   double since;
-  char *touched; /* directories that it may change */
+  char *touched; /* directories that the line may change */
   size_t touched_length;
 };
 
 struct driver {
   struct slots slots;
   struct running running[RUNNING_MOST];
-  unsigned running_count, limit; /* of -j; 0: as many as there are places */
-  unsigned tokens;               /* in the pipe or with makes */
+  unsigned running_count, limit; /* `limit` is the value of -j; 0: use all slots */
+  unsigned tokens;               /* jobserver tokens in the pipe or held by make processes */
   int token_pipe[2], listener, signals, agent;
   pid_t make;
   struct buffer view; /* incomplete message from the agent */
@@ -42,9 +42,9 @@ struct driver {
   struct rlimit files_before;
 };
 
-/* Asks the agent for the load, which it tells from then on. Returns its socket, or -1 where there is none. */
+/* Subscribes to the agent's load reports. Returns the socket, or -1 if there is no agent. */
 int view_begin(bool any_architecture);
-/* Takes what has come, and from it how many recipes may be elsewhere; none where the agent has gone. */
+/* Reads load reports and updates the number of remote slots. Sets it to 0 if the agent has disconnected. */
 void view_read(struct driver *driver);
 
 #endif

@@ -1,17 +1,17 @@
 /*
- * The shell of mpmake's recipes: asks mpmake where a line may run, and runs it there.
+ * The shell for mpmake's recipes. It asks mpmake where a recipe line may run, and runs it there.
  *
- * Tried with GNU make 4.2.1 (EL 8), 4.3 (Debian 12) and 4.4.1 (Debian 13):
- * - `%: override SHELL := …` gives us the lines of recipes and no $(shell …) of a makefile that is being read. It goes before a makefile's own
- *   SHELL and one of the command line; a target's own SHELL goes before it, and such a target then runs here as always.
- * - `%: .SHELLFLAGS = …` goes before the makefile's own flags. Those and its SHELL, which we hide, are read by an assignment to a variable of
- *   a target that has no pattern yet (see mpmake.c), and come as `-ec --mpmake-shell /bin/bash -- LINE`.
- * - `%: export MPMAKE_TARGET = $@` gives the target's name, whatever characters it has; within .SHELLFLAGS make would take quotes apart.
- * - $(shell …) within a recipe comes here too. 4.3 gives it make's own environment, so it has no MPMAKE_TARGET. 4.4.1 gives it that of the
- *   recipe, MAKELEVEL and all; but its standard output is a pipe whose other end make has.
- * - Lines with + or $(MAKE) are recognized by the jobserver: both ends of its pipe are open in them and in no other line. So the jobserver is a pipe
- *   with 4.4.1 too, as mpmake makes it.
- * - make wants a shell by a name it knows to take @, - and + out of .ONESHELL recipes: we are called `sh`.
+ * It relies on this behaviour, tested with GNU make 4.2.1 (EL 8), 4.3 (Debian 12) and 4.4.1 (Debian 13):
+ * - `%: override SHELL := …` applies to recipe lines, but not to $(shell …) while a makefile is parsed. It overrides a SHELL from the
+ *   makefile or the command line. A target-specific SHELL takes precedence, and such a target runs locally as usual.
+ * - `%: .SHELLFLAGS = …` overrides the makefile's flags. mpmake.c recovers the original flags and SHELL through a target-specific
+ *   assignment, to which patterns do not apply yet. They arrive here as `-ec --mpmake-shell /bin/bash -- LINE`.
+ * - `%: export MPMAKE_TARGET = $@` passes any target name intact. In .SHELLFLAGS, make would interpret quotes in the name.
+ * - $(shell …) inside a recipe also uses this shell. make 4.3 gives it make's own environment, without MPMAKE_TARGET. make 4.4.1 gives
+ *   it the recipe's environment, including MAKELEVEL, but it can be recognized by its standard output: a pipe that make reads.
+ * - Only lines with + or $(MAKE) have both ends of the jobserver pipe open, which identifies them. For this reason mpmake uses an
+ *   anonymous pipe as the jobserver with make 4.4.1 too.
+ * - make strips @, - and + from .ONESHELL recipes only if it knows the shell's name, so this program is named `sh`.
  */
 #define _GNU_SOURCE
 #include <dirent.h>
@@ -46,12 +46,12 @@ extern char **environ;
 struct line {
   char **shell;  /* program and its first arguments */
   int shell_count;
-  char **flags;  /* of the shell, before the script */
+  char **flags;  /* shell options that precede the script */
   int flag_count;
   const char *script, *target;
 };
 
-/* FLAGS… --mpmake-shell SHELL… -- SCRIPT. False for anything else. */
+/* Parses FLAGS… --mpmake-shell SHELL… -- SCRIPT. Returns false if the arguments have another form. */
 static bool take_apart(int argc, char **argv, struct line *line) {
   int at = 1;
   while (at < argc && strcmp(argv[at], "--mpmake-shell") != 0) at++;
@@ -62,7 +62,7 @@ static bool take_apart(int argc, char **argv, struct line *line) {
   return true;
 }
 
-/* What make would start: the shell, or for a line that needs none its program. */
+/* Returns the argv that make would execute: the shell, or the program itself if the line needs no shell. */
 static char **words_of(const struct line *line) {
   const bool usual = line->shell_count == 1 && strcmp(line->shell[0], "/bin/sh") == 0 && line->flag_count == 1 && (strcmp(line->flags[0], "-c") == 0 || strcmp(line->flags[0], "-ec") == 0);
   char **words = usual ? plain_words(line->script) : NULL;
@@ -84,7 +84,7 @@ static _Noreturn void become(char **words) {
 
 static _Noreturn void run_here(const struct line *line) { become(words_of(line)); }
 
-/* True where our standard output is a pipe that our parent reads: it is make, and this $(shell …). */
+/* Returns true if the parent (make) reads this process's standard output through a pipe, which identifies a $(shell …) call. */
 static bool is_read_by_parent(void) {
   struct stat ours, theirs;
   char path[64];
@@ -95,7 +95,7 @@ static bool is_read_by_parent(void) {
   bool found = false;
   for (struct dirent *entry; !found && (entry = readdir(files)) != NULL;) {
     if (fstatat(dirfd(files), entry->d_name, &theirs, 0) != 0 || theirs.st_ino != ours.st_ino || theirs.st_dev != ours.st_dev) continue;
-    /* The link's own mode says how it is open: r-x for a reading end. */
+    /* The mode of the /proc symlink shows how the file was opened: r-x is the read end. */
     struct stat link;
     found = fstatat(dirfd(files), entry->d_name, &link, AT_SYMLINK_NOFOLLOW) == 0 && (link.st_mode & S_IWUSR) == 0;
   }
@@ -108,7 +108,7 @@ static bool is_pipe(int file, unsigned long inode) {
   return fstat(file, &status) == 0 && S_ISFIFO(status.st_mode) && status.st_ino == inode;
 }
 
-/* Whether make has given this line the jobserver. */
+/* Returns whether make has passed the jobserver to this line, which marks it as recursive. */
 static bool has_jobserver(unsigned long inode) {
   const char *flags = getenv("MAKEFLAGS");
   int from, to;
@@ -117,7 +117,7 @@ static bool has_jobserver(unsigned long inode) {
   return last != NULL && sscanf(last, "--jobserver-auth=%d,%d", &from, &to) == 2 && from >= 0 && is_pipe(from, inode) && is_pipe(to, inode);
 }
 
-/* Connects to mpmake. -1 where it has gone. */
+/* Connects to mpmake. Returns -1 if mpmake has exited. */
 static int connect_driver(const char *name) {
   struct sockaddr_un address = {.sun_family = AF_UNIX};
   const size_t length = strcspn(name, ":");
@@ -129,7 +129,7 @@ static int connect_driver(const char *name) {
   return -1;
 }
 
-/* mpmake's answer, with the news behind it; here where it has gone, as make would. */
+/* Asks mpmake where to run the line. Returns the answer byte followed by the changed directories, or ANSWER_HERE if mpmake is gone. */
 static const char *ask(const char *name, const struct recipe *recipe, const struct line *line, bool again) {
   static struct recipe_question question;
   static char answer[NEWS_BYTES + 1];
@@ -167,7 +167,7 @@ static void pass_on(int number) {
   if (waited_for > 0) kill(waited_for, number);
 }
 
-/* Make ends the process it has started, which is this one. `options`: to run elsewhere; NULL: here. */
+/* Runs the line in a child and forwards signals to it, because make signals only this process. NULL `options` runs it locally. */
 static int run_and_wait(char **words, const struct run_options *options) {
   static const int passed[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
   struct sigaction action = {.sa_handler = pass_on}, before[4];
@@ -205,7 +205,7 @@ static bool is_installed(const char *program) {
   return false;
 }
 
-/* Tells the node which of the line's programs exist here. Other words may be builtins or functions of the shell. */
+/* Lists for the node those programs of the line that are installed here. Other commands may be shell builtins or functions. */
 static void name_programs(const struct recipe *recipe) {
   char all[sizeof recipe->programs], installed[sizeof recipe->programs] = "";
   strcpy(all, recipe->programs);
@@ -239,9 +239,10 @@ static int run_on_node(int argc, char **argv) {
   return 0;
 }
 
-/* --- Here ---------------------------------------------------------------------------------------------------------- */
+/* --- On the home node ---------------------------------------------------------------------------------------------- */
 
-/* Numbers of descriptors and files of one machine are nothing for another. Without the jobserver `-j` alone would let a make begin all at once. */
+/* Removes descriptor numbers and paths that are valid only on this machine. Also removes -j, because without the jobserver it would let
+ * a remote make start unlimited jobs. */
 static void clean_environment(void) {
   const char *flags = getenv("MAKEFLAGS"), *files = getenv(RECIPE_MAKEFILES);
   if (flags != NULL) {
@@ -265,13 +266,13 @@ static void clean_environment(void) {
   unsetenv(RECIPE_NODE_SHELL);
 }
 
-/* What the line has made of the target is taken away, as make itself does with a recipe that was broken off. */
+/* Deletes the target if the failed attempt created or changed it, as make does after an interrupted recipe. */
 static bool undo(const char *target, bool was_there, const struct stat *before) {
   struct stat now;
   if (stat(target, &now) != 0 || !S_ISREG(now.st_mode)) return true;
   if (!was_there) return unlink(target) == 0;
   const bool same = now.st_ino == before->st_ino && now.st_size == before->st_size && now.st_mtim.tv_sec == before->st_mtim.tv_sec && now.st_mtim.tv_nsec == before->st_mtim.tv_nsec;
-  /* Lines that add to what was there never leave home, so this one rewrites it. */
+  /* Lines that modify a file in place always run locally, so this line recreates the whole target. */
   return same || unlink(target) == 0;
 }
 
@@ -284,7 +285,7 @@ static void run_away(const struct line *line, const struct recipe *recipe, const
   before[count++] = "--mpmake-node";
   before[count++] = (char *)line->target;
   before[count++] = (char *)news;
-  /* The other end takes the words apart as we did. */
+  /* The shell on the node parses these arguments with take_apart too. */
   char **words = calloc((size_t)(count + line->flag_count + line->shell_count + 4), sizeof *words);
   if (words == NULL) abort();
   int at = 0;
@@ -299,10 +300,10 @@ static void run_away(const struct line *line, const struct recipe *recipe, const
   const char *architecture = getenv(RECIPE_ANY_ARCHITECTURE) == NULL ? NULL : "any";
   clean_environment();
   name_programs(recipe);
-  /* The child tells of it. */
+  /* Shared memory, so that the child can report a lost job. */
   struct run_loss *loss = mmap(NULL, sizeof *loss, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   if (loss == MAP_FAILED) abort();
-  /* Which of many recipes has it nobody knows, and mexec would take more of it than the line reads. */
+  /* Remote lines get no stdin: it is unknown which recipe should read it, and mexec would consume more than the line reads. */
   const struct run_options options = {.arguments = words, .architecture = architecture, .target = line->target, .command = recipe->command, .loss = loss, .recipe = true, .no_stdin = true};
   for (int tries = 0; tries < TRIES_AWAY; tries++) {
     status = run_and_wait(NULL, &options);

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* acdirmax of mounts that do not say (nfs(5)), and some. Mounts that believe for longer than this are not for builds. */
+/* The default acdirmax (nfs(5)) plus a margin. Builds on mounts with a longer cache time are not supported. */
 #define OLDEST_SECONDS 62
 
 void news_add(struct news *news, const char *directories, size_t length, double now) {
@@ -49,7 +49,7 @@ void news_tell(struct news *news, char *text, size_t size, double now) {
   size_t fit = 0, used = 1;
   forget_old(news, now);
   if (news->count > 0) qsort(news->entries, news->count, sizeof *news->entries, newest_first);
-  /* A number of five digits, a space, a newline. */
+  /* The 8 extra bytes per entry cover a five-digit age, a space and a newline. */
   while (fit < news->count && used + strlen(news->entries[fit].path) + 8 <= size) used += strlen(news->entries[fit++].path) + 8;
   if (fit > 0) qsort(news->entries, fit, sizeof *news->entries, shortest_first);
   char *to = text;

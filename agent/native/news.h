@@ -1,4 +1,4 @@
-/* Where lines of the build have written of late: pure. */
+/* The list of directories that the build has recently written to. Does no I/O. */
 #ifndef PROVISION_NEWS_H
 #define PROVISION_NEWS_H
 
@@ -6,7 +6,7 @@
 
 struct news_entry {
   char *path;
-  double at; /* seconds */
+  double at; /* time of the last change, in seconds */
 };
 
 struct news {
@@ -14,10 +14,10 @@ struct news {
   size_t count, capacity;
 };
 
-/* A line has ended that may have changed these directories: each with a NUL at its end. */
+/* Records the directories that a finished recipe line may have changed. Each path is NUL-terminated. */
 void news_add(struct news *news, const char *directories, size_t length, double now);
 
-/* MS PATH, one a line, the outer directories first; ends with a NUL. What is too old for any node to have missed is forgotten. */
+/* Writes one line "AGE_MS PATH" per directory, parents first, and a NUL. Drops entries that are older than any node's NFS cache. */
 void news_tell(struct news *news, char *text, size_t size, double now);
 
 #endif

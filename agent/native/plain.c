@@ -1,7 +1,5 @@
-/*
- * Lines that make starts without a shell, by the rules of its construct_command_argv_internal (job.c, 4.3 and 4.4.1) for /bin/sh. They are more than
- * quicker so: `echo 'a\tb'` is another program's work then, which prints other bytes than the shell's own echo.
- */
+/* Recognizes the lines that make runs without a shell, by the rules of construct_command_argv_internal for /bin/sh (job.c, make 4.3 and
+ * 4.4.1). This affects results, not only speed: for `echo 'a\tb'`, /bin/echo and the shell's builtin print different bytes. */
 #define _GNU_SOURCE
 #include "plain.h"
 
@@ -23,7 +21,7 @@ static bool is_of_the_shell(const char *word) {
 
 static const char *behind_blanks(const char *at) { return at + strspn(at, " \t"); }
 
-/* One word without its quotes into `to`; where it ends, or NULL where a shell is wanted. `assigns`: an equals sign would be one to the shell. */
+/* Copies one unquoted word to `to`. Returns its end, or NULL if it needs a shell. If `assigns` is set, "=" needs a shell too. */
 static const char *take_word(const char *at, char **to, bool assigns) {
   for (; *at != '\0' && *at != ' ' && *at != '\t'; at++) {
     if (*at == '\'') {
@@ -44,7 +42,7 @@ static const char *take_word(const char *at, char **to, bool assigns) {
 char **plain_words(const char *script) {
   if (strchr(script, '\n') != NULL) return NULL;
   const size_t length = strlen(script);
-  /* Each word has a blank behind it or the end. */
+  /* Each word is followed by a blank or the end of the line, which limits the number of words. */
   char **words = calloc(length / 2 + 2, sizeof *words), *to = malloc(length + 2);
   size_t count = 0;
   if (words == NULL || to == NULL) abort();

@@ -1,7 +1,7 @@
 #ifndef PROVISION_PLAIN_H
 #define PROVISION_PLAIN_H
 
-/* The words of a line that needs no shell, NULL at the end; NULL where it needs one, or is empty. They are the caller's. */
+/* Splits a line into a NULL-terminated argv that the caller owns. Returns NULL if the line is empty or needs a shell. */
 char **plain_words(const char *script);
 
 #endif

@@ -51,7 +51,7 @@ static char *take_string(struct reader *reader) {
 }
 
 static char **take_strings(struct reader *reader, uint32_t count) {
-  /* Each is one byte at least, so a count that is a lie costs no memory. */
+  /* Each string takes at least one byte, so a false count is rejected before memory is allocated for it. */
   if (reader->broken || count > reader->left) {
     reader->broken = true;
     return NULL;
@@ -114,7 +114,7 @@ void process_set_terminal(const struct process *process, int terminal) {
   if (process->control_count == 0 || tcgetattr(terminal, &modes) != 0) return;
   modes.c_iflag = process->modes[0];
   modes.c_oflag = process->modes[1];
-  /* Speed and size of characters are the terminal's own. */
+  /* c_cflag (speed and character size) is not copied: the pseudo-terminal keeps its own. */
   modes.c_lflag = process->modes[3];
   for (uint32_t i = 0; i < process->control_count && i < NCCS; i++) modes.c_cc[i] = process->controls[i];
   tcsetattr(terminal, TCSANOW, &modes);
@@ -135,12 +135,12 @@ static _Noreturn void give_up(int status, const char *format, ...) {
 static void write_file(const char *path, const char *text) {
   const int file = open(path, O_WRONLY | O_CLOEXEC);
   if (file < 0) return;
-  /* A kernel that refuses leaves the process easier to kill than it was at home, no more. */
+  /* A failed write is ignored: it affects only the job's OOM score. */
   if (write(file, text, strlen(text)) < 0) errno = 0;
   close(file);
 }
 
-/* No call of libc's that tells other threads: this is a child with one. */
+/* Uses raw system calls: the libc wrappers would signal the other threads, and this child has only one. */
 static void take_identity(const struct owner *owner) {
   gid_t *groups = must(calloc((size_t)owner->group_count + 1, sizeof *groups));
   for (uint32_t i = 0; i < owner->group_count; i++) groups[i] = read32(owner->groups + 4 * (size_t)i);
@@ -169,17 +169,18 @@ static void take_streams(const struct process *process, const int streams[3]) {
   process_close_files(3);
 }
 
-/* systemd gives the agent a keyring, in which any process that holds it may read everything. The job's own is made as root, since a user may have 200 keys, and more jobs. */
+/* Any process that holds the agent's systemd keyring can read all its keys, so each job gets a new one. It is created as root, because a
+ * user may own only 200 keys but may run more jobs than that. */
 void process_leave_keyring(void) { syscall(SYS_keyctl, KEYCTL_JOIN_SESSION_KEYRING, NULL); }
 
-/* mexecd is nicer to itself, and better protected when memory runs short, than a job may be. */
+/* Drops mexecd's higher priority, its protection from the OOM killer and its keyring, which a job must not inherit. */
 static void leave_privileges(void) {
   setpriority(PRIO_PROCESS, 0, 0);
   write_file("/proc/self/oom_score_adj", "0");
   process_leave_keyring();
 }
 
-/* With the rights of the user, who may have lied about what they are at home: none of this goes beyond what the node allows. */
+/* Runs as the user, so limits and a priority that the client has forged cannot exceed what this node allows. */
 static void take_limits(const struct process *process) {
   for (uint32_t i = 0; i < process->limit_count; i++) {
     const __rlimit_resource_t resource = (__rlimit_resource_t)process->limits[i].resource;
@@ -198,7 +199,7 @@ static void take_signals(const struct process *process) {
     if (i == SIGKILL || i == SIGSTOP) continue;
     signal(i, process->ignored >> (i - 1) & 1 ? SIG_IGN : SIG_DFL);
   }
-  /* As the kernel has it: u64, which libc's type only begins with. */
+  /* Uses the raw system call, because the mask is a u64 as in the kernel, and libc's sigset_t is larger. */
   syscall(SYS_rt_sigprocmask, SIG_SETMASK, &process->blocked, NULL, sizeof process->blocked);
 }
 
@@ -209,7 +210,7 @@ static const char *variable(const struct process *process, const char *name) {
   return NULL;
 }
 
-/* A script without #! goes to the shell, as shells and execvp(3) do it. */
+/* Runs a script that has no #! line with /bin/sh, as shells and execvp(3) do. */
 static void execute_file(const struct process *process, const char *file) {
   execve(file, process->arguments, process->environment);
   if (errno != ENOEXEC) return;
@@ -222,7 +223,7 @@ static void execute_file(const struct process *process, const char *file) {
   execve("/bin/sh", (char **)arguments, process->environment);
 }
 
-/* By the process's own PATH. */
+/* Searches for the program in the job's PATH, not in mexecd's. */
 static void execute(const struct process *process) {
   const char *name = process->arguments[0];
   if (strchr(name, '/') != NULL) {
@@ -260,7 +261,7 @@ _Noreturn void process_become(const struct process *process, const struct owner 
   take_streams(process, streams);
   leave_privileges();
   take_identity(owner);
-  /* As at a login: the keys of a user are there for all that the user runs. */
+  /* Links the user's keyring into the session keyring, as a login does, so that the job can use the user's keys. */
   syscall(SYS_keyctl, KEYCTL_LINK, KEY_SPEC_USER_KEYRING, KEY_SPEC_SESSION_KEYRING);
   take_limits(process);
   if (chdir(process->directory) != 0) give_up(255, "cannot change directory to %s", process->directory);

@@ -1,4 +1,4 @@
-/* A process as it is to be on another node: what PROCESS says, taken apart and carried out. */
+/* Decodes a PROCESS payload and executes the process that it describes. */
 #ifndef PROVISION_PROCESS_H
 #define PROVISION_PROCESS_H
 
@@ -21,7 +21,7 @@ struct process {
   uint32_t control_count;
   const uint8_t *controls;
   const char *directory, *output;
-  /* With NULL at their ends; to be freed. The strings are in the payload. */
+  /* NULL-terminated arrays that process_free releases. The strings point into the payload. */
   char **arguments, **environment;
 };
 
@@ -30,21 +30,21 @@ struct owner {
   const uint8_t *groups; /* u32 each, little-endian */
 };
 
-/* False where the payload is not what PROCESS is to be. */
+/* Returns false if the payload is malformed. */
 bool process_decode(struct process *process, uint8_t *payload, size_t length);
 void process_free(struct process *process);
 
 /*
- * Becomes the process: in a child just made, with its standard streams in `streams` (a terminal: its name's file in all
- * three). Never returns; what is in the way is said on the process's own standard error, with status 126 or 127 as shells have
- * them, or 255 where it is no matter of the command.
+ * Execs the process in a newly forked child. `streams` holds its standard streams (with a terminal, the slave in all three). Never
+ * returns. On failure it prints an error to the job's stderr and exits with 126 or 127 as shells do, or with 255 if the failure was not
+ * caused by the command.
  */
 _Noreturn void process_become(const struct process *process, const struct owner *owner, const int streams[3]);
 
 /* Replaces the session keyring with a new, empty one. */
 void process_leave_keyring(void);
 
-/* Sets a terminal as the client's is. */
+/* Applies the size and modes of the client's terminal to `terminal`. */
 void process_set_terminal(const struct process *process, int terminal);
 
 /* Closes every descriptor from `first`, which is at least 1, upward. */

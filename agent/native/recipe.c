@@ -1,4 +1,4 @@
-/* Which lines of recipes stay at home: decided by their words, since make does not tell. */
+/* Decides from the text of a recipe line whether it must run locally, because make provides no such information. */
 #define _GNU_SOURCE
 #include <ctype.h>
 #include <fnmatch.h>
@@ -15,13 +15,13 @@ static bool listed(const char *word, const char *const *list, size_t count) {
   return false;
 }
 
-/* Done before another node could be asked. */
+/* Commands that finish faster than a remote job could start. */
 static const char *const cheap[] = {
     ":", "[", "basename", "break", "case", "cat", "cd", "chmod", "cmp", "cp", "cut", "dirname", "do", "done", "echo", "elif", "else", "env", "esac",
     "eval", "exit", "expr", "export", "false", "fi", "for", "grep", "head", "if", "in", "install", "ln", "ls", "mkdir", "mv", "printf", "pwd", "read",
     "rm", "rmdir", "sed", "set", "sort", "tail", "test", "then", "touch", "tr", "trap", "true", "umask", "uname", "unset", "until", "wc", "while", "{", "}", "!"};
 
-/* Change a file that is there: begun twice, they may change it twice. */
+/* Programs that modify an existing file, so a retry could apply the change twice. */
 static const char *const in_place[] = {"ar", "patch", "ranlib", "strip", "truncate", "dd", "git", "ed", "objcopy"};
 
 /* Programs that act on this machine or interact with its user. */
@@ -32,7 +32,7 @@ static const char *last_part(const char *path) {
   return slash == NULL ? path : slash + 1;
 }
 
-/* x86_64-linux-gnu-ar, gcc-ar-12 → ar */
+/* Ignores a tool's prefix and version suffix: x86_64-linux-gnu-ar and gcc-ar-12 both match "ar". */
 static bool is_tool(const char *word, const char *const *list, size_t count) {
   char name[64];
   snprintf(name, sizeof name, "%s", last_part(word));
@@ -52,13 +52,13 @@ static bool is_assignment(const char *word) {
   return c > word && *c == '=';
 }
 
-/* Directories that every machine has for itself. What lies in them and is only read is the same on all: /usr, /bin, /etc. */
+/* Returns whether the word is a path in a machine-local directory. /usr, /bin and /etc are only read and are assumed equal everywhere. */
 static bool of_one_machine(const char *word, const char *top) {
   static const char *const roots[] = {"/tmp/", "/var/", "/run/", "/dev/", "/proc/", "/sys/", "/root/", "/mnt/", "/media/"};
   const char *path = strchr(word, '/');
   if (path == NULL || (path != word && path[-1] != '=' && path[-1] != 'I' && path[-1] != 'L')) return false;
   if (strcmp(path, "/dev/null") == 0) return false;
-  /* The tree that is built is where the nodes work, whatever it is called. */
+  /* The build tree is shared with the nodes, even if it lies below one of these directories. */
   const size_t length = top == NULL ? 0 : strlen(top);
   if (length > 1 && strncmp(path, top, length) == 0 && (path[length] == '/' || path[length] == '\0')) return false;
   for (size_t i = 0; i < COUNT(roots); i++)
@@ -93,7 +93,7 @@ static bool matches(const char *target, const char *patterns) {
 
 static struct recipe stay(enum recipe_place place, const char *reason) { return (struct recipe){.place = place, .reason = reason, .command = "(here)"}; }
 
-/* `&` that leaves something running, which would end with the job. */
+/* Returns whether the script starts a background process with `&`. On a node, that process would be killed when the job exits. */
 static bool leaves_something(const char *script) {
   for (const char *c = script; (c = strchr(c, '&')) != NULL; c++) {
     if (c[1] == '&') c++;
@@ -102,7 +102,7 @@ static bool leaves_something(const char *script) {
   return false;
 }
 
-/* Whether a command begins behind this separator. */
+/* Returns whether the separator characters between `from` and `to` start a new command. */
 static bool begins(const char *from, const char *to) {
   for (const char *c = from; c < to; c++) {
     if (strchr(";&|\n(`", *c) != NULL) return true;

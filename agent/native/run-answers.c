@@ -1,4 +1,4 @@
-/* What the agent says while a command runs. */
+/* Handles the frames that the agent sends to mexec while a command runs. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <string.h>
@@ -40,7 +40,7 @@ static void take_lost(struct run *run, const char *payload, size_t length) {
   run->outcome = OUTCOME_LOST;
 }
 
-/* `payload` has a NUL behind it. */
+/* `payload` is followed by a NUL. */
 static void take_frame(struct run *run, uint8_t type, const uint8_t *payload, size_t length) {
   switch (type) {
     case FRAME_HOME:
@@ -88,7 +88,7 @@ void run_read_agent(struct run *run) {
     uint8_t *bytes = buffer_bytes(&run->from_agent);
     const size_t length = read32(bytes);
     if (run->from_agent.length < HEADER_BYTES + length) break;
-    /* Texts need an end, and what comes next is not yet taken. */
+    /* NUL-terminates the payload temporarily. The overwritten byte may belong to the next frame, so it is restored afterwards. */
     uint8_t *end = bytes + HEADER_BYTES + length;
     const uint8_t next = *end;
     *end = 0;

@@ -1,4 +1,4 @@
-/* A command that runs here after all. */
+/* Runs the command locally instead of on another node. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -12,18 +12,18 @@ extern char **environ;
 
 static int become_command(const struct run_options *options) {
   if (options->environment != NULL) environ = options->environment;
-  /* The first word of a recipe's line is our own program, where other nodes have it. */
+  /* For a recipe, arguments[0] is the path of this program on the nodes. That path may not exist on this machine. */
   execvp(options->recipe ? "/proc/self/exe" : options->arguments[0], options->arguments);
   const int status = errno == ENOENT ? 127 : 126;
   say("cannot run %s: %s", options->arguments[0], strerror(errno));
   return status;
 }
 
-/* Its own session, what it says in the file. */
+/* Starts the command in its own session, with its output appended to a file, and prints its PID. */
 static int detach_command(const struct run_options *options) {
   const char *output = options->output != NULL ? options->output : "mexec.out";
   int null;
-  /* Standard streams that are closed are so no more: the file must not be in the place of one. */
+  /* Fills closed standard descriptors with /dev/null, so that the output file does not get descriptor 0, 1 or 2. */
   do null = open("/dev/null", O_RDWR);
   while (null >= 0 && null <= STDERR_FILENO);
   const int file = open(output, O_WRONLY | O_CREAT | O_APPEND, 0666);

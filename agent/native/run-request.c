@@ -1,4 +1,4 @@
-/* The request sent to the agent for a command: how it is to be placed, and the process as it would be here. */
+/* Builds the request to run a command: the placement options, and the process attributes that the job inherits from mexec. */
 #define _GNU_SOURCE
 #include <limits.h>
 #include <string.h>
@@ -61,7 +61,7 @@ void run_add_process(const struct run *run, struct buffer *words, uint64_t ignor
   buffer_add32(words, count_strings(environment));
   const char *directory = options->directory != NULL ? options->directory : "";
   if (directory[0] != '/') {
-    /* Not the name by which the user came here: it may be a link that is another directory elsewhere. */
+    /* Uses getcwd, not $PWD, which may contain a symlink that points to a different directory on another node. */
     const char *from = getcwd(here, sizeof here) != NULL ? here : "/";
     buffer_add(words, from, strlen(from));
     if (directory[0] != '\0') buffer_add8(words, '/');

@@ -1,4 +1,4 @@
-/* The command's streams, between ours and the agent's socket, within the windows that both ends grant. */
+/* Copies data between mexec's standard streams and the agent's socket, within the flow control windows. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -24,12 +24,12 @@ void run_flush(struct run *run) {
   while (run->to_agent.length > 0) {
     const ssize_t wrote = send(run->socket, buffer_bytes(&run->to_agent), run->to_agent.length, MSG_DONTWAIT | MSG_NOSIGNAL);
     if (wrote < 0 && errno == EINTR) continue;
-    if (wrote < 0) return; /* the reader will see what it is */
+    if (wrote < 0) return; /* run_read_agent detects a broken connection */
     buffer_take(&run->to_agent, (size_t)wrote);
   }
 }
 
-/* How much can be written to the file now without being held up, which would keep signals and the other stream waiting. */
+/* Returns how many bytes can be written without blocking. Blocking would delay signals and the other stream. */
 static size_t writable(int file, size_t wanted) {
   struct stat status;
   int waiting = 0;
@@ -55,7 +55,7 @@ void run_begin_outputs(struct run *run) {
 
 static void output_failed(struct run *run, int stream) {
   struct output *out = &run->out[stream];
-  /* A reader that has gone is for the command to hear of, by SIGPIPE; anything else it would not know. */
+  /* The command learns of a closed reader through SIGPIPE. It cannot see other write errors, so mexec itself must fail. */
   if (errno != EPIPE) {
     run->write_failed = true;
     if (stream == 0) say("cannot write standard output: %s", strerror(errno));
@@ -94,7 +94,7 @@ static void end_input(struct run *run) {
 void run_read_input(struct run *run) {
   static uint8_t bytes[CHUNK];
   const ssize_t got = read(STDIN_FILENO, bytes, run->input_credit < CHUNK ? run->input_credit : CHUNK);
-  /* EIO: a terminal that was taken from us since we looked. */
+  /* EIO occurs if mexec was moved to the background after the last check. */
   if (got < 0 && (errno == EINTR || errno == EAGAIN || (errno == EIO && run->input_is_terminal && !terminal_is_ours()))) return;
   if (got <= 0) {
     end_input(run);

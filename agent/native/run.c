@@ -1,7 +1,5 @@
-/*
- * mexec's side of a command that runs elsewhere. Its streams are frames from here to the job's node and back; agents in between only pass them on, so what is
- * under way is bounded by the windows that both ends grant. Where the agent says that this is the best place, we become the command.
- */
+/* The client side of a remote command. Its streams travel as frames between mexec and the job's node. The agents only forward them, so
+ * the flow control windows of the two ends limit the data in transit. If the agent selects this machine, mexec execs the command. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <poll.h>
@@ -15,7 +13,7 @@
 #include "signals.h"
 #include "terminal.h"
 
-/* How often a terminal that belongs to another job is looked at again. */
+/* While mexec is in the background, it checks at this interval whether it has returned to the foreground. */
 #define OWNERSHIP_MS 200
 
 static void send_signal(struct run *run, int number) {
@@ -56,7 +54,7 @@ static void take_signals(struct run *run) {
   }
 }
 
-/* The user's shell does not tell us of it, and the kernel tells of a new size only whom it finds there. */
+/* The shell sends no signal when it moves a running job to the foreground, and background jobs get no SIGWINCH, so resend the size. */
 static void come_to_foreground(struct run *run) {
   terminal_make_raw();
   if (terminal_is_raw()) send_window(run);
@@ -85,13 +83,13 @@ static void pump_once(struct run *run) {
   run_flush(run);
 }
 
-/* What has come goes out, however slowly it is taken. */
+/* Writes all received output, however slow the reader is. */
 static void drain_outputs(struct run *run) {
   for (int i = 0; i < 2; i++) {
     while (!run->out[i].closed && run->out[i].pending.length > 0) {
       struct pollfd file = {.fd = run->out[i].file, .events = POLLOUT};
       if (signals_poll(&file, 1, -1) > 0) run_write_output(run, i);
-      /* The command has ended already, so a signal is for us. */
+      /* The command has already exited, so a signal now applies to mexec itself. */
       signals_suffer();
     }
   }
@@ -99,7 +97,7 @@ static void drain_outputs(struct run *run) {
 
 static bool begin(struct run *run, uint64_t ignored, uint64_t blocked) {
   struct buffer request = {0}, process = {0};
-  /* Also where no agent is left: the command runs here then, and is not lost. */
+  /* Reset before connecting: if the agent is gone, the command runs locally and does not count as lost. */
   run->loss->lost = false;
   run->socket = connect_agent();
   if (run->socket < 0) return false;
@@ -119,7 +117,7 @@ static bool begin(struct run *run, uint64_t ignored, uint64_t blocked) {
   return true;
 }
 
-/* True when the command is to be retried. */
+/* Returns true if the command should be retried, and rewinds standard input for the retry. */
 static bool may_retry(struct run *run, unsigned *retries) {
   if (run->outcome != OUTCOME_LOST || *retries == 0) return false;
   if (run->input_sent > 0 && !run->input_seekable) {
@@ -160,7 +158,7 @@ int run_command(const struct run_options *options) {
     drain_outputs(&run);
     close(run.socket);
     terminal_restore();
-    /* What was asked to end is not retried, neither here nor by mpmake. */
+    /* If the user has interrupted the command, neither mexec nor mpmake may retry it. */
     if (run.outcome == OUTCOME_LOST && run.interrupted_by != 0) signals_die_by(run.interrupted_by);
   } while (may_retry(&run, &retries));
   if (run.outcome == OUTCOME_HOME) {

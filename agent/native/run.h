@@ -1,4 +1,4 @@
-/* A command that runs elsewhere, as mexec has it: for the files that begin, feed and hear it. */
+/* mexec's state for one remote command, shared by run.c and the run-*.c files. */
 #ifndef PROVISION_RUN_H
 #define PROVISION_RUN_H
 
@@ -11,7 +11,7 @@ enum outcome { OUTCOME_NONE, OUTCOME_EXIT, OUTCOME_HOME, OUTCOME_LOST, OUTCOME_D
 struct output {
   int file;
   struct buffer pending;
-  uint32_t ungranted; /* written and not yet granted again */
+  uint32_t ungranted; /* bytes written for which the job has not yet received new credit */
   bool closed;
 };
 
@@ -28,38 +28,38 @@ struct run {
   /* the job */
   bool started, attached_tty, write_failed;
   char job[128], node[128];
-  int interrupted_by; /* the last signal by which it was asked to end, or 0 */
+  int interrupted_by; /* the last SIGINT, SIGQUIT or SIGTERM that was forwarded, or 0 */
   struct run_loss *loss;
   enum outcome outcome;
   bool signalled;
   int value;
 };
 
-/* Builds the request for the agent. `ignored`, `blocked`: the signals that were so when we were started, bit n-1 for n. */
+/* Build the REQUEST and PROCESS payloads. `ignored` and `blocked` are mexec's signal sets at startup (bit n-1 for signal n). */
 void run_add_request(const struct run *run, struct buffer *request);
 void run_add_process(const struct run *run, struct buffer *process, uint64_t ignored, uint64_t blocked);
 
-/* Sends what can be sent now. */
+/* Sends queued frames to the agent without blocking. */
 void run_flush(struct run *run);
-/* Takes what the agent has sent: output, the end, or why there is none. */
+/* Reads and handles frames from the agent: output, the exit status or an error. */
 void run_read_agent(struct run *run);
 
-/* Whether it is /dev/null. */
+/* Returns whether the descriptor refers to /dev/null. */
 bool run_is_null_device(int file);
 void run_look_at_input(struct run *run);
-/* Whether there is input to be had and the job takes more of it. */
+/* Returns whether standard input is still open and the job can accept more of it. */
 bool run_wants_input(const struct run *run);
 void run_read_input(struct run *run);
-/* Bytes that the command left unread are there for the next reader, as the lines of a script's loop. */
+/* Seeks stdin back to the first byte that the command did not read, for the next reader (such as a `while read` loop). */
 void run_give_back_input(const struct run *run, uint64_t consumed);
 
-/* A job has started, the first or one in its place: it may send all that one may unasked, and is notified of closed outputs. */
+/* Called when the job starts or is retried. Resets the output credit and notifies the job of outputs that are already closed. */
 void run_begin_outputs(struct run *run);
-/* `stream`: 0 stdout, 1 stderr. Writes what can be written now. */
+/* Writes pending output without blocking. `stream` is 0 for stdout and 1 for stderr. */
 void run_write_output(struct run *run, int stream);
 void run_take_output(struct run *run, int stream, const uint8_t *bytes, size_t length);
 
-/* The command, on this machine: does not return where it could be begun. Returns mexec's status, of a detached one 0. */
+/* Execs the command locally. Returns an exit status only if that fails, or 0 after starting a detached command. */
 int run_at_home(const struct run *run);
 
 #endif

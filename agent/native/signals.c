@@ -43,13 +43,13 @@ void signals_catch(void) {
   for (size_t i = 0; i < FORWARDED; i++) {
     struct sigaction action = {0}, before;
     sigaction(forwarded[i], NULL, &before);
-    /* Ignored for us is ignored for the job, as with nohup. */
+    /* A signal that mexec was started to ignore (as with nohup) is not forwarded, because the job ignores it too. */
     if (before.sa_handler == SIG_IGN && forwarded[i] != SIGCONT && forwarded[i] != SIGWINCH) continue;
     action.sa_handler = on_signal;
     sigaction(forwarded[i], &action, NULL);
   }
   signal(SIGPIPE, SIG_IGN);
-  /* A reader of a terminal that is not ours gets EIO in place of being stopped. */
+  /* With SIGTTIN ignored, reading the terminal from the background fails with EIO instead of stopping mexec. */
   signal(SIGTTIN, SIG_IGN);
   signal(SIGTTOU, SIG_IGN);
 }
@@ -63,12 +63,12 @@ void signals_put_back(uint64_t ignored) {
     sigaction(forwarded[i], NULL, &action);
     if (action.sa_handler == on_signal) signal(forwarded[i], SIG_DFL);
   }
-  /* What has come since the last look was for the command. */
+  /* Signals received since the last check were meant for the command, which this process is about to exec. */
   signals_suffer();
 }
 
 int signals_poll(struct pollfd *files, nfds_t count, int timeout) {
-  /* A signal between the look at it and the sleep wakes us all the same. */
+  /* Blocks the signals until ppoll, so that one that arrives just after the check of any_arrived still interrupts the wait. */
   sigset_t held, before;
   sigemptyset(&held);
   for (size_t i = 0; i < FORWARDED; i++) sigaddset(&held, forwarded[i]);
@@ -94,7 +94,7 @@ void signals_suffer(void) {
   any_arrived = 0;
   for (size_t i = 0; i < FORWARDED; i++) {
     if (!arrived[forwarded[i]] || forwarded[i] == SIGWINCH || forwarded[i] == SIGCONT) continue;
-    /* Once: who was stopped by it goes on. */
+    /* Clears the flag first, because raise returns when a stopped process is continued. */
     arrived[forwarded[i]] = 0;
     terminal_restore();
     signal(forwarded[i], SIG_DFL);
@@ -104,7 +104,7 @@ void signals_suffer(void) {
 
 _Noreturn void signals_die_by(int number) {
   const struct rlimit none = {0, 0};
-  /* What there is to see of it was left on the node where it happened. */
+  /* Any useful core dump is on the node that ran the command, so mexec must not write its own. */
   setrlimit(RLIMIT_CORE, &none);
   signal(number, SIG_DFL);
   sigset_t set;

@@ -1,27 +1,27 @@
-/* Signals that mexec gets while a command runs elsewhere: for the command to have, not for us. */
+/* Catches the signals that mexec receives while a command runs remotely, so that it can forward them. */
 #ifndef PROVISION_SIGNALS_H
 #define PROVISION_SIGNALS_H
 
 #include <poll.h>
 #include <stdint.h>
 
-/* Bit n-1 for signal n. */
+/* Return the ignored and the blocked signals as bit masks (bit n-1 for signal n). */
 uint64_t signals_ignored(void);
 uint64_t signals_blocked(void);
 
-/* From now on they are kept until they are asked for. */
+/* Installs handlers that record each signal until signals_next returns it. */
 void signals_catch(void);
-/* All as they were, before we become the command. `ignored`: what signals_ignored said then. */
+/* Restores the original dispositions before exec. `ignored` is the result of signals_ignored at startup. */
 void signals_put_back(uint64_t ignored);
 
-/* poll(2), which returns at once where a signal is there already, and 0 or less where one has come. `timeout`: ms, or -1. */
+/* Like poll(2), but returns 0 or less if a signal arrives, and does not wait if one is pending. `timeout` is in ms, or -1. */
 int signals_poll(struct pollfd *files, nfds_t count, int timeout);
-/* One that has come, or 0. */
+/* Returns the next recorded signal, or 0. */
 int signals_next(void);
-/* What has come is for us after all: does what it does to any program. */
+/* Applies the default action of the recorded signals to mexec itself. */
 void signals_suffer(void);
 
-/* Ends us by the signal that ended the command. */
+/* Terminates this process with the signal that killed the command. */
 _Noreturn void signals_die_by(int number);
 
 #endif

@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* A recipe away costs some milliseconds more than one here; what takes no longer than this is not worth the way. */
+/* Running a recipe remotely adds several milliseconds, so commands that are faster than this run locally. */
 #define WORTH_THE_WAY_SECONDS 0.02
 
-/* One that runs, and one that is there when it ends. */
+/* Two slots per remote CPU: one for the running recipe, and one for the next, so that the CPU does not idle. */
 #define PLACES_PER_PROCESSOR 2
 
 static int find(const struct slots *slots, const char *command) {
@@ -17,7 +17,7 @@ static int find(const struct slots *slots, const char *command) {
   return -1;
 }
 
-/* Home first: the first and the only job, and builds that keep no second processor busy, never leave it. */
+/* Prefers local slots, so that the first job and builds without parallelism always run locally. */
 enum slots_choice slots_choose(const struct slots *slots, enum recipe_place place, const char *command, bool held) {
   const int known = find(slots, command);
   if (held) return CHOICE_HERE_FREE;
@@ -39,7 +39,7 @@ void slots_learn(struct slots *slots, const char *command, double seconds) {
   slots->known[at].seconds += (float)(seconds - slots->known[at].seconds) / 4;
 }
 
-/* `"key":` within this text, not beyond its end; what stands behind it. */
+/* Returns the position after `"key":` in the text, or NULL. */
 static const char *behind_key(const char *text, const char *key) {
   char quoted[40];
   snprintf(quoted, sizeof quoted, "\"%s\":", key);
@@ -68,7 +68,7 @@ static bool takes_jobs(const char *member, const char *self) {
   return !flag(member, "blocked") && !flag(member, "draining") && !flag(member, "drained") && !flag(member, "leaving");
 }
 
-/* Members are the objects one level down; strings may hold braces. */
+/* Each member is an object at depth 2 of the JSON. Braces inside strings are skipped. */
 unsigned slots_away_in(const char *json, size_t length, unsigned busy) {
   char self[256] = "";
   unsigned depth = 0, total = busy, most = 0;

@@ -15,7 +15,7 @@ void say(const char *format, ...) {
   va_start(arguments, format);
   const int length = vsnprintf(text, sizeof text, format, arguments);
   va_end(arguments);
-  /* In a terminal that is raw a line ends with both. */
+  /* A terminal in raw mode needs CR LF to end a line. */
   dprintf(STDERR_FILENO, "mexec: %.*s%s", length, text, terminal_raw ? "\r\n" : "\n");
 }
 

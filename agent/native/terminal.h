@@ -1,4 +1,4 @@
-/* The user's terminal, and what mexec says on it. */
+/* Controls the user's terminal and prints mexec's own messages. */
 #ifndef PROVISION_TERMINAL_H
 #define PROVISION_TERMINAL_H
 
@@ -6,21 +6,21 @@
 
 #include "wire.h"
 
-/* A line on standard error. */
+/* Prints a line to standard error, prefixed with "mexec: ". */
 void say(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* Standard input is a terminal: it is put back as it is now. */
+/* Saves the modes of the terminal on standard input for terminal_restore. */
 void terminal_remember(void);
-/* Every key goes to the command, unread. */
+/* Switches to raw mode, so that every key reaches the command uninterpreted. */
 void terminal_make_raw(void);
 void terminal_restore(void);
 bool terminal_is_raw(void);
-/* Whether we are in the foreground. */
+/* Returns whether mexec is in the terminal's foreground process group. */
 bool terminal_is_ours(void);
 
-/* Rows, columns, x and y pixels, u16 each. */
+/* Appends the window size: rows, columns, x pixels and y pixels, each as u16. */
 void terminal_add_window(struct buffer *words);
-/* The window, then its modes, as PROCESS has them. */
+/* Appends the window size and the terminal modes in the format of PROCESS. */
 void terminal_add(struct buffer *words);
 
 #endif

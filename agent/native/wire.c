@@ -53,7 +53,7 @@ void buffer_take(struct buffer *buffer, size_t length) {
   buffer->length -= length;
   if (buffer->length > 0) return;
   buffer->start = 0;
-  /* What was large once need not stay so. */
+  /* Frees a large buffer once it is empty, so that one burst does not hold memory forever. */
   if (buffer->capacity > 4 * CHUNK) {
     free(buffer->data);
     buffer->data = NULL;

@@ -1,8 +1,8 @@
 /*
- * What mexec, the agent and the processes of jobs say to one another; agent/local/frames.ts has the same for the agent.
+ * The protocol between mexec, the agent and mexecd. agent/local/frames.ts defines the same frames for the agent.
  *
- * A frame on the local socket: u32 length of the payload, u8 type, payload. Between mexecd and the agent a u32 stream
- * stands behind the type: a connection of the local socket (bit 31 set) or a job. Little-endian throughout.
+ * A frame on the local socket is: u32 payload length, u8 type, payload. Between mexecd and the agent, a u32 stream ID follows the type.
+ * It identifies a connection on the local socket (bit 31 set) or a job. All integers are little-endian.
  */
 #ifndef PROVISION_WIRE_H
 #define PROVISION_WIRE_H
@@ -13,46 +13,46 @@
 #include <stdio.h>
 
 enum frame {
-  /* Client to agent. PROCESS to CLOSED go on to the job. */
+  /* Client to agent. The agent forwards PROCESS through CLOSED to the job. */
   FRAME_REQUEST = 1,  /* JSON */
   FRAME_PROCESS = 2,  /* struct process, below */
   FRAME_STDIN = 3,    /* bytes */
   FRAME_STDIN_END = 4,
   FRAME_SIGNAL = 5,   /* u8 signal, for the job's process group */
   FRAME_WINDOW = 6,   /* u16 rows, columns, x pixels, y pixels */
-  FRAME_GRANT = 7,    /* u8 stream (1 or 2), u32 bytes more that may come, for as many that have been taken */
-  FRAME_CLOSED = 8,   /* u8 stream: nobody reads it any more */
+  FRAME_GRANT = 7,    /* u8 stream (1 or 2), u32 bytes: the client has consumed that much output, so the job may send as much again */
+  FRAME_CLOSED = 8,   /* u8 stream: the reader of this output has closed it */
 
-  /* Agent to client. STDOUT to EXIT come from the job. */
-  FRAME_HOME = 16,         /* text, why: run it yourself */
-  FRAME_STARTED = 17,      /* job's name NUL node's name NUL */
+  /* Agent to client. STDOUT through EXIT come from the job. */
+  FRAME_HOME = 16,         /* the client must run the job locally; text: the reason */
+  FRAME_STARTED = 17,      /* job ID, NUL, node name, NUL */
   FRAME_STDOUT = 18,
   FRAME_STDERR = 19,
-  FRAME_STDIN_GRANT = 20,  /* u32 bytes more that may be sent */
+  FRAME_STDIN_GRANT = 20,  /* u32 additional bytes of stdin that the client may send */
   FRAME_STDIN_CLOSED = 21, /* the job has closed its standard input */
-  FRAME_EXIT = 22,         /* u8 0 exited or 1 signalled, u8 status or signal, u64 bytes of stdin read, u64 µs of processor, u64 KiB most resident */
-  FRAME_ERROR = 23,        /* text: it could not be done */
-  FRAME_LOST = 24,         /* node's name NUL text: the node died, or the way to it */
-  FRAME_TEXT = 25,         /* answer of a question, for standard output */
-  FRAME_NOTE = 26,         /* for standard error */
-  FRAME_DONE = 27,         /* u8 exit status of a question */
+  FRAME_EXIT = 22,         /* u8 0 exited or 1 signalled, u8 status or signal, u64 stdin bytes read, u64 CPU µs, u64 peak RSS in KiB */
+  FRAME_ERROR = 23,        /* text: why the request failed */
+  FRAME_LOST = 24,         /* node name, NUL, message: the node or the connection to it failed */
+  FRAME_TEXT = 25,         /* response to a query, for standard output */
+  FRAME_NOTE = 26,         /* message for standard error */
+  FRAME_DONE = 27,         /* u8 exit status of a query */
 
   /* Agent to mexecd. */
   FRAME_SPAWN = 128,      /* u32 uid, u32 gid, u32 n, n × u32 groups, then PROCESS */
-  FRAME_KILL = 129,       /* every process of the job, at once */
-  FRAME_HANG_UP = 130,    /* connection: close it, when all has been sent */
+  FRAME_KILL = 129,       /* kill all processes of the job immediately */
+  FRAME_HANG_UP = 130,    /* close the connection after sending its queued output */
   FRAME_ASK_USAGE = 131,
   FRAME_SPAWN_MIGRATABLE = 132, /* as SPAWN; answered by LOCATED and RUNNING */
-  FRAME_RESTORE = 133,    /* u32 uid, u32 gid, u32 n, n arguments of CRIU with their NUL, snapshot; answered by LOCATED and RESTORED */
+  FRAME_RESTORE = 133,    /* u32 uid, u32 gid, u32 n, n NUL-terminated CRIU arguments, snapshot; answered by LOCATED and RESTORED */
   FRAME_HOLD = 134,       /* stop the streams of a frozen job; answered by SNAPSHOT */
-  FRAME_RESUME = 135,     /* continue them, and let a restored job run; that is answered by RUNNING */
+  FRAME_RESUME = 135,     /* restart the streams; also lets a restored job run, which is answered by RUNNING */
 
   /* mexecd to agent. */
-  FRAME_CONNECT = 160,    /* u32 pid, u32 uid, u32 gid, u32 n, n × u32 groups; by the kernel */
+  FRAME_CONNECT = 160,    /* the client's credentials from the kernel: u32 pid, u32 uid, u32 gid, u32 n, n × u32 groups */
   FRAME_DISCONNECT = 161,
-  FRAME_WRITTEN = 162,    /* connection: u32 bytes that have left mexecd */
+  FRAME_WRITTEN = 162,    /* u32 bytes that mexecd has written to the connection since the last report */
   FRAME_READY = 163,      /* text: directory of the jobs' control groups */
-  FRAME_USAGE = 164,      /* u64 µs of processor, u64 bytes of memory */
+  FRAME_USAGE = 164,      /* u64 CPU time in µs, u64 bytes of memory */
   FRAME_LOCATED = 165,    /* 4 × u64 inodes of the pipes for stdin, stdout, stderr and status, text: directory of the control group */
   FRAME_RUNNING = 166,    /* u32 PID of the job's init */
   FRAME_SNAPSHOT = 167,   /* see migratable-streams.c; empty if the job cannot be held */
@@ -65,13 +65,13 @@ enum frame {
 /* Arguments and environment can be 6 MiB together (execve(2)). */
 #define FRAME_LIMIT (8u << 20)
 #define CHUNK 65536u
-/* Bytes of each of stdin, stdout and stderr that may be under way before more are granted. */
+/* Flow control window: the bytes that may be in transit on each of stdin, stdout and stderr until the receiver grants more. */
 #define WINDOW_BYTES (1u << 20)
 
 /*
- * PROCESS: u8 version, u8 flags, u16 0, u32 umask, i32 nice, u64 ignored signals, u64 blocked signals (bit n-1 for n),
- * u32 n, n × (u32 resource, u64 soft, u64 hard); with a terminal: u16 rows, columns, x, y, u32 iflag, oflag, cflag, lflag, u32 n, n × u8 cc;
- * u32 argc, u32 envc; then strings with their NUL: directory, file for the output of a detached job, arguments, environment.
+ * PROCESS: u8 version, u8 flags, u16 0, u32 umask, i32 nice, u64 ignored signals, u64 blocked signals (bit n-1 for signal n),
+ * u32 n, n × (u32 resource, u64 soft, u64 hard); with a terminal: u16 rows, columns, x, y, u32 iflag, oflag, cflag, lflag, u32 n,
+ * n × u8 cc; u32 argc, u32 envc; then NUL-terminated strings: directory, output file of a detached job, arguments, environment.
  */
 enum process_flag {
   PROCESS_TTY = 1,
@@ -94,7 +94,7 @@ void buffer_add8(struct buffer *buffer, uint8_t value);
 void buffer_add16(struct buffer *buffer, uint16_t value);
 void buffer_add32(struct buffer *buffer, uint32_t value);
 void buffer_add64(struct buffer *buffer, uint64_t value);
-/* Takes `length` bytes away from the front. */
+/* Removes `length` bytes from the front. */
 void buffer_take(struct buffer *buffer, size_t length);
 static inline uint8_t *buffer_bytes(const struct buffer *buffer) { return buffer->data + buffer->start; }
 
