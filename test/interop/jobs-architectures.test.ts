@@ -68,7 +68,7 @@ async function build(argv: readonly string[], env: Record<string, string> = { MP
 }
 
 describe("a cluster of two architectures", { timeout: 160_000 }, () => {
-  it("keeps a job on the architecture of its home node, and says why", async () => {
+  it("keeps a job on the architecture of its home node and reports the reason", async () => {
     const { ran, stderr } = await run(3, "--best", "--why");
     assert.match(ran.join(), /^[34]$/);
     assert.match(
@@ -78,7 +78,7 @@ describe("a cluster of two architectures", { timeout: 160_000 }, () => {
     assert.deepEqual((await run(1, "--nodes", "n[002-004]")).ran, [2]);
   });
 
-  it("sends a job to another architecture when told to", async () => {
+  it("sends a job to another architecture on request", async () => {
     assert.deepEqual((await run(1, "--nodes", "n003")).ran, [3]);
     for (const options of [[], ["--chdir", "/usr"], ["--migratable"], ["--migratable", "--chdir", "/usr"]])
       assert.match(
@@ -101,7 +101,7 @@ describe("a cluster of two architectures", { timeout: 160_000 }, () => {
     );
   });
 
-  it("runs --all on one architecture unless told otherwise", async () => {
+  it("runs --all on one architecture by default", async () => {
     const { ran, stderr, exitCode } = await run(1, "--a");
     assert.deepEqual([ran, exitCode], [[2], 0]);
     assert.match(stderr, /skipped 2 nodes .* --architecture any/);
@@ -137,7 +137,7 @@ describe("a cluster of two architectures", { timeout: 160_000 }, () => {
     }
   });
 
-  it("names the option on a head whose nodes all have another architecture", async () => {
+  it("suggests --architecture on a head whose nodes all have another architecture", async () => {
     await cluster.end(2, "SIGTERM");
     await cluster.knows(1, "2:left");
     const advice = new RegExp(`use --architecture ${other}`);

@@ -12,11 +12,11 @@ import { processBytes } from "../unit/agent/jobs/process-bytes.ts";
 import { cachedNativeProgram } from "../support/cached-compiler.ts";
 import { until } from "../support/until.ts";
 
-/** Jobs whose output, a pipe full of each, is more than mexecd keeps for an agent that is behind. */
+/** Number of other jobs. Each fills one pipe, which in total is more than mexecd buffers for a slow agent. */
 const others = 100;
 const bytes = 300_000;
 
-it("nothing is lost of a job that ended while the agent was held up", { timeout: 120_000 }, async (test) => {
+it("keeps a finished job's output while the agent is stalled", { timeout: 120_000 }, async (test) => {
   const place = temporaryDirectory(test);
   const program = await cachedNativeProgram(join(place, "native"));
   const mexecd = spawn(program, ["3"], { argv0: "mexecd", stdio: ["ignore", "inherit", "inherit", "pipe"] });
@@ -27,12 +27,12 @@ it("nothing is lost of a job that ended while the agent was held up", { timeout:
     const payload = encodeSpawn({ uid: 0, gid: 0, groups: [] }, process);
     agent.write(Buffer.concat([muxHeader(frame.spawn, id, payload.length), payload]));
   };
-  /** Empty as long as it has not begun. */
+  /** Returns the job's PID, or an empty string if it has not started yet. */
   const numberOf = (id: number): string => {
     const file = join(place, String(id));
     return existsSync(file) ? readFileSync(file, "utf8").trim() : "";
   };
-  /** Ended, and not buried: mexecd is stopped. */
+  /** Returns whether the job is a zombie. The stopped mexecd cannot reap it. */
   const isDead = (id: number): boolean =>
     /^State:\tZ/m.test(readFileSync(`/proc/${numberOf(id)}/status`, "utf8"));
   test.after(async () => {
@@ -50,7 +50,7 @@ it("nothing is lost of a job that ended while the agent was held up", { timeout:
   writeFileSync(join(place, "go"), "");
   while (!ids.every(isDead)) await sleep(10);
   mexecd.kill("SIGCONT");
-  // Twice as long as mexecd waits for outputs that nobody closes, and more.
+  // Waits more than twice mexecd's timeout for outputs that stay open after a job exits.
   await sleep(2500);
   let got = 0;
   const reader = new MuxReader();

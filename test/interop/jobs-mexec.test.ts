@@ -9,14 +9,14 @@ import { frame, twoTexts } from "../../agent/local/frames.ts";
 import { pass, passingAgent } from "../support/passing-agent.ts";
 import { processBytes } from "../unit/agent/jobs/process-bytes.ts";
 
-/** mexec and mkill in shells, and before agents, that are not as one expects. Needs root, cgroup v2 and a C compiler. */
+/** Tests mexec, mps and mkill with unusual shell setups and agent behaviour. Needs root, cgroup v2 and a C compiler. */
 let answer = pass;
 const { environment, mexec, place, stop } = await passingAgent((connection, native) =>
   answer(connection, native),
 );
 after(stop);
 
-/** `$mexec` is the program. */
+/** Runs a bash script in which `$mexec` is the path of mexec. */
 const bash = (script: string, env = {}) =>
   execa("bash", ["-c", script], {
     env: { ...environment, mexec, ...env },
@@ -25,7 +25,7 @@ const bash = (script: string, env = {}) =>
     timeout: 60_000,
   });
 
-it("mkill asks for more jobs than it may have files", async () => {
+it("mkill signals more jobs than its open file limit", async () => {
   let asked = 0;
   answer = (connection) => {
     connection.onFrame = () => {
@@ -40,7 +40,7 @@ it("mkill asks for more jobs than it may have files", async () => {
   assert.deepEqual([exitCode, stderr, asked], [0, "", 30]);
 });
 
-it("a standard stream that is closed is closed for the command's output, and nothing else takes its place", async () => {
+it("a closed standard stream stays closed, and mexec does not reuse its descriptor", async () => {
   answer = pass;
   assert.equal((await bash(`"$mexec" sh -c 'exit 3' >&-`)).exitCode, 3);
   assert.equal((await bash(`"$mexec" sh -c 'exit 3' <&- >&- 2>&-`)).exitCode, 3);
@@ -48,7 +48,7 @@ it("a standard stream that is closed is closed for the command's output, and not
   assert.deepEqual([exitCode, stderr], [255, "mexec: cannot write standard output: Bad file descriptor"]);
 });
 
-it("a detached command at home writes in its own directory, whatever streams mexec has", async ({
+it("a local detached command writes mexec.out in its working directory, even with stdin closed", async ({
   signal,
 }) => {
   mkdirSync(join(place, "sub"));
@@ -59,7 +59,7 @@ it("a detached command at home writes in its own directory, whatever streams mex
   assert.equal(readFileSync(join(place, "sub/mexec.out"), "utf8"), `${place}/sub\n/dev/null\n`);
 });
 
-it("a command that is begun anew hears that nobody reads its output any more", async () => {
+it("a retried command is notified that its output is already closed", async () => {
   let begun = 0;
   answer = (connection) => {
     let closed = false;
@@ -73,7 +73,7 @@ it("a command that is begun anew hears that nobody reads its output any more", a
       if (type === frame.process) {
         begun += 1;
         connection.send(frame.started, twoTexts("n001:1", "n001"));
-        // Only the first says anything.
+        // Only the first attempt writes output.
         if (begun === 1) talk();
       }
       if (type !== frame.closed) return;
@@ -88,7 +88,7 @@ it("a command that is begun anew hears that nobody reads its output any more", a
 });
 
 it(
-  "mexec that was stopped goes on, and sleeps, when its command has ended and the output waits for its reader too",
+  "mexec can be stopped and continued without spinning while it drains an exited command's output",
   { timeout: 60_000 },
   async ({ signal }) => {
     const ended = Promise.withResolvers<void>();
@@ -100,7 +100,7 @@ it(
       };
       pass(connection, native);
     };
-    // With job control, as the kernel stops nobody by this signal whom nobody would wake.
+    // Job control is needed, because the kernel does not stop an orphaned process group on SIGTSTP.
     const shell = bash(
       `mkfifo out; set -m; "$mexec" head -c 1000000 /dev/zero > out & echo $! > pid; wait -f $!`,
     );
@@ -122,7 +122,7 @@ it(
   },
 );
 
-it("mps prints all, though its output takes no more at the moment and says so", async () => {
+it("mps prints everything to a non-blocking pipe that is temporarily full", async () => {
   answer = (connection) => {
     connection.onFrame = () => {
       connection.send(frame.text, "x".repeat(1_000_000));
@@ -139,7 +139,7 @@ it("mps prints all, though its output takes no more at the moment and says so", 
 });
 
 it(
-  "the agent hears that an answer has been taken, though nothing else happens",
+  "an otherwise idle mexecd reports to the agent that a response was written",
   { timeout: 60_000 },
   async ({ signal }) => {
     answer = (connection) => {
@@ -156,14 +156,14 @@ it(
   },
 );
 
-it("an answer of any length arrives, however slowly it is read, and jobs go on meanwhile", async () => {
+it("a very large response reaches a slow reader and does not block jobs", async () => {
   const bytes = 80_000_000;
   answer = (connection, native) => {
     connection.onFrame = () => {
       connection.send(frame.text, "x".repeat(bytes));
       connection.send(frame.done, Uint8Array.of(0));
       connection.hangUp();
-      // When it ends, mexecd has taken all that was sent before it.
+      // When this job exits, mexecd has read everything that was sent before it.
       const process = processBytes({ directory: place, command: ["true"] });
       native.spawn(connection.caller, process, (type) => writeFileSync(join(place, "go"), String(type)));
     };
@@ -173,7 +173,7 @@ it("an answer of any length arrives, however slowly it is read, and jobs go on m
 });
 
 it(
-  "a command with a terminal has every key once mexec is in the foreground",
+  "mexec -t switches the terminal to raw mode when it moves to the foreground",
   { timeout: 60_000 },
   async ({ signal }) => {
     answer = pass;

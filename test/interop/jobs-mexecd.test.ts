@@ -11,12 +11,12 @@ import { passingAgent } from "../support/passing-agent.ts";
 import { processBytes } from "../unit/agent/jobs/process-bytes.ts";
 import { root, startJob } from "../support/mexecd-job.ts";
 
-/** mexecd, asked by its agent for what nobody asks for in good faith, or at the worst moment. Needs root, cgroup v2 and a C compiler. */
+/** Tests mexecd with invalid, excessive and badly timed requests. Needs root, cgroup v2 and a C compiler. */
 const nobody = 65_534;
 const { mexec, native, place, socket, stop } = await passingAgent();
 after(stop);
 
-it("a signal that comes with the command ends it", { timeout: 60_000 }, async () => {
+it("a signal sent immediately after the spawn request kills the job", { timeout: 60_000 }, async () => {
   for (let round = 0; round < 20; round += 1) {
     const { job, ended } = startJob(native, ["/bin/sleep", "1000"]);
     job.send(frame.signal, Uint8Array.of(15));
@@ -24,7 +24,7 @@ it("a signal that comes with the command ends it", { timeout: 60_000 }, async ()
   }
 });
 
-it("nobody is no user, and no group: what the kernel takes for `as it is` would be root", async () => {
+it("rejects UID or GID -1, which would leave the job running as root", async () => {
   const none = 0xffff_ffff;
   for (const owner of [
     { ...root, uid: none, gid: nobody },
@@ -36,7 +36,7 @@ it("nobody is no user, and no group: what the kernel takes for `as it is` would 
     });
 });
 
-it("its end is reported with the signal and the number of jobs lost", async () => {
+it("mexecd's exit is reported with the signal and the number of lost jobs", async () => {
   const program = join(place, "with-pid");
   writeFileSync(program, `#!/bin/bash\necho $$ >${place}/pid\nexec -a mexecd ${mexec} "$@"\n`, {
     mode: 0o755,
@@ -56,8 +56,8 @@ it("its end is reported with the signal and the number of jobs lost", async () =
   }
 });
 
-it("a job has a keyring of its own, and the keys of its user", { timeout: 60_000 }, async (test) => {
-  // As systemd starts the agent: with a keyring that all it starts would have.
+it("a job has its own session keyring and can read its user's keys", { timeout: 60_000 }, async (test) => {
+  // Starts mexecd as systemd starts the agent: with a session keyring that child processes would inherit.
   const program = join(place, "with-keyring");
   symlinkSync(mexec, join(place, "mexecd"));
   writeFileSync(program, `#!/bin/sh\nexec keyctl session - ${place}/mexecd "$@"\n`, { mode: 0o755 });
@@ -77,21 +77,21 @@ it("a job has a keyring of its own, and the keys of its user", { timeout: 60_000
   await run(nobody, "keyctl clear @u");
 });
 
-it("a job is killed that gets more input than was granted, before mexecd has no memory left", async () => {
+it("kills a job that is sent more input than was granted", async () => {
   const { job, ended } = startJob(native, ["/bin/sleep", "1000"]);
   for (let count = 0; count < 40; count += 1) job.send(frame.stdin, Buffer.alloc(65_536));
   job.send(frame.signal, Uint8Array.of(15));
   assert.deepEqual((await ended).exit?.ended, { by: "signal", signal: 9 });
 });
 
-it("a program that grants output which it never had is hung up on", { timeout: 60_000 }, async () => {
-  // Else a job that writes for ever would fill mexecd with what nobody reads.
+it("disconnects a client that grants more output than it has received", { timeout: 60_000 }, async () => {
+  // Otherwise a job that writes forever would fill mexecd's memory with unread output.
   const client = connect(socket).resume();
   client.write(Uint8Array.of(5, 0, 0, 0, frame.grant, 1, 0, 0, 16, 0));
   await once(client, "close");
 });
 
-/** Connects as often as it is told and waits for an answer to the last; says how many connections are open then. */
+/** Opens the given number of connections, waits for a response on the last one, and prints how many are still open. */
 const connecting = `
   my @all;
   for (1 .. $ARGV[1]) {
@@ -102,13 +102,13 @@ const connecting = `
   sysread $all[-1], my $answer, 1000;
   print scalar grep { !defined recv $_, my $byte, 1, MSG_PEEK | MSG_DONTWAIT } @all;`;
 
-it("one user has 4,096 connections, and no more", { timeout: 60_000 }, async () => {
+it("limits each user to 4,096 connections", { timeout: 60_000 }, async () => {
   const words = ["-c", 'ulimit -n 8192; exec perl -MSocket -e "$@"', "sh", connecting, socket, "4100"];
   const { stdout } = await execa("sh", words, { uid: nobody, gid: nobody });
   assert.equal(stdout, "4096");
 });
 
-/** Begins 40 processes of 8 MiB, ends none of them, and waits for an answer to the last. */
+/** Sends 40 incomplete PROCESS frames of 8 MiB on separate connections, and waits for a response on the last one. */
 const beginning = `
   $SIG{PIPE} = "IGNORE";
   my @all;
@@ -120,11 +120,11 @@ const beginning = `
   }
   sysread $all[-1], my $answer, 1000;`;
 
-it("one user does not fill mexecd with what is never whole", { timeout: 60_000 }, async () => {
+it("limits the memory that one user's incomplete frames can use", { timeout: 60_000 }, async () => {
   await execa("perl", ["-MSocket", "-e", beginning, socket], { uid: nobody, gid: nobody });
 });
 
-it("the largest process of the user with the most groups does not end mexecd", async () => {
+it("accepts the largest process description together with the maximum number of groups", async () => {
   const empty = processBytes({ directory: "/", command: ["true"], environment: [""] }).length;
   const environment = ["x".repeat((8 << 20) - empty)];
   const owner = { ...root, groups: Array.from({ length: 65_536 }, () => 1000) };
@@ -133,7 +133,7 @@ it("the largest process of the user with the most groups does not end mexecd", a
 });
 
 it(
-  "who comes when mexecd has no descriptor left is told so, and does not keep it awake",
+  "rejects new connections when no descriptor is left, instead of leaving them pending",
   { timeout: 60_000 },
   async () => {
     const { stdout: mexecd } = await execa("pgrep", ["-P", String(process.pid), "-f", "^mexecd"]);

@@ -18,20 +18,20 @@ const run = (argv: readonly string[], options = {}) =>
 
 const shell = (script: string, options = {}) => run(["--", "sh", "-c", script], options);
 
-describe("a command elsewhere", () => {
-  it("keeps output and errors apart, and gives its status", async () => {
+describe("a remote command", () => {
+  it("keeps stdout and stderr separate and returns its exit status", async () => {
     const result = await shell("echo out; echo err >&2; exit 7");
     assert.deepEqual([result.stdout, result.stderr, result.exitCode], ["out", "err", 7]);
   });
 
-  it("ends as the command was ended, by a signal too", async () => {
+  it("makes mexec exit with the signal that killed it", async () => {
     for (const signal of ["TERM", "KILL", "SEGV", "USR1"]) {
       const result = await shell(`kill -${signal} $$`);
       assert.equal(result.signal, `SIG${signal}`);
     }
   });
 
-  it("passes megabytes of any bytes in and out", async () => {
+  it("passes megabytes of binary data in both directions", async () => {
     const input = seededBytes(8_000_011);
     const result = await run(["--", "sh", "-c", "tee /dev/stderr"], {
       input,
@@ -42,7 +42,7 @@ describe("a command elsewhere", () => {
     assert.ok(input.equals(result.stderr as unknown as Uint8Array), "stderr");
   });
 
-  it("is the same user in the same place with the same environment, mask and limits", async () => {
+  it("runs with the same user, directory, environment, umask and limits", async () => {
     const script = "id -u; id -g; id -G; pwd; umask; ulimit -n; nice; cat /proc/self/oom_score_adj; env";
     const wrapped = ["-c", `umask 027; ulimit -n 777; exec "$@"`, "sh"];
     const as = { uid: nobody, gid: nobody, env: { ...environment, ODD: "a\nb \u00e9" }, cwd: "/usr" };
@@ -51,7 +51,7 @@ describe("a command elsewhere", () => {
     assert.equal(there.stdout, here.stdout.replace(/\n(-?\d+)\n(?=PWD|ODD|PATH|PROV)/, "\n0\n"));
   });
 
-  it("may open its standard streams again", async () => {
+  it("can reopen its standard streams", async () => {
     const result = await shell("echo one > /dev/stdout; echo two > /dev/stderr; cat /dev/stdin", {
       input: "three",
       uid: nobody,
@@ -60,13 +60,13 @@ describe("a command elsewhere", () => {
     assert.deepEqual([result.stdout, result.stderr], ["one\nthree", "two"]);
   });
 
-  it("works in the directory of --chdir, which may be relative to the present one", async () => {
+  it("runs in the --chdir directory, which may be a relative path", async () => {
     mkdirSync(join(place, "sub"));
     assert.equal((await run(["-C", "sub", "pwd"])).stdout, join(place, "sub"));
     assert.equal((await run(["-C", "/usr", "pwd"])).stdout, "/usr");
   });
 
-  it("says what cannot be run, as shells do", async () => {
+  it("fails with the exit statuses of a shell if it cannot be run", async () => {
     const missing = await run(["no-such-command"]);
     assert.equal(missing.exitCode, 127);
     assert.match(missing.stderr, /^mexec: .*: cannot run no-such-command: No such file or directory$/);
@@ -76,8 +76,8 @@ describe("a command elsewhere", () => {
   });
 });
 
-describe("input and outputs that end", () => {
-  it("a reader that goes away ends the command by SIGPIPE", async () => {
+describe("closed and redirected streams", () => {
+  it("the command gets SIGPIPE when its reader exits", async () => {
     const result = await execa(
       "bash",
       ["-c", `"$1" yes | head -n 1; echo "\${PIPESTATUS[0]}"`, "bash", mexec],
@@ -86,7 +86,7 @@ describe("input and outputs that end", () => {
     assert.equal(result.stdout, "y\n141");
   });
 
-  it("leaves what the command did not read", async () => {
+  it("input that the command did not read remains for the next reader", async () => {
     const lines = join(place, "lines");
     writeFileSync(lines, "one\ntwo\nthree\n");
     const script = `while read line; do echo "$line"; "$1" true; done < lines; "$1" sh -c 'read line; echo "$line"' < lines`;
@@ -94,7 +94,7 @@ describe("input and outputs that end", () => {
     assert.equal(result.stdout, "one\ntwo\nthree\none");
   });
 
-  it("a full disk is no success", async () => {
+  it("mexec fails if its output goes to a full disk", async () => {
     const result = await execa("bash", ["-c", `"$1" echo text > /dev/full`, "bash", mexec], {
       env: environment,
       reject: false,
@@ -103,7 +103,7 @@ describe("input and outputs that end", () => {
     assert.match(result.stderr, /cannot write standard output: No space left on device/);
   });
 
-  it("order is kept where both outputs are one file", async () => {
+  it("output order is preserved when stdout and stderr are the same file", async () => {
     const result = await execa(
       "bash",
       [
@@ -121,16 +121,16 @@ describe("input and outputs that end", () => {
   });
 });
 
-describe("nothing is left behind", () => {
+describe("no process is left running", () => {
   const processes = async (mark: string): Promise<string> =>
     (await execa("pgrep", ["-f", mark], { reject: false })).stdout;
 
-  /** Until it is so: the kernel buries killed processes when it gets to it. */
+  /** Polls until no process matches, because killed processes exit asynchronously. */
   async function gone(mark: string): Promise<void> {
     await until(`no process matches ${mark}`, async () => (await processes(mark)) === "");
   }
 
-  it("by a client that is killed", async () => {
+  it("after the client is killed", async () => {
     const child = run(["sh", "-c", "setsid sleep 61234 & echo up; exec sleep 61234"], { buffer: false });
     await once(child.stdout, "data");
     child.kill("SIGKILL");
@@ -138,13 +138,13 @@ describe("nothing is left behind", () => {
     await gone("sleep 6123[4]");
   });
 
-  it("by a command that leaves something running", async () => {
+  it("after a command that started a background process exits", async () => {
     const result = await shell("sleep 61235 & echo done");
     assert.equal(result.stdout, "done");
     await gone("sleep 6123[5]");
   });
 
-  it("and signals reach the command", async () => {
+  it("after the command handles a forwarded signal and exits", async () => {
     const child = run(["sh", "-c", "trap 'echo caught; exit 3' TERM; echo up; while :; do sleep 0.01; done"]);
     await once(child.stdout, "data");
     child.kill("SIGTERM");
@@ -153,7 +153,7 @@ describe("nothing is left behind", () => {
   });
 });
 
-it("a terminal is one, of the size of the user's", async () => {
+it("-t gives the command a terminal of the same size as the user's", async () => {
   const result = await execa(
     "script",
     [
@@ -168,7 +168,7 @@ it("a terminal is one, of the size of the user's", async () => {
   assert.match(result.stdout, /^\/dev\/pts\/\d+\r\n33 77\r\nall\r?$/);
 });
 
-it("shows nobody what is in the environment", async () => {
+it("other users cannot read a job's environment", async () => {
   const secret = randomBytes(16).toString("hex");
   const look = `cat /proc/*/cmdline /proc/*/environ 2>/dev/null | tr '\\0' '\\n' | grep -c -f mark`;
   writeFileSync(join(place, "mark"), secret);

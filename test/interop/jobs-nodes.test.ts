@@ -15,7 +15,7 @@ import { cachedNativeProgram } from "../support/cached-compiler.ts";
 import { until } from "../support/until.ts";
 import { fullRun } from "../support/long-test.ts";
 
-/** Three machines in network namespaces, each with the part of the agent that does jobs. Needs root, cgroup v2 and a C compiler. */
+/** Three nodes in network namespaces, each running the agent's job service. Needs root, cgroup v2 and a C compiler. */
 const place = mkdtempSync(join(tmpdir(), "jobs-nodes-"));
 const shared = join(place, "shared");
 const support = join(import.meta.dirname, "../support");
@@ -35,7 +35,7 @@ const socketOf = (id: number): string => join(place, `agent-${id}.sock`);
 async function startAgent(id: number): Promise<void> {
   const words = { own: id, members, program, socket: socketOf(id), shared: [shared], port: 7946 };
   const driver = join(support, "job-agent-driver.ts");
-  // Not by `ip netns exec`, which hides the control groups.
+  // `ip netns exec` is not used, because it hides the control groups.
   const network = `--net=/run/netns/${rack.client(`n${id}`).namespace}`;
   const agent = execa("nsenter", [network, process.execPath, driver, JSON.stringify(words)], {
     stderr: "inherit",
@@ -93,13 +93,13 @@ async function gone(mark: string): Promise<void> {
   );
 }
 
-/** A job that has said that it runs, and goes on. */
+/** Starts a long-running job and waits for its first output. */
 async function longJob(
   seconds: number,
   words: readonly string[] = [],
   options = {},
 ): Promise<ReturnType<typeof mexec>[]> {
-  // In a list, as a promise alone would be waited for.
+  // The subprocess is a promise, so it is returned in an array to keep it from being awaited.
   const child = mexec([...words, "sh", "-c", `echo up; setsid sleep ${seconds} & exec sleep ${seconds}`], {
     buffer: false,
     ...options,
@@ -122,7 +122,7 @@ function inTerminal(job: string, beside: string) {
 }
 
 describe("a command on another node", () => {
-  it("gets and gives megabytes of any bytes, and its status", async () => {
+  it("passes megabytes of binary data and returns its exit status", async () => {
     const input = seededBytes(6_000_007);
     const result = await mexec(["-n", "n002", "sh", "-c", "tee /dev/stderr; exit 9"], {
       input,
@@ -136,7 +136,7 @@ describe("a command on another node", () => {
   });
 
   const many = fullRun ? 1000 : 200;
-  it(`${many} of them, each with its own output and status`, async () => {
+  it(`keeps its own output and exit status among ${many} commands`, async () => {
     const one = async (index: number): Promise<void> => {
       const result = await mexec(["sh", "-c", `echo out${index}; echo err${index} >&2; exit ${index % 200}`]);
       assert.deepEqual(
@@ -153,7 +153,7 @@ describe("a command on another node", () => {
     assert.deepEqual(await jobs(), []);
   });
 
-  it("has a terminal that follows the user's in size", async () => {
+  it("has a terminal that is resized with the user's terminal", async () => {
     // stty sets rows and columns in two steps, and the job may get a signal for each.
     const onResize = `[ "$(stty size)" != "40 100" ] || exit 4`;
     const job = `stty size; trap '${onResize}' WINCH; echo ready; while :; do sleep 0.01; done`;
@@ -165,21 +165,21 @@ describe("a command on another node", () => {
     assert.equal(result.exitCode, 4);
   });
 
-  it("gets the size that the user's terminal took while it was starting", async () => {
+  it("gets the new terminal size after a resize during startup", async () => {
     const job = `until [ "$(stty size)" = "40 100" ]; do sleep 0.01; done; exit 4`;
     const agent = agents.get(1)?.pid;
     const resize = `sleep 0.1; stty rows 40 cols 100; kill -CONT ${agent}`;
     assert.equal((await inTerminal(job, `kill -STOP ${agent}; (${resize})`)).exitCode, 4);
   });
 
-  it("runs here where the directory is here alone, and where nobody is", async () => {
+  it("runs locally instead if the working directory is not shared", async () => {
     const here = await mexec(["-v", "sh", "-c", "echo $PPID"], { cwd: "/" });
     assert.equal(here.stdout, String(process.pid));
     assert.match(here.stderr, /running locally: \/ is not shared with other nodes/);
     assert.equal((await mexec(["-C", "..", "sh", "-c", "echo $PPID"])).stdout, String(process.pid));
   });
 
-  it("on all nodes, equal outputs once", async () => {
+  it("runs on all selected nodes with --all, and identical output is printed once", async () => {
     const same = await mexec(["-a", "-n", "n[002-003]", "echo", "same"]);
     assert.equal(same.stdout, "---------------\nn[002-003] (2)\n---------------\nsame");
     const apart = await mexec([
@@ -216,7 +216,7 @@ describe("a command on another node", () => {
 });
 
 describe("users", () => {
-  it("see of others' jobs the name alone, and end their own only", async () => {
+  it("see only the command name of other users' jobs, and can kill only their own", async () => {
     const [mine] = await longJob(61_301, ["-n", "n002"], as(user));
     const [job] = await jobs(as(user));
     assert.deepEqual([job?.node, job?.home, job?.uid], ["n002", "n001", user]);
@@ -235,15 +235,15 @@ describe("users", () => {
   });
 });
 
-describe("nothing is left behind", () => {
-  it("by a client that is killed", async () => {
+describe("no process is left running", () => {
+  it("after the client is killed", async () => {
     const [client] = await longJob(61_302);
     client?.kill("SIGKILL");
     await client;
     await gone("sleep 6130[2]");
   });
 
-  it("by an agent that is killed: at home", async () => {
+  it("after the home node's agent is killed", async () => {
     const [client] = await longJob(61_303, ["-n", "n002"]);
     await killAgent(1);
     assert.equal((await client)?.exitCode, 255);
@@ -251,7 +251,7 @@ describe("nothing is left behind", () => {
     await startAgent(1);
   });
 
-  it("by an agent that is killed: where it ran; and it is begun again elsewhere", async () => {
+  it("after the agent on the job's node is killed, and --retry restarts the job on another node", async () => {
     const [client] = await longJob(61_304, ["-n", "n002"]);
     const file = join(shared, "tries");
     writeFileSync(file, "");
@@ -275,7 +275,7 @@ describe("nothing is left behind", () => {
     await Promise.all([...new Set([where?.node, "n002"])].map((name) => startAgent(Number(name?.slice(-1)))));
   });
 
-  it("by a cable that is unplugged", async () => {
+  it("after the node's network link goes down", async () => {
     const [client] = await longJob(61_305, ["-n", "n003"]);
     await rack.exec(rack.client("n3"), ["ip", "link", "set", "eth0", "down"]);
     assert.equal((await client)?.exitCode, 255);
@@ -284,7 +284,7 @@ describe("nothing is left behind", () => {
   });
 });
 
-it("a detached job goes on without its user, and is ended by name", async () => {
+it("a detached job keeps running after mexec exits, and mkill stops it by ID", async () => {
   const { stdout: id } = await mexec([
     "-d",
     "-o",

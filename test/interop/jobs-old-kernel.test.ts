@@ -18,7 +18,7 @@ await execa("cc", ["-o", oldKernel, join(import.meta.dirname, "../support/old-ke
 await execa("ln", ["-s", mexec, join(place, "mexecd")]);
 const mounts = await execa("findmnt", ["-n", "-t", "cgroup2", "-o", "TARGET"], { lines: true });
 
-/** Starts mexecd behind a shell command, which ends with the program that runs it. */
+/** Starts mexecd through a shell script. `prefix` must end with a command that runs its arguments, such as `exec`. */
 async function mexecdAfter(t: TestContext, prefix: string): Promise<Native> {
   const program = join(place, "wrapper");
   writeFileSync(program, `#!/bin/sh\n${prefix} ${place}/mexecd "$@"\n`, { mode: 0o755 });
@@ -44,7 +44,7 @@ it("a job runs in its own control group, without mexecd's files", { timeout: 60_
   assert.equal(await shell(native, "ls /proc/$$/fd"), "0\n1\n2\n");
 });
 
-it("what a job leaves running is killed, in any session", { timeout: 60_000 }, async (t) => {
+it("kills a job's leftover processes, even in another session", { timeout: 60_000 }, async (t) => {
   const native = await mexecdAfter(t, `exec ${oldKernel}`);
   const pid = await shell(native, "setsid sleep 100 >/dev/null 2>&1 & echo $!");
   assert.match(pid, /^\d+\n$/);
@@ -74,7 +74,7 @@ it("jobs run on a machine that has mounted only cgroup v1", { timeout: 60_000 },
 });
 
 it(
-  "the agent's unit is divided although systemd has not marked it as delegated",
+  "creates child cgroups in the agent's unit even if systemd has not marked it as delegated",
   { timeout: 60_000 },
   async (t) => {
     const slice = join(mounts.stdout[0] ?? "", basename(place));

@@ -8,14 +8,14 @@ import { execa } from "execa";
 import { type ClusterRack, createClusterRack } from "../support/cluster-rack.ts";
 import { digestsBelow, writeSmallProject } from "../support/small-project.ts";
 
-/** A C project built by mpmake on three machines in network namespaces, with whole agents. Needs root, cgroup v2, make and a C compiler. */
+/** Builds a C project with mpmake on three full agents in network namespaces. Needs root, cgroup v2, make and a C compiler. */
 const parts = 24;
 let nodes: ClusterRack;
 let tree: string;
 let seen: string;
 let networks: string[];
 
-/** The compiler, which leaves word of where it ran, and is slow enough to be worth the way; on the machine of $TRAP it stays for ever. */
+/** A compiler wrapper that records its node and is slow enough to run remotely. It hangs on the node that $TRAP names. */
 const compiler = `#!/bin/sh
 here=$(readlink /proc/self/ns/net)
 echo "$here" >> "$SEEN/$$-\${here##*:}"
@@ -25,7 +25,7 @@ exec cc "$@"
 `;
 
 before(async () => {
-  // With five lines away at a time each of the two others has some, however fast they take each other to be.
+  // With five remote lines at once, this limit makes both other nodes get some, whatever their estimated speeds.
   nodes = await createClusterRack(3, { jobLimit: 3 });
   for (const id of [1, 2, 3]) nodes.start(id);
   await allAlive();
@@ -48,7 +48,7 @@ beforeEach(async () => {
 const mpmakeCommand = () => nodes.command(1, "mpmake");
 const networkFile = (id: number): string => `--net=/run/netns/${nodes.rack.client(`n00${id}`).namespace}`;
 
-/** As a program there sees it. */
+/** Returns the ID of the node's network namespace, as a process on that node sees it. */
 async function networkOf(id: number): Promise<string> {
   return (await execa("nsenter", [networkFile(id), "readlink", "/proc/self/ns/net"])).stdout;
 }
@@ -57,7 +57,7 @@ async function allAlive(): Promise<void> {
   for (const id of [1, 2, 3]) await nodes.knows(id, "1:alive 2:alive 3:alive");
 }
 
-/** One processor at home, so that all the rest has to go; places for six lines on the others. */
+/** Builds with one local CPU and six remote slots, so that most lines must run remotely. */
 function build(file: string, argv: readonly string[] = [], more: Record<string, string> = {}) {
   const shell = join(nodes.place, "native/mpmake/sh");
   const env = { ...mpmakeCommand().env, SEEN: seen, MPMAKE_SLOTS: "6", MPMAKE_SUMMARY: "1", ...more };
@@ -75,7 +75,7 @@ const mpmake = (argv: readonly string[] = [], more: Record<string, string> = {})
 const onTerminal = (argv: string, more: Record<string, string> = {}) =>
   build("script", ["-qec", `${mpmakeCommand().file} ${argv}`, "/dev/null"], more);
 
-/** On how many machines the compiler ran, and how often. */
+/** Returns the number of nodes on which the compiler ran, and the total number of runs. */
 function whereSeen(): { machines: number; runs: number } {
   const lines = readdirSync(seen).flatMap((name) =>
     name === "trapped" ? [] : readFileSync(join(seen, name), "utf8").trim().split("\n"),
@@ -83,7 +83,7 @@ function whereSeen(): { machines: number; runs: number } {
   return { machines: new Set(lines).size, runs: lines.length };
 }
 
-/** Until the compiler has come to the machine of $TRAP. */
+/** Waits until the compiler has started on the node that $TRAP names. */
 async function trapped(running: ReturnType<typeof build>): Promise<void> {
   let ended = false;
   void running.finally(() => (ended = true));
@@ -105,7 +105,7 @@ describe("mpmake on several nodes", { timeout: 180_000 }, () => {
   });
 
   it("runs a recipe at home, with one warning, if the nodes lack its program", async () => {
-    // This path leads to the tools only for a process that has the home node's file descriptor 9.
+    // The tools are reachable through this PATH only for processes that inherit descriptor 9 on the home node.
     const tools = join(nodes.place, "home-tools");
     mkdirSync(tools);
     writeFileSync(join(tools, "generate"), '#!/bin/sh\nsleep 0.2\necho "$1"\n', { mode: 0o755 });
@@ -119,7 +119,7 @@ describe("mpmake on several nodes", { timeout: 180_000 }, () => {
     assert.match(stderr, /^mpmake: warning: a node lacks a program [^\n]*\nmpmake: \d recipes here[^\n]*$/);
   });
 
-  it("makes what make makes, on all of them, and keeps at home what is of home", async () => {
+  it("builds the same files as make, uses all nodes and keeps local-only recipes local", async () => {
     const result = await mpmake();
     assert.equal(result.exitCode, 0, result.stderr);
     assert.deepEqual(digestsBelow(tree), expected);
@@ -127,7 +127,7 @@ describe("mpmake on several nodes", { timeout: 180_000 }, () => {
     assert.match(result.stderr, /mpmake: \d+ recipes here, \d+ on other nodes/);
   });
 
-  it("a node that dies costs its lines a retry, not the build", async () => {
+  it("retries the lines of a failed node and completes the build", async () => {
     const running = mpmake([], { TRAP: networks[2] ?? "" });
     await trapped(running);
     await nodes.end(3);
@@ -139,7 +139,7 @@ describe("mpmake on several nodes", { timeout: 180_000 }, () => {
     await allAlive();
   });
 
-  it("a home whose agent dies goes on by itself", async () => {
+  it("completes the build locally if the home node's agent dies", async () => {
     const running = mpmake([], { TRAP: networks[1] ?? "" });
     await trapped(running);
     await nodes.end(1);
@@ -150,22 +150,22 @@ describe("mpmake on several nodes", { timeout: 180_000 }, () => {
     await allAlive();
   });
 
-  it("leaves nothing when it is interrupted", async () => {
+  it("leaves no jobs or partial files after Ctrl-C", async () => {
     const running = onTerminal("", { TRAP: networks[1] ?? "" });
     await trapped(running);
     running.stdin.write("\x03");
-    // And again, as people do: dash that is just about to start a program puts a signal off until that has ended.
+    // Repeats Ctrl-C as a user would: if dash is about to start a program, it defers the signal until that program exits.
     const again = setInterval(() => running.stdin.write("\x03"), 2000);
     const { exitCode } = await running.finally(() => clearInterval(again));
     assert.equal(exitCode, 128 + constants.signals.SIGINT);
     while ((await execa("pgrep", ["-f", "sleep 8632[1]"], { reject: false })).stdout !== "") await sleep(10);
-    // Agents hear of the ends of jobs a moment after the terminal is free again.
+    // The agents learn that the jobs have exited shortly after mpmake returns.
     while ((await nodes.run(1, "mps", ["--all", "--json"])).stdout.trim() !== "[]") await sleep(50);
-    // What is there is whole.
+    // Every remaining file must be complete.
     for (const [name, digest] of digestsBelow(tree)) assert.equal(digest, expected.get(name), name);
   });
 
-  it("shows how far it is on a terminal", async () => {
+  it("shows progress on a terminal", async () => {
     const result = await onTerminal("-s");
     assert.equal(result.exitCode, 0, result.stdout);
     assert.match(result.stdout, /\d+ done, running: \d local, \d remote, average parallelism \d+\.\d/);

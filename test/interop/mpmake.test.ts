@@ -19,15 +19,15 @@ import { type LocalConnection, Native, type NativeJob } from "../../agent/local/
 import { cachedNativeProgram } from "../support/cached-compiler.ts";
 
 /**
- * mpmake with the machine's own make, and an agent for which this machine is another node as well: what a line finds in its environment tells where it
- * ran. Needs root, cgroup v2, make and a C compiler.
+ * Tests mpmake with the installed make and a fake agent that runs "remote" jobs on this machine. A recipe line detects from its
+ * environment where it ran. Needs root, cgroup v2, make and a C compiler.
  */
 const place = mkdtempSync(join(tmpdir(), "mpmake-"));
 const work = join(place, "work");
 const socket = join(place, "agent.sock");
 const mpmake = join(place, "mpmake");
 let native: Native;
-/** Jobs that the agent was asked for, how many of the next end as with a node that dies, and how many were sent home since nobody else takes any. */
+/** The fake agent's jobs. The next `dying` jobs are reported as lost. With `alone`, jobs are refused and counted in `sentHome`. */
 let jobs: NativeJob[] = [];
 let dying = 0;
 let alone = false;
@@ -62,7 +62,7 @@ function pass(connection: LocalConnection): void {
 }
 
 async function startNative(): Promise<void> {
-  // One program with many names.
+  // mpmake and mexecd are the same multi-call program.
   native = new Native({ program: mpmake, socket, onConnection: pass, say: console.error });
   await native.ready;
 }
@@ -87,7 +87,7 @@ beforeEach(() => {
   sentHome = 0;
 });
 
-/** One processor here (taskset), and places for three recipes elsewhere unless told otherwise. */
+/** Runs a build with one local CPU (taskset) and, by default, three remote slots. */
 function make(
   makefile: string,
   argv: readonly string[] = [],
@@ -106,12 +106,12 @@ function make(
   return execa("taskset", ["-c", "0", ...command, ...argv], options);
 }
 
-/** Where each target was made: `MPMAKE_SOCKET` does not go to other nodes. */
+/** A recipe that writes where it ran to its target. `MPMAKE_SOCKET` is not passed to remote jobs. */
 const told = `awk -v target=$@ 'BEGIN { system("sleep 0.2"); print (ENVIRON["MPMAKE_SOCKET"] == "" ? "away" : "here") > target }'`;
 const where = (target: string): string => readFileSync(join(work, target), "utf8").trim();
 
 describe("mpmake", { timeout: 120_000 }, () => {
-  it("keeps the first and the only line at home, and sends the others", async () => {
+  it("runs the first line, or a single line, locally and the others remotely", async () => {
     const result = await make(`all: a b c d\na b c d:\n\t@${told}\n`);
     assert.equal(result.exitCode, 0, result.stderr);
     const places = ["a", "b", "c", "d"].map(where).sort();
@@ -125,7 +125,7 @@ describe("mpmake", { timeout: 120_000 }, () => {
     assert.equal(jobs.length, 0);
   });
 
-  it("uses the makefile's own shell with its own flags, wherever a line runs, in $(shell) too", async () => {
+  it("uses the makefile's SHELL and .SHELLFLAGS for local lines, remote lines and $(shell)", async () => {
     const result = await make(
       `SHELL := /bin/bash\n.SHELLFLAGS := -eu -c\nLAZY = $(shell [[ x == x ]] && echo $@)\nall: a b c\n` +
         `a b c:\n\t@awk 'BEGIN { system("sleep 0.2") }'; [[ $$- == *u* ]]; echo $$BASH $(LAZY) > $@\n`,
@@ -135,7 +135,7 @@ describe("mpmake", { timeout: 120_000 }, () => {
     for (const target of ["a", "b", "c"]) assert.equal(where(target), `/bin/bash ${target}`);
   });
 
-  it("keeps makes, lines with + and what is of this machine at home, and sends what their makes start", async () => {
+  it("runs sub-makes, + lines and local-only lines locally, but distributes a sub-make's recipes", async () => {
     const result = await make(
       `all: sub plus temporary mine\nsub:\n\t@$(MAKE) --no-print-directory -f sub.mk\nplus:\n\t+@${told}\n` +
         `temporary:\n\t@test ! -e /tmp/of-nobody; ${told}\nmine:\n\t@${told}\nsub.mk:\n\t@echo "all: x y; x y: ; @awk 1" > $@\n`,
@@ -149,7 +149,7 @@ describe("mpmake", { timeout: 120_000 }, () => {
     assert.ok(["x", "y", "z"].map(where).includes("away"));
   });
 
-  it("says what make says: output, errors and status", async () => {
+  it("produces the same output, errors and exit status as make", async () => {
     const makefile = `all: a b c\na b c:\n\t@awk 'BEGIN { system("sleep 0.2"); print "out of $@"; exit 3 }'\n`;
     const ours = await make(makefile, ["-k"]);
     const theirs = await execa("make", ["-k", "-j4"], { cwd: work, reject: false });
@@ -160,7 +160,7 @@ describe("mpmake", { timeout: 120_000 }, () => {
     assert.deepEqual(sorted(ours.stderr), sorted(theirs.stderr));
   });
 
-  it("takes lines apart as make does: what needs no shell gets none, so `echo` is the program", async () => {
+  it("runs simple lines without a shell as make does, so `echo` is not the builtin", async () => {
     const lines = [
       "echo 'a\\tb' c\\\\td \\# =e f=g ''",
       'echo "a\\tb"',
@@ -179,7 +179,7 @@ describe("mpmake", { timeout: 120_000 }, () => {
     assert.equal(ours.stderr, theirs.stderr);
   });
 
-  it("gives a make that a line starts elsewhere one job at a time", async () => {
+  it("removes -j and the jobserver from the MAKEFLAGS of remote lines", async () => {
     const flags = `awk -v target=$@ 'BEGIN { system("sleep 0.2"); print ENVIRON["MAKEFLAGS"] > target }'`;
     const result = await make(`all: a b c\na b c:\n\t@${flags}\n`, ["-k", "WORDS=x -j y"]);
     assert.equal(result.exitCode, 0, result.stderr);
@@ -190,8 +190,8 @@ describe("mpmake", { timeout: 120_000 }, () => {
     );
   });
 
-  it("leaves its standard input to the script around it", async () => {
-    // Make gives it to its first target, whose second line has to leave, since the other target keeps home busy.
+  it("does not consume the standard input of the calling script", async () => {
+    // make gives stdin to the first target. Its second line must run remotely, because the other target occupies the local CPU.
     const makefile =
       `all: a b\na:\n\t+@until [ -e b ]; do sleep 0.05; done\n\t@awk 'BEGIN { system("sleep 0.2"); print "made" > "$@" }'\n` +
       `b:\n\t@echo begun > $@; until [ -e a ]; do sleep 0.05; done\n`;
@@ -201,7 +201,7 @@ describe("mpmake", { timeout: 120_000 }, () => {
     assert.equal(jobs.length, 3);
   });
 
-  it("begins lines anew whose node has died, without what they had written", async () => {
+  it("deletes the target and retries a line whose node has failed", async () => {
     dying = 2;
     const result = await make(
       `all: a b c\na b c:\n\t@awk 'BEGIN { system("sleep 0.2") }'; test ! -e $@ && echo made > $@\n`,
@@ -212,7 +212,7 @@ describe("mpmake", { timeout: 120_000 }, () => {
     for (const target of ["a", "b", "c"]) assert.equal(where(target), "made");
   });
 
-  it("runs a line once at home whose agent has ended here, and keeps what it has made", async () => {
+  it("retries a line once, locally, after the local agent stops, and keeps its target", async () => {
     const waits = `awk 'BEGIN { while ((getline line < "go") < 0) system("sleep 0.05") }'`;
     const running = make(`all: a b c\na b c:\n\t@${waits}; echo made > $@\n`);
     while (jobs.length < 2) await sleep(20);
@@ -225,7 +225,7 @@ describe("mpmake", { timeout: 120_000 }, () => {
     for (const target of ["a", "b", "c"]) assert.equal(where(target), "made");
   });
 
-  it("runs lines at home that nobody else takes, on a machine that has no program where nodes have it", async () => {
+  it("runs lines locally if no node is available, even without the nodes' shell path on this machine", async () => {
     alone = true;
     const result = await make(
       `all: a b c\na b c:\n\t@awk 'BEGIN { system("sleep 0.2") }'; echo made > $@\n`,
@@ -239,7 +239,7 @@ describe("mpmake", { timeout: 120_000 }, () => {
     for (const target of ["a", "b", "c"]) assert.equal(where(target), "made");
   });
 
-  it("leaves nothing behind when it is ended, as make", async () => {
+  it("deletes unfinished targets on SIGTERM, as make does", async () => {
     const running = make(`all: a b c\na b c:\n\t@echo begun > $@; exec sleep 60\n`);
     while (!["a", "b", "c"].every((target) => existsSync(join(work, target)))) await sleep(20);
     running.kill("SIGTERM");
@@ -248,7 +248,7 @@ describe("mpmake", { timeout: 120_000 }, () => {
     assert.equal(["a", "b", "c"].filter((target) => existsSync(join(work, target))).length, 0);
   });
 
-  it("is make where there is nobody else, and within another mpmake", async () => {
+  it("runs plain make without remote slots and for --version", async () => {
     const result = await make(`all:\n\t@echo $(MAKELEVEL) [$$MPMAKE_SOCKET]\n`, [], {
       MPMAKE_SLOTS: "0",
     });
