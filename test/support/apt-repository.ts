@@ -4,7 +4,12 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { execa } from "execa";
 
-export type TestPackage = { name: string; depends?: string; files: Readonly<Record<string, string>> };
+export type TestPackage = {
+  name: string;
+  version?: string;
+  depends?: string;
+  files: Readonly<Record<string, string>>;
+};
 
 /** Writes files below a directory. Those that start with `#!` are executable. */
 export function writeFiles(directory: string, files: Readonly<Record<string, string | Uint8Array>>): void {
@@ -18,10 +23,10 @@ export function writeFiles(directory: string, files: Readonly<Record<string, str
 /** Builds `NAME.deb` in a directory and returns its control fields. */
 export async function buildPackage(
   directory: string,
-  { name, depends, files }: TestPackage,
+  { name, version = "1.0", depends, files }: TestPackage,
 ): Promise<string> {
   const tree = mkdtempSync(join(tmpdir(), "provision-package-"));
-  const control = `Package: ${name}\nVersion: 1.0\nArchitecture: all\nMaintainer: Test <test@example.org>\n${depends === undefined ? "" : `Depends: ${depends}\n`}Description: test package\n`;
+  const control = `Package: ${name}\nVersion: ${version}\nArchitecture: all\nMaintainer: Test <test@example.org>\n${depends === undefined ? "" : `Depends: ${depends}\n`}Description: test package\n`;
   try {
     writeFiles(join(tree, "root"), { ...files, "DEBIAN/control": control });
     mkdirSync(directory, { recursive: true });
