@@ -117,6 +117,10 @@ test(
     assert.equal(version.system?.networkRenderer, "networkd");
     assert.match(notes.join("\n"), /account ubuntu is removed/);
     await boot("networkd");
+    assert.doesNotMatch(
+      await on("n001", "journalctl -b -u systemd-networkd -o cat | tac | sed '/Enumeration completed/q'"),
+      /lan[01]: Link DOWN/,
+    );
     await assertSettingsWork();
   },
 );

@@ -36,6 +36,19 @@ complete_links() {
     [ -z "$_waiting" ] || "${LIB:-/usr/lib}/systemd/systemd-networkd-wait-online" --timeout=15 $_waiting
 }
 
+# An older systemd-networkd takes each member of a bond down when it starts, and then waits forever for its own code on NFS.
+protect_bond_members() {
+    for _file in "$NEWROOT"/usr/lib*/systemd/libsystemd-shared-* "$NEWROOT"/usr/lib/*-linux-gnu/systemd/libsystemd-shared-*; do
+        case ${_file##*-shared-} in 25[7-9]* | 2[6-9]* | [3-9]*) return 0 ;; esac
+    done
+    for _link in $_stack; do
+        _file=$_net/20-provision-$_link.network
+        grep -qs '^Bond=' "$_file" && [ -e "$SYS/class/net/$_link/master" ] || continue
+        mkdir -p "$_file.d"
+        printf '[Link]\nUnmanaged=yes\n' >"$_file.d/member.conf"
+    done
+}
+
 # udev of Enterprise Linux 8 does not know PermanentMACAddress=, and would apply such a file to every interface.
 simplify_link_files() {
     for _file in "$_net"/20-provision-*.link; do
@@ -81,7 +94,9 @@ if [ -e "$_plan/plan" ]; then
         ifupdown) image_has /lib/systemd/system/networking.service || _renderer=networkd ;;
     esac
     [ "$_renderer" != networkd ] || { add_all_links; _added=yes; }
-    if ! image_has /lib/systemd/systemd-networkd; then
+    if image_has /lib/systemd/systemd-networkd; then
+        protect_bond_members
+    else
         complete_links $_added
         simplify_link_files
     fi

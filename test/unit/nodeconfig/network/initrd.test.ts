@@ -364,3 +364,24 @@ test("an image without networkd gets link files that an old udev matches correct
     )?.[1];
   assert.deepEqual([matchOf("lan"), matchOf("late")], ["OriginalName=lan", "MACAddress=52:54:00:00:00:99"]);
 });
+
+test("the members of the root's bond are hidden from a networkd older than 257", (t) => {
+  const hiddenFrom = (version: string): string[] => {
+    const { describe, shell, unpack, install, run } = machine(t, named);
+    install("systemd-networkd", `libsystemd-shared-${version}.so`);
+    describe(unpack(render(withVlans)), "52:54:00:00:00:02");
+    shell(
+      hooks(
+        "52:54:00:00:00:02",
+        'touch "$SYS/class/net/lan1/master" "$SYS/class/net/lan2/master"',
+        "lay-network.sh",
+      ),
+    );
+    return globSync("*.d/member.conf", { cwd: join(run, "systemd/network") }).sort();
+  };
+  assert.deepEqual(
+    hiddenFrom("255"),
+    ["lan1", "lan2"].map((name) => `20-provision-${name}.network.d/member.conf`),
+  );
+  assert.deepEqual(hiddenFrom("257"), []);
+});
