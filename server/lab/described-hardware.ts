@@ -44,7 +44,7 @@ export function describedHardware(
       cpus: defaults.cpus,
       // The UEFI firmware (EDK2) has no driver for e1000 NICs.
       onboard: Array.from({ length: cards.onboard }, () =>
-        defaults.firmware === "uefi" ? "virtio" : "e1000",
+        defaults.firmware === "bios" ? "e1000" : "virtio",
       ),
       znyxCards: cards.znyx,
       disks: disks.wanted,

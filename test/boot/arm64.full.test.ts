@@ -101,7 +101,7 @@ test("the program that tests KVM on an arm64 host ends QEMU with the expected st
 });
 
 test("a board with U-Boot is recognised, and comes up through GRUB", { timeout: 700_000 }, async () => {
-  for (const node of Object.keys(machines)) expectSuccess(await lab("power", node, "off"), ["lab power"]);
+  // The other nodes stay on: the bridge would flood the traffic for them to U-Boot, whose virtio driver then stalls.
   expectSuccess(await lab("add", "board", "--firmware", "uboot"), ["lab add"]);
   await waitForPhase("board", 600, "up");
   const history = (await eventsOf("board")).map(({ text }) => text).join("\n");

@@ -48,10 +48,10 @@ test("firmware that does not exist for an architecture, and a boot order for U-B
   assert.throws(create(second), /cannot boot from the specified NICs/);
 });
 
-test("a U-Boot board gets an e1000 NIC unless others are specified, and each model is listed", () => {
+test("a U-Boot board gets a virtio NIC unless others are specified, and each model is listed", () => {
   const board = { architecture: "arm64", firmware: "uboot" } as const;
   const size = { memory: 512, cpus: 1 };
-  assert.deepEqual(wantedHardware(size, board).onboard, ["e1000"]);
+  assert.deepEqual(wantedHardware(size, board).onboard, ["virtio"]);
   const mixed = buildHardware(wantedHardware({ ...size, onboard: ["virtio", "e1000"] }, board), 1);
   assert.match(describeHardware(mixed), /^onboard 1×virtio, onboard 1×e1000,/);
 });

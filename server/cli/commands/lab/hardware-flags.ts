@@ -41,7 +41,7 @@ export function addHardwareFlags(command: Command): Command {
   return addSizeFlags(command)
     .option(
       "--onboard <ports>",
-      "on-board NICs: virtio, e1000, or a list such as virtio,2xe1000 (default: virtio; e1000 for uboot firmware)",
+      "on-board NICs: virtio, e1000, or a list such as virtio,2xe1000 (default: virtio)",
       onboardPorts,
     )
     .option(
@@ -62,8 +62,7 @@ export function wantedHardware(options: HardwareOptions, platform: Platform): Wa
     ...platform,
     memoryMiB: options.memory,
     cpus: options.cpus,
-    // The virtio driver of U-Boot 2023.01 stops receiving for good once its queue has been full.
-    onboard: options.onboard ?? [platform.firmware === "uboot" ? "e1000" : "virtio"],
+    onboard: options.onboard ?? ["virtio"],
     znyxCards: options.znyx ?? 0,
     disks: options.disks ?? [],
     ...(options.bootPort === undefined ? {} : { bootPorts: options.bootPort }),
