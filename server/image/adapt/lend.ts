@@ -46,8 +46,9 @@ export function lendPrograms(tree: Tree, lender: Tree): string[] {
     const place = `${program.file.includes("/sbin/") ? "/sbin" : "/bin"}/${program.name}`;
     install(tree, lender, program, { source: fileOf(lender, program.file), place });
     for (const file of companions[program.name] ?? []) {
-      const source = lender.file(file);
-      if (source !== undefined && !tree.has(file)) tree.copy(source, file, 0o644);
+      // mdadm's udev rule must find the program in a tree without a merged /usr too.
+      if (lender.has(file) && !tree.has(file))
+        tree.write(file, lender.text(file).replaceAll("/usr/sbin/", "/sbin/"));
     }
   }
   return missing.map(({ name }) => name);
