@@ -51,8 +51,8 @@ if [ -d "$PROVISION/root" ]; then
 fi
 
 # systemd loads BPF programs only to learn whether it may. The verifier takes 20-50 s over them under emulation, and systemd does
-# without them when it finds no libbpf. provision-restore-libbpf.service puts the library back.
-if getargbool 0 provision.hide_libbpf; then
+# without them when it finds no libbpf. provision-restore-libbpf.service puts the library back, which is too late for ifupdown: it runs `ip`.
+if getargbool 0 provision.hide_libbpf && [ ! -e "$NEWROOT/lib/systemd/system/networking.service" ]; then
     for _lib in "$NEWROOT"/usr/lib/*-linux-gnu*/libbpf.so.*; do
         [ -e "$_lib" ] && mv "$_lib" "${_lib%/*}/hidden-${_lib##*/}"
     done
