@@ -125,8 +125,9 @@ test(
   },
 );
 
-test("the same image gets the same network from ifupdown", { timeout }, async () => {
-  await boot("networkd", { network: { renderer: "ifupdown" } });
+test("ifupdown sets up the same network", { timeout }, async () => {
+  await importTree(images, "ifupdown", await foreignTree("networkd"));
+  await boot("ifupdown", { network: { renderer: "ifupdown" } });
   assert.match(await on("n001", "cat /run/network/ifstate"), /^bond1=/m);
   await assertSettingsWork();
 });
