@@ -13,7 +13,6 @@ import { AppError } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import type { ImageSystem } from "../model/image-system.ts";
 import type { ImageVersion } from "../model/image.ts";
-import { systemdInit } from "./definition.ts";
 import { Tree } from "./foreign-tree.ts";
 import { assembleInitrd, commonInitrdPlace } from "./initrd/initrd.ts";
 import { installKernel, type Kernel, onlyKernel, readsZstd } from "./initrd/kernel.ts";
@@ -24,7 +23,6 @@ import { packSquashfs } from "./squashfs.ts";
 import { connectOverlay, systemOf } from "./adapt/system.ts";
 import { moveTag } from "./tags.ts";
 import { sealTree } from "./tree.ts";
-import { systemdOf } from "./adapt/tree-check.ts";
 import { createImageCatalog } from "./versions.ts";
 
 /** What is known of a version before its tree is looked at. */
@@ -67,7 +65,7 @@ export async function finishVersion(
   const kernel = onlyKernel(tree);
   const system = tree.has(commonInitrdPlace) ? await completeTree(tree, kernel, facts, finishing) : undefined;
   linkBootFiles(root, workspace);
-  if (!tree.has(init) && !(init === systemdInit && systemdOf(tree) !== undefined)) {
+  if (!tree.has(init)) {
     throw new AppError("invalid", `the init program ${init} is missing from the image`, {
       hint: "set init in image.yaml to another program, or install it in customize.sh",
     });

@@ -1,6 +1,7 @@
 import { lstatSync } from "node:fs";
 import path from "node:path";
 import { commonImageFiles } from "../../paths.ts";
+import { systemdInit } from "../definition.ts";
 import { cleanTree } from "./clean-tree.ts";
 import type { Tree } from "../foreign-tree.ts";
 import { driverListPlace } from "../initrd/initrd.ts";
@@ -26,7 +27,9 @@ export function installNodeFiles(tree: Tree, drivers: readonly string[]): void {
   tree.makeDirectory("/root", 0o700);
   tree.makeDirectory("/root/.ssh", 0o700);
   const systemd = systemdOf(tree);
-  if (systemd !== undefined && !tree.has("/sbin/init")) tree.link("/sbin/init", systemd);
+  // The initrd hands its state and the network files in /run only to a systemd at the first of these paths.
+  for (const init of [systemdInit, "/sbin/init"])
+    if (systemd !== undefined && !tree.has(init)) tree.link(init, systemd);
   if (!tree.has("/etc/passwd")) tree.write("/etc/passwd", "root:*:0:0:root:/root:/bin/sh\n");
   if (!tree.has("/etc/group")) tree.write("/etc/group", "root:x:0:\n");
 

@@ -64,6 +64,7 @@ async function assertSettingsWork(): Promise<void> {
   assert.equal(
     await on("n001", "cat /sys/class/net/bond[01]/bonding/slaves | xargs -n 1 | sort | xargs"),
     "lan0 lan1 lan2 lan3",
+    await on("n001", "ls -d /run/systemd*/network/*; journalctl -b -u systemd-networkd -o cat | tail -n 40"),
   );
   assert.equal(await on("n001", "cat /sys/class/net/bond1/mtu"), "1400");
   const addresses = await on("n001", "hostname -I");
