@@ -6,7 +6,7 @@ export type ProcessorArchitecture = (typeof architectures)[number];
 /** The architecture of the machine that runs this program. */
 export const ownArchitecture: ProcessorArchitecture = process.arch === "arm64" ? "arm64" : "amd64";
 
-/** What a job may run on. */
+/** The architecture that a job may run on. */
 export type JobArchitecture = ProcessorArchitecture | "any";
 
 export function parseJobArchitecture(text: unknown): JobArchitecture | undefined {

@@ -6,7 +6,7 @@ import type { ImageCatalog, ImageVersion } from "../model/image.ts";
 import { inherited } from "../model/inherited.ts";
 import type { ClusterNode } from "../model/node.ts";
 
-/** What a node boots. `image` is absent if `reference` is not in the image store, or lacks the squashfs for a root in RAM. */
+/** The image that a node boots. `image` is absent if `reference` is not in the image store, or lacks the squashfs for a root in RAM. */
 export type BootPlan = {
   /** The image reference as configured, such as `debian-13` or `debian-13@20261122-3f9a1c04`. */
   reference: string;

@@ -11,7 +11,7 @@ export type SecretStore = {
   headKey: (make: () => string) => Promise<string>;
 };
 
-/** What a bearer token proves about its sender. */
+/** The result of checking a sender's bearer token. */
 export type Proof = "boot-token" | "spent-token" | "credential" | "nothing";
 
 /** New boot IDs are collected for this long and then written in one batch. */

@@ -33,7 +33,7 @@ export type LibraryDeps = {
 
 export type ImageUses = {
   ofVersion: (image: ImageVersion) => ImageUsers;
-  /** Who names a tag: `group canary`, `site`. With `architecture`: the nodes of that architecture that boot it. */
+  /** Returns the groups and nodes that refer to a tag. With `architecture`, returns the nodes that need that architecture of it. */
   ofReference: (reference: string, architecture?: ImageArchitecture) => ImageUsers;
 };
 

@@ -120,7 +120,7 @@ function imageOf(
   };
 }
 
-/** What an image's directory holds; `links`: the version that each link names. A link to anywhere else is not followed. */
+/** The contents of an image's directory. `links` has the version that each link names. A link to anywhere else is not followed. */
 type Listing = { versions: ReadonlySet<string>; links: ReadonlyMap<string, string> };
 
 function tagsOf({ links }: Listing, version: string): string[] {

@@ -3,7 +3,7 @@ import type { ImageArchitecture } from "../model/image-architecture.ts";
 
 export const firmwares = ["bios", "uefi", "uboot"] as const;
 
-/** What a machine starts with: SeaBIOS with iPXE in its NIC's ROM, EDK2 with its own PXE client, or U-Boot. */
+/** A machine's firmware: SeaBIOS with iPXE in its NIC's ROM, EDK2 with its own PXE client, or U-Boot. */
 export type Firmware = (typeof firmwares)[number];
 
 /** The processor architecture and the firmware of a machine. */

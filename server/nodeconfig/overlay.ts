@@ -62,7 +62,7 @@ export function commonTemplates(view: NodeView, input: OverlayInput): string[] {
     .map(({ template }) => template);
 }
 
-/** Where the archive has what goes onto the root; the initrd copies it from there. */
+/** The directory of the archive whose contents the initrd copies onto the root. */
 const rootInArchive = "/provision/root";
 
 /** Directories that are not 0755. Those that the image has keep its modes. */
