@@ -7,7 +7,7 @@ import type { Config } from "../config/config.ts";
 import { errnoOf, messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import type { PartStatus } from "../model/responses.ts";
-import { fileVersion } from "../system/file-version.ts";
+import { fileVersion } from "../os/file-version.ts";
 import { type Database, localAccountFiles, nssService, nsswitchFile, servicesOf } from "./nss.ts";
 import { emptyService, readService, type ServiceAccounts } from "./read-service.ts";
 import { type AccountRule, selectAccounts } from "./select.ts";

@@ -1,6 +1,6 @@
 import type { Config } from "../config/config.ts";
 import { ntpPort } from "../ntp/probe.ts";
-import { run } from "../system/processes.ts";
+import { run } from "../os/processes.ts";
 import { findServiceProgram, servicePrograms } from "../system/service-programs.ts";
 import { type Port, tryPort } from "./facts.ts";
 

@@ -2,13 +2,7 @@ import { mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
-import {
-  endProcesses,
-  identify,
-  isRunning,
-  type ProcessIdentity,
-  startDetached,
-} from "../system/processes.ts";
+import { endProcesses, identify, isRunning, type ProcessIdentity, startDetached } from "../os/processes.ts";
 import { chrootDirectory, type WorkerAccount } from "./haproxy-config.ts";
 import { masterSocket, type RuntimeApi } from "./runtime-api.ts";
 

@@ -4,7 +4,7 @@ import { messageOf, type ValidationError } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import type { HttpService } from "../model/http-service.ts";
 import { decideRestart } from "../nfs/restart-policy.ts";
-import { findProgram, isRunning, type ProcessIdentity } from "../system/processes.ts";
+import { findProgram, isRunning, type ProcessIdentity } from "../os/processes.ts";
 import {
   configDigest,
   type Listener,

@@ -4,7 +4,7 @@ import { execa } from "execa";
 import { AppError } from "../lib/errors.ts";
 import { architectureNames, hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
 import { emulationScript } from "../paths.ts";
-import { findProgram } from "../system/processes.ts";
+import { findProgram } from "../os/processes.ts";
 import { programArchitecture } from "./node-binary.ts";
 
 // Runs the programs of an image for another architecture than the head's, with QEMU and binfmt_misc.

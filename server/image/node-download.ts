@@ -4,7 +4,7 @@ import path from "node:path";
 import { execa } from "execa";
 import { AppError, messageOf } from "../lib/errors.ts";
 import { pinnedNode } from "../paths.ts";
-import { findProgram } from "../system/processes.ts";
+import { findProgram } from "../os/processes.ts";
 import { fileDigest } from "./inputs.ts";
 
 /** An npm package that contains Node, and the SHA-256 of its file `bin/node`. */

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { execa } from "execa";
 import { AppError } from "../lib/errors.ts";
-import { findProgram } from "../system/processes.ts";
+import { findProgram } from "../os/processes.ts";
 import { copyFile, moveFile, removeFile } from "./files.ts";
 import type { GroupEntry } from "./manifest.ts";
 import { cleanUpOriginal, prepareOriginal, storedOriginalPath } from "./originals.ts";

@@ -1,5 +1,5 @@
 import { AppError } from "../lib/errors.ts";
-import { isRunning } from "../system/processes.ts";
+import { isRunning } from "../os/processes.ts";
 import { checkBootPorts } from "./boot-loader.ts";
 import { findPort, type LabPort, portName } from "./hardware.ts";
 import { setCable } from "./machine.ts";

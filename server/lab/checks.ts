@@ -3,7 +3,7 @@ import { AppError, type ValidationError } from "../lib/errors.ts";
 import { hostArchitecture, type ImageArchitecture, imageArchitectures } from "../model/image-architecture.ts";
 import { imageNameOf } from "../model/image-reference.ts";
 import type { ImageVersion } from "../model/image.ts";
-import { findProgram } from "../system/processes.ts";
+import { findProgram } from "../os/processes.ts";
 import { bootMethod } from "./boot-loader.ts";
 import { missingFirmware } from "./firmware.ts";
 import type { LabHardware } from "./hardware.ts";

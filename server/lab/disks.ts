@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { AppError } from "../lib/errors.ts";
-import { isRunning } from "../system/processes.ts";
+import { isRunning } from "../os/processes.ts";
 import { controlMachine } from "./control.ts";
 import { diskBackend, diskDevice } from "./devices.ts";
 import { makeBlank } from "./disk-images.ts";

@@ -9,7 +9,7 @@ import type { LabAddresses } from "./lab-subnet.ts";
 import { arm64Console, labKernelArguments } from "./kernel-arguments.ts";
 import { startHead, waitForHead } from "../system/head-process.ts";
 import type { LabPaths } from "./paths.ts";
-import { isRunning, run, signalProcess, waitForEnd } from "../system/processes.ts";
+import { isRunning, run, signalProcess, waitForEnd } from "../os/processes.ts";
 import { findServiceProgram } from "../system/service-programs.ts";
 import { changeState, openState } from "./state.ts";
 import type { Accelerator } from "./qemu.ts";

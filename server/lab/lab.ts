@@ -11,7 +11,7 @@ import { addMachine, type NewMachine, newMachine, registerMachine, type WantedMa
 import { makeNetwork } from "./network.ts";
 import { inNamespace, namespaceExists } from "../system/namespace.ts";
 import { type LabPaths, labPaths, nameFlag } from "./paths.ts";
-import { identify, isRunning, startDetached } from "../system/processes.ts";
+import { identify, isRunning, startDetached } from "../os/processes.ts";
 import { type Accelerator, qemuProgram } from "./qemu.ts";
 import { removeLab } from "./removal.ts";
 import { changeState, openState, readState, stateVersion, writeState } from "./state.ts";

@@ -8,7 +8,7 @@ import { writeFlash } from "./flash.ts";
 import { portId } from "./hardware.ts";
 import { inNamespace } from "../system/namespace.ts";
 import { diskFile, type LabPaths, machinePaths } from "./paths.ts";
-import { isRunning, lastLines, signalProcess, startDetached, waitForEnd } from "../system/processes.ts";
+import { isRunning, lastLines, signalProcess, startDetached, waitForEnd } from "../os/processes.ts";
 import { acceleratorOf, qemuArguments, qemuProgram } from "./qemu.ts";
 import type { LabMachine, LabState } from "./state.ts";
 

@@ -11,7 +11,7 @@ import type { ConnectHead, LabHead } from "./head.ts";
 import { resetMachine, switchOff, switchOn } from "./machine.ts";
 import { makeCables } from "./network.ts";
 import { type LabPaths, labPaths, nameFlag } from "./paths.ts";
-import { isRunning } from "../system/processes.ts";
+import { isRunning } from "../os/processes.ts";
 import { changeState, freeIndex, type LabMachine, type LabState, openState, withMachine } from "./state.ts";
 import { buildHardware, type WantedHardware } from "./wanted-hardware.ts";
 

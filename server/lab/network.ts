@@ -1,7 +1,7 @@
 import { labNetwork, tapName } from "./addresses.ts";
 import type { LabAddresses } from "./lab-subnet.ts";
 import type { LabPort, SwitchNumber } from "./hardware.ts";
-import { run } from "../system/processes.ts";
+import { run } from "../os/processes.ts";
 
 /** Makes the namespace with both switches and the cable between them. Command lines, in order. */
 export function networkCommands(

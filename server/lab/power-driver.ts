@@ -3,7 +3,7 @@ import { connect } from "node:net";
 import { AppError, messageOf } from "../lib/errors.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { PowerDriver } from "../model/power.ts";
-import { isRunning } from "../system/processes.ts";
+import { isRunning } from "../os/processes.ts";
 import { labPower } from "./machines.ts";
 import { labPaths, machinePaths } from "./paths.ts";
 import { type LabMachine, openState } from "./state.ts";

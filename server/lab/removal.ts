@@ -1,13 +1,7 @@
 import { existsSync, rmSync } from "node:fs";
 import { namespaceExists, processesIn, removeNamespace } from "../system/namespace.ts";
 import type { LabPaths } from "./paths.ts";
-import {
-  endProcesses,
-  isRunning,
-  type ProcessIdentity,
-  signalProcess,
-  waitForEnd,
-} from "../system/processes.ts";
+import { endProcesses, isRunning, type ProcessIdentity, signalProcess, waitForEnd } from "../os/processes.ts";
 import { type LabProcesses, readProcesses } from "./state.ts";
 
 /** How long the head may take to stop its parts in order. */

@@ -6,7 +6,7 @@ import type { Firmware } from "./firmware.ts";
 import { type LabDisk, type LabPort, portName } from "./hardware.ts";
 import type { ConnectHead } from "./head.ts";
 import type { LabPaths } from "./paths.ts";
-import { isRunning } from "../system/processes.ts";
+import { isRunning } from "../os/processes.ts";
 import type { LabMachine, LabState } from "./state.ts";
 
 /**

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { stripVTControlCharacters } from "node:util";
 import { AppError, type ValidationError } from "../lib/errors.ts";
 import { headFailure } from "../system/head-process.ts";
-import { isRunning, lastLines } from "../system/processes.ts";
+import { isRunning, lastLines } from "../os/processes.ts";
 import type { ConnectHead } from "./head.ts";
 import { type LabPaths, machinePaths, nameFlag } from "./paths.ts";
 import { openState, readState } from "./state.ts";

@@ -1,6 +1,6 @@
 import { AppError } from "../lib/errors.ts";
 import type { ConsoleLink, ConsoleOptions, PowerControl, PowerDriver, PowerTarget } from "../model/power.ts";
-import { findProgram } from "../system/processes.ts";
+import { findProgram } from "../os/processes.ts";
 import { consoleProgram, type Program, runProgram } from "./program.ts";
 import { required } from "./required-setting.ts";
 

@@ -1,7 +1,7 @@
 import type { Config } from "../config/config.ts";
 import { loadConfig } from "../config/load.ts";
 import { messageOf } from "../lib/errors.ts";
-import { fileVersion } from "../system/file-version.ts";
+import { fileVersion } from "../os/file-version.ts";
 import type { Templates } from "../template/engine.ts";
 
 const checkIntervalMs = 500;

@@ -17,7 +17,7 @@ import { onWireOf } from "../model/network.ts";
 import type { ImageCatalog } from "../model/image.ts";
 import { headFailure, startHead, waitForHead } from "../system/head-process.ts";
 import { namespaceExists, processesIn, removeNamespace } from "../system/namespace.ts";
-import { endProcesses, identify, isRunning, type ProcessIdentity, run } from "../system/processes.ts";
+import { endProcesses, identify, isRunning, type ProcessIdentity, run } from "../os/processes.ts";
 import { defaultFileBytes, writeSyntheticImage, writeSyntheticLoaders } from "./synthetic-image.ts";
 import { inventedConfig, type SandboxPaths, sandboxConfig } from "./sandbox-config.ts";
 import { networkCommands } from "./sandbox-network.ts";

@@ -6,7 +6,7 @@ import type { StatusResponse } from "../model/responses.ts";
 import { deviceTcpListener } from "../net/device-socket.ts";
 import { provisionCommand } from "../paths.ts";
 import { inNamespace } from "./namespace.ts";
-import { isRunning, lastLines, type ProcessIdentity, startDetached } from "./processes.ts";
+import { isRunning, lastLines, type ProcessIdentity, startDetached } from "../os/processes.ts";
 
 /** Location of a head that a command starts in a network namespace. */
 export type HeadPlace = {

@@ -1,5 +1,5 @@
 import { readdirSync } from "node:fs";
-import { identify, type ProcessIdentity, run } from "./processes.ts";
+import { identify, type ProcessIdentity, run } from "../os/processes.ts";
 
 /** Returns a command line that runs `argv` in the network namespace. */
 export function inNamespace(namespace: string, argv: readonly string[]): string[] {

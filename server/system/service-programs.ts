@@ -1,5 +1,5 @@
 import { AppError } from "../lib/errors.ts";
-import { findProgram } from "./processes.ts";
+import { findProgram } from "../os/processes.ts";
 
 /** The programs that the head's optional network services run. */
 export const servicePrograms = {

@@ -3,7 +3,7 @@ import { parseEnv } from "node:util";
 import { execa } from "execa";
 import { AppError } from "../lib/errors.ts";
 import { packageInstallScript } from "../paths.ts";
-import { findProgram } from "./processes.ts";
+import { findProgram } from "../os/processes.ts";
 import type { Requirement } from "./requirements.ts";
 
 /** The operating system of this machine. `isSupported`: Provision can install its packages there. */

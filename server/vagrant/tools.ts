@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { execa } from "execa";
 import { AppError } from "../lib/errors.ts";
-import { findProgram } from "../system/processes.ts";
+import { findProgram } from "../os/processes.ts";
 
 export type ToolContext = {
   environment: Readonly<Record<string, string | undefined>>;

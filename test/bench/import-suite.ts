@@ -1,4 +1,4 @@
-import { type Format, formats } from "../../server/inventory/file/import/formats.ts";
+import { type Format, formats } from "../../server/import/formats.ts";
 import { writeCluster } from "../../server/inventory/file/write-cluster.ts";
 import { generatedFile, importTexts } from "../support/importing.ts";
 import { Measurements } from "./measuring.ts";

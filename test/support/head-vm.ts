@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa, type ResultPromise } from "execa";
-import { lastLines } from "../../server/system/processes.ts";
+import { lastLines } from "../../server/os/processes.ts";
 import { buildDisk, diskCache, type DiskFile } from "../../server/vagrant/disk.ts";
 import { describeTree } from "./file-tree.ts";
 import { createRack, type Rack } from "./netns.ts";

@@ -1,5 +1,5 @@
-import type { ColumnChoice, Format } from "../../server/inventory/file/import/formats.ts";
-import { type Imported, importFiles } from "../../server/inventory/file/import/import-files.ts";
+import type { ColumnChoice, Format } from "../../server/import/formats.ts";
+import { type Imported, importFiles } from "../../server/import/import-files.ts";
 
 type Options = { format?: Format; columns?: ColumnChoice[]; others?: Readonly<Record<string, string>> };
 

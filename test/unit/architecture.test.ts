@@ -83,13 +83,14 @@ const agentModules = [
 ];
 
 /**
- * What each module may import, besides itself and `common`. Server modules may also import `server/lib` and
+ * What each module may import, besides itself and `common`. Server modules may also import `server/lib`, `server/os` and
  * `server/paths.ts`. Imports point inward, and protocol modules do not import one another.
  */
 const allowedImports: Readonly<Record<string, readonly string[]>> = {
   common: [],
 
   "server/lib": [],
+  "server/os": [],
   "server/paths.ts": [],
   "server/model": [],
   "server/net": [],
@@ -99,6 +100,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
 
   "server/store": server("model"),
   "server/inventory": server("model", "store", dhcpOptionText),
+  "server/import": server("model", "inventory", dhcpOptionText),
   "server/dhcp": server("model", "config", "net"),
   "server/dhcp6": server("model", "net"),
   "server/tftp": server("net"),
@@ -109,7 +111,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "server/nfs": server("config", "net"),
   "server/frontend": server("model", "config", "net", "system", "nfs/restart-policy.ts"),
   "server/boot": server("model", "template"),
-  "server/image": server("model", "system/processes.ts", "system/cross-compiler.ts"),
+  "server/image": server("model", "system/cross-compiler.ts"),
   "server/nodeconfig": server("model", "template", "system/cross-compiler.ts"),
   "server/tracker": server("model"),
   "server/trust": server("model"),
@@ -191,6 +193,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
     "leases",
   ],
   "server/inventory": ["file/read-aside.ts", "file/read-thread.ts"],
+  "server/import": [],
   "server/dhcp": [],
   "server/dhcp6": ["server.ts"],
   "server/dns": ["forwarder.ts", "server.ts", "system-resolvers.ts"],
@@ -278,7 +281,7 @@ test("every module has an import rule, and every rule has a module", () => {
 test("imports point inward", () => {
   const violations = sources.flatMap(({ file, imports }) => {
     const own = moduleOf(file);
-    const shared = file.startsWith("server/") ? server("lib", "paths.ts") : [];
+    const shared = file.startsWith("server/") ? server("lib", "os", "paths.ts") : [];
     const allowed = [own, "common", ...shared, ...(allowedImports[own] ?? [])];
     return imports.filter((target) => !isIn(target, allowed)).map((target) => `${file} imports ${target}`);
   });
@@ -326,11 +329,13 @@ test("the agent and common import no npm package", () => {
 });
 
 test("in folders of pure logic, only the listed files do I/O", () => {
-  const violations = sources.flatMap(({ file, packages }) => {
+  const violations = sources.flatMap(({ file, imports, packages }) => {
     const folder = moduleOf(file);
     const allowed = ioFiles[folder]?.map((name) => `${folder}/${name}`);
     if (allowed === undefined || isIn(file, allowed)) return [];
-    return packages.filter((name) => ioPackages.test(name)).map((name) => `${file} imports ${name}`);
+    return [...packages, ...imports]
+      .filter((name) => ioPackages.test(name) || isIn(name, server("os")))
+      .map((name) => `${file} imports ${name}`);
   });
   assert.deepEqual(violations, []);
 });
@@ -350,7 +355,8 @@ test("the services and the layers below them name no command-line flag", () => {
   const launchers = server("services/head-agent.ts", "services/image-schedule.ts");
   const violations = sources
     .filter(
-      ({ file }) => isIn(file, server("inventory", "model", "store", "services")) && !isIn(file, launchers),
+      ({ file }) =>
+        isIn(file, server("inventory", "import", "model", "store", "services")) && !isIn(file, launchers),
     )
     .flatMap(({ file, code }) =>
       (code.match(/(?<![\w-])--[a-z][a-z-]*/g) ?? []).map((flag) => `${file}: ${flag}`),

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type Format, formats } from "../../../server/inventory/file/import/formats.ts";
+import { type Format, formats } from "../../../server/import/formats.ts";
 import { readCluster } from "../../../server/inventory/file/read-cluster.ts";
 import { writeCluster } from "../../../server/inventory/file/write-cluster.ts";
 import { decodeText } from "../../../server/lib/decode-text.ts";

@@ -42,7 +42,7 @@ export function addExport(program: Command, context: CliContext): void {
 
 async function asTable(cluster: string): Promise<string> {
   const { checkFaults, readCluster } = await import("../../../inventory/file/read-cluster.ts");
-  const { writeTable } = await import("../../../inventory/file/write-table.ts");
+  const { writeTable } = await import("../../../import/write-table.ts");
   const { description, faults } = readCluster(cluster, "the inventory");
   checkFaults("the inventory", faults);
   return writeTable(description);

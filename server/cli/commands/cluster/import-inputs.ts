@@ -1,7 +1,7 @@
 import { accessSync, constants, readdirSync, readFileSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
-import type { Workbook } from "../../../inventory/file/import/import-files.ts";
-import { type FileSystem, isBackupName, type Source } from "../../../inventory/file/import/includes.ts";
+import type { Workbook } from "../../../import/import-files.ts";
+import { type FileSystem, isBackupName, type Source } from "../../../import/includes.ts";
 import { decodeText } from "../../../lib/decode-text.ts";
 import { AppError } from "../../../lib/errors.ts";
 import { exceedsLimit, limits } from "../../../lib/limits.ts";
@@ -38,7 +38,7 @@ export async function readInputs(
         `the total size of the files ${exceedsLimit(limits.inputFileBytes, "bytes")}`,
       );
     if (bytes.toString("latin1", 0, 4) === "PK\u0003\u0004") {
-      const { readWorkbook } = await import("../../../inventory/file/import/workbook.ts");
+      const { readWorkbook } = await import("../../../import/workbook.ts");
       inputs.push({ name, sheets: await readWorkbook(bytes, name, sheet) });
     } else inputs.push({ name, path: resolve(file), text: decodeText(bytes, name, { exact: false }) });
   }

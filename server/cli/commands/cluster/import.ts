@@ -1,10 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import {
-  type ColumnChoice,
-  columnFields,
-  type Format,
-  formats,
-} from "../../../inventory/file/import/formats.ts";
+import { type ColumnChoice, columnFields, type Format, formats } from "../../../import/formats.ts";
 import { AppError } from "../../../lib/errors.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext, Run } from "../../run.ts";
@@ -80,7 +75,7 @@ async function runImport(run: Run<Options>, files: readonly string[]): Promise<n
   const { from, column, sheet, output, strict = false, verbose = false, json = false } = run.options;
   // Loaded here, so that other commands start without the importers.
   const { localFiles, readInputs } = await import("./import-inputs.ts");
-  const { importFiles } = await import("../../../inventory/file/import/import-files.ts");
+  const { importFiles } = await import("../../../import/import-files.ts");
   const { writeCluster } = await import("../../../inventory/file/write-cluster.ts");
   const { secretPathsOf } = await import("../../../model/settings/secret-files.ts");
   const imported = importFiles(await readInputs(files, sheet), {

@@ -7,7 +7,7 @@ import { isServiceActive } from "../../../install/service.ts";
 import type { Session } from "../../../install/session.ts";
 import { isBelow } from "../../../install/system-root.ts";
 import { commandDirectory, installation } from "../../../paths.ts";
-import { run as runProgram } from "../../../system/processes.ts";
+import { run as runProgram } from "../../../os/processes.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 import { addInstallOptions, type InstallOptions, runSession } from "./install-session.ts";

@@ -1,0 +1,184 @@
+import { AppError } from "../lib/errors.ts";
+import type { Ipv4 } from "../lib/ipv4.ts";
+import { exceedsLimit, limits } from "../lib/limits.ts";
+import type { Mac } from "../lib/mac.ts";
+import { readIpv4, readMac } from "../lib/read-address.ts";
+import type { LoaderKind } from "../model/arch.ts";
+import { toLabel } from "../model/host-name.ts";
+import { isImageName } from "../model/image-reference.ts";
+import { type ClientId, parseClientId, type RelayPort, type Uuid } from "../model/machine-identity.ts";
+import { type DhcpOption, isNodeName, nameError, type SshHostKey } from "../model/node.ts";
+import type { Settings } from "../model/settings/settings.ts";
+import { HostTable } from "./host-table.ts";
+import { type FileSystem, Includes } from "./includes.ts";
+import { changed, ImportReport, irrelevant, lost, type Place, type Reason, reasons } from "./report.ts";
+
+/** The values that both machines and groups have. */
+export type SharedValues = {
+  groups: string[];
+  image?: string | undefined;
+  loader?: LoaderKind | undefined;
+  kernelArguments: string[];
+  /** By option code. */
+  options: Map<number, DhcpOption>;
+  settings?: Settings | undefined;
+};
+
+export type DraftGroup = SharedValues & { name: string };
+
+export type Bmc = { address?: string | undefined; mac?: string | undefined; user?: string | undefined };
+
+/** One entry of an imported file. Several entries may describe the same machine. */
+export type Machine = SharedValues & {
+  place: Place;
+  /** As written, possibly with a domain. Empty if the entry has none. */
+  name: string;
+  /** The boot NIC comes first. */
+  macs: Mac[];
+  ip?: Ipv4 | undefined;
+  /** A host name that the file has in place of the address. */
+  addressName?: string | undefined;
+  /** What the file has in place of a usable address. */
+  unreadAddress?: string | undefined;
+  uuid?: Uuid | undefined;
+  clientIds: ClientId[];
+  relayPort?: RelayPort | undefined;
+  machineId?: string | undefined;
+  sshHostKey?: SshHostKey | undefined;
+  bmc: Bmc;
+};
+
+export function newMachine(place: Place, name = ""): Machine {
+  return {
+    place,
+    name,
+    macs: [],
+    clientIds: [],
+    groups: [],
+    kernelArguments: [],
+    options: new Map(),
+    bmc: {},
+  };
+}
+
+/** Prefixes an item of a note with the name of its machine. */
+export function itemOf({ name }: { name: string }, item: string): string {
+  return name === "" ? item : `${name} ${item}`;
+}
+
+/** Restores leading zeros in a MAC address, for programs that define a single digit as a whole byte. */
+export function padBytes(text: string): string {
+  return text.replaceAll(/(?<=^|:)[\da-f](?=:|$)/gi, "0$&");
+}
+
+export function splitWords(text: string): string[] {
+  return text.split(/\s+/).filter((word) => word !== "");
+}
+
+/** What the importers have read so far, from all files. */
+export class Draft {
+  readonly report = new ImportReport();
+  readonly hosts = new HostTable();
+  readonly includes: Includes;
+  readonly machines: Machine[] = [];
+  /** Dynamic leases. They become nodes only if the files define no machine. */
+  readonly leases: Machine[] = [];
+  readonly groups = new Map<string, DraftGroup>();
+  readonly #groupSuffixes = new Map<string, number>();
+
+  constructor(files: FileSystem) {
+    this.includes = new Includes(files, this.report);
+  }
+
+  note(place: Place, what: string, reason: Reason): void {
+    this.report.add(place, what, reason);
+  }
+
+  add(machine: Machine): void {
+    if (this.machines.length >= limits.nodes)
+      throw new AppError("invalid", `${machine.place.file} ${exceedsLimit(limits.nodes, "nodes")}`);
+    this.machines.push(machine);
+  }
+
+  readMac(owner: Machine, text: string, place: Place): Mac | undefined {
+    const { value, error } = readMac(text);
+    if (error !== undefined) this.note(place, itemOf(owner, text), lost(error));
+    return value;
+  }
+
+  addMac(machine: Machine, text: string, place: Place): void {
+    const mac = this.readMac(machine, text, place);
+    if (mac !== undefined && !machine.macs.includes(mac)) machine.macs.push(mac);
+  }
+
+  /** Sets the machine's address. If it is not readable, the machine is marked so that it cannot get another one unnoticed. */
+  addAddress(machine: Machine, text: string, place: Place): void {
+    const { value, error } = readIpv4(text);
+    const isFirst = (machine.ip ?? machine.unreadAddress ?? machine.addressName) === undefined;
+    if (error !== undefined) {
+      this.note(place, itemOf(machine, text), lost(error));
+      if (isFirst) machine.unreadAddress = text;
+    } else if (isFirst) machine.ip = value;
+    else if (value !== machine.ip) this.note(place, itemOf(machine, text), reasons.secondAddress);
+  }
+
+  /** `text` is hexadecimal, or has the prefix `text:`. */
+  addClientId(machine: Machine, text: string, place: Place): void {
+    const id = parseClientId(text);
+    if (id === undefined)
+      this.note(place, itemOf(machine, text), lost("is not a client identifier of 2 to 255 bytes"));
+    else machine.clientIds.push(id);
+  }
+
+  /** Returns the group with this name, and creates it if needed. */
+  group(text: string, place: Place): DraftGroup | undefined {
+    const name = isNodeName(text) ? text : toLabel(text);
+    if (name === undefined || nameError("group", name) !== undefined) {
+      const builtIn = irrelevant("the group all is built in and contains every node");
+      this.note(place, text, name === "all" ? builtIn : lost("cannot be converted to a group name"));
+      return undefined;
+    }
+    const known = this.groups.get(name);
+    if (known === undefined && name !== text) this.note(place, `${text} -> ${name}`, groupRenamed);
+    return known ?? this.#createGroup(name);
+  }
+
+  join(member: SharedValues, text: string, place: Place): void {
+    const group = this.group(text, place);
+    if (group !== undefined && !member.groups.includes(group.name)) member.groups.push(group.name);
+  }
+
+  /** Creates a group with values of its own. It gets another name if this one is invalid or taken. */
+  defineGroup(text: string, place: Place): DraftGroup {
+    const label = (isNodeName(text) ? text : toLabel(text)) ?? `group-${place.line}`;
+    let name = nameError("group", label) === undefined ? label : `${label}-nodes`;
+    while (this.groups.has(name)) {
+      const suffix = (this.#groupSuffixes.get(label) ?? 1) + 1;
+      this.#groupSuffixes.set(label, suffix);
+      name = `${label.slice(0, 55)}-${suffix}`;
+    }
+    if (name !== text) this.note(place, `${text || "group without a name"} -> ${name}`, groupRenamed);
+    return this.#createGroup(name);
+  }
+
+  /** Converts another program's image name. A node that names a missing image fails the plan, which is safer than booting the default. */
+  imageName(text: string, place: Place): string | undefined {
+    if (text === "" || isImageName(text)) return text || undefined;
+    const dotted = text.toLowerCase().replaceAll(/[^a-z0-9.]+/g, "-");
+    const name = isImageName(dotted) ? dotted : (toLabel(text.slice(-60)) ?? "unnamed");
+    this.note(
+      place,
+      `${text} -> ${name}`,
+      changed("image names have only lower-case letters, digits, dots and hyphens"),
+    );
+    return name;
+  }
+
+  #createGroup(name: string): DraftGroup {
+    const group = { name, groups: [], kernelArguments: [], options: new Map() };
+    this.groups.set(name, group);
+    return group;
+  }
+}
+
+const groupRenamed = changed("group names are unique, and have only lower-case letters, digits and hyphens");

@@ -1,0 +1,121 @@
+import type { DescribedNode, Description } from "../model/description.ts";
+import type { Group } from "../model/node.ts";
+import { readSettings } from "../model/settings/settings.ts";
+import { type Draft, itemOf, type Machine, newMachine, type SharedValues } from "./draft.ts";
+import { mergeMachines } from "./merge-machines.ts";
+import { assignNames } from "./node-names.ts";
+import { changed, irrelevant, lost } from "./report.ts";
+
+const unresolved = lost(
+  "the address is a host name that the files do not define; import a hosts file together with them",
+);
+const withoutAddress = changed(
+  "has no address in the files, so apply assigns a free one to a new node; if it is in a hosts file, import that file too",
+);
+const unusedHost = lost("no machine in the other files has this name or address");
+const invalidBmc = lost("not a valid address, MAC address or user name of a BMC");
+const fromLease = changed("a dynamic lease became a node with a fixed address");
+const unusedLease = irrelevant("dynamic leases are not imported when the files also define hosts");
+
+/** Turns the entries of all files into nodes and groups: resolves names, merges entries and resolves conflicts. */
+export function finish(draft: Draft): Description {
+  const entries = entriesOf(draft);
+  for (const entry of entries) resolve(entry, draft);
+  const machines = mergeMachines(entries, draft.report);
+  for (const machine of machines) resolveByOwnName(machine, draft);
+  // A second pass finds the conflicts among addresses that were just resolved.
+  const nodes = draft.hosts.records.length === 0 ? machines : mergeMachines(machines, draft.report);
+  assignNames(nodes, draft.report);
+  for (const node of nodes) {
+    reportGaps(node, draft);
+    keepBmc(node, draft);
+  }
+  const used = new Set(nodes.map(({ ip }) => ip));
+  for (const { place, ip, names } of draft.hosts.records)
+    if (!used.has(ip)) draft.note(place, `${names[0]} ${ip}`, unusedHost);
+  return { groups: [...draft.groups.values()].map(groupOf), nodes: nodes.map(nodeOf) };
+}
+
+/** Machines take precedence over leases, and leases over the lines of a hosts file. */
+function entriesOf(draft: Draft): readonly Machine[] {
+  const { machines, leases, hosts } = draft;
+  for (const lease of leases)
+    draft.note(lease.place, itemOf(lease, lease.ip ?? ""), machines.length > 0 ? unusedLease : fromLease);
+  if (machines.length === 0) for (const lease of leases) draft.add(lease);
+  if (machines.length === 0)
+    for (const { place, ip, names } of hosts.records) draft.add({ ...newMachine(place, names[0]), ip });
+  return machines;
+}
+
+function resolve(entry: Machine, draft: Draft): void {
+  const { addressName } = entry;
+  if (addressName !== undefined) {
+    entry.ip = draft.hosts.addressOf(addressName);
+    if (entry.ip === undefined) {
+      entry.unreadAddress = addressName;
+      draft.note(entry.place, addressName, unresolved);
+    }
+  }
+  if (entry.name === "" && entry.ip !== undefined) entry.name = draft.hosts.nameOf(entry.ip) ?? "";
+}
+
+function resolveByOwnName(machine: Machine, { hosts }: Draft): void {
+  if (machine.name === "" || (machine.ip ?? machine.unreadAddress) !== undefined) return;
+  machine.ip = hosts.addressOf(machine.name);
+  if (machine.ip === undefined) machine.unreadAddress = hosts.unreadableAddressOf(machine.name);
+}
+
+function reportGaps(machine: Machine, draft: Draft): void {
+  const { place, name, ip, unreadAddress } = machine;
+  if (ip === undefined && unreadAddress === undefined) draft.note(place, name, withoutAddress);
+}
+
+/** Moves the valid values of a machine's BMC into its settings. */
+function keepBmc(machine: Machine, draft: Draft): void {
+  for (const [field, value = ""] of Object.entries(machine.bmc)) {
+    if (value === "") continue;
+    const read = readSettings({ bmc: { [field]: value } });
+    if ("faults" in read) draft.note(machine.place, `${machine.name} BMC ${field} ${value}`, invalidBmc);
+    else machine.settings = { ...machine.settings, bmc: { ...read.settings.bmc, ...machine.settings?.bmc } };
+  }
+}
+
+function sharedOf({
+  image,
+  loader,
+  kernelArguments,
+  options,
+  settings,
+}: SharedValues): Omit<Group, "name" | "groups"> {
+  const sorted = [...options.values()].sort((left, right) => left.code - right.code);
+  return {
+    ...(image === undefined ? {} : { image }),
+    ...(loader === undefined ? {} : { loader }),
+    kernelArguments,
+    ...(sorted.length === 0 ? {} : { options: sorted }),
+    ...(settings === undefined ? {} : { settings }),
+  };
+}
+
+function groupOf(group: SharedValues & { name: string }): Group {
+  const { name, groups } = group;
+  return { name, ...(groups.length === 0 ? {} : { groups }), ...sharedOf(group) };
+}
+
+function nodeOf(machine: Machine): DescribedNode {
+  const { name, macs, ip, unreadAddress, uuid, clientIds, relayPort, groups, machineId, sshHostKey } =
+    machine;
+  return {
+    name,
+    macs,
+    ...(ip === undefined ? {} : { ip }),
+    ...(unreadAddress === undefined ? {} : { unreadAddress }),
+    ...(uuid === undefined ? {} : { uuid }),
+    ...(clientIds.length === 0 ? {} : { clientIds }),
+    ...(relayPort === undefined ? {} : { relayPort }),
+    groups,
+    ...sharedOf(machine),
+    ...(machineId === undefined ? {} : { machineId }),
+    ...(sshHostKey === undefined ? {} : { sshHostKey }),
+  };
+}

@@ -1,0 +1,161 @@
+import { readIpv4, readPrefixLength } from "../lib/read-address.ts";
+import { contains } from "../inventory/validate/addresses.ts";
+import { type Draft, itemOf, newMachine, splitWords } from "./draft.ts";
+import { Entry, type KeyRules, reportKeys } from "./entry.ts";
+import type { Source } from "./includes.ts";
+import { type Link, newLink, withPrefix } from "./link-settings.ts";
+import { applyLinks, linkKind } from "./links.ts";
+import { irrelevant, lost, reasons, syntaxError } from "./report.ts";
+
+const nodeKeys: KeyRules = [
+  [
+    /^(?:objtype|groups|members|grouptype|ip|mac|provmethod|addkcmdline|bmc|bmcusername|serial(?:port|speed)|installnic|primarynic|nic(?:ips|types|networks|devices)\..*)$/,
+  ],
+  [/^(?:bmc|mgt$|cons|getmac)/, reasons.bmc],
+  [
+    /^(?:netboot|kernel|initrd|kcmdline|(?:tftp|nfs|mon)server|xcatmaster|servicenode|chain|ondiscover|os|arch|profile|nodetype)$/,
+    reasons.boot,
+  ],
+  [
+    /status|^curr|^(?:cpu|memory|disksize|supportedarchs|mtm|serial$)/,
+    irrelevant("is state that xCAT has recorded"),
+  ],
+  [/^usercomment$/, reasons.comment],
+];
+
+type Stanza = { name: string; entry: Entry };
+
+/** Imports xCAT stanza files, as `lsdef -z` or `lsdef -l` prints them. @throws AppError("invalid") */
+export function importXcat(sources: readonly Source[], draft: Draft): void {
+  const stanzas = Map.groupBy(sources.flatMap(parseStanzas), ({ entry }) => entry.text("objtype") || "node");
+  const groups = new Map((stanzas.get("group") ?? []).map(({ name, entry }) => [name, entry]));
+  const memberships = Map.groupBy(
+    [...groups].flatMap(([group, entry]) => listOf(entry.text("members")).map((node) => ({ node, group }))),
+    ({ node }) => node,
+  );
+  for (const [type, objects] of stanzas) {
+    if (type === "node" || type === "group") continue;
+    for (const { entry } of objects)
+      draft.note(entry.place, `objtype=${type}`, type === "network" ? reasons.network : reasons.server);
+  }
+  for (const { name, entry: own } of stanzas.get("node") ?? []) {
+    const names = [...listOf(own.text("groups")), ...(memberships.get(name) ?? []).map(({ group }) => group)];
+    // The first group that has an attribute provides it.
+    const entry = Entry.merged(own.place, [...names.toReversed().map((group) => groups.get(group)), own]);
+    if (/^(?:switch|pdu|mm|cmm|fsp|bpa|hmc|bmc)$/.test(entry.text("hwtype", "nodetype"))) {
+      draft.note(own.place, name, lost("is a switch, PDU or management controller, not a node"));
+      continue;
+    }
+    const machine = newMachine(own.place, name);
+    for (const group of names) draft.join(machine, group, own.placeOf("groups"));
+    const method = entry.text("provmethod");
+    if (!/^(?:install|netboot|statelite)$/.test(method))
+      machine.image = draft.imageName(method, entry.placeOf("provmethod"));
+    const [port, speed] = [entry.text("serialport"), entry.text("serialspeed")];
+    const serialConsole = port === "" || speed === "" ? [] : ["console=tty0", `console=ttyS${port},${speed}`];
+    machine.kernelArguments = [
+      ...serialConsole,
+      ...splitWords(entry.text("addkcmdline")).map((word) => word.replace(/^R::/, "")),
+    ];
+    if (entry.text("bmc") !== "")
+      machine.bmc = { address: entry.text("bmc"), user: entry.text("bmcusername") || undefined };
+    const [mac = "", ...otherMacs] = entry
+      .text("mac")
+      .split("|")
+      .map((each) => each.replace(/!.*/, ""));
+    const isPattern = /^[|/]/.test(entry.text("ip"));
+    applyLinks(
+      machine,
+      linksOf(entry, mac, isPattern ? "" : entry.text("ip"), stanzas.get("network") ?? []),
+      draft,
+    );
+    for (const other of otherMacs) if (other !== "") draft.addMac(machine, other, entry.placeOf("mac"));
+    if (isPattern) {
+      machine.unreadAddress = entry.text("ip");
+      draft.note(
+        entry.placeOf("ip"),
+        itemOf(machine, "ip"),
+        lost("is a regular expression; import the output of lsdef -z, which has the values"),
+      );
+    }
+    reportKeys(entry, nodeKeys, draft);
+    draft.add(machine);
+  }
+}
+
+function listOf(text: string): string[] {
+  return splitWords(text.replaceAll(/[,|]/g, " "));
+}
+
+function linksOf(node: Entry, mac: string, ip: string, networks: readonly Stanza[]): Link[] {
+  const names = new Set(node.keys().flatMap((key) => /^nic(?:ips|types|devices)\.(.+)/.exec(key)?.[1] ?? []));
+  const partsOf = (name: string): string[] => listOf(node.text(`nicdevices.${name}`));
+  const kindOf = (name: string): Link["kind"] => linkKind(node.text(`nictypes.${name}`), name);
+  const installNic = node.text("installnic", "primarynic").replace(/^mac$|.*:.*/, "");
+  const addressesOf = (name: string): string[] => listOf(node.text(`nicips.${name}`));
+  const bootName =
+    [...names].find((name) => addressesOf(name).includes(ip) && kindOf(name) === "ethernet") ?? installNic;
+  const maskOf = (address: string): string =>
+    networks
+      .find(({ entry }) => {
+        const [base, bits, host] = [
+          readIpv4(entry.text("net")).value,
+          readPrefixLength(entry.text("mask")),
+          readIpv4(address).value,
+        ];
+        return (
+          base !== undefined && bits !== undefined && host !== undefined && contains({ ip: base, bits }, host)
+        );
+      })
+      ?.entry.text("mask") ?? "";
+  return [...new Set([bootName, ...names])].map((name) => {
+    const isPrimary = name === bootName;
+    const master =
+      [...names].find((other) => kindOf(other) !== "vlan" && partsOf(other).includes(name)) ?? "";
+    const isInstallLink = master === "" ? isPrimary : false;
+    const carriesInstallNic = partsOf(name).includes(bootName) && kindOf(name) !== "vlan";
+    const addresses = [
+      ...new Set([
+        ...(isInstallLink || carriesInstallNic ? [ip] : []),
+        ...addressesOf(name).filter((each) => each !== ip),
+      ]),
+    ];
+    return newLink({
+      place: node.placeOf(isPrimary ? "ip" : `nicips.${name}`),
+      name,
+      kind: kindOf(name),
+      isPrimary,
+      mac: isPrimary ? mac : "",
+      addresses: addresses.flatMap((address) => withPrefix(address, address === ip ? "" : maskOf(address))),
+      master,
+      parent: kindOf(name) === "vlan" ? (partsOf(name)[0] ?? "") : "",
+    });
+  });
+}
+
+/** A stanza named `default-TYPE` provides defaults for the later stanzas of that type. */
+function parseStanzas({ name: file, text }: Source): Stanza[] {
+  const stanzas: Stanza[] = [];
+  for (const [index, raw] of text.split("\n").entries()) {
+    const line = raw.trim();
+    const place = { file, line: index + 1 };
+    if (line === "" || line.startsWith("#")) continue;
+    const name = (/^Object name: *(\S+)$/.exec(line) ?? /^([^\s=]+) *:(?: *#.*)?$/.exec(line))?.[1];
+    const [, key, value = ""] = /^([\w.@-]+)\s*=(.*)$/.exec(line) ?? [];
+    const current = stanzas.at(-1);
+    if (name !== undefined) stanzas.push({ name, entry: new Entry(place) });
+    else if (key !== undefined && current !== undefined)
+      current.entry.set(key, value.trim().replace(/^"(.*)"$/, "$1"), place);
+    else throw syntaxError(place, "expected NAME: or ATTRIBUTE=VALUE, as in an xCAT stanza file");
+  }
+  const defaults = new Map<string, Entry>();
+  return stanzas.flatMap(({ name, entry }) => {
+    const type = /^default-(node|group|network|osimage)$/.exec(name)?.[1];
+    if (type === undefined)
+      return [
+        { name, entry: Entry.merged(entry.place, [defaults.get(entry.text("objtype") || "node"), entry]) },
+      ];
+    defaults.set(type, entry);
+    return [];
+  });
+}
