@@ -30,7 +30,7 @@ import { bootsLocally } from "./model/settings/local-boot.ts";
 import type { DeviceAddress } from "./net/device-socket.ts";
 import { createNfsServer, type NfsServer } from "./nfs/server.ts";
 import { overlayArchive } from "./nodeconfig/overlay.ts";
-import { HeadAgent } from "./services/head-agent.ts";
+import { HeadAgent } from "./head-agent/head-agent.ts";
 import { buildByCommand, createImageSchedules } from "./services/image-schedule.ts";
 import { logsPart } from "./services/logs-part.ts";
 import { dnsPart, natPart, ntpPart } from "./services/network-parts.ts";

@@ -3,7 +3,7 @@ import type { Job } from "../../agent/mon/jobs-page.ts";
 import { AgentSource } from "../../agent/mon/source.ts";
 import { nodeNamed } from "../model/node-lookup.ts";
 import type { ServiceDeps } from "./deps.ts";
-import { agentSocket } from "./head-agent.ts";
+import { agentSocket } from "../head-agent/head-agent.ts";
 
 /** `problem` is the reason why the list is missing or incomplete. */
 export type RunningJobs = { jobs: readonly Job[]; problem: string | undefined };

@@ -66,6 +66,7 @@ const belowServices = [
   "inventory",
   "accounts",
   "frontend",
+  "head-agent",
   ...protocols,
   ...networkServices,
 ];
@@ -119,11 +120,12 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "server/accounts": server("model", "config", "system"),
   "server/power": server("model", "config", "system"),
 
-  "server/services": [
-    ...server(...belowServices),
+  "server/head-agent": [
+    ...server("model", "config", "frontend/load-link.ts", "trust/registry.ts", "nfs/restart-policy.ts"),
     "agent/membership/head-role.ts",
-    ...agent("mon/source.ts", "mon/jobs-page.ts"),
   ],
+
+  "server/services": [...server(...belowServices), ...agent("mon/source.ts", "mon/jobs-page.ts")],
   "server/http": server("model", "net", "store", "boot", "tracker", "trust", "services"),
   "server/api": server(
     "model",
@@ -352,7 +354,7 @@ test("only entry points read the environment or exit the process", () => {
 
 test("the services and the layers below them name no command-line flag", () => {
   // These files start other programs and pass flags to them.
-  const launchers = server("services/head-agent.ts", "services/image-schedule.ts");
+  const launchers = server("services/image-schedule.ts");
   const violations = sources
     .filter(
       ({ file }) =>

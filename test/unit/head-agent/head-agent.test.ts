@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import pino from "pino";
 import { LoadLink } from "../../../server/frontend/load-link.ts";
-import { HeadAgent } from "../../../server/services/head-agent.ts";
+import { HeadAgent } from "../../../server/head-agent/head-agent.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 

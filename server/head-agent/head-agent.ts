@@ -16,8 +16,10 @@ import type { Log } from "../lib/log.ts";
 import type { PartStatus } from "../model/responses.ts";
 import { decideRestart } from "../nfs/restart-policy.ts";
 import { pinnedNode } from "../paths.ts";
-import type { Programs } from "./node-files.ts";
 import type { Registry } from "../trust/registry.ts";
+
+/** The agent's two bundles, and the path of the mexec binary or the reason why there is none. */
+type Programs = { head: Uint8Array; migration: Uint8Array; native?: string; fault?: string };
 
 export type HeadAgentDeps = {
   config: Pick<Config, "address" | "socket" | "stateDirectory" | "sharedDirectory" | "exports">;
