@@ -16,7 +16,7 @@ import { execa } from "execa";
 import { hostArchitecture as architecture, imageArchitectures } from "../server/model/image-architecture.ts";
 import { installationRoot } from "../server/paths.ts";
 import { readRequirements, type Requirement } from "../server/system/requirements.ts";
-import { servicePrograms } from "../server/system/service-programs.ts";
+import { serverPrograms } from "../server/system/server-programs.ts";
 import { type Release, writeDebianTree } from "./debian-tree.ts";
 
 const controlDirectory = join(installationRoot, "packaging/debian");
@@ -85,7 +85,7 @@ function relations(
       ...of("frontend"),
       ...of("lab"),
       ...imageArchitectures.flatMap(of),
-      servicePrograms.ntp.debianPackage,
+      serverPrograms.ntp.debianPackage,
     ].join(", "),
   };
 }

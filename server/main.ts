@@ -1,7 +1,7 @@
 import process from "node:process";
 import { pino } from "pino";
 import { escapeControlsInLines } from "../common/escape-controls.ts";
-import { createHead } from "./app.ts";
+import { createHead } from "./head/head.ts";
 import { asProxy } from "./config/config.ts";
 import { loadConfig } from "./config/load.ts";
 import type { Log } from "./lib/log.ts";

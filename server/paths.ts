@@ -40,7 +40,7 @@ export const packageInstallScript: string = join(root, "scripts/install-packages
 export const requirementsFile: string = join(root, "packaging/requirements.txt");
 
 /** The systemd unit of the head, as the Debian package has it. */
-export const serviceUnitFile: string = join(root, "packaging/provision.service");
+export const headUnitFile: string = join(root, "packaging/provision.service");
 
 /** Directory with one subdirectory for each image definition. */
 export const imageDefinitions: string = join(root, "images");

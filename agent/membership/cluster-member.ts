@@ -13,7 +13,7 @@ import type { HeldPlace, JobHost } from "../jobs/host.ts";
 import type { LazyMigration, Migration, Sharing } from "../jobs/migration.ts";
 import type { Place } from "../jobs/sending.ts";
 import { ProcessWatch, UserNames } from "../jobs/machine.ts";
-import { serveJobs } from "../jobs/service.ts";
+import { serveJobs } from "../jobs/serve-jobs.ts";
 import { followLoad, type LoadView, loadView } from "../local/load-view.ts";
 import type { LocalConnection } from "../local/native.ts";
 import type { LocalRequest, LocalServer } from "../local/server.ts";

@@ -6,7 +6,7 @@ import { type Accounts, noAccounts } from "../../common/accounts.ts";
 import type { Config } from "../config/config.ts";
 import { errnoOf, messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
-import type { PartStatus } from "../model/responses.ts";
+import type { ComponentStatus } from "../model/responses.ts";
 import { fileVersion } from "../os/file-version.ts";
 import { type Database, localAccountFiles, nssService, nsswitchFile, servicesOf } from "./nss.ts";
 import { emptyService, readService, type ServiceAccounts } from "./read-service.ts";
@@ -24,7 +24,7 @@ const maxRestMs = 15_000;
 const dayMs = 86_400_000;
 
 /** `accounts` is undefined until the service has been read successfully, now or before a restart. */
-type Service = {
+type NssState = {
   accounts?: ServiceAccounts;
   json?: string;
   error?: string | undefined;
@@ -41,7 +41,7 @@ export class HeadAccounts {
   readonly #cacheFile: string;
   readonly #log: Log;
   readonly #stopping = new AbortController();
-  #services = new Map<string, Service>();
+  #services = new Map<string, NssState>();
   #nsswitchVersion = "";
   #databases = new Map<string, Database[]>();
   #selected = { accounts: noAccounts, json: "", day: 0 };
@@ -73,7 +73,7 @@ export class HeadAccounts {
     );
   }
 
-  status(): Pick<PartStatus, "state" | "detail" | "counters"> {
+  status(): Pick<ComponentStatus, "state" | "detail" | "counters"> {
     const { users, groups } = this.#selected.accounts;
     const errors = this.errors();
     const { uidMin, uidMax } = this.#rule;
@@ -132,7 +132,7 @@ export class HeadAccounts {
     this.#select();
   }
 
-  async #read(name: string, service: Service, version: string): Promise<void> {
+  async #read(name: string, service: NssState, version: string): Promise<void> {
     const startedMs = performance.now();
     const { signal } = this.#stopping;
     const wanted = { rule: this.#rule, members: this.#extraMembers() };
@@ -155,7 +155,7 @@ export class HeadAccounts {
     this.#saving = this.#saving.then(() => this.#saveCache());
   }
 
-  #setError(name: string, service: Service, error: string | undefined): void {
+  #setError(name: string, service: NssState, error: string | undefined): void {
     if (error === service.error) return;
     service.error = error;
     this.#revision += 1;

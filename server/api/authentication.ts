@@ -2,7 +2,7 @@ import type { Request } from "express";
 import { AppError } from "../lib/errors.ts";
 import type { Caller } from "../model/access.ts";
 import { peerUid, userName } from "../net/peer-user.ts";
-import type { TokenService } from "../services/tokens.ts";
+import type { TokenUseCases } from "../use-cases/tokens.ts";
 
 /** Returns a header's value if it is short, printable ASCII. */
 export function printableHeader(request: Request, name: string): string | undefined {
@@ -25,7 +25,7 @@ export async function localCaller(request: Request): Promise<Caller> {
 }
 
 /** Returns the caller that the request's bearer token identifies (RFC 6750). @throws AppError("unauthenticated") */
-export function tokenCaller(request: Request, tokens: TokenService): Caller {
+export function tokenCaller(request: Request, tokens: TokenUseCases): Caller {
   const secret = /^Bearer +(\S+)$/i.exec(request.get("authorization") ?? "")?.[1];
   if (secret !== undefined) return tokens.authenticate(secret);
   throw new AppError("unauthenticated", "a token is required in the header Authorization: Bearer TOKEN", {

@@ -5,7 +5,7 @@ import { AppError } from "../lib/errors.ts";
 import { limits } from "../lib/limits.ts";
 import type { Log } from "../lib/log.ts";
 import type { Caller } from "../model/access.ts";
-import type { Services } from "../services/services.ts";
+import type { UseCases } from "../use-cases/use-cases.ts";
 import { tokenCaller } from "./authentication.ts";
 import { createApi } from "./server.ts";
 
@@ -25,12 +25,12 @@ const defaultRates: RequestRates = {
 
 /** Creates the application of the TCP listener: the API behind tokens and rate limits, and the dashboard's pages. */
 export function createNetworkApp(
-  services: Services,
+  useCases: UseCases,
   log: Log,
   { pages, rates = defaultRates }: NetworkAppOptions = {},
 ): RequestListener {
-  const identify = (request: Request): Caller => tokenCaller(request, services.tokens);
-  const api = createApi(services, log, {
+  const identify = (request: Request): Caller => tokenCaller(request, useCases.tokens);
+  const api = createApi(useCases, log, {
     kind: "tcp",
     identify,
     guard: guard(identify, rates),

@@ -3,12 +3,12 @@ import { type LazyList, lazyList } from "../lib/lazy-list.ts";
 import { limits } from "../lib/limits.ts";
 import { pacer } from "../lib/steps.ts";
 import type { Caller, Role } from "../model/access.ts";
-import type { Services } from "../services/services.ts";
+import type { UseCases } from "../use-cases/use-cases.ts";
 import type { Author } from "../store/history-store.ts";
 import type { RouteKey } from "./route-key.ts";
 
 /** The services, and what is known about the request besides its fields. */
-export type RouteContext = Services & {
+export type RouteContext = UseCases & {
   caller: Caller;
   /** What the history records for this request. */
   author: Author;

@@ -4,7 +4,7 @@ import { AppError } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import { pacer } from "../lib/steps.ts";
 import { type Caller, requireRole } from "../model/access.ts";
-import type { Services } from "../services/services.ts";
+import type { UseCases } from "../use-cases/use-cases.ts";
 import { localCaller, printableHeader } from "./authentication.ts";
 import { lastEventId, streamEvents } from "./event-stream.ts";
 import { readJsonBody } from "./json-body.ts";
@@ -29,15 +29,15 @@ export type Transport =
       identify: (request: Request) => Caller;
     };
 
-type ApiDeps = { services: Services; log: Log; transport: Transport; openApi: RouteContext["openApi"] };
+type ApiDeps = { useCases: UseCases; log: Log; transport: Transport; openApi: RouteContext["openApi"] };
 
 /** Creates the express application for the route table. Without a transport it trusts every caller, as suits the local socket. */
-export function createApi(services: Services, log: Log, transport: Transport = { kind: "socket" }): Express {
+export function createApi(useCases: UseCases, log: Log, transport: Transport = { kind: "socket" }): Express {
   let document: Record<string, unknown> | undefined;
   const app = express();
   app.disable("x-powered-by");
   if (transport.kind === "tcp") app.use(transport.guard);
-  app.use(createRouter({ services, log, transport, openApi: () => (document ??= openApiDocument(routes)) }));
+  app.use(createRouter({ useCases, log, transport, openApi: () => (document ??= openApiDocument(routes)) }));
   app.use((request) => {
     throw new AppError("not-found", `there is no ${request.method} ${request.path}`, {
       reason: { code: "unknown-route" },
@@ -73,7 +73,7 @@ function createRouter(deps: ApiDeps): Router {
 }
 
 async function handle(
-  { services, log, transport, openApi }: ApiDeps,
+  { useCases, log, transport, openApi }: ApiDeps,
   key: ParsedRouteKey,
   route: Route,
   request: Request,
@@ -92,7 +92,7 @@ async function handle(
   const fields = requestFields(key, route.request, request);
   const command = printableHeader(request, "x-provision-command") ?? (key.isVersioned ? "api" : "unknown");
   const context = {
-    ...services,
+    ...useCases,
     caller,
     author: { user: caller.name, command },
     signal: closed.signal,

@@ -6,7 +6,7 @@ import type { Record as RecordEvent, Subject } from "../model/boot-event.ts";
 import { type BootIdentity, nodeOfIdentity, subjectOf } from "../model/boot-identity.ts";
 import type { ImageCatalog, ImageVersion } from "../model/image.ts";
 import type { ClusterNode } from "../model/node.ts";
-import type { BootScriptService } from "./script-service.ts";
+import type { BootScripts } from "./boot-scripts.ts";
 import type { Asker } from "./boot-script.ts";
 import { bootOf, type BootOfDeps, type FileRequest, imageOf, overlayOf } from "./boot-of.ts";
 import {
@@ -19,7 +19,7 @@ import {
 } from "./boot-urls.ts";
 
 export type TftpFilesDeps<File> = BootOfDeps & {
-  desk: BootScriptService;
+  bootScripts: BootScripts;
   catalog: Pick<ImageCatalog, "find">;
   /** Returns the firmware type in a machine's latest DHCP request. */
   firmwareOf: (machine: BootIdentity) => string | undefined;
@@ -65,13 +65,13 @@ class Files<File> {
     const family = familyOf(address);
     const grub = readGrubConfig(path);
     if (grub !== undefined)
-      return this.#fromText(this.#deps.desk.grubConfig(grub.machine, { via: "tftp", family }));
+      return this.#fromText(this.#deps.bootScripts.grubConfig(grub.machine, { via: "tftp", family }));
     const pxelinux = readPxelinuxConfig(path);
     if (pxelinux !== undefined) {
       // U-Boot also requests these files, but it cannot load two initrds or wait in the boot queue. If it gets none, it loads GRUB.
       if (this.#isUboot(pxelinux.machine)) return undefined;
       const asker: Asker = { dialect: "pxelinux", via: pxelinux.via, family };
-      return this.#fromText(this.#deps.desk.beginBoot(pxelinux.machine, address, asker));
+      return this.#fromText(this.#deps.bootScripts.beginBoot(pxelinux.machine, address, asker));
     }
     const own = readOwnPath(path);
     return own === undefined ? await this.#deps.openLoader(path) : await this.#openOwn(own, address);
@@ -80,12 +80,12 @@ class Files<File> {
   fetched(path: string, address: string, bytes: number, durationMs: number): void {
     const own = readOwnPath(path);
     if (own === undefined || own.file.kind === "script") return;
-    const { directory, access, desk, record, clock } = this.#deps;
+    const { directory, access, bootScripts, record, clock } = this.#deps;
     const { step, file } = stepOf(own.file);
     const node = nodeOfIdentity(own.machine, directory);
     // Loaders are public, but a download by another client is not a step of the node's boot.
     if (node !== undefined && !access.isNode(node, { address, mac: own.machine.mac })) return;
-    if (step !== "loader" && node !== undefined) desk.loaded(node, step);
+    if (step !== "loader" && node !== undefined) bootScripts.loaded(node, step);
     const subject = subjectOf(own.machine.mac, node);
     record({ kind: step, ...subject, atMs: clock.nowMs(), file, bytes, durationMs, via: "tftp" });
   }
@@ -98,7 +98,7 @@ class Files<File> {
     switch (file.kind) {
       case "script": {
         const asker: Asker = { dialect: file.dialect, via: "tftp", family: familyOf(address) };
-        return this.#fromText(this.#deps.desk.beginBoot(machine, address, asker));
+        return this.#fromText(this.#deps.bootScripts.beginBoot(machine, address, asker));
       }
       case "loader": {
         return await this.#openLoader(machine, file.name);
@@ -125,7 +125,7 @@ class Files<File> {
 
   #begun(request: FileRequest & { file: BootFile }, nonce: string): ReturnType<typeof bootOf> {
     const begun = bootOf(this.#deps, request, nonce);
-    this.#deps.desk.begins(begun.node, request.file);
+    this.#deps.bootScripts.begins(begun.node, request.file);
     return begun;
   }
 
@@ -136,8 +136,8 @@ class Files<File> {
   ): Promise<File | undefined> {
     const { subject, node } = this.#begun({ machine, address, file }, nonce);
     const image = this.#imageOf(reference, subject, file);
-    const { desk, openImageFile } = this.#deps;
-    const opened = await openImageFile(image[file], () => desk.progress(node));
+    const { bootScripts, openImageFile } = this.#deps;
+    const opened = await openImageFile(image[file], () => bootScripts.progress(node));
     if (opened === undefined) this.#refuse(subject, file, `${image[file]} is missing`);
     return opened;
   }

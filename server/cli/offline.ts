@@ -5,7 +5,7 @@ import http from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createApi } from "../api/server.ts";
-import { openCore } from "../core.ts";
+import { openCore } from "../head/core.ts";
 import type { Config } from "../config/config.ts";
 import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
@@ -28,7 +28,7 @@ export async function openOffline(config: Config, log: Log): Promise<Offline> {
       cause: error,
     });
   });
-  const server = http.createServer(createApi(core.services, log));
+  const server = http.createServer(createApi(core.useCases, log));
   const socket = join(directory, "api.sock");
   try {
     server.listen(socket);

@@ -6,7 +6,7 @@ import type { Config } from "./config.ts";
 type Fields = Pick<Config, "address" | "networks" | "options" | "ipv6" | "networkServices">;
 
 /** Makes the head the DNS server, router and NTP server of its clients, wherever the configuration names no other. */
-export function withServiceDefaults<T extends Fields>(config: T): T {
+export function withServerDefaults<T extends Fields>(config: T): T {
   const { address, ipv6, networkServices: services } = config;
   const withDns = (network: Network): Network =>
     services.dns && network.dns.length === 0 ? { ...network, dns: [address] } : network;
@@ -24,7 +24,7 @@ export function withServiceDefaults<T extends Fields>(config: T): T {
 }
 
 /** Yields the conflicts of the network services with other keys. Keys that failed validation must be absent. */
-export function* serviceClashes({
+export function* serverClashes({
   networkServices: services,
   address,
   ipv6,

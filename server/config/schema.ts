@@ -14,7 +14,7 @@ import { apiSchema } from "./api-schema.ts";
 import type { Config } from "./config.ts";
 import { cronPatterns } from "./cron.ts";
 import { exportClashes, exportsSchema } from "./exports.ts";
-import { serviceClashes, withServiceDefaults } from "./network-services.ts";
+import { serverClashes, withServerDefaults } from "./network-services.ts";
 import { networkClashes, type NetworkFields, networksOf } from "./networks.ts";
 
 /** A zod type that reads text by one of our parsers. */
@@ -43,7 +43,7 @@ const anyAddress = parsed(
   (text) => readIpv4(text).value ?? parseIpv6(text),
   "an IP address such as 192.0.2.53",
 );
-const serviceSwitch = z.boolean({ error: "expected true or false" }).default(false);
+const serverSwitch = z.boolean({ error: "expected true or false" }).default(false);
 const absolutePath = z
   .string()
   .regex(/^\/[^\0]*$/, "expected an absolute path")
@@ -166,14 +166,14 @@ export const configSchema = z.strictObject({
   options: dhcpOptions.default([]),
   networkServices: z
     .strictObject({
-      dns: serviceSwitch,
+      dns: serverSwitch,
       dnsForwarders: z
         .array(anyAddress, "expected a list of IP addresses")
         .max(3, "must have at most 3 addresses")
         .exactOptional(),
-      nat: serviceSwitch,
-      ntp: serviceSwitch,
-      logs: serviceSwitch,
+      nat: serverSwitch,
+      ntp: serverSwitch,
+      logs: serverSwitch,
       logMebibytes: z
         .int("expected a size in MiB")
         .min(1, "must be at least 1")
@@ -291,7 +291,7 @@ type Sound = Partial<Omit<Fields, "networks"> & Pick<NetworkFields, "networks">>
 function* clashes(config: Sound): Generator<ValidationError> {
   yield* networkClashes(config);
   yield* exportClashes(config);
-  yield* serviceClashes(config);
+  yield* serverClashes(config);
   for (const key of ["imageStore", "stateDirectory"] as const) {
     if (`${config[key]}/`.startsWith(`${config.sharedDirectory}/`)) {
       yield {
@@ -353,7 +353,7 @@ export function checkConfig(
     ...rest
   } = result.data;
   const { liveUpdates = rest.accounts.enabled } = rest;
-  return { value: withServiceDefaults({ ...rest, liveUpdates, networks: networksOf(result.data) }) };
+  return { value: withServerDefaults({ ...rest, liveUpdates, networks: networksOf(result.data) }) };
 }
 
 function issuesOf(issue: z.core.$ZodIssue, input: unknown): ValidationError[] {

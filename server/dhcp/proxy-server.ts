@@ -60,7 +60,7 @@ export function createProxyServer(options: ProxyServerOptions): ProxyServer {
 /** Every wildcard: broadcasts arrive, and the binding to the device keeps other interfaces out. */
 const anyAddress = "0.0.0.0" as Ipv4;
 
-type Service = "dhcp" | "bootServer";
+type Role = "dhcp" | "bootServer";
 
 class Server {
   readonly #options: ProxyServerOptions;
@@ -95,21 +95,21 @@ class Server {
     return Object.fromEntries(this.#counts);
   }
 
-  async #open(service: Service): Promise<void> {
+  async #open(role: Role): Promise<void> {
     const { config, log } = this.#options;
     const open: (place: DeviceAddress) => Promise<ProxySocket> = this.#options.openSocket ?? deviceUdpSocket;
     const socket = await open({
       device: config.interface,
       address: anyAddress,
-      port: config.ports[service],
+      port: config.ports[role],
     });
     socket.on("error", (error) => log.error({ err: error }, "proxyDHCP socket error"));
-    socket.on("message", (bytes, from) => this.#receive(service, socket, bytes, from));
+    socket.on("message", (bytes, from) => this.#receive(role, socket, bytes, from));
     this.#sockets.push(socket);
   }
 
   /** Never throws: whatever a packet does, the next one is answered. */
-  #receive(service: Service, socket: ProxySocket, bytes: Uint8Array, from: Sender): void {
+  #receive(role: Role, socket: ProxySocket, bytes: Uint8Array, from: Sender): void {
     this.#count("received");
     try {
       const reading = readRequest(decodeLeniently(bytes));
@@ -119,7 +119,7 @@ class Server {
       const nowMs = this.#options.clock.nowMs();
       this.#view.sightings.note(request, nowMs);
       const decision =
-        service === "dhcp"
+        role === "dhcp"
           ? decideProxy(request, this.#view, nowMs)
           : decideBootServer(request, this.#view, nowMs);
       this.#carryOut(request, decision, socket, from);

@@ -2,7 +2,7 @@ import type { Config } from "../config/config.ts";
 import { debianLoaderDirectories, grub, loaderImage, placesOfLoader, pxelinux, shim } from "../model/arch.ts";
 import { addressCommand, type MachineNetwork, machineFaults } from "../config/machine.ts";
 import { type AppError, type ErrorDetail, messageOf } from "../lib/errors.ts";
-import type { PartStatus, StatusResponse, StoredProblem } from "../model/responses.ts";
+import type { ComponentStatus, StatusResponse, StoredProblem } from "../model/responses.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { rivalAmong } from "../net/port-rivals.ts";
 import type { UdpListener } from "../net/udp-listeners.ts";
@@ -53,7 +53,7 @@ export function headChecks(config: Config, facts: HeadFacts): readonly Check[] {
     ...kernelArgumentChecks(config, "images" in facts.store ? facts.store.images : []),
     nfsCheck(facts),
     ...exportChecks(config),
-    ...nfsAccessChecks(config, nfsPartOf(facts)),
+    ...nfsAccessChecks(config, nfsComponentOf(facts)),
     ...portChecks(config, facts),
     ...otherServersCheck(config, facts),
     spaceCheck("image store space", config.imageStore, storeBytes, facts),
@@ -149,14 +149,14 @@ const nfsNames: Readonly<Record<string, string>> = {
   none: "not managed by Provision (nfs.backend: none)",
 };
 
-function nfsPartOf({ store }: HeadFacts): PartStatus | undefined {
+function nfsComponentOf({ store }: HeadFacts): ComponentStatus | undefined {
   return "status" in store ? store.status.parts.find(({ name }) => name === "nfs") : undefined;
 }
 
 function nfsCheck(facts: HeadFacts): Check {
   const { nfs } = facts;
   // With `auto`, a running head may have kept Ganesha for its nodes although the kernel server is available.
-  const [inUse = ""] = nfsPartOf(facts)?.detail.split(" ") ?? [];
+  const [inUse = ""] = nfsComponentOf(facts)?.detail.split(" ") ?? [];
   if ("backend" in nfs) return ok("nfs server", nfsNames[inUse] ?? nfsNames[nfs.backend] ?? nfs.backend);
   return fail(
     "nfs server",

@@ -1,10 +1,10 @@
 import type { Config } from "../config/config.ts";
 import { exportObstacle } from "../config/export-directory.ts";
-import type { PartStatus } from "../model/responses.ts";
+import type { ComponentStatus } from "../model/responses.ts";
 import { type Check, fail, ok, warn } from "./check.ts";
 
 /** Warns if NFS gives access to more than the nodes need. `part` is the NFS server's status, if the head is running. */
-export function nfsAccessChecks({ nfs, file }: Config, part: PartStatus | undefined): Check[] {
+export function nfsAccessChecks({ nfs, file }: Config, part: ComponentStatus | undefined): Check[] {
   const checks: Check[] = [];
   if (nfs.backend !== "none" && nfs.clients === "subnet") {
     checks.push(

@@ -4,7 +4,7 @@ import type { HttpService, ServiceResponse } from "../model/http-service.ts";
 import type { JobRules } from "../model/job-rules.ts";
 import { existingNodesOfRange } from "../model/node-lookup.ts";
 import type { ClusterNode } from "../model/node.ts";
-import type { PartStatus } from "../model/responses.ts";
+import type { ComponentStatus } from "../model/responses.ts";
 import { runtimeCommands, serverEntries, weighBackends, type WeightedBackend } from "./backends.ts";
 import { nextUsage, type NodeUsage } from "./batch-load.ts";
 import { nodeIdOfServer, serverName } from "./haproxy-config.ts";
@@ -105,7 +105,7 @@ export class Frontend {
     return this.#select().ids;
   }
 
-  status(): Pick<PartStatus, "state" | "detail" | "counters"> {
+  status(): Pick<ComponentStatus, "state" | "detail" | "counters"> {
     const services = this.#describe();
     const { pid, restarts } = this.#supervisor;
     const summaries = services.map(({ name, listen, problem, backends }) => {

@@ -13,7 +13,7 @@ import type { LoadLink } from "../frontend/load-link.ts";
 import type { Clock } from "../lib/clock.ts";
 import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
-import type { PartStatus } from "../model/responses.ts";
+import type { ComponentStatus } from "../model/responses.ts";
 import { decideRestart } from "../nfs/restart-policy.ts";
 import { pinnedNode } from "../paths.ts";
 import type { Registry } from "../trust/registry.ts";
@@ -58,14 +58,14 @@ export class HeadAgent {
   readonly #deps: HeadAgentDeps;
   readonly #stopping = new AbortController();
   #run: Promise<void> = Promise.resolve();
-  #status: Pick<PartStatus, "state" | "detail"> = { state: "stopped", detail: "" };
+  #status: Pick<ComponentStatus, "state" | "detail"> = { state: "stopped", detail: "" };
   #restarts = 0;
 
   constructor(deps: HeadAgentDeps) {
     this.#deps = deps;
   }
 
-  status(): Pick<PartStatus, "state" | "detail" | "counters"> {
+  status(): Pick<ComponentStatus, "state" | "detail" | "counters"> {
     return { ...this.#status, counters: { restarts: this.#restarts } };
   }
 
@@ -209,7 +209,7 @@ export class HeadAgent {
     return this.#stopping.signal.aborted;
   }
 
-  #tell(state: PartStatus["state"], detail: string): void {
+  #tell(state: ComponentStatus["state"], detail: string): void {
     this.#status = { state, detail };
   }
 

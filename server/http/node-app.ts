@@ -1,7 +1,7 @@
 import type { IncomingMessage, RequestListener, Server } from "node:http";
 import express, { type Express } from "express";
 import { AppError } from "../lib/errors.ts";
-import type { PartStatus } from "../model/responses.ts";
+import type { ComponentStatus } from "../model/responses.ts";
 import { bootHandler, type BootHandlerDeps } from "./boot/boot-handler.ts";
 import { ConnectionGate } from "./connection-gate.ts";
 import { FileCache, type FileCacheLimits } from "./boot/file-cache.ts";
@@ -31,7 +31,7 @@ export type NodeFacing = {
   listener: RequestListener;
   /** Called with every server that the listener gets: they share its limits. */
   watch: (server: Server) => void;
-  counters: () => PartStatus["counters"];
+  counters: () => ComponentStatus["counters"];
 };
 
 /** Creates the HTTP application for the nodes' network: boot files and the agent routes. */
@@ -56,7 +56,7 @@ export function nodeFacing(parts: NodeFacingDeps, limits: NodeFacingLimits): Nod
       const { active, cut, broken, kernelBytes } = transfers.counters();
       const cache = { "cache.hits": hits, "cache.misses": misses, "cache.bytes": bytes };
       return {
-        ...parts.desk.counters(),
+        ...parts.bootScripts.counters(),
         ...gate.counters(),
         transfers: active,
         cut,

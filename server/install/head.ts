@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { AppError } from "../lib/errors.ts";
 import { exportsFile } from "../nfs/kernel.ts";
-import { serviceUnitFile } from "../paths.ts";
+import { headUnitFile } from "../paths.ts";
 import { applyFeature, type Change, installedFeatures, undoFeature } from "./changes.ts";
 import { readState, removeFile } from "./files.ts";
 import {
@@ -17,7 +17,7 @@ import {
 } from "./head-layout.ts";
 import { removeLeftoverNat } from "./leftover-nat.ts";
 import { discardPurgeList } from "./purge.ts";
-import { applySysctls, disableService, enablePackagedUnit, reloadUnits } from "./service.ts";
+import { applySysctls, disableUnit, enablePackagedUnit, reloadUnits } from "./unit.ts";
 import type { Session } from "./session.ts";
 import { isBelow } from "./system-root.ts";
 import { adoptUnrecordedFiles } from "./unrecorded.ts";
@@ -78,7 +78,7 @@ export async function uninstallHead(session: Session, { purge }: { purge: boolea
   const unit = manifest.entries.find((entry) => entry.type === "file" && entry.path === localUnit);
   // The link may enable the administrator's own unit, which stays or is about to be restored.
   const hasOwnUnit = unit?.type === "file" ? unit.original !== undefined : root.exists(localUnit);
-  if (!hasOwnUnit) disableService(session);
+  if (!hasOwnUnit) disableUnit(session);
   // Only a head that crashed leaves this file.
   if (root.exists(exportsFile)) {
     if (!session.dryRun) removeFile(root.locate(exportsFile));
@@ -103,7 +103,7 @@ function localChanges(session: Session, source: Exclude<Source, { kind: "deb" }>
       (name) => ({ type: "link", path: `${linkDirectory}/${name}`, target: `${directory}/${name}` }) as const,
     )
     .filter(({ path }) => source.kind !== "npm" || !isLinkOfNpm(session, path));
-  const unit = readFileSync(serviceUnitFile, "utf8").replace(packagedCommand, `${linkDirectory}/provision`);
+  const unit = readFileSync(headUnitFile, "utf8").replace(packagedCommand, `${linkDirectory}/provision`);
   return [
     ...links,
     { type: "file", path: localUnit, content: unit },

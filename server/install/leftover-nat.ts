@@ -1,11 +1,11 @@
 import { readTable, removeNat } from "../nat/kernel.ts";
 import { natTable } from "../nat/ruleset.ts";
-import { findServiceProgram } from "../system/service-programs.ts";
+import { findServerProgram } from "../system/server-programs.ts";
 import type { Session } from "./session.ts";
 
 /** Removes the NAT table and the forwarding settings that a crashed head has left in the kernel. */
 export async function removeLeftoverNat(session: Session): Promise<void> {
-  const nft = session.root.isThisMachine ? findServiceProgram("nat", "") : undefined;
+  const nft = session.root.isThisMachine ? findServerProgram("nat", "") : undefined;
   // Reading fails in a dry run without root, and on a kernel without nftables.
   const table = nft === undefined ? undefined : await readTable(nft).catch(() => undefined);
   if (nft === undefined || table === undefined) return;

@@ -10,7 +10,7 @@ import { arm64Console, labKernelArguments } from "./kernel-arguments.ts";
 import { startHead, waitForHead } from "../system/head-process.ts";
 import type { LabPaths } from "./paths.ts";
 import { isRunning, run, signalProcess, waitForEnd } from "../os/processes.ts";
-import { findServiceProgram } from "../system/service-programs.ts";
+import { findServerProgram } from "../system/server-programs.ts";
 import { changeState, openState } from "./state.ts";
 import type { Accelerator } from "./qemu.ts";
 
@@ -72,8 +72,8 @@ export async function prepareHead(
       networkServices: {
         dns: true,
         dnsForwarders: [],
-        nat: findServiceProgram("nat", "") !== undefined,
-        ntp: findServiceProgram("ntp", "") !== undefined,
+        nat: findServerProgram("nat", "") !== undefined,
+        ntp: findServerProgram("ntp", "") !== undefined,
         logs: true,
         logMebibytes: 64,
       },

@@ -194,7 +194,7 @@ export type StatusResponse = {
   networks: readonly { subnet: string; wire: string; pool?: string }[];
   /** Absent if another DHCP server assigns the addresses. */
   pool?: string;
-  parts: readonly PartStatus[];
+  parts: readonly ComponentStatus[];
   nodes: Readonly<Record<string, number>>;
   /** The names of the nodes that are up but have a degraded bond or a missing NIC. */
   degraded: readonly string[];
@@ -211,7 +211,7 @@ export type StatusResponse = {
   api?: ListenerStatus;
 };
 
-export type PartStatus = {
+export type ComponentStatus = {
   name:
     | "dhcp"
     | "proxy-dhcp"

@@ -2,7 +2,7 @@ import type { Rope } from "../lib/rope.ts";
 import type { Templates } from "../template/engine.ts";
 import { ClusterFiles } from "./cluster-files.ts";
 import { type CpioEntry, newcArchive } from "../lib/cpio.ts";
-import { headServiceFiles } from "./head-services.ts";
+import { headServerFiles } from "./head-servers.ts";
 import { networkFiles } from "./network/files.ts";
 import { enablingLink, type OverlayFile, publicFile, symbolicLink } from "./overlay-file.ts";
 import { ownersList, ownFiles } from "./custom-files.ts";
@@ -128,7 +128,7 @@ export function overlayFiles(
       "/etc/systemd/system/provision-agent.service.d/jobs.conf",
       Buffer.from("[Service]\nDelegate=yes\n"),
     ),
-    ...headServiceFiles(templates, input.headServices ?? {}, input.image?.system),
+    ...headServerFiles(templates, input.headServers ?? {}, input.image?.system),
     ...(input.storage === undefined
       ? []
       : [

@@ -12,7 +12,7 @@ import type { NodePrograms } from "./agent-bundle.ts";
 import type { Templates } from "../template/engine.ts";
 import type { OverlayFile } from "./overlay-file.ts";
 import { type FstabEntry, fstabEntries } from "./mounts.ts";
-import type { HeadServices } from "./head-services.ts";
+import type { HeadServers } from "./head-servers.ts";
 import { portNames } from "./network/resolve.ts";
 
 /** All that the files of one node depend on. */
@@ -51,7 +51,7 @@ export type OverlayInput = {
   dns: readonly Ipv4[];
   /** Domains in which the node's resolver looks for short names. */
   search: readonly string[];
-  headServices?: HeadServices;
+  headServers?: HeadServers;
   /** The administrator's; absent: the head's configuration names no directory of them. */
   ownTemplates?: Templates;
   /** Whether nodes get the head's accounts. Their users can then log in from node to node. */

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { AppError, messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
-import type { Part } from "./components.ts";
+import type { Component } from "./components.ts";
 
-export type OptionalPart = Part & {
+export type OptionalPart = Component & {
   /** Called about once a second while the component runs. If it throws, the component is restarted. */
   check?: () => Promise<void>;
 };
@@ -11,7 +11,7 @@ export type OptionalPart = Part & {
 const defaultTimes = { checkMs: 1000, retryMs: 5000 };
 
 /** Wraps a component that nodes can boot without. A failure shows in its status and is retried; the head keeps running. */
-export function optionalPart(part: OptionalPart, log: Log, { checkMs, retryMs } = defaultTimes): Part {
+export function optionalPart(part: OptionalPart, log: Log, { checkMs, retryMs } = defaultTimes): Component {
   let failure: string | undefined;
   let stopping = new AbortController();
   let supervision = Promise.resolve();

@@ -7,8 +7,8 @@ import { AppError, httpStatusOf } from "../lib/errors.ts";
 import { clipped, limits } from "../lib/limits.ts";
 import type { Log } from "../lib/log.ts";
 import { type Caller, hasRole, requireRole } from "../model/access.ts";
-import type { Login } from "../services/logins.ts";
-import type { Services } from "../services/services.ts";
+import type { Login } from "../use-cases/logins.ts";
+import type { UseCases } from "../use-cases/use-cases.ts";
 import { actions, roleFor } from "./actions/action-table.ts";
 import { runStep, steps } from "./actions/dialog.ts";
 import { serveAssets } from "./assets.ts";
@@ -21,15 +21,15 @@ import { requireCsrfToken, requireSameOrigin, type Session, Sessions } from "./s
 import { renderRegions } from "./templates.ts";
 import { type Values, valuesOf } from "./text.ts";
 
-type Deps = { services: Services; log: Log; sessions: Sessions; live: LivePages };
+type Deps = { useCases: UseCases; log: Log; sessions: Sessions; live: LivePages };
 
 /** Creates the dashboard. Only its assets and the login are available without a session. */
 export function createDashboard(
-  services: Services,
+  useCases: UseCases,
   log: Log,
   { sessions = new Sessions(), live = new LivePages(log) }: Partial<Pick<Deps, "sessions" | "live">> = {},
 ): RequestListener {
-  const deps = { services, log, sessions, live };
+  const deps = { useCases, log, sessions, live };
   const app = express();
   app.use(dropSlowReaders, securityHeaders, serveAssets);
   app.use(
@@ -63,7 +63,7 @@ function requireSession(request: Request, sessions: Sessions): Session {
   return session;
 }
 
-function loginRoutes({ services: { logins }, sessions, log }: Deps): Router {
+function loginRoutes({ useCases: { logins }, sessions, log }: Deps): Router {
   const router = Router();
   const failures = limiter(limits.failedLoginsPerMinute, "failed logins", addressKey);
   router.get("/login", (request, response) => {
@@ -89,13 +89,13 @@ function loginRoutes({ services: { logins }, sessions, log }: Deps): Router {
   return router;
 }
 
-function pageRoutes({ services, sessions, live }: Deps): Router {
+function pageRoutes({ useCases, sessions, live }: Deps): Router {
   const router = Router();
   for (const page of pages) {
     router.get(page.path, async (request, response) => {
       const session = requireSession(request, sessions);
       requireRole(session.caller, page.role, "this page");
-      const view = await viewOf(page, valuesOf(request.query, request.params), session.caller, services);
+      const view = await viewOf(page, valuesOf(request.query, request.params), session.caller, useCases);
       sendPage(response, view, { session, section: page.section });
     });
     router.get(`/live${page.path}`, async (request, response) => {
@@ -107,7 +107,7 @@ function pageRoutes({ services, sessions, live }: Deps): Router {
       await live.subscribe(response, {
         key: `${caller.role} ${request.originalUrl}`,
         render: async () => {
-          const { template, data } = await viewOf(page, values, caller, services);
+          const { template, data } = await viewOf(page, values, caller, useCases);
           return renderRegions(template, data);
         },
         rounds: page.isSlow === true ? 5 : 1,
@@ -120,16 +120,16 @@ function pageRoutes({ services, sessions, live }: Deps): Router {
 }
 
 /** Templates hide the buttons of actions that are not in `can`. */
-async function viewOf(page: Page, values: Values, { role }: Caller, services: Services): Promise<PageView> {
+async function viewOf(page: Page, values: Values, { role }: Caller, useCases: UseCases): Promise<PageView> {
   const caller = { name: role, role };
   const can = Object.fromEntries(
     [...actions].map(([name, action]) => [name, hasRole(caller, roleFor(action))]),
   );
-  const view = await page.view({ services, values, caller, can });
+  const view = await page.view({ useCases, values, caller, can });
   return { ...view, data: { ...view.data, can } };
 }
 
-function actionRoutes({ services, sessions, live, log }: Deps): Router {
+function actionRoutes({ useCases, sessions, live, log }: Deps): Router {
   const router = Router();
   const guard: RequestHandler = (request, _response, next) => {
     const session = requireSession(request, sessions);
@@ -150,7 +150,7 @@ function actionRoutes({ services, sessions, live, log }: Deps): Router {
         requireRole(caller, roleFor(action), name);
         const values = valuesOf(request.query, request.body);
         const author = { user: caller.name, command: `dashboard ${name}` };
-        const { template, data, error } = await runStep(step, { name, action, values, services, author });
+        const { template, data, error } = await runStep(step, { name, action, values, useCases, author });
         if (error !== undefined) response.status(httpStatusOf[error.code]);
         if (template === "notice") response.set({ "hx-retarget": "#notices", "hx-reswap": "beforeend" });
         sendTemplate(response, template, data);

@@ -1,5 +1,5 @@
 import { filterInSteps, inSlices } from "../lib/steps.ts";
-import type { RackNode, RackService } from "../services/rack.ts";
+import type { RackNode, RackUseCases } from "../use-cases/rack.ts";
 import type { Values } from "./text.ts";
 
 /**
@@ -9,7 +9,7 @@ import type { Values } from "./text.ts";
 export async function filterNodes(
   nodes: readonly RackNode[],
   values: Values,
-  rack: RackService,
+  rack: RackUseCases,
 ): Promise<readonly RackNode[]> {
   const [range, group, issue] = [values("range"), values("group"), values("issue")];
   const within = (text: string): ((node: RackNode) => boolean) => {

@@ -3,7 +3,7 @@ import type { CookieOptions, Request, Response } from "express";
 import { type Clock, systemClock } from "../lib/clock.ts";
 import { AppError } from "../lib/errors.ts";
 import { limits } from "../lib/limits.ts";
-import type { Login } from "../services/logins.ts";
+import type { Login } from "../use-cases/logins.ts";
 
 export type Session = Login & {
   /** The hash of the cookie. */

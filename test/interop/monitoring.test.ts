@@ -33,10 +33,10 @@ function firing(...alerts: string[]): object {
 
 test("promtool accepts the metrics and rules, every alert fires for its fault, and every panel has data", async (t) => {
   const { core } = await serveApi(t);
-  await core.services.metrics.start();
-  const healthy = await core.services.metrics.scrape();
+  await core.useCases.metrics.start();
+  const healthy = await core.useCases.metrics.scrape();
   await fillMetrics(core);
-  const faulty = await core.services.metrics.scrape();
+  const faulty = await core.useCases.metrics.scrape();
   await execa("promtool", ["check", "metrics"], { input: faulty });
   const rules = join(shipped, "alerts.yml");
   await execa("promtool", ["check", "rules", "--lint-fatal", rules]);

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { parse } from "yaml";
 import type { Check } from "../../server/doctor/check.ts";
-import type { PartStatus, StatusResponse } from "../../server/model/responses.ts";
+import type { ComponentStatus, StatusResponse } from "../../server/model/responses.ts";
 import { pinnedNode, provisionCommand } from "../../server/paths.ts";
 import { processesIn } from "../../server/system/namespace.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
@@ -33,7 +33,7 @@ const tables = (): Promise<string> => sh(rack.head, "nft list tables");
 const seenBy = (address: string, host: RackHost, seconds = 2): Promise<string> =>
   sh(host, `curl --silent --noproxy '*' --max-time ${seconds} http://${address}:8000/ || true`);
 
-async function part(name: string): Promise<PartStatus | undefined> {
+async function part(name: string): Promise<ComponentStatus | undefined> {
   const { parts } = await readFromHead<StatusResponse>(join(directory, "api.sock"), "/api/status");
   return parts.find((each) => each.name === name);
 }

@@ -5,10 +5,10 @@ import { basename, join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { loadConfig } from "../../server/config/load.ts";
-import { openCore } from "../../server/core.ts";
+import { openCore } from "../../server/head/core.ts";
 import { silentLog } from "../../server/lib/log.ts";
 import type { LogEntryResponse } from "../../server/model/node-log.ts";
-import type { PartStatus, StatusResponse } from "../../server/model/responses.ts";
+import type { ComponentStatus, StatusResponse } from "../../server/model/responses.ts";
 import { provisionCommand } from "../../server/paths.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
 import { readFromHead } from "../support/head-socket.ts";
@@ -55,7 +55,7 @@ async function messages(range = "n001"): Promise<string[]> {
 const arrives = (message: string): Promise<void> =>
   until(`"${message}" is stored`, async () => (await messages()).includes(message));
 
-async function status(): Promise<PartStatus | undefined> {
+async function status(): Promise<ComponentStatus | undefined> {
   return (await readFromHead<StatusResponse>(socket, "/api/status")).parts.find(
     ({ name }) => name === "logs",
   );

@@ -37,7 +37,7 @@ test("a boot and its live updates keep their version when the tag moves", async 
   const { core, node, promote } = await headWithMachine(t, hostArchitecture);
   const of = t.mock.method(core.nodeFiles, "of");
   const current = t.mock.method(core.nodeFiles, "current");
-  assert.match(core.desk.beginBoot({ mac }, node.ip), new RegExp(first));
+  assert.match(core.bootScripts.beginBoot({ mac }, node.ip), new RegExp(first));
   promote(second);
   const subject = { mac, atMs: Date.now() };
   core.tracker.record({
@@ -54,7 +54,9 @@ test("a boot and its live updates keep their version when the tag moves", async 
   core.tracker.record({ kind: "up", ...subject });
   const installed = JSON.parse(Buffer.from(files.at(-1)?.content ?? []).toString());
   await core.liveUpdates.reported(node, installed);
-  assert.deepEqual((await core.liveUpdates.stateOf(node, core.desk.planOf(node)))?.rebootFor, ["image"]);
+  assert.deepEqual((await core.liveUpdates.stateOf(node, core.bootScripts.planOf(node)))?.rebootFor, [
+    "image",
+  ]);
   assert.equal(current.mock.calls[0]?.arguments[2]?.version, first);
 });
 

@@ -6,7 +6,7 @@ import type { TestContext } from "node:test";
 import { BootAccess } from "../../server/boot/access.ts";
 import { AddressBook } from "../../server/boot/address-book.ts";
 import { Admission, type AdmissionLimits, defaultTurnLimits } from "../../server/boot/admission.ts";
-import { BootScriptService } from "../../server/boot/script-service.ts";
+import { BootScripts } from "../../server/boot/boot-scripts.ts";
 import { bootUrls } from "../../server/boot/boot-urls.ts";
 import { Credentials } from "../../server/boot/credentials.ts";
 import { defaultNodeFacingLimits, nodeFacing, type NodeFacingLimits } from "../../server/http/node-app.ts";
@@ -140,7 +140,7 @@ export async function openBootRack(
   const { port } = server.address() as AddressInfo;
   const urls = bootUrls("127.0.0.1", port);
   const urls6 = bootUrls("::1", port);
-  const desk = new BootScriptService({
+  const bootScripts = new BootScripts({
     directory,
     nodeSeenAt: (mac) => tracker.nodeSeenAt(mac),
     credentials,
@@ -197,7 +197,7 @@ export async function openBootRack(
       addresses,
       refusals,
       catalog,
-      desk,
+      bootScripts,
       tracker,
       clock,
       record: tracker.record,
@@ -228,7 +228,7 @@ export async function openBootRack(
   return {
     base: urls.base,
     urls,
-    desk,
+    bootScripts,
     directory,
     inventory,
     tracker,

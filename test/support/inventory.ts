@@ -15,10 +15,10 @@ import type { Mac } from "../../server/lib/mac.ts";
 import { atOnce } from "../../server/lib/steps.ts";
 import type { RemoveGroupRequest, RemoveNodesRequest } from "../../server/model/change-requests.ts";
 import type { RollbackRequest } from "../../server/model/plan-responses.ts";
-import { ClusterService } from "../../server/services/cluster.ts";
-import { GroupService } from "../../server/services/groups.ts";
-import { NodeService } from "../../server/services/nodes.ts";
-import type { Services } from "../../server/services/services.ts";
+import { ClusterUseCases } from "../../server/use-cases/cluster.ts";
+import { GroupUseCases } from "../../server/use-cases/groups.ts";
+import { NodeUseCases } from "../../server/use-cases/nodes.ts";
+import type { UseCases } from "../../server/use-cases/use-cases.ts";
 import { type Author, type HistoryLimits, HistoryStore } from "../../server/store/history-store.ts";
 import { Inventory, type InventoryDeps } from "../../server/inventory/inventory.ts";
 import { type Database, openDatabase } from "../../server/store/database.ts";
@@ -41,11 +41,11 @@ export const testSite: Site = {
 
 export const testAuthor: Author = { user: "unknown", command: "unknown" };
 
-type InventoryServices = Pick<Services, "nodes" | "groups" | "cluster">;
+type InventoryUseCases = Pick<UseCases, "nodes" | "groups" | "cluster">;
 type TestInventory = ReturnType<typeof inventoryCommands> & Pick<Inventory, "describe">;
 
 /** Calls the services through the flag adapter, so that tests write values and read errors as on the command line. */
-export function inventoryCommands({ nodes, groups, cluster }: InventoryServices) {
+export function inventoryCommands({ nodes, groups, cluster }: InventoryUseCases) {
   return {
     addNodes: (flags: AddNodesFlags, by = testAuthor) =>
       addNodesFromFlags(flags, (request) => nodes.add(request, by)),
@@ -79,7 +79,7 @@ export async function openInventory(
   } = {},
 ): Promise<{
   inventory: TestInventory;
-  services: InventoryServices;
+  useCases: InventoryUseCases;
   directory: LiveDirectory;
   database: Database;
 }> {
@@ -111,17 +111,17 @@ export async function openInventory(
     await database.close();
     throw error;
   }
-  const services = {
-    nodes: new NodeService({ inventory }),
-    groups: new GroupService({ inventory }),
-    cluster: new ClusterService({
+  const useCases = {
+    nodes: new NodeUseCases({ inventory }),
+    groups: new GroupUseCases({ inventory }),
+    cluster: new ClusterUseCases({
       inventory,
       history,
       frontend: { check: async () => [], sync: async () => {} },
     }),
   };
-  const commands = { ...inventoryCommands(services), describe: () => inventory.describe() };
-  return { inventory: commands, services, directory, database };
+  const commands = { ...inventoryCommands(useCases), describe: () => inventory.describe() };
+  return { inventory: commands, useCases, directory, database };
 }
 
 export function discoveredMachine(mac: string, firstSeenMs: number): DiscoveredMachine {

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Placer } from "../../agent/jobs/home.ts";
 import type { Place } from "../../agent/jobs/sending.ts";
 import { ProcessWatch, UserNames } from "../../agent/jobs/machine.ts";
-import { serveJobs } from "../../agent/jobs/service.ts";
+import { serveJobs } from "../../agent/jobs/serve-jobs.ts";
 import { LocalServer } from "../../agent/local/server.ts";
 import type { Member, Membership } from "../../common/membership.ts";
 import { type Channel, type ChannelHandler, helloBytes, type Peers } from "../../agent/peers/channel.ts";

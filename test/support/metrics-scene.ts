@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Core } from "../../server/core.ts";
+import type { Core } from "../../server/head/core.ts";
 import type { Ipv4 } from "../../server/lib/ipv4.ts";
 import type { Mac } from "../../server/lib/mac.ts";
 
@@ -11,12 +11,12 @@ export const awkwardName = 'b"0\\\n# x';
  * n3 is drained.
  */
 export async function fillMetrics(core: Core): Promise<void> {
-  const { services, tracker, directory, storage } = core;
+  const { useCases, tracker, directory, storage } = core;
   const mac = "52:54:00:00:00:01" as Mac;
-  await services.metrics.start();
-  await services.nodes.add({ range: "n[1-3]", macs: [{ start: mac }] }, { user: "anna", command: "test" });
-  await services.jobRules.change({ range: "n3", change: { kind: "drain", now: false } }, "anna");
-  await services.frontend.add(
+  await useCases.metrics.start();
+  await useCases.nodes.add({ range: "n[1-3]", macs: [{ start: mac }] }, { user: "anna", command: "test" });
+  await useCases.jobRules.change({ range: "n3", change: { kind: "drain", now: false } }, "anna");
+  await useCases.frontend.add(
     { name: "web", nodes: "n[1-2]", port: 80, listen: ":8000" },
     { user: "anna", command: "test" },
   );

@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import type { TestContext } from "node:test";
-import { type Core, openCore } from "../../server/core.ts";
+import { type Core, openCore } from "../../server/head/core.ts";
 import { loadConfig } from "../../server/config/load.ts";
 import { AppError } from "../../server/lib/errors.ts";
 import { silentLog } from "../../server/lib/log.ts";

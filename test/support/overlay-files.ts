@@ -1,7 +1,7 @@
-import type { Core } from "../../server/core.ts";
+import type { Core } from "../../server/head/core.ts";
 import type { ClusterNode } from "../../server/model/node.ts";
 import type { OverlayFile } from "../../server/nodeconfig/overlay-file.ts";
-import { NodeFiles } from "../../server/services/node-files.ts";
+import { NodeFiles } from "../../server/overlay/node-files.ts";
 
 /** Renders a node's overlay with empty programs, which saves the seconds that it takes to build them. */
 export function overlayWithoutPrograms(core: Core, node: ClusterNode): Promise<readonly OverlayFile[]> {

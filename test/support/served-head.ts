@@ -5,7 +5,7 @@ import type { TestContext } from "node:test";
 import { createApi } from "../../server/api/server.ts";
 import { describeError } from "../../server/cli/output/problem.ts";
 import { loadConfig } from "../../server/config/load.ts";
-import { type Core, openCore } from "../../server/core.ts";
+import { type Core, openCore } from "../../server/head/core.ts";
 import { silentLog } from "../../server/lib/log.ts";
 import { writeSyntheticImage } from "../../server/simulate/synthetic-image.ts";
 import { provisionInProcess } from "../unit/cli/in-process.ts";
@@ -46,7 +46,7 @@ ${extra}`,
   writeSyntheticImage(join(directory, "images"), "debian-13", 4096);
   const config = loadConfig(file);
   const core = await openCore(config, { log: silentLog });
-  const server = createApi(core.services, silentLog).listen(config.socket);
+  const server = createApi(core.useCases, silentLog).listen(config.socket);
   t.after(async () => {
     server.close();
     server.closeAllConnections();

@@ -53,8 +53,8 @@ function agent(...names: string[]): string[] {
 const dhcpOptionText = "dhcp/option-text.ts";
 
 const protocols = ["dhcp", "dhcp6", "tftp", "nfs", "boot", "image", "nodeconfig", "tracker", "trust"];
-const networkServices = ["dns", "nat", "ntp", "logs"];
-const belowServices = [
+const networkServers = ["dns", "nat", "ntp", "logs"];
+const belowUseCases = [
   "power",
   "slurm",
   "model",
@@ -67,10 +67,11 @@ const belowServices = [
   "accounts",
   "frontend",
   "head-agent",
+  "overlay",
   ...protocols,
-  ...networkServices,
+  ...networkServers,
 ];
-const belowApp = [...belowServices, "services", "api", "http", "web"];
+const belowHead = [...belowUseCases, "use-cases", "api", "http", "web"];
 const agentModules = [
   "probes",
   "gossip",
@@ -118,6 +119,16 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "server/trust": server("model"),
   "server/slurm": server("model", "config", "image", "nodeconfig/file-sources.ts"),
   "server/accounts": server("model", "config", "system"),
+  "server/overlay": server(
+    "model",
+    "config",
+    "template",
+    "accounts",
+    "nodeconfig",
+    "boot/boot-plan.ts",
+    "dhcp/option-settings.ts",
+    "nfs/exports.ts",
+  ),
   "server/power": server("model", "config", "system"),
 
   "server/head-agent": [
@@ -125,8 +136,9 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
     "agent/membership/head-role.ts",
   ],
 
-  "server/services": [...server(...belowServices), ...agent("mon/source.ts", "mon/jobs-page.ts")],
-  "server/http": server("model", "net", "store", "boot", "tracker", "trust", "services"),
+  "server/use-cases": [...server(...belowUseCases), ...agent("mon/source.ts", "mon/jobs-page.ts")],
+  "server/schedules": server("model", "config", "system", "store", "image", "use-cases"),
+  "server/http": server("model", "net", "store", "boot", "tracker", "trust", "overlay", "use-cases"),
   "server/api": server(
     "model",
     "config",
@@ -134,21 +146,20 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
     "net",
     "store",
     "inventory",
-    "services",
+    "use-cases",
     "http",
     dhcpOptionText,
   ),
-  "server/web": server("model", "store", "inventory", "services", "http", "api"),
+  "server/web": server("model", "store", "inventory", "use-cases", "http", "api"),
 
-  "server/doctor": server("model", "config", "net", "system", ...networkServices),
+  "server/doctor": server("model", "config", "net", "system", ...networkServers),
   "server/install": server("model", "system", "nat", "logs", "config", "image/workspace.ts", "nfs/kernel.ts"),
   "server/lab": server("model", "config", "net", "system"),
   "server/vagrant": server("model", "config", "system", "image", "lab"),
   "server/simulate": server("model", "config", "net", "system", "dhcp", "tftp"),
 
-  "server/core.ts": server("lab/paths.ts", "lab/power-driver.ts", ...belowApp),
-  "server/app.ts": server(...belowApp, "core.ts"),
-  "server/main.ts": server("config", "app.ts"),
+  "server/head": server("lab/paths.ts", "lab/power-driver.ts", "schedules", ...belowHead),
+  "server/main.ts": server("config", "head"),
   "server/cli": ["server"],
 
   "agent/config.ts": [],
@@ -352,14 +363,9 @@ test("only entry points read the environment or exit the process", () => {
   );
 });
 
-test("the services and the layers below them name no command-line flag", () => {
-  // These files start other programs and pass flags to them.
-  const launchers = server("services/image-schedule.ts");
+test("the use cases and the layers below them name no command-line flag", () => {
   const violations = sources
-    .filter(
-      ({ file }) =>
-        isIn(file, server("inventory", "import", "model", "store", "services")) && !isIn(file, launchers),
-    )
+    .filter(({ file }) => isIn(file, server("inventory", "import", "model", "store", "use-cases")))
     .flatMap(({ file, code }) =>
       (code.match(/(?<![\w-])--[a-z][a-z-]*/g) ?? []).map((flag) => `${file}: ${flag}`),
     );

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { clusterFile } from "../../services/cluster.ts";
+import { clusterFile } from "../../use-cases/cluster.ts";
 import { applySchema, beforeFilter, planRequestSchema, rollbackSchema } from "../request-schemas.ts";
 import { defaultPageItems, jsonRoute, pageLimit, type RouteTable } from "../route.ts";
 import { clusterSchema, historyEntrySchema, planSchema } from "../schemas/changes.ts";

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { roles } from "../../model/access.ts";
-import type { LoginLink } from "../../services/logins.ts";
+import type { LoginLink } from "../../use-cases/logins.ts";
 import { jsonRoute, type RouteTable } from "../route.ts";
 import { schemaFor } from "../schema-for.ts";
 import { number, text } from "../schemas/fields.ts";

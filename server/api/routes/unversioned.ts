@@ -1,6 +1,6 @@
 import { renameFields } from "../../lib/rename-fields.ts";
 import { removeGroupSchema, removeNodesSchema } from "../../model/change-requests.ts";
-import { clusterFile } from "../../services/cluster.ts";
+import { clusterFile } from "../../use-cases/cluster.ts";
 import {
   addNodesFromFlags,
   flagResponse,

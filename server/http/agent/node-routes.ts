@@ -3,7 +3,7 @@ import { json, Router, type Request } from "express";
 import { type PhaseReport, rebootHeader } from "../../../common/contract.ts";
 import { membersHeader } from "../../../common/membership.ts";
 import { updatesHeader } from "../../../common/updates.ts";
-import type { LiveUpdates } from "../../services/live-updates.ts";
+import type { LiveUpdates } from "../../overlay/live-updates.ts";
 import type { JobRulesTable } from "../../store/job-rules-table.ts";
 import type { WipeOrders } from "../../store/wipe-orders.ts";
 import type { BootAccess } from "../../boot/access.ts";

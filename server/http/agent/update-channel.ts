@@ -8,7 +8,7 @@ import type { Credentials } from "../../boot/credentials.ts";
 import { messageOf } from "../../lib/errors.ts";
 import type { Directory } from "../../model/directory.ts";
 import type { ClusterNode } from "../../model/node.ts";
-import type { LiveUpdates } from "../../services/live-updates.ts";
+import type { LiveUpdates } from "../../overlay/live-updates.ts";
 import type { RefusalLog } from "../../tracker/refusal-log.ts";
 import type { Registry } from "../../trust/registry.ts";
 

@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { BootScriptService } from "../../boot/script-service.ts";
+import type { BootScripts } from "../../boot/boot-scripts.ts";
 import { bootOf, type BootOfDeps, imageOf, nodeOf, overlayOf } from "../../boot/boot-of.ts";
 import type { Asker } from "../../boot/boot-script.ts";
 import { type Dialect, readIdentity } from "../../boot/boot-urls.ts";
@@ -22,7 +22,7 @@ import type { Transfers } from "./transfers.ts";
 
 export type BootHandlerDeps = BootOfDeps & {
   catalog: Pick<ImageCatalog, "find">;
-  desk: BootScriptService;
+  bootScripts: BootScripts;
   record: RecordEvent;
   clock: Clock;
   log: Log;
@@ -92,7 +92,7 @@ function answer(deps: BootHandlerDeps, exchange: Exchange, target: BootTarget): 
       return undefined;
     }
     case "grub-config": {
-      sendText(response, 200, deps.desk.grubConfig(target.machine, askerOf(request, "grub")));
+      sendText(response, 200, deps.bootScripts.grubConfig(target.machine, askerOf(request, "grub")));
       return undefined;
     }
     case "loader": {
@@ -122,14 +122,16 @@ function sendScript(
   target: Extract<BootTarget, { kind: "script" }>,
 ): void {
   const { request, response } = exchange;
-  const { desk, scripts } = deps;
+  const { bootScripts, scripts } = deps;
   const machine = machineOf(target.machine);
   const asker = askerOf(request, target.dialect);
   const address = clientAddress(request);
   scripts.add({
     response,
     render: () =>
-      request.method === "HEAD" ? desk.peek(machine, asker) : desk.beginBoot(machine, address, asker),
+      request.method === "HEAD"
+        ? bootScripts.peek(machine, asker)
+        : bootScripts.beginBoot(machine, address, asker),
     onError: (error) => fail(deps, exchange, error),
   });
 }
@@ -140,10 +142,12 @@ function sendScript(
  */
 function putOff(deps: BootHandlerDeps, { request, response }: Exchange, target: BootTarget): void {
   if (target.kind === "script") {
-    sendText(response, 200, deps.desk.putOff(machineOf(target.machine), askerOf(request, target.dialect)), [
-      "connection",
-      "close",
-    ]);
+    sendText(
+      response,
+      200,
+      deps.bootScripts.putOff(machineOf(target.machine), askerOf(request, target.dialect)),
+      ["connection", "close"],
+    );
     return;
   }
   const headers = ["retry-after", "5", "connection", "close"];
@@ -200,14 +204,14 @@ async function sendImageFile(
   const opened = await deps.files.open(file).catch((error: unknown) => {
     throw missing(deps, subject, step, `${file} ${faultOf(error)}`);
   });
-  const { desk } = deps;
-  if (request.method === "GET") desk.begins(node, step);
+  const { bootScripts } = deps;
+  if (request.method === "GET") bootScripts.begins(node, step);
   sendFile(request, response, opened, {
     ...sending,
-    onProgress: () => desk.progress(node),
+    onProgress: () => bootScripts.progress(node),
     onSent: (bytes) => {
       sending.onSent(bytes);
-      desk.loaded(node, step);
+      bootScripts.loaded(node, step);
     },
   });
 }
@@ -236,7 +240,7 @@ async function sendOverlay(
   { request, response }: Exchange,
   target: { machine: string; nonce: string },
 ): Promise<void> {
-  const { desk } = deps;
+  const { bootScripts } = deps;
   const { nonce } = target;
   const address = clientAddress(request);
   const { subject, node } = bootOf(
@@ -246,10 +250,10 @@ async function sendOverlay(
   );
   const sending = sendingOf(deps, subject, "overlay", "overlay");
   const archive = await overlayOf(deps, node, { nonce, address });
-  const onProgress = (): void => desk.progress(node);
+  const onProgress = (): void => bootScripts.progress(node);
   const onSent = (bytes: number): void => {
     sending.onSent(bytes);
-    desk.loaded(node, "overlay");
+    bootScripts.loaded(node, "overlay");
   };
   sendBytes(request, response, memoryFile(archive), { ...sending, onProgress, onSent });
 }

@@ -1,6 +1,6 @@
 import type { JsonRouteKey } from "../../api/routes.ts";
 import type { ChangeResponse } from "../../model/change-requests.ts";
-import type { Services } from "../../services/services.ts";
+import type { UseCases } from "../../use-cases/use-cases.ts";
 import type { Author } from "../../store/history-store.ts";
 import type { Values } from "../text.ts";
 
@@ -11,7 +11,7 @@ export type Field = {
   help?: string;
   example?: string;
   lines?: boolean;
-  choices?: (services: Services) => Promise<readonly string[]>;
+  choices?: (useCases: UseCases) => Promise<readonly string[]>;
 };
 
 /** What an action would do, or did. */
@@ -24,7 +24,7 @@ export type Outcome = Pick<ChangeResponse, "lines" | "failed"> & {
 
 /** `hash` is that of the plan which the user has seen. */
 export type ActionContext = {
-  services: Services;
+  useCases: UseCases;
   author: Author;
   dryRun: boolean;
   hash?: string | undefined;
@@ -46,7 +46,7 @@ export type Action = {
   /** Inputs of a form that comes before the plan. */
   fields?: readonly Field[];
   /** Returns the current values of the fields. The action then receives each as `was.NAME` too. */
-  current?: (values: Values, services: Services) => Promise<Readonly<Record<string, string>>>;
+  current?: (values: Values, useCases: UseCases) => Promise<Readonly<Record<string, string>>>;
   /** Check boxes next to the plan. */
   options?: readonly { name: string; label: string }[];
   /** Set if pages show the plan next to the button, so that it is applied without a dialog. */

@@ -3,7 +3,7 @@ import { foldNames } from "../../../common/fold-names.ts";
 import { AppError } from "../../lib/errors.ts";
 import { clipped } from "../../lib/limits.ts";
 import { namesText } from "../../model/names-text.ts";
-import type { Services } from "../../services/services.ts";
+import type { UseCases } from "../../use-cases/use-cases.ts";
 import { filterNodes, inState } from "../node-filter.ts";
 import { problemView } from "../problem-view.ts";
 import { countText, type Values } from "../text.ts";
@@ -17,7 +17,7 @@ export type Step = (typeof steps)[number];
 /** The next content of the dialog, or a notice that replaces it. `error` sets the status of the response. */
 export type Reply = { template: "form" | "plan" | "result" | "notice"; data: object; error?: AppError };
 
-type Request = Pick<ActionContext, "services" | "author"> & { name: string; action: Action; values: Values };
+type Request = Pick<ActionContext, "useCases" | "author"> & { name: string; action: Action; values: Values };
 
 const maxLines = 50;
 
@@ -37,12 +37,12 @@ export async function runStep(step: Step, given: Request): Promise<Reply> {
   }
 }
 
-function plan({ action, values, services, author }: Request): Promise<Outcome> {
-  return action.run(values, { services, author, dryRun: true });
+function plan({ action, values, useCases, author }: Request): Promise<Outcome> {
+  return action.run(values, { useCases, author, dryRun: true });
 }
 
 async function apply(request: Request): Promise<Reply> {
-  const { action, values, services, author } = request;
+  const { action, values, useCases, author } = request;
   const planned = action.skipsRecheck === true ? undefined : await plan(request);
   const wasInline = action.isPlannedInline === true && values("plan") === "";
   if (planned !== undefined && !wasInline && values("plan") !== digestOf(planned)) {
@@ -50,7 +50,7 @@ async function apply(request: Request): Promise<Reply> {
     const reply = planReply(request, planned);
     return { ...reply, data: { ...reply.data, problem: problemView(error) }, error };
   }
-  const outcome = await action.run(values, { services, author, dryRun: false, hash: planned?.hash });
+  const outcome = await action.run(values, { useCases, author, dryRun: false, hash: planned?.hash });
   if (outcome.failed.length > 0) return resultReply(request, outcome);
   const lines = foldLines(outcome.lines);
   const text =
@@ -62,21 +62,21 @@ async function apply(request: Request): Promise<Reply> {
 
 /** Replaces the selection of the node list with a range, so that the later steps act on the same nodes. */
 async function withSelection(request: Request): Promise<Request> {
-  const { values, services } = request;
+  const { values, useCases } = request;
   if (values("selection") === "") return request;
-  const names = values("every") === "" ? values("node").split(",") : await matchingNames(values, services);
+  const names = values("every") === "" ? values("node").split(",") : await matchingNames(values, useCases);
   const range = foldNames(names.filter((name) => name !== ""));
   if (range === "") throw new AppError("invalid", "no node is selected");
   return withValues(request, { range });
 }
 
-async function matchingNames(values: Values, { rack }: Services): Promise<string[]> {
+async function matchingNames(values: Values, { rack }: UseCases): Promise<string[]> {
   const { nodes } = await rack.snapshot();
   return inState(await filterNodes(nodes, values, rack), values).map(({ name }) => name);
 }
 
 async function withCurrentValues(request: Request): Promise<Request> {
-  const current = Object.entries((await request.action.current?.(request.values, request.services)) ?? {});
+  const current = Object.entries((await request.action.current?.(request.values, request.useCases)) ?? {});
   const before = current.map(([name, value]): [string, string] => [`was.${name}`, value]);
   return withValues(request, Object.fromEntries([...current, ...before]));
 }
@@ -116,12 +116,12 @@ function frameOf(request: Request, carried: readonly string[]): object {
 }
 
 async function formReply(request: Request): Promise<Reply> {
-  const { action, values, services } = request;
+  const { action, values, useCases } = request;
   const fields = await Promise.all(
     (action.fields ?? []).map(async ({ choices, ...field }) => ({
       ...field,
       value: values(field.name),
-      choices: (await choices?.(services))?.slice(0, 200),
+      choices: (await choices?.(useCases))?.slice(0, 200),
     })),
   );
   return { template: "form", data: { ...frameOf(request, []), fields } };

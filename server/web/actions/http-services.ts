@@ -25,7 +25,7 @@ export const httpServiceActions: Readonly<Record<string, Action>> = {
     subject: "",
     title: () => "Add an HTTP service",
     fields: [{ name: "name", label: "Name", example: "web" }, ...fields],
-    run: (values, { services, author, dryRun }) => services.frontend.add(requestOf(values, dryRun), author),
+    run: (values, { useCases, author, dryRun }) => useCases.frontend.add(requestOf(values, dryRun), author),
   },
   "set-service": {
     route: "PATCH /api/v1/services/:name",
@@ -37,15 +37,15 @@ export const httpServiceActions: Readonly<Record<string, Action>> = {
       const { nodes, port, listen, check = "" } = await frontend.get(values("name"));
       return { nodes, port: String(port), listen, check };
     },
-    run: (values, { services, author, dryRun }) =>
-      services.frontend.update(requestOf(values, dryRun), author),
+    run: (values, { useCases, author, dryRun }) =>
+      useCases.frontend.update(requestOf(values, dryRun), author),
   },
   "remove-service": {
     route: "DELETE /api/v1/services/:name",
     verb: "Remove",
     subject: "name",
     isDestructive: true,
-    run: (values, { services, author, dryRun }) =>
-      services.frontend.remove({ name: values("name"), dryRun }, author),
+    run: (values, { useCases, author, dryRun }) =>
+      useCases.frontend.remove({ name: values("name"), dryRun }, author),
   },
 };

@@ -6,8 +6,8 @@ export const imageActions: Readonly<Record<string, Action>> = {
     route: "POST /api/v1/images/promote",
     verb: "Promote",
     subject: "reference",
-    run: async (values, { services, dryRun }) => {
-      const { lines } = services.images.promote({ reference: values("reference"), dryRun });
+    run: async (values, { useCases, dryRun }) => {
+      const { lines } = useCases.images.promote({ reference: values("reference"), dryRun });
       return { lines, failed: [], notes: ["Nodes load this version at their next boot."] };
     },
   },
@@ -16,9 +16,9 @@ export const imageActions: Readonly<Record<string, Action>> = {
     verb: "Roll back",
     subject: "name",
     carries: ["architecture"],
-    run: async (values, { services, dryRun }) => {
+    run: async (values, { useCases, dryRun }) => {
       const architecture = parseArchitecture(values("architecture"));
-      const { lines } = services.images.rollback({
+      const { lines } = useCases.images.rollback({
         name: values("name"),
         ...(architecture && { architecture }),
         dryRun,
@@ -31,8 +31,8 @@ export const imageActions: Readonly<Record<string, Action>> = {
     verb: "Remove",
     subject: "reference",
     isDestructive: true,
-    run: async (values, { services, dryRun }) => {
-      const { lines } = await services.images.remove({ reference: values("reference"), dryRun });
+    run: async (values, { useCases, dryRun }) => {
+      const { lines } = await useCases.images.remove({ reference: values("reference"), dryRun });
       return { lines: lines.map((line) => `${line}: removed`), failed: [] };
     },
   },

@@ -4,7 +4,7 @@ import { linesOf } from "../../inventory/plan-response.ts";
 import { ErrorList, type Report } from "../../inventory/validate/report.ts";
 import { AppError } from "../../lib/errors.ts";
 import { namesText } from "../../model/names-text.ts";
-import type { Services } from "../../services/services.ts";
+import type { UseCases } from "../../use-cases/use-cases.ts";
 import { countText, type Values } from "../text.ts";
 import type { Action, Field } from "./action.ts";
 
@@ -87,7 +87,7 @@ function textsOf(item: Editable | undefined): Record<string, string> {
 }
 
 /** The form of several nodes starts empty, and an empty field keeps each node's value. */
-async function currentOfNodes(values: Values, { queries }: Services): Promise<Record<string, string>> {
+async function currentOfNodes(values: Values, { queries }: UseCases): Promise<Record<string, string>> {
   const nodes = queries.nodes(values("range"));
   return textsOf(nodes.length === 1 ? (await nodes.slice(0, 1))[0] : undefined);
 }
@@ -110,10 +110,10 @@ export const inventoryActions: Readonly<Record<string, Action>> = {
     subject: "mac",
     isPlannedInline: true,
     fields: [{ name: "name", label: "Node name", example: "n001" }, ip, groups, image],
-    run: (values, { services, author, dryRun }) => {
+    run: (values, { useCases, author, dryRun }) => {
       const flags = { range: values("name"), fromDiscovered: [values("mac")], ...address(values) };
       const request = parsed((report) => parseAddNodes({ ...flags, ...edits(values), dryRun }, report));
-      return services.nodes.add(request, author);
+      return useCases.nodes.add(request, author);
     },
   },
   "add-node": {
@@ -133,10 +133,10 @@ export const inventoryActions: Readonly<Record<string, Action>> = {
       groups,
       image,
     ],
-    run: (values, { services, author, dryRun }) => {
+    run: (values, { useCases, author, dryRun }) => {
       const macs = values("macs") === "" ? {} : { macs: [values("macs")] };
       const flags = { range: values("names"), ...macs, ...address(values), ...edits(values), dryRun };
-      return services.nodes.add(
+      return useCases.nodes.add(
         parsed((report) => parseAddNodes(flags, report)),
         author,
       );
@@ -149,10 +149,10 @@ export const inventoryActions: Readonly<Record<string, Action>> = {
     title: (values) => `Edit ${values("range")}`,
     fields: editFields,
     current: currentOfNodes,
-    run: async (values, { services, author, dryRun }) => {
+    run: async (values, { useCases, author, dryRun }) => {
       const flags = { range: values("range"), ...requiredEdits(values), dryRun };
       const request = parsed((report) => parseUpdateNodes(flags, report));
-      return { ...(await services.nodes.update(request, author)), notes: [bootNote] };
+      return { ...(await useCases.nodes.update(request, author)), notes: [bootNote] };
     },
   },
   "set-group": {
@@ -163,11 +163,11 @@ export const inventoryActions: Readonly<Record<string, Action>> = {
     fields: editFields.with(0, { ...groups, label: "Parent groups" }),
     current: async (values, { queries }) =>
       textsOf(queries.groups().find(({ name }) => name === values("group"))),
-    run: async (values, { services, author, dryRun }) => {
+    run: async (values, { useCases, author, dryRun }) => {
       const flags = { name: values("group"), ...requiredEdits(values), dryRun };
       const request = parsed((report) => parseGroup(flags, report));
-      const { changes } = await services.groups.update(request, author);
-      const members = services.rack.namesIn(`@${flags.name}`);
+      const { changes } = await useCases.groups.update(request, author);
+      const members = useCases.rack.namesIn(`@${flags.name}`);
       const notes = members.length === 0 ? [] : [`Inherited by ${namesText(members)}.`, bootNote];
       return { lines: linesOf({ groups: changes, nodes: [] }), failed: [], notes };
     },
@@ -178,8 +178,8 @@ export const inventoryActions: Readonly<Record<string, Action>> = {
     subject: "range",
     isDestructive: true,
     options: [{ name: "force", label: "Also remove nodes that are up" }],
-    run: (values, { services, author, dryRun }) =>
-      services.nodes.remove({ range: values("range"), force: values("force") !== "", dryRun }, author),
+    run: (values, { useCases, author, dryRun }) =>
+      useCases.nodes.remove({ range: values("range"), force: values("force") !== "", dryRun }, author),
   },
   rollback: {
     route: "POST /api/v1/cluster/rollback",
@@ -188,10 +188,10 @@ export const inventoryActions: Readonly<Record<string, Action>> = {
     title: (values) => `Undo change ${Number(values("to")) + 1} and all later ones`,
     isDestructive: true,
     options: [{ name: "force", label: "Also remove nodes that are up" }],
-    run: async (values, { services, author, dryRun, hash }) => {
+    run: async (values, { useCases, author, dryRun, hash }) => {
       if (!/^\d{1,9}$/.test(values("to"))) throw new AppError("invalid", "expected the number of a change");
       const request = { to: Number(values("to")), force: values("force") !== "", dryRun };
-      const plan = await services.cluster.rollback(
+      const plan = await useCases.cluster.rollback(
         { ...request, ...(hash === undefined ? {} : { plan: hash }) },
         author,
       );

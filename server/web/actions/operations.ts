@@ -7,8 +7,8 @@ function jobRule(verb: string, change: (now: boolean) => JobRulesChange, more: P
     route: "POST /api/v1/job-rules",
     verb,
     subject: "range",
-    run: (values, { services, author, dryRun }) =>
-      services.jobRules.change(
+    run: (values, { useCases, author, dryRun }) =>
+      useCases.jobRules.change(
         { range: values("range"), change: change(values("now") !== ""), dryRun },
         author.user,
       ),
@@ -32,9 +32,9 @@ function power(verb: string, action: PowerChange): Action {
     isDestructive: action !== "on",
     skipsRecheck: true,
     options: action === "off" ? [] : [{ name: "networkBoot", label: "Make the next boot a network boot" }],
-    run: async (values, { services, author, dryRun }) => {
+    run: async (values, { useCases, author, dryRun }) => {
       const request = { range: values("range"), action, networkBoot: values("networkBoot") !== "", dryRun };
-      const { nodes } = await services.power.change(request, author.user);
+      const { nodes } = await useCases.power.change(request, author.user);
       return {
         lines: nodes.flatMap((node) =>
           node.changed ? `${node.name}: ${dryRun ? plannedFor(node) : done}` : [],

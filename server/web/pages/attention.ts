@@ -1,7 +1,7 @@
 import { foldNames } from "../../../common/fold-names.ts";
 import { clipped } from "../../lib/limits.ts";
-import type { PartStatus } from "../../model/responses.ts";
-import type { RackNode, RackSnapshot } from "../../services/rack.ts";
+import type { ComponentStatus } from "../../model/responses.ts";
+import type { RackNode, RackSnapshot } from "../../use-cases/rack.ts";
 import { countText, pathWith } from "../text.ts";
 
 const severities = ["failed", "degraded", "reminder"] as const;
@@ -31,7 +31,9 @@ export function attention({ nodes, parts }: RackSnapshot): { items: Item[]; coun
   const issues = [...byIssue]
     .map(([issue, members]) => ({ issue, members, rank: rankOf(members) }))
     .sort((a, b) => a.rank - b.rank || b.members.length - a.members.length);
-  const services = parts.filter(({ state }) => state !== "running" && state !== "starting").map(serviceItem);
+  const services = parts
+    .filter(({ state }) => state !== "running" && state !== "starting")
+    .map(componentItem);
   const shown = issues.slice(0, maxItems);
   return {
     items: [
@@ -49,7 +51,7 @@ function rankOf(members: readonly RackNode[]): number {
   return members.every(({ state }) => state === "degraded") ? 1 : 2;
 }
 
-function serviceItem({ name, state, detail }: PartStatus): Item {
+function componentItem({ name, state, detail }: ComponentStatus): Item {
   return {
     state: state === "degraded" ? "degraded" : "failed",
     subject: `Service ${name}`,

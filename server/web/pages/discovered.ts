@@ -1,7 +1,7 @@
 import { AppError } from "../../lib/errors.ts";
 import type { DiscoveredMachineResponse } from "../../model/responses.ts";
-import type { RackSnapshot } from "../../services/rack.ts";
-import type { Services } from "../../services/services.ts";
+import type { RackSnapshot } from "../../use-cases/rack.ts";
+import type { UseCases } from "../../use-cases/use-cases.ts";
 import { pathWith } from "../text.ts";
 import type { PageRequest } from "./page.ts";
 
@@ -11,15 +11,15 @@ type Proposal = { name: string; ip: string };
 const maxMachines = 12;
 
 /** Planning generates SSH keys, so the latest result is reused until the inventory or the machines change. */
-const latest = new WeakMap<Services, { key: string; proposals: Promise<Proposal[]> }>();
+const latest = new WeakMap<UseCases, { key: string; proposals: Promise<Proposal[]> }>();
 
 /** Returns the discovered machines that were seen last, each with the plan of adopting it. */
-export async function discovered({ services, can }: PageRequest, snapshot: RackSnapshot): Promise<object> {
-  const all = services.discovery.list();
+export async function discovered({ useCases, can }: PageRequest, snapshot: RackSnapshot): Promise<object> {
+  const all = useCases.discovery.list();
   const recent = new Set(all.toSorted((a, b) => b.lastSeenMs - a.lastSeenMs).slice(0, maxMachines));
   const machines = all.filter((machine) => recent.has(machine));
   const proposals =
-    can["adopt"] === true && all.length > 0 ? await proposalsFor(machines, services, snapshot) : [];
+    can["adopt"] === true && all.length > 0 ? await proposalsFor(machines, useCases, snapshot) : [];
   return {
     count: all.length,
     more: all.length - machines.length,
@@ -33,20 +33,20 @@ export async function discovered({ services, can }: PageRequest, snapshot: RackS
 
 function proposalsFor(
   machines: readonly DiscoveredMachineResponse[],
-  services: Services,
+  useCases: UseCases,
   snapshot: RackSnapshot,
 ): Promise<Proposal[]> {
   const key = JSON.stringify([snapshot.revision, machines.map(({ mac, ip }) => [mac, ip])]);
-  const known = latest.get(services);
+  const known = latest.get(useCases);
   if (known?.key === key) return known.proposals;
-  const proposals = propose(machines, services, snapshot);
-  latest.set(services, { key, proposals });
+  const proposals = propose(machines, useCases, snapshot);
+  latest.set(useCases, { key, proposals });
   return proposals;
 }
 
 async function propose(
   machines: readonly DiscoveredMachineResponse[],
-  services: Services,
+  useCases: UseCases,
   { nodes }: RackSnapshot,
 ): Promise<Proposal[]> {
   const names = nextNames(
@@ -55,7 +55,7 @@ async function propose(
   );
   const request = { range: names.join(","), fromDiscovered: machines.map(({ mac }) => mac), dryRun: true };
   try {
-    const { changes } = await services.nodes.add(request, { user: "", command: "" });
+    const { changes } = await useCases.nodes.add(request, { user: "", command: "" });
     return changes.map(({ name, values }) => ({
       name,
       ip: String(values.find(({ path }) => path === "ip")?.after),

@@ -9,9 +9,9 @@ export const historyPage: Page = {
   role: "viewer",
   section: "History",
   isSlow: true,
-  view: async ({ services, values, caller }) => {
+  view: async ({ useCases, values, caller }) => {
     const before = /^\d{1,9}$/.test(values("before")) ? Number(values("before")) : undefined;
-    const entries = await services.cluster.history(pageSize + 1, { before, caller });
+    const entries = await useCases.cluster.history(pageSize + 1, { before, caller });
     const changes = entries.slice(0, pageSize).map(({ lines, ...entry }) => ({
       ...entry,
       lines: lines.slice(0, maxLines).map((line) => clipped(line, 400)),

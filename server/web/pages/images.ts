@@ -9,8 +9,8 @@ export const imagesPage: Page = {
   role: "viewer",
   section: "Images",
   isSlow: true,
-  view: async ({ services }) => {
-    const byName = Map.groupBy(services.images.list(), ({ name }) => name);
+  view: async ({ useCases }) => {
+    const byName = Map.groupBy(useCases.images.list(), ({ name }) => name);
     const images = [...byName].map(([name, versions]) => ({
       name,
       rollbacks: rollbacksOf(name, versions),
@@ -19,7 +19,7 @@ export const imagesPage: Page = {
     return {
       template: "images",
       title: "Images",
-      data: { images, unreadable: services.images.unreadable() },
+      data: { images, unreadable: useCases.images.unreadable() },
     };
   },
 };

@@ -1,5 +1,5 @@
 import { inBatches, mapInSlices } from "../../lib/steps.ts";
-import type { RackNode } from "../../services/rack.ts";
+import type { RackNode } from "../../use-cases/rack.ts";
 import { scaleTop, shareOf } from "../charts.ts";
 import { percentText } from "../text.ts";
 import { loadPerThread, memoryShare, remoteShare } from "./usage.ts";

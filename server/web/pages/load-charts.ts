@@ -1,6 +1,6 @@
 import { formatBytes } from "../../../common/sizes.ts";
-import type { LoadSample } from "../../services/load-history.ts";
-import type { RackNode } from "../../services/rack.ts";
+import type { LoadSample } from "../../use-cases/load-history.ts";
+import type { RackNode } from "../../use-cases/rack.ts";
 import { lineChart, scaleTop } from "../charts.ts";
 import { percentText } from "../text.ts";
 

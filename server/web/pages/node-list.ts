@@ -2,7 +2,7 @@ import { AppError } from "../../lib/errors.ts";
 import { clipped } from "../../lib/limits.ts";
 import { inSlices, pollSockets, sortInSteps } from "../../lib/steps.ts";
 import { rackStates } from "../../model/node-condition.ts";
-import type { RackNode } from "../../services/rack.ts";
+import type { RackNode } from "../../use-cases/rack.ts";
 import { filterNodes, inState } from "../node-filter.ts";
 import { problemView } from "../problem-view.ts";
 import { pathWith, type Values } from "../text.ts";
@@ -27,14 +27,14 @@ export const nodeListPage: Page = {
   role: "viewer",
   section: "Nodes",
   view: async (request) => {
-    const { services, values } = request;
-    const snapshot = await services.rack.snapshot();
+    const { useCases, values } = request;
+    const snapshot = await useCases.rack.snapshot();
     const filter = Object.fromEntries(
       ["range", "group", "state", "issue", "sort"].map((name) => [name, values(name)]),
     );
     const link = (change: Record<string, string>): string => pathWith("/nodes", { ...filter, ...change });
     let problem: object | undefined;
-    const matching = await filterNodes(snapshot.nodes, values, services.rack).catch((error: unknown) => {
+    const matching = await filterNodes(snapshot.nodes, values, useCases.rack).catch((error: unknown) => {
       if (!(error instanceof AppError)) throw error;
       problem = problemView(error);
       return [];
@@ -44,7 +44,7 @@ export const nodeListPage: Page = {
       problem,
       withoutIssue: link({ issue: "" }),
       total: snapshot.nodes.length,
-      groups: services.queries.groups().map(({ name }) => name),
+      groups: useCases.queries.groups().map(({ name }) => name),
       all: { count: matching.length, href: link({ state: "" }) },
       states: stateShares(matching).map(({ state, count }) => ({ state, count, href: link({ state }) })),
       sortLinks: Object.fromEntries(

@@ -9,11 +9,11 @@ import type { PageRequest } from "./page.ts";
 const maxEntries = 100;
 
 /** Returns the latest entries of a node's journal, newest first, or the reason why there are none. */
-export async function nodeLog(name: string, { services, caller }: PageRequest): Promise<object> {
+export async function nodeLog(name: string, { useCases, caller }: PageRequest): Promise<object> {
   const { role } = routes["GET /api/v1/logs"];
   if (!hasRole(caller, role)) return { reason: { message: `Reading logs requires the role ${role}.` } };
   try {
-    const entries = await services.nodeLogs.recent({ range: name, limit: maxEntries });
+    const entries = await useCases.nodeLogs.recent({ range: name, limit: maxEntries });
     return { entries: entries.toReversed().map(entryRow) };
   } catch (error) {
     if (!(error instanceof AppError)) throw error;

@@ -5,8 +5,8 @@ import { pollSockets } from "../../lib/steps.ts";
 import { jobsWord } from "../../model/job-rules.ts";
 import type { PowerResult } from "../../model/power.ts";
 import type { NodeResponse, OriginResponse, WhyResponse } from "../../model/responses.ts";
-import type { RunningJobs } from "../../services/running-jobs.ts";
-import type { Services } from "../../services/services.ts";
+import type { RunningJobs } from "../../use-cases/running-jobs.ts";
+import type { UseCases } from "../../use-cases/use-cases.ts";
 import { shareOf } from "../charts.ts";
 import { SlowValues } from "../slow-value.ts";
 import { bootTimeline } from "./boot-timeline.ts";
@@ -25,15 +25,15 @@ export const nodePage: Page = {
   role: "viewer",
   section: "Nodes",
   view: async (request) => {
-    const { services, values } = request;
+    const { useCases, values } = request;
     const subject = values("name");
     const isMac = parseMac(subject) !== undefined;
-    const why = await services.diagnose.why(subject, async ({ name }) => {
+    const why = await useCases.diagnose.why(subject, async ({ name }) => {
       // An event, such as being powered on, makes the cached state out of date.
-      const [latest] = await services.events.recent(1, name);
+      const [latest] = await useCases.events.recent(1, name);
       return powerStates.get(
         `${name} ${latest?.sequence}`,
-        async () => (await services.power.status(name)).nodes[0],
+        async () => (await useCases.power.status(name)).nodes[0],
       );
     });
     // A link to a discovered machine leads to its node once it is adopted.
@@ -47,14 +47,14 @@ function machineView(why: WhyResponse): PageView {
 }
 
 async function nodeView(why: WhyResponse, request: PageRequest): Promise<PageView> {
-  const { services, caller } = request;
+  const { useCases, caller } = request;
   const name = why.subject;
   const nowMs = Date.now();
-  const condition = await services.rack.node(name);
-  const queries = services.queries.for(caller);
+  const condition = await useCases.rack.node(name);
+  const queries = useCases.queries.for(caller);
   const node = await queries.node(name);
   await pollSockets();
-  const events = await services.events.recent(30, name);
+  const events = await useCases.events.recent(30, name);
   await pollSockets();
   const memoryBytes = node.hardware?.memoryBytes ?? 0;
   const data = {
@@ -64,13 +64,13 @@ async function nodeView(why: WhyResponse, request: PageRequest): Promise<PageVie
     isUp: why.phase === "up",
     why: whyView(why),
     boot: bootTimeline(why.steps, nowMs),
-    charts: loadCharts(services.rack.loadHistory(name), condition, { memoryBytes, nowMs }),
+    charts: loadCharts(useCases.rack.loadHistory(name), condition, { memoryBytes, nowMs }),
     arrays: node.storage?.arrays.map((array) => ({
       ...array,
       tone: arrayTones.get(array.state) ?? "degraded",
       share: shareOf(array.percent ?? 0, 100),
     })),
-    jobs: await jobsView(node, services, nowMs),
+    jobs: await jobsView(node, useCases, nowMs),
     events: eventRows(events, 1000),
     log: await nodeLog(name, request),
     settings: queries.originsOf(name).values.map(settingRow),
@@ -99,11 +99,11 @@ function whyView({ summary, findings, tryNext }: WhyResponse): object {
 
 async function jobsView(
   { name, phase, jobs }: NodeResponse,
-  services: Services,
+  useCases: UseCases,
   nowMs: number,
 ): Promise<object> {
   const running =
-    phase === "up" ? await runningJobs.get(name, () => services.runningJobs.on(name)) : undefined;
+    phase === "up" ? await runningJobs.get(name, () => useCases.runningJobs.on(name)) : undefined;
   const list = running?.jobs ?? [];
   return {
     ...jobs,

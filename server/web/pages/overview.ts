@@ -1,7 +1,7 @@
 import { pollSockets } from "../../lib/steps.ts";
 import { type RackState, rackStates } from "../../model/node-condition.ts";
 import type { EventResponse } from "../../model/responses.ts";
-import type { RackNode } from "../../services/rack.ts";
+import type { RackNode } from "../../use-cases/rack.ts";
 import { lineChart, shareOf } from "../charts.ts";
 import { attention } from "./attention.ts";
 import { discovered } from "./discovered.ts";
@@ -16,10 +16,10 @@ export const overviewPage: Page = {
   role: "viewer",
   section: "Overview",
   view: async (request) => {
-    const { services, values } = request;
-    const snapshot = await services.rack.snapshot();
+    const { useCases, values } = request;
+    const snapshot = await useCases.rack.snapshot();
     const { nodes, atMs: nowMs } = snapshot;
-    const { samples, intervalMs } = services.rack.cpuHistory();
+    const { samples, intervalMs } = useCases.rack.cpuHistory();
     const totals = totalsOf(nodes);
     const current = totals.threads === 0 ? [] : [{ atMs: nowMs, value: totals.meanCpuBusy }];
     const data = {
@@ -31,7 +31,7 @@ export const overviewPage: Page = {
       attention: attention(snapshot),
       load: await loadBars(nodes, values("metric")),
       discovered: await discovered(request, snapshot),
-      events: eventRows(latestPerMachine(await services.events.recent(60)).slice(-6), 120),
+      events: eventRows(latestPerMachine(await useCases.events.recent(60)).slice(-6), 120),
     };
     await pollSockets();
     return { template: "overview", title: "Overview", data };

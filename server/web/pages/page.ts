@@ -1,10 +1,10 @@
 import type { Caller, Role } from "../../model/access.ts";
-import type { Services } from "../../services/services.ts";
+import type { UseCases } from "../../use-cases/use-cases.ts";
 import type { Values } from "../text.ts";
 
 /** The input of a page. */
 export type PageRequest = {
-  services: Services;
+  useCases: UseCases;
   /** The query and the path parameters. */
   values: Values;
   /** Does not name the user, because all users with one role share the rendered page. */

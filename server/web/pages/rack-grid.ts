@@ -2,7 +2,7 @@ import { naturalOrder } from "../../../common/natural-order.ts";
 import { inBatches, mapInSlices, pollSockets } from "../../lib/steps.ts";
 import { rackStates } from "../../model/node-condition.ts";
 import { bootSteps, type Phase, stepIndex } from "../../model/phase.ts";
-import type { RackNode } from "../../services/rack.ts";
+import type { RackNode } from "../../use-cases/rack.ts";
 import { type Html, render } from "../templates.ts";
 import { pathWith, percentText } from "../text.ts";
 

@@ -1,22 +1,23 @@
 import type { BackendResponse, BackendState, ServiceResponse } from "../../model/http-service.ts";
 import type { RackState } from "../../model/node-condition.ts";
-import type { PartStatus } from "../../model/responses.ts";
+import type { ComponentStatus } from "../../model/responses.ts";
 import type { Page } from "./page.ts";
 
-const tones: Readonly<Record<PartStatus["state"] | ServiceResponse["state"] | BackendState, RackState>> = {
-  running: "up",
-  degraded: "degraded",
-  starting: "booting",
-  "backing-off": "failed",
-  failed: "failed",
-  stopped: "off",
-  up: "up",
-  busy: "degraded",
-  down: "failed",
-  draining: "drained",
-  drained: "drained",
-  unknown: "off",
-};
+const tones: Readonly<Record<ComponentStatus["state"] | ServiceResponse["state"] | BackendState, RackState>> =
+  {
+    running: "up",
+    degraded: "degraded",
+    starting: "booting",
+    "backing-off": "failed",
+    failed: "failed",
+    stopped: "off",
+    up: "up",
+    busy: "degraded",
+    down: "failed",
+    draining: "drained",
+    drained: "drained",
+    unknown: "off",
+  };
 
 const maxBackends = 50;
 
@@ -24,8 +25,8 @@ export const servicesPage: Page = {
   path: "/services",
   role: "viewer",
   section: "Services",
-  view: async ({ services }) => {
-    const status = await services.status.get();
+  view: async ({ useCases }) => {
+    const status = await useCases.status.get();
     const parts = status.parts.map(({ name, state, detail, counters }) => ({
       name,
       state,
@@ -35,7 +36,7 @@ export const servicesPage: Page = {
         value === 0 ? [] : { counter, value },
       ),
     }));
-    const httpServices = (await services.frontend.list()).map(httpServiceView);
+    const httpServices = (await useCases.frontend.list()).map(httpServiceView);
     return { template: "services", title: "Services", data: { status, parts, httpServices } };
   },
 };

@@ -1,4 +1,4 @@
-import type { RackNode } from "../../services/rack.ts";
+import type { RackNode } from "../../use-cases/rack.ts";
 import { shareOf } from "../charts.ts";
 
 type Usage = NonNullable<RackNode["usage"]>;

@@ -4,7 +4,7 @@ import type { Route } from "../../../server/api/route.ts";
 import { routes } from "../../../server/api/routes.ts";
 import { silentLog } from "../../../server/lib/log.ts";
 import { hasRole, roles } from "../../../server/model/access.ts";
-import { TokenService } from "../../../server/services/tokens.ts";
+import { TokenUseCases } from "../../../server/use-cases/tokens.ts";
 import { serveApi } from "./api-fixture.ts";
 import { serveOverTcp } from "./network-fixture.ts";
 
@@ -14,9 +14,9 @@ const unlimited = { perToken: 100_000, unauthenticated: 100_000 };
 test("every route admits its role and those above, and refuses lower roles and missing, wrong, expired and removed tokens", async (t) => {
   const { core } = await serveApi(t);
   const { send, token } = await serveOverTcp(t, core, { rates: unlimited });
-  const yesterday = new TokenService(core, { nowMs: () => Date.now() - 86_400_000 });
+  const yesterday = new TokenUseCases(core, { nowMs: () => Date.now() - 86_400_000 });
   const removed = await token("admin", "removed");
-  await core.services.tokens.remove("removed");
+  await core.useCases.tokens.remove("removed");
   const invalid = {
     missing: undefined,
     wrong: `prv_${"A".repeat(43)}`,

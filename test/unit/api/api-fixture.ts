@@ -4,7 +4,7 @@ import { json } from "node:stream/consumers";
 import type { TestContext } from "node:test";
 import { createApi } from "../../../server/api/server.ts";
 import { HeadClient } from "../../../server/cli/client.ts";
-import { type Core, openCore } from "../../../server/core.ts";
+import { type Core, openCore } from "../../../server/head/core.ts";
 import { silentLog } from "../../../server/lib/log.ts";
 import { configIn } from "../../support/head-config.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
@@ -20,7 +20,7 @@ export type ApiFixture = {
 export async function serveApi(t: TestContext): Promise<ApiFixture> {
   const config = configIn(temporaryDirectory(t));
   const core = await openCore(config, { log: silentLog });
-  const server = createApi(core.services, silentLog).listen(config.socket);
+  const server = createApi(core.useCases, silentLog).listen(config.socket);
   t.after(async () => {
     server.close();
     server.closeAllConnections();

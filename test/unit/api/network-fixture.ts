@@ -3,7 +3,7 @@ import type { TestContext } from "node:test";
 import { createApiListener } from "../../../server/api/listener.ts";
 import { createNetworkApp, type NetworkAppOptions } from "../../../server/api/network-app.ts";
 import type { ApiConfig } from "../../../server/config/config.ts";
-import type { Core } from "../../../server/core.ts";
+import type { Core } from "../../../server/head/core.ts";
 import { type Log, silentLog } from "../../../server/lib/log.ts";
 import type { Role } from "../../../server/model/access.ts";
 
@@ -26,7 +26,7 @@ export async function serveOverTcp(
   core: Core,
   { log = silentLog, api = {}, ...options }: NetworkAppOptions & { log?: Log; api?: Partial<ApiConfig> } = {},
 ): Promise<NetworkApi> {
-  const app = createNetworkApp(core.services, log, options);
+  const app = createNetworkApp(core.useCases, log, options);
   const listener = createApiListener({ ...core.config.api, port: 0, ...api }, app, log);
   await listener.start();
   t.after(listener.stop);
@@ -35,7 +35,7 @@ export async function serveOverTcp(
   const { url } = status;
   return {
     url,
-    token: async (role, name = role) => (await core.services.tokens.add({ name, role }, "anna")).secret ?? "",
+    token: async (role, name = role) => (await core.useCases.tokens.add({ name, role }, "anna")).secret ?? "",
     send: (line, secret, body, headers) => {
       const [method = "", path = ""] = line.split(" ");
       return fetch(url + path, {

@@ -63,7 +63,7 @@ test("an unknown disk is reported by field path by the service, and by flag by t
   core.storage.heard(added, { arrays: [], filesystems: [], refusals: [], disks, done: [] });
   const request = { node: "n1", disks: ["sdb"] };
   const message = "n1 has no disk sdb";
-  await assert.rejects(core.services.diskWipes.request(request), (error) => {
+  await assert.rejects(core.useCases.diskWipes.request(request), (error) => {
     assert.ok(error instanceof AppError);
     assert.deepEqual(error.faults, [{ path: ["disks"], message }]);
     return true;

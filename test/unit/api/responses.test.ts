@@ -4,7 +4,7 @@ import type { Hardware, NodeReport, StorageReport } from "../../../common/contra
 import type { Route } from "../../../server/api/route.ts";
 import { routes } from "../../../server/api/routes.ts";
 import type { HeadClient } from "../../../server/cli/client.ts";
-import type { Core } from "../../../server/core.ts";
+import type { Core } from "../../../server/head/core.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
 import type { Mac } from "../../../server/lib/mac.ts";
 import type { BootEvent } from "../../../server/model/boot-event.ts";

@@ -8,7 +8,7 @@ import express from "express";
 import { streamEvents } from "../../../server/api/event-stream.ts";
 import { createApiListener } from "../../../server/api/listener.ts";
 import { problemSchema } from "../../../server/api/problem-details.ts";
-import { type Core, openCore } from "../../../server/core.ts";
+import { type Core, openCore } from "../../../server/head/core.ts";
 import type { AppError } from "../../../server/lib/errors.ts";
 import { silentLog } from "../../../server/lib/log.ts";
 import type { Mac } from "../../../server/lib/mac.ts";
@@ -170,7 +170,7 @@ test("a resumed stream sends each missed event of the range once and in order, t
 test("a stream ends without another event when its token is removed", async (t) => {
   const { core, api, secret } = await setUp(t);
   const next = await follow(`${api.url}/api/v1/events/stream`, secret);
-  await core.services.tokens.remove("admin");
+  await core.useCases.tokens.remove("admin");
   record(core, 1, "after the removal");
   assert.equal(await next(), undefined);
 });
@@ -204,7 +204,7 @@ test("tokens survive a restart, are stored only as hashes, and have unique names
   const config = configIn(temporaryDirectory(t));
   const first = await openCore(config, { log: silentLog });
   const request = { name: "ci", role: "operator" } as const;
-  const results = await Promise.allSettled([1, 2].map(() => first.services.tokens.add(request, "anna")));
+  const results = await Promise.allSettled([1, 2].map(() => first.useCases.tokens.add(request, "anna")));
   const [added, duplicate] = results;
   assert.ok(added?.status === "fulfilled" && duplicate?.status === "rejected");
   assert.equal((duplicate.reason as AppError).code, "conflict");
@@ -214,8 +214,8 @@ test("tokens survive a restart, are stored only as hashes, and have unique names
   await first.close();
   const second = await openCore(config, { log: silentLog });
   t.after(second.close);
-  assert.deepEqual(second.services.tokens.authenticate(secret), { name: "ci (token)", role: "operator" });
-  assert.ok(second.services.tokens.list()[0]?.lastUsedAtMs);
+  assert.deepEqual(second.useCases.tokens.authenticate(secret), { name: "ci (token)", role: "operator" });
+  assert.ok(second.useCases.tokens.list()[0]?.lastUsedAtMs);
 });
 
 test("the configuration requires TLS for every address other than loopback", () => {

@@ -16,7 +16,7 @@ function addressesIn(text: string | undefined): string[] {
 const here = { ipv4: ["127.0.0.1"], ipv6: ["::1"] };
 
 test("every loader's script uses the IP family of the request, even if a machine alternates families", async (t) => {
-  const { desk, open } = await openTftp(t);
+  const { bootScripts, open } = await openTftp(t);
   const askers = [
     { dialect: "ipxe", via: "http" },
     { dialect: "grub", via: "http" },
@@ -28,12 +28,12 @@ test("every loader's script uses the IP family of the request, even if a machine
     for (const family of ["ipv4", "ipv6", "ipv4"] as const) {
       const whole: Asker = { ...asker, family };
       const label = JSON.stringify(whole);
-      const script = desk.beginBoot({ mac }, clientAddresses[family], whole);
+      const script = bootScripts.beginBoot({ mac }, clientAddresses[family], whole);
       assert.match(script, /kernel|linux/i, label);
       assert.deepEqual(addressesIn(script), here[family], label);
-      assert.deepEqual(addressesIn(desk.peek({ mac }, whole)), here[family], label);
+      assert.deepEqual(addressesIn(bootScripts.peek({ mac }, whole)), here[family], label);
       assert.deepEqual(
-        addressesIn(desk.putOff({ mac }, whole)).filter((ip) => !here[family].includes(ip)),
+        addressesIn(bootScripts.putOff({ mac }, whole)).filter((ip) => !here[family].includes(ip)),
         [],
       );
     }

@@ -43,7 +43,7 @@ test("GRUB loaded over HTTP fetches all files over HTTP, and waits when the head
     assert.equal((await fetch(place.replace(device, rack.base))).status, 200, place);
   }
   assert.match(
-    rack.desk.putOff(
+    rack.bootScripts.putOff(
       { mac: rack.node.macs[0] ?? ("" as never) },
       { dialect: "grub", via: "http", family: "ipv4" },
     ),
@@ -121,9 +121,9 @@ test("GRUB never reaches a prompt, because every script only prints, loads, boot
 });
 
 test("why accepts shim from the site's loader directory, and names the package if shim is missing", async (t) => {
-  const { desk, node, files } = await openTftp(t);
+  const { bootScripts, node, files } = await openTftp(t);
   const loaderFaults = (): string[] =>
-    diskFaults(desk.planOf(node), [files], "shim").flatMap(({ stops, message, fix }) =>
+    diskFaults(bootScripts.planOf(node), [files], "shim").flatMap(({ stops, message, fix }) =>
       stops === "loader" ? [`${message}: ${fix}`] : [],
     );
   writeFileSync(join(files, "undionly.kpxe"), "iPXE");
@@ -140,9 +140,9 @@ test("why accepts shim from the site's loader directory, and names the package i
 });
 
 test("why searches all loader directories", async (t) => {
-  const { desk, node, files } = await openTftp(t);
+  const { bootScripts, node, files } = await openTftp(t);
   const missing = (places: readonly string[]): string[] =>
-    diskFaults(desk.planOf(node), places, "grub").flatMap(({ stops, message }) =>
+    diskFaults(bootScripts.planOf(node), places, "grub").flatMap(({ stops, message }) =>
       stops === "loader" ? [message] : [],
     );
   const [bios, grub] = ["undionly.kpxe", "grubnetx64.efi"].map(

@@ -58,9 +58,9 @@ test("a node with its root in RAM holds its download slot until it has the whole
     [...script.matchAll(/http:\S+\/(?:vmlinuz|kernel|initrd|overlay)\b/g)].map(([url]) => url);
   const loading = async (count: number): Promise<void> => {
     // The server may notice the end of a transfer shortly after the client has received the last byte.
-    for (let tries = 0; rack.desk.counters().loading !== count && tries < 200; tries += 1)
+    for (let tries = 0; rack.bootScripts.counters().loading !== count && tries < 200; tries += 1)
       await new Promise((resolve) => setTimeout(resolve, 5));
-    assert.equal(rack.desk.counters().loading, count);
+    assert.equal(rack.bootScripts.counters().loading, count);
   };
   const inMemory = await scriptOf("52-54-00-00-00-01");
   const byNfs = await scriptOf("52-54-00-00-00-02");
@@ -87,7 +87,7 @@ test("an image without a squashfs cannot boot with a root in RAM, and the reason
   assert.match(script, /on the head, run: provision build-image debian-13/);
   const node = rack.directory.byName("n1");
   assert.ok(node);
-  const [fault] = diskFaults(rack.desk.planOf(node), [], "ipxe");
+  const [fault] = diskFaults(rack.bootScripts.planOf(node), [], "ipxe");
   assert.match(fault?.message ?? "", /without the squashfs file/);
   const other = await (await fetch(`${rack.base}/boot/52-54-00-00-00-02/script.ipxe`)).text();
   assert.match(rootOf(other) ?? "", /^nfs4:/, "by NFS it boots");

@@ -18,7 +18,7 @@ export async function openTftp(t: TestContext, options: Parameters<typeof openBo
   /** The firmware type that each MAC address reported by DHCP. */
   const firmwares = new Map<string, string>();
   const files = createTftpFiles<string>({
-    desk: rack.desk,
+    bootScripts: rack.bootScripts,
     directory: rack.directory,
     credentials: rack.credentials,
     access: rack.access,

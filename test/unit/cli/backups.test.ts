@@ -48,8 +48,8 @@ test("restore keeps the database that it replaces, which can be restored in turn
 test("the changes in the write-ahead log of a killed head are kept too", async (t) => {
   const { head } = await backedUp(t);
   const files = [head.database, `${head.database}-wal`];
-  const contents = await head.withCore(async ({ services }) => {
-    await services.nodes.add({ range: "n3" }, { user: "test", command: "test" });
+  const contents = await head.withCore(async ({ useCases }) => {
+    await useCases.nodes.add({ range: "n3" }, { user: "test", command: "test" });
     return files.map((file) => readFileSync(file));
   });
   for (const [index, file] of files.entries()) writeFileSync(file, contents[index] ?? "");

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { DatabaseSync } from "node:sqlite";
 import { chooseConfigFile } from "../../../server/cli/config-file.ts";
-import { briefNodeResponse } from "../../../server/services/node-responses.ts";
+import { briefNodeResponse } from "../../../server/use-cases/node-responses.ts";
 import { fakeHead, headDirectory, provision } from "./fake-head.ts";
 import { event, upNode } from "./fixtures.ts";
 

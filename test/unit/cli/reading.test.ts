@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { briefNodeResponse } from "../../../server/services/node-responses.ts";
+import { briefNodeResponse } from "../../../server/use-cases/node-responses.ts";
 import { fakeHead, provision } from "./fake-head.ts";
 import { event, image, lease, newNode, render, status, upNode, why } from "./fixtures.ts";
 import { provisionInProcess } from "./in-process.ts";

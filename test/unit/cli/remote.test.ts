@@ -24,9 +24,9 @@ test("add-token prints only the secret, and list-tokens and remove-token manage 
   );
   assert.match(await refuse("add-token", "x", "--expires", "30"), /one of the units/);
   assert.equal(await run("remove-token", "ci", "--dry-run"), "would remove: ci\n");
-  assert.equal(core.services.tokens.authenticate(secret.trim()).role, "operator");
+  assert.equal(core.useCases.tokens.authenticate(secret.trim()).role, "operator");
   assert.equal(await run("remove-token", "ci"), "removed: ci\n");
-  assert.throws(() => core.services.tokens.authenticate(secret.trim()), { code: "unauthenticated" });
+  assert.throws(() => core.useCases.tokens.authenticate(secret.trim()), { code: "unauthenticated" });
   assert.match(await refuse("remove-token", "ci"), /there is no token ci/);
 });
 

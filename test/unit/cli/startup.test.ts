@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { registerHooks } from "node:module";
 import { test } from "node:test";
 
-test("the command line starts without loading the API server, its schemas or the services", async () => {
+test("the command line starts without loading the API server, its schemas or the use cases", async () => {
   const loaded: string[] = [];
   const hooks = registerHooks({
     load: (url, context, next) => {
@@ -14,7 +14,7 @@ test("the command line starts without loading the API server, its schemas or the
   hooks.deregister();
   assert.ok(loaded.some((url) => url.endsWith("/server/cli/client.ts")));
   const serverOnly =
-    /\/node_modules\/(?:express|csv-parse|read-excel-file|fflate)\/|\/file\/import\/(?!formats\.ts)|\/server\/(?:core\.ts|http\/|services\/|api\/(?!route-key\.ts))/;
+    /\/node_modules\/(?:express|csv-parse|read-excel-file|fflate)\/|\/file\/import\/(?!formats\.ts)|\/server\/(?:head\/|http\/|use-cases\/|api\/(?!route-key\.ts))/;
   assert.deepEqual(
     loaded.filter((url) => serverOnly.test(url)),
     [],

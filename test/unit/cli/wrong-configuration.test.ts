@@ -3,7 +3,7 @@ import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { loadConfig } from "../../../server/config/load.ts";
-import { openCore } from "../../../server/core.ts";
+import { openCore } from "../../../server/head/core.ts";
 import { silentLog } from "../../../server/lib/log.ts";
 import { type OfflineHead, offlineHead } from "../../support/offline-head.ts";
 
@@ -22,8 +22,8 @@ async function reconfigured(
 const newSubnet = (text: string): string => text.replaceAll("10.9.0.", "10.88.0.");
 
 function invalidValues(head: OfflineHead): Promise<string[]> {
-  return head.withCore(async ({ services }) =>
-    (await services.cluster.check()).map(({ path }) => path.join(" ")),
+  return head.withCore(async ({ useCases }) =>
+    (await useCases.cluster.check()).map(({ path }) => path.join(" ")),
   );
 }
 

@@ -68,9 +68,10 @@ test("HTTP/1.0 is answered with a length, and kept open when it asks for that", 
 });
 
 test("requests sent in one go are answered in turn, each with its exact length", async (t) => {
-  const { say, desk, urls } = await rackFor(t);
+  const { say, bootScripts, urls } = await rackFor(t);
   const kernel = new URL(
-    /http\S+\/kernel/.exec(desk.beginBoot({ mac: "52:54:00:00:00:01" as never }, "127.0.0.1"))?.[0] ?? "",
+    /http\S+\/kernel/.exec(bootScripts.beginBoot({ mac: "52:54:00:00:00:01" as never }, "127.0.0.1"))?.[0] ??
+      "",
   );
   assert.ok(kernel.href.startsWith(urls.base));
   const methods = ["GET", "HEAD", "GET", "GET", "GET"];
@@ -159,9 +160,10 @@ for (const [what, bytes, status, says] of [
 }
 
 test("a script by HEAD has the length that GET's has, and begins nothing", async (t) => {
-  const { say, desk, base } = await rackFor(t);
+  const { say, bootScripts, base } = await rackFor(t);
   const kernel =
-    /http\S+\/kernel/.exec(desk.beginBoot({ mac: "52:54:00:00:00:01" as never }, "127.0.0.1"))?.[0] ?? "";
+    /http\S+\/kernel/.exec(bootScripts.beginBoot({ mac: "52:54:00:00:00:01" as never }, "127.0.0.1"))?.[0] ??
+    "";
   const [head] = answersIn(await say(`HEAD ${script} HTTP/1.1\r\n${closing}`), ["HEAD"]);
   assert.equal((await fetch(kernel)).status, 200, "the boot under way goes on");
   const text = await (await fetch(base + script)).text();
@@ -303,7 +305,7 @@ test("an overlay that waits until its machine has read the initrd arrives whole"
   const overlay = seededBytes(20_000_000);
   const rack = await rackFor(t, { limits: { patienceMs: 200 }, overlay });
   writeFileSync(join(rack.files, "snponly.efi"), Buffer.alloc(40_000_000));
-  const script = rack.desk.beginBoot({ mac: "52:54:00:00:00:01" as never }, "127.0.0.1");
+  const script = rack.bootScripts.beginBoot({ mac: "52:54:00:00:00:01" as never }, "127.0.0.1");
   const { pathname } = new URL(/http\S+\/overlay/.exec(script)?.[0] ?? "");
   const begin = async (path: string): Promise<Socket> => {
     const socket = connect(rack.port, "127.0.0.1").on("error", () => undefined);

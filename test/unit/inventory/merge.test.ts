@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
 import { AppError } from "../../../server/lib/errors.ts";
-import { clusterFile } from "../../../server/services/cluster.ts";
+import { clusterFile } from "../../../server/use-cases/cluster.ts";
 import { openInventory } from "../../support/inventory.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
@@ -27,10 +27,10 @@ nodes:
 const merge = (text: string) => clusterFile({ text: `version: 1\n${text}`, file: "c.yaml", merge: true });
 
 async function open(t: TestContext) {
-  const { inventory, services, database } = await openInventory(temporaryDirectory(t));
+  const { inventory, useCases, database } = await openInventory(temporaryDirectory(t));
   t.after(() => database.close());
   await inventory.apply(clusterFile({ text: stored, file: "stored.yaml" }), {});
-  return { inventory, exported: () => services.cluster.export({ secrets: true }) };
+  return { inventory, exported: () => useCases.cluster.export({ secrets: true }) };
 }
 
 describe("merging a cluster file", () => {

@@ -7,7 +7,7 @@ import { rejection } from "../../../server/model/inventory-errors.ts";
 import { fc } from "../../support/fast-check.ts";
 import { AppError, formatError, toErrorDetail } from "../../../server/lib/errors.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
-import { groupResponse } from "../../../server/services/node-responses.ts";
+import { groupResponse } from "../../../server/use-cases/node-responses.ts";
 import { effectiveSettings } from "../../../server/model/settings/effective.ts";
 import { inherited } from "../../../server/model/inherited.ts";
 import { nodesOfRange } from "../../../server/model/node-lookup.ts";

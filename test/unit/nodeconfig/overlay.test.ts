@@ -86,7 +86,7 @@ describe("files of a node", () => {
     const input = inputOf({
       image: { system } as ImageVersion,
       settings: { interfaces: { lan0: { card: "onboard", port: 1 } } },
-      headServices: { ntpServers: ["10.0.1.1" as Ipv4] },
+      headServers: { ntpServers: ["10.0.1.1" as Ipv4] },
     });
     assert.match(textOf(input, "/etc/NetworkManager/system-connections/provision-lan0.nmconnection"), /lan0/);
     assert.equal(textOf(input, "/etc/chrony/provision.d/head.conf"), "server 10.0.1.1 iburst\n");

@@ -41,7 +41,7 @@ async function rack(t: TestContext) {
     faults: () => [],
   };
   head.core.setRunning(running);
-  t.after(() => head.core.services.consoles.stop());
+  t.after(() => head.core.useCases.consoles.stop());
   return {
     ...head,
     added,
@@ -111,7 +111,7 @@ test("two nodes with the same BMC are not switched, and placeholders give each i
   await run("set-group", "rack", "--setting", "bmc.driver=ipmi", "--setting", "bmc.address=127.0.0.1");
   assert.match(await run("power", "off", "n1", "--json"), /the same BMC is set for n/);
   await run("set-group", "rack", "--setting", "bmc.address=127.0.{ip3}.{ip4}");
-  assert.equal((await core.services.power.status("n1")).nodes[0]?.error, "bmc.user is not set");
+  assert.equal((await core.useCases.power.status("n1")).nodes[0]?.error, "bmc.user is not set");
 });
 
 test("the password appears in no output, history or plain export, and survives apply", async (t) => {
@@ -171,7 +171,7 @@ test("a BMC's MAC address and address must be its own", async (t) => {
 
 test("a console is shared, and its log is bounded and printed as text", async (t) => {
   const { core, run } = await rack(t);
-  const { consoles } = core.services;
+  const { consoles } = core.useCases;
   const signal = new AbortController().signal;
   const [first, second] = await Promise.all([consoles.open("n1", false), consoles.open("n1", false)]);
   for (const { next } of [first, second])
@@ -189,7 +189,7 @@ test("a console is shared, and its log is bounded and printed as text", async (t
 test("bmc.recordConsole logs a console that nobody is attached to", async (t) => {
   const { core, run } = await rack(t);
   await run("set-node", "n2", "--setting", "bmc.recordConsole=true");
-  await core.services.consoles.start();
-  await until("the log", () => core.services.consoles.log("n2").includes("console of n2"));
-  assert.equal(core.services.consoles.status().detail, "1 open");
+  await core.useCases.consoles.start();
+  await until("the log", () => core.useCases.consoles.log("n2").includes("console of n2"));
+  assert.equal(core.useCases.consoles.status().detail, "1 open");
 });

@@ -66,7 +66,7 @@ describe("Redfish", { concurrency: true }, () => {
 
   it("sends one request at a time to a BMC", async (t) => {
     const { core } = await headWith(t, new RedfishMock("weak-server"));
-    const responses = await Promise.all([1, 2, 3, 4].map(() => core.services.power.status("n1")));
+    const responses = await Promise.all([1, 2, 3, 4].map(() => core.useCases.power.status("n1")));
     assert.deepEqual(new Set(responses.map(({ nodes }) => nodes[0]?.state)), new Set(["on"]));
   });
 
@@ -81,7 +81,7 @@ describe("Redfish", { concurrency: true }, () => {
     );
     gone.server.close();
     const why = head.run("why", "n1");
-    const { nodes } = await head.core.services.power.status("all");
+    const { nodes } = await head.core.useCases.power.status("all");
     assert.deepEqual(
       nodes.map(({ state }) => state),
       ["unknown", "on", "unknown", "unknown"],

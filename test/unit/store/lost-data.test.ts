@@ -15,7 +15,7 @@ import { markInitialized } from "../../../server/config/load.ts";
 import type { Check } from "../../../server/doctor/check.ts";
 import { silentLog } from "../../../server/lib/log.ts";
 import type { ImagesResponse, WhyResponse } from "../../../server/model/responses.ts";
-import { databasePart } from "../../../server/services/storage-parts.ts";
+import { databaseComponent } from "../../../server/schedules/database.ts";
 import { backupFiles } from "../../../server/store/backups/inspect.ts";
 import { openDatabase } from "../../../server/store/database.ts";
 import { writeImageVersions } from "../../support/image-versions.ts";
@@ -125,11 +125,11 @@ for (const suffix of ["", "-wal"]) {
     const head = await headWithNode(t);
     await head.withCore(async (core) => {
       const author = { user: "test", command: "test" };
-      await core.services.nodes.add({ range: "n2" }, author);
-      const part = databasePart(core, silentLog);
+      await core.useCases.nodes.add({ range: "n2" }, author);
+      const part = databaseComponent(core, silentLog);
       rmSync(head.database + suffix);
       assert.equal(part.status?.().state, "degraded");
-      await assert.rejects(core.services.nodes.add({ range: "n3" }, author), /deleted while it was in use/);
+      await assert.rejects(core.useCases.nodes.add({ range: "n3" }, author), /deleted while it was in use/);
       await part.stop();
     });
     await head.run("restore");

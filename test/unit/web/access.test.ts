@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { limits } from "../../../server/lib/limits.ts";
 import { roles } from "../../../server/model/access.ts";
-import { LoginService } from "../../../server/services/logins.ts";
+import { LoginUseCases } from "../../../server/use-cases/logins.ts";
 import { actions } from "../../../server/web/actions/action-table.ts";
 import { steps } from "../../../server/web/actions/dialog.ts";
 import { pages } from "../../../server/web/pages/page-table.ts";
@@ -72,9 +72,9 @@ test("provision dashboard fails if no head is running", async (t) => {
 
 test("a link expires, and so does a link from a token that was removed", async (t) => {
   const { core } = await serveDashboard(t);
-  const { status, tokens } = core.services;
+  const { status, tokens } = core.useCases;
   let nowMs = 0;
-  const logins = new LoginService(status, tokens, { nowMs: () => nowMs });
+  const logins = new LoginUseCases(status, tokens, { nowMs: () => nowMs });
   const codeOf = (name: string): string => logins.createLink({ name, role: "admin" }).url.split("=")[1] ?? "";
   await tokens.add({ name: "ci", role: "admin" }, "anna");
   const [early, late, revoked] = [codeOf("anna"), codeOf("anna"), codeOf("ci (token)")];
@@ -92,11 +92,11 @@ test("a session ends at logout, when it is idle or old, and with its token", asy
   await leaving.post("/logout");
   assert.equal((await leaving.get("/")).status, 401);
 
-  const { secret = "" } = await core.services.tokens.add({ name: "ci", role: "viewer" }, "anna");
+  const { secret = "" } = await core.useCases.tokens.add({ name: "ci", role: "viewer" }, "anna");
   const script = await logInWith({ token: secret });
   assert.match((await script.get("/")).text, /ci \(token\)/);
-  await core.services.tokens.remove("ci");
-  await core.services.tokens.add({ name: "ci", role: "viewer" }, "anna");
+  await core.useCases.tokens.remove("ci");
+  await core.useCases.tokens.add({ name: "ci", role: "viewer" }, "anna");
   assert.equal((await script.get("/")).status, 401);
 
   const [idle, active] = [await logIn(), await logIn()];

@@ -34,7 +34,7 @@ test("an edit changes only what the plan showed, and the history records the use
   assert.equal((await admin.post("/actions/set-node/apply", hiddenFields(plan))).status, 200);
   const { groups, kernelArguments, settings } = core.directory.byName("n1") ?? {};
   assert.deepEqual([groups, kernelArguments, settings], [["compute"], [], { boot: "local" }]);
-  const [change] = await core.services.cluster.history(1);
+  const [change] = await core.useCases.cluster.history(1);
   assert.deepEqual([change?.user, change?.command], ["anna", "dashboard set-node"]);
 });
 
@@ -97,7 +97,7 @@ test("a bulk action applies to the checked nodes, and reports those that it cann
     hiddenFields(await operator.post("/actions/drain/open", checked)),
   );
   assert.deepEqual(
-    core.services.jobRules.list().nodes.map(({ drained }) => drained?.by),
+    core.useCases.jobRules.list().nodes.map(({ drained }) => drained?.by),
     ["anna", undefined, "anna"],
   );
   assert.match(

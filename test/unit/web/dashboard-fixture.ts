@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
-import type { Core } from "../../../server/core.ts";
+import type { Core } from "../../../server/head/core.ts";
 import { silentLog } from "../../../server/lib/log.ts";
 import type { Role } from "../../../server/model/access.ts";
 import { createDashboard } from "../../../server/web/dashboard.ts";
@@ -35,7 +35,7 @@ export async function serveDashboard(t: TestContext, extra = ""): Promise<Served
   const head = await serveHead(t, extra);
   const { core } = head;
   const time = { aheadMs: 0 };
-  const pages = createDashboard(core.services, silentLog, {
+  const pages = createDashboard(core.useCases, silentLog, {
     sessions: new Sessions({ nowMs: () => Date.now() + time.aheadMs }),
     live: new LivePages(silentLog, { ...liveLimits, intervalMs: 20 }),
   });
@@ -48,8 +48,8 @@ export async function serveDashboard(t: TestContext, extra = ""): Promise<Served
     faults: () => [],
   };
   core.setRunning({ ...running, listener: () => ({ url }) });
-  await core.services.rack.start();
-  t.after(core.services.rack.stop);
+  await core.useCases.rack.start();
+  t.after(core.useCases.rack.stop);
   await head.run("add-node", "n[1-3]", "--mac", "52:54:00:00:00:01+", "--group", "compute");
 
   const send: ServedDashboard["send"] = async (path, { fields, headers = {} } = {}) => {
@@ -80,8 +80,8 @@ export async function serveDashboard(t: TestContext, extra = ""): Promise<Served
   };
 }
 
-export function newCode({ services }: Core, role: Role = "admin"): string {
-  return new URL(services.logins.createLink({ name: "anna", role }).url).searchParams.get("code") ?? "";
+export function newCode({ useCases }: Core, role: Role = "admin"): string {
+  return new URL(useCases.logins.createLink({ name: "anna", role }).url).searchParams.get("code") ?? "";
 }
 
 /** Returns the hidden fields of a dialog, as a browser would submit them. */

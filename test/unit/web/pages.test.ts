@@ -3,11 +3,11 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { NodeReport } from "../../../common/contract.ts";
-import type { Core } from "../../../server/core.ts";
+import type { Core } from "../../../server/head/core.ts";
 import type { Mac } from "../../../server/lib/mac.ts";
 import type { ClusterNode } from "../../../server/model/node.ts";
 import { templateDirectory } from "../../../server/paths.ts";
-import { LoadHistory } from "../../../server/services/load-history.ts";
+import { LoadHistory } from "../../../server/use-cases/load-history.ts";
 import { lineChart, scaleTop } from "../../../server/web/charts.ts";
 import { nextNames } from "../../../server/web/pages/discovered.ts";
 import { serveDashboard } from "./dashboard-fixture.ts";
@@ -138,7 +138,7 @@ test("the overview of a large cluster has a bounded size and still shows a singl
 
 test("a boot that is silent or refused needs attention, as in why", async (t) => {
   const { core } = await serveDashboard(t);
-  const { rack, diagnose } = core.services;
+  const { rack, diagnose } = core.useCases;
   offer(core, "52:54:00:00:00:01", { atMs: Date.now() - 600_000 });
   assert.equal((await rack.node("n1")).label, "stalled");
   assert.match((await diagnose.why("n1")).summary, /stalled/);

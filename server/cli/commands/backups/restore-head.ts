@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import type { Config } from "../../../config/config.ts";
 import { markInitialized, parseConfig } from "../../../config/load.ts";
-import { openCore } from "../../../core.ts";
+import { openCore } from "../../../head/core.ts";
 import { decodeText } from "../../../lib/decode-text.ts";
 import { AppError, messageOf } from "../../../lib/errors.ts";
 import { silentLog } from "../../../lib/log.ts";

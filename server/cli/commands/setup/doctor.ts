@@ -6,7 +6,7 @@ import { type Check, fail } from "../../../doctor/check.ts";
 import { readHeadFacts, readMachineFacts } from "../../../doctor/facts.ts";
 import { type HeadFacts, headChecks } from "../../../doctor/head-checks.ts";
 import { machineChecks } from "../../../doctor/machine-checks.ts";
-import { serviceChecks } from "../../../doctor/service-checks.ts";
+import { serverChecks } from "../../../doctor/server-checks.ts";
 import { AppError, formatError } from "../../../lib/errors.ts";
 import { chooseBackend } from "../../../nfs/choice.ts";
 import { kernelListensOn } from "../../../nfs/kernel.ts";
@@ -74,7 +74,7 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
       ...(await missingCrossPackages(architecture)),
     ])),
     ...apiChecks(config.api, "status" in store ? store.status.api : undefined, Date.now()),
-    ...(await serviceChecks(config, "status" in store ? store.status.parts : [], searchPath)),
+    ...(await serverChecks(config, "status" in store ? store.status.parts : [], searchPath)),
   ];
 }
 

@@ -6,12 +6,12 @@ import { markInitialized, parseConfig } from "../../../config/load.ts";
 import { checkMachine, readMachineNetwork } from "../../../config/machine.ts";
 import { type ConfigValues, renderConfigFile } from "../../../config/template.ts";
 import type { Config } from "../../../config/config.ts";
-import { networkServiceNames } from "../../../doctor/service-obstacles.ts";
+import { serverNames } from "../../../doctor/server-obstacles.ts";
 import { AppError, errorLocation } from "../../../lib/errors.ts";
 import { ask } from "../../prompt.ts";
 import { act, collectList, type CommandText, define } from "../../define.ts";
 import { dhcpServersOn } from "./dhcp-servers.ts";
-import { chooseServices, type ServiceChoice } from "./init-services.ts";
+import { chooseServers, type ServerChoice } from "./init-servers.ts";
 import { flagOfKey, type InitFlags, valuesOf } from "./init-values.ts";
 import { flagsOf, type Proposal, proposals, proposalsOf } from "./proposal.ts";
 import { usageError } from "../../output/problem.ts";
@@ -68,7 +68,7 @@ export function addInit(program: Command, context: CliContext): void {
     check(renderConfigFile(values), file); // before anybody is asked by an interface that may not be up
     const settled = await besideOthers(run, values);
     const { without = [] } = run.options;
-    const services = await chooseServices(
+    const services = await chooseServers(
       check(renderConfigFile(settled), file),
       without,
       context.env["PATH"] ?? "",
@@ -99,7 +99,7 @@ function addFlags(command: Command): void {
     )
     .option(
       "--without <services>",
-      `network services to leave off: ${networkServiceNames.join(", ")}; comma-separated or repeated`,
+      `network services to leave off: ${serverNames.join(", ")}; comma-separated or repeated`,
       serviceList,
     )
     .option("--lease-seconds <seconds>", "DHCP lease time (default: 3600)", wholeNumber)
@@ -160,8 +160,8 @@ function wholeNumber(value: string): number {
 
 function serviceList(value: string, before: readonly string[] | undefined): readonly string[] {
   const names = collectList(value, before);
-  if (names.every((name) => networkServiceNames.some((known) => known === name))) return names;
-  throw new InvalidArgumentError(`Expected one or more of ${networkServiceNames.join(", ")}.`);
+  if (names.every((name) => serverNames.some((known) => known === name))) return names;
+  throw new InvalidArgumentError(`Expected one or more of ${serverNames.join(", ")}.`);
 }
 
 function appendKey(value: string, before: readonly string[] | undefined): readonly string[] {
@@ -255,7 +255,7 @@ async function write(
   run: Run<Options>,
   config: Config,
   content: string,
-  services: ServiceChoice,
+  services: ServerChoice,
 ): Promise<void> {
   for (const directory of [dirname(config.file), config.imageStore]) {
     mkdirSync(directory, { recursive: true });
@@ -265,7 +265,7 @@ async function write(
     chmodSync(config.sharedDirectory, 0o1777);
   mkdirSync(config.stateDirectory, { recursive: true, mode: 0o755 });
   // If a head is running or the database is lost, the previous configuration stays.
-  const { openCore } = await import("../../../core.ts");
+  const { openCore } = await import("../../../head/core.ts");
   const core = await openCore(config, { log: run.log(), purpose: "init" });
   await core.close();
   writeAtomically(config.file, content);

@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import type { Command } from "commander";
 import { defaultConfigFile } from "../../../config/load.ts";
 import { installHead, type Source } from "../../../install/head.ts";
-import { isServiceActive } from "../../../install/service.ts";
+import { isUnitActive } from "../../../install/unit.ts";
 import type { Session } from "../../../install/session.ts";
 import { isBelow } from "../../../install/system-root.ts";
 import { commandDirectory, installation } from "../../../paths.ts";
@@ -71,7 +71,7 @@ function isOpenToAll(directory: string): boolean {
 async function nextSteps(session: Session): Promise<string[]> {
   if (!session.root.isThisMachine) return [];
   // The package restarts a running head itself.
-  if (await isServiceActive(session))
+  if (await isUnitActive(session))
     return installation === "deb" ? [] : ["Next:", "  systemctl restart provision"];
   const init = session.root.exists(defaultConfigFile) ? [] : ["  provision init"];
   return ["Next:", ...init, "  systemctl enable --now provision"];

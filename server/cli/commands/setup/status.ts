@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { foldNames } from "../../../../common/fold-names.ts";
-import type { PartStatus, StatusResponse } from "../../../model/responses.ts";
+import type { ComponentStatus, StatusResponse } from "../../../model/responses.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatAge, formatTime } from "../../../../common/time.ts";
 import type { CliContext } from "../../run.ts";
@@ -81,7 +81,7 @@ function describe(answer: StatusResponse, terminal: Terminal): string {
     ["leases", String(answer.leases)],
     ["image versions", String(answer.images)],
   ];
-  const parts = hasProcess ? ["", renderTable(partColumns, answer.parts, terminal)] : [];
+  const parts = hasProcess ? ["", renderTable(componentColumns, answer.parts, terminal)] : [];
   return [renderFields(fields, paint), ...parts].join("\n");
 }
 
@@ -89,7 +89,7 @@ function addressesOf({ pool }: StatusResponse): string {
   return pool === undefined ? "addresses assigned by another DHCP server" : `pool ${pool}`;
 }
 
-const stateStyles: Readonly<Record<PartStatus["state"], Style>> = {
+const stateStyles: Readonly<Record<ComponentStatus["state"], Style>> = {
   running: "green",
   degraded: "yellow",
   starting: "yellow",
@@ -98,7 +98,7 @@ const stateStyles: Readonly<Record<PartStatus["state"], Style>> = {
   stopped: "dim",
 };
 
-const partColumns: readonly Column<PartStatus>[] = [
+const componentColumns: readonly Column<ComponentStatus>[] = [
   { title: "SERVICE", value: (part) => part.name },
   { title: "STATE", value: (part) => part.state, style: (part) => stateStyles[part.state] },
   { title: "DETAIL", value: (part) => part.detail || "-", least: 20 },

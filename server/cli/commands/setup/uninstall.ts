@@ -7,7 +7,7 @@ import { type Data, findData } from "../../../install/data.ts";
 import { headFeature } from "../../../install/head-layout.ts";
 import { uninstallHead } from "../../../install/head.ts";
 import { purgeData, savePurgeList } from "../../../install/purge.ts";
-import { reloadUnits, stopService } from "../../../install/service.ts";
+import { reloadUnits, stopUnit } from "../../../install/unit.ts";
 import type { Session } from "../../../install/session.ts";
 import { AppError, messageOf } from "../../../lib/errors.ts";
 import { installation } from "../../../paths.ts";
@@ -77,7 +77,7 @@ async function uninstallFeature(session: Session, feature: string): Promise<stri
 }
 
 async function uninstall(run: Run<Options>, session: Session): Promise<string[]> {
-  await stopService(session);
+  await stopUnit(session);
   await uninstallHead(session, { purge: false });
   if (run.options.savePurgeList !== true) {
     const hasData = session.root.exists(configFile(run));
@@ -95,7 +95,7 @@ async function uninstallAndPurge(run: Run<Options>, session: Session): Promise<s
   const { root } = session;
   const data = findData(root, configFile(run));
   await confirm(run, data);
-  await stopService(session);
+  await stopUnit(session);
   if (!session.dryRun && (await headListens(root.locate(data.socket)))) {
     throw new AppError("conflict", `cannot delete the data: a head is still running on ${data.socket}`, {
       hint: "stop that provision serve, then run this again",

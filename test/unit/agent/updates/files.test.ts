@@ -63,7 +63,7 @@ test("host names, host keys and the configuration's authorized keys reach a runn
   await until("the key arrives", () => node.sync().then(() => keys() === "ssh-ed25519 AAAA new\n"));
   write("provision.yaml", `${config}authorizedKeys: [oops]\n`);
   await until("why shows the error", async () =>
-    /cannot reload authorizedKeys/.test((await core.services.diagnose.why("n1")).findings.join()),
+    /cannot reload authorizedKeys/.test((await core.useCases.diagnose.why("n1")).findings.join()),
   );
   await node.sync();
   assert.equal(keys(), "ssh-ed25519 AAAA new\n");

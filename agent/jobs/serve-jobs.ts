@@ -1,0 +1,89 @@
+import type { LocalServer } from "../local/server.ts";
+import type { Member } from "../../common/membership.ts";
+import type { Peers } from "../peers/channel.ts";
+import type { ExportedDirectory } from "../shared/mount-table.ts";
+import { SharedDirectories } from "../shared/shared-directories.ts";
+import { runEverywhere } from "./everywhere.ts";
+import { JobHome, type Placer } from "./home.ts";
+import { type HeldPlace, JobHost } from "./host.ts";
+import { JobListing } from "./listing.ts";
+import type { LazyMigration, Sharing } from "./migration.ts";
+import { inSharedDirectory } from "./shared-placement.ts";
+
+export type ServeJobsDeps = {
+  /** This machine's name. */
+  node: string;
+  local: LocalServer;
+  peers: Peers;
+  /** Everybody in the cluster, as far as they are not known to be dead. */
+  members: () => readonly Member[];
+  /** Includes the members that are down. */
+  allMembers: () => readonly Member[];
+  place: Placer;
+  /** What a job of this command took at most, in MiB. */
+  learn: (uid: number, command: string, peakMiB: number) => void;
+  /** The place promised to a job that has come from a member; undefined: there is none (any more). */
+  claim: (reservation: number, from: number) => HeldPlace | undefined;
+  /** Why jobs of this user are not run here; undefined: they are. */
+  refusal: (uid: number) => string | undefined;
+  /** The directories that this machine exports to others. */
+  shared: readonly ExportedDirectory[];
+  userName: (uid: number) => string;
+  watchProcess: (pid: number, place: HeldPlace) => void;
+  sleep: (ms: number) => Promise<unknown>;
+  /** Unix time. */
+  nowMs: () => number;
+  say: (line: string) => void;
+  migration: (placement: Sharing & { place: Placer }) => LazyMigration;
+};
+
+/** Serves mexec, mps and mkill: handles jobs submitted on this machine and jobs sent here by other nodes. */
+export function serveJobs(deps: ServeJobsDeps): JobHost {
+  const { node, local, peers, members, allMembers, learn, say, nowMs, sleep } = deps;
+  const shared = new SharedDirectories({ peers, exported: deps.shared, say });
+  const place = inSharedDirectory(deps.place, { node, shared, allMembers });
+  const host = new JobHost({
+    node,
+    native: () => local.native,
+    claim: deps.claim,
+    refusal: deps.refusal,
+    userName: deps.userName,
+    nowMs,
+    say,
+  });
+  const migration = deps.migration({
+    place,
+    isShared: (path) => shared.isShared(path),
+    isSharedWith: (member, path) => shared.isSharedWith(member, path),
+  });
+  const home = new JobHome({
+    node,
+    host,
+    peers,
+    place,
+    learn,
+    members,
+    allMembers,
+    isShared: (directory) => shared.isShared(directory),
+    watchProcess: deps.watchProcess,
+    migration,
+  });
+  const listing = new JobListing({ node, host, migration, peers, members, allMembers, sleep, nowMs });
+  peers.handle("job", (channel, hello, from) => host.take(channel, hello, from));
+  local.handle("run", (connection, words) =>
+    home.run(connection, words, (request, names, job) => {
+      void runEverywhere(home, place, connection, { request, names, job });
+    }),
+  );
+  local.handle("jobs", (connection, request) => listing.list(connection, request));
+  local.handle("kill", (connection, request) => listing.kill(connection, request));
+  peers.handle("migration", (channel, hello, from) => migration.load().take(channel, hello, from));
+  // A search for a job asks every node, and must not make them all load the code.
+  peers.handle("migration-request", (channel, hello) => {
+    const loaded = migration.loaded();
+    if (loaded === undefined) channel.end();
+    else loaded.answer(channel, hello);
+  });
+  local.handle("migrate", (connection, request) => migration.load().migrate(connection, request));
+  return host;
+}

@@ -1,0 +1,359 @@
+import { randomBytes } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
+import type { Clock } from "../lib/clock.ts";
+import type { Mac } from "../lib/mac.ts";
+import type { Record as RecordEvent } from "../model/boot-event.ts";
+import { type BootIdentity, identityOf, nodeOfIdentity, subjectOf } from "../model/boot-identity.ts";
+import type { Directory } from "../model/directory.ts";
+import type { ImageArchitecture } from "../model/image-architecture.ts";
+import { cachedFind, type ImageCatalog, type ImageVersion } from "../model/image.ts";
+import type { ClusterNode } from "../model/node.ts";
+import type { Phase } from "../model/phase.ts";
+import { bootsLocally } from "../model/settings/local-boot.ts";
+import type { Templates } from "../template/engine.ts";
+import { type BootAccess, denialText } from "./access.ts";
+import type { Admission } from "./admission.ts";
+import { architectureFault, architectureOfFirmware } from "./architecture-fault.ts";
+import { type BootPlan, kernelArguments, lacking, planBoot, type RootPlace } from "./boot-plan.ts";
+import { type Asker, ipxeAsker, type ScriptResponse, scriptView } from "./boot-script.ts";
+import type { BootFile, BootUrls, Dialect, IpFamily } from "./boot-urls.ts";
+import type { Credentials } from "./credentials.ts";
+import { ScriptCache } from "./script-cache.ts";
+
+export type BootScriptsDeps = {
+  directory: Directory;
+  /** Returns the node that matches the other identifiers in the DHCP requests from this MAC address. */
+  nodeSeenAt: (mac: Mac) => ClusterNode | undefined;
+  /** Returns the firmware type in the latest boot request from a NIC of a node. */
+  firmwareOf?: (node: ClusterNode, mac: Mac) => string | undefined;
+  /** Returns the firmware type in a node's latest boot request, the version that it fetched last, and its phase. */
+  bootFactsOf?: (node: ClusterNode) => {
+    firmware: string | undefined;
+    image: string | undefined;
+    phase: Phase;
+  };
+  /** Called when a boot of this image version starts. */
+  onBoot?: (image: ImageVersion) => void;
+  catalog: ImageCatalog;
+  credentials: Credentials;
+  access: BootAccess;
+  templates: Readonly<Record<Dialect, Templates>>;
+  /** `ipv6` is undefined if the head has no IPv6 address. No request arrives over IPv6 then. */
+  urls: Readonly<{ ipv4: BootUrls; ipv6: BootUrls | undefined }>;
+  record: RecordEvent;
+  clock: Clock;
+  /** The head's defaults. */
+  image: string;
+  kernelArguments: readonly string[];
+  /** Returns the value of `root=`, such as `nfs4:10.0.1.1:/var/lib/…/rootfs:ro,vers=4.1`. */
+  rootArgument: (image: ImageVersion) => string;
+  admission: Admission;
+  /** Returns a monotonic time in milliseconds, for the boot queue. */
+  elapsedMs: () => number;
+};
+
+/** An image version and the location of the node's root file system. */
+type RootedImage = { image: ImageVersion; root: RootPlace };
+
+/** Replaces the boot ID in cached scripts. It has the same length, and is random so that it matches no other text. */
+const placeholder = randomBytes(20).toString("hex");
+
+/** Replaces the boot ID in previews. */
+const previewNumber = "0".repeat(placeholder.length);
+
+/** In these phases, a node has fetched the kernel of its current boot and may still fetch its overlay. */
+const loadingPhases: ReadonlySet<Phase> = new Set(["kernel", "initrd", "overlay", "starting"]);
+
+/** In these phases, the machine has proven that it can run the version that it fetched. */
+const runningPhases: ReadonlySet<Phase> = new Set(["root", "up", "lost", "down"]);
+
+/** Decides what each machine boots and renders its boot script, for both HTTP and TFTP. */
+export class BootScripts {
+  readonly #deps: BootScriptsDeps;
+  readonly #scripts = new ScriptCache();
+  /** Caches disk lookups for one event-loop iteration only, so that later requests see changes. */
+  readonly #images = new Map<string, ImageVersion | undefined>();
+  readonly #templates = new Map<string, (view: object) => string>();
+  /** The last version found for each reference. The object is reused while it is unchanged, because the script cache compares identity. */
+  readonly #lastImages = new Map<string, ImageVersion>();
+
+  /** The version that each node's latest script named, by node ID. */
+  readonly #scripted = new Map<number, ImageVersion>();
+
+  constructor(deps: BootScriptsDeps) {
+    this.#deps = deps;
+  }
+
+  /** Finds the node of a request. A machine waiting in its loader sends only its MAC, even if it was since added by another identifier. */
+  #nodeOf(asked: BootIdentity): ClusterNode | undefined {
+    const { directory, nodeSeenAt } = this.#deps;
+    const node = nodeOfIdentity(asked, directory);
+    const isKnown = node !== undefined || directory.byMac(asked.mac) !== undefined;
+    return isKnown ? node : nodeSeenAt(asked.mac);
+  }
+
+  /** Returns what the node would boot now. `architecture` overrides what is known of its machine. */
+  planOf(node: ClusterNode, architecture?: ImageArchitecture): BootPlan {
+    return this.#plan(node, this.#deps.catalog.find, architecture);
+  }
+
+  /** Returns a `planOf` for many nodes, which looks up each image only once. */
+  planner(): (node: ClusterNode) => BootPlan {
+    const find = cachedFind(this.#deps.catalog);
+    return (node) => this.#plan(node, find);
+  }
+
+  /** Returns the version that the node's latest script named. A tag may have moved since. */
+  scriptedImage(node: ClusterNode): ImageVersion | undefined {
+    // After a restart of the head, the kernel that the node has fetched in this boot shows the version.
+    return (
+      this.#scripted.get(node.id) ??
+      this.#fetchedImage(node, loadingPhases, this.#deps.catalog.find) ??
+      this.planOf(node).image
+    );
+  }
+
+  #plan(node: ClusterNode, find: ImageCatalog["find"], given?: ImageArchitecture): BootPlan {
+    const { directory, image, bootFactsOf } = this.#deps;
+    const architecture =
+      given ??
+      this.#fetchedImage(node, runningPhases, find)?.architecture ??
+      architectureOfFirmware(bootFactsOf?.(node).firmware);
+    return planBoot(node, directory, { find }, image, architecture);
+  }
+
+  /** Returns the version that the node fetched last, if the node is in one of these phases. */
+  #fetchedImage(
+    node: ClusterNode,
+    phases: ReadonlySet<Phase>,
+    find: ImageCatalog["find"],
+  ): ImageVersion | undefined {
+    const facts = this.#deps.bootFactsOf?.(node);
+    return facts?.image !== undefined && phases.has(facts.phase) ? find(facts.image) : undefined;
+  }
+
+  /** Returns the node's kernel arguments. `machine` is used in the URL of the root image if the root is in RAM. */
+  argumentsOf(machine: BootIdentity, node: ClusterNode, { image, root }: RootedImage): string[] {
+    const { directory, kernelArguments: siteArguments, urls } = this.#deps;
+    // The initrd always has an IPv4 address, even if the firmware booted over IPv6.
+    const rootArgument =
+      root === "ram" ? `ram:${urls.ipv4.rootImage(machine, image)}` : this.#deps.rootArgument(image);
+    return kernelArguments({ node, image, directory, siteArguments, rootArgument });
+  }
+
+  /**
+   * Starts a boot if the client at `address` may boot as the node and a download slot is free. Returns the boot script,
+   * or a script that waits and retries.
+   */
+  beginBoot(asked: BootIdentity, address: string, asker: Asker = ipxeAsker): string {
+    const { access, credentials, record, clock, admission, elapsedMs } = this.#deps;
+    const node = this.#nodeOf(asked);
+    if (node === undefined) return this.#tell({ kind: "wait", machine: asked }, asker);
+    const machine = identityOf(asked.mac, node);
+    const subject = subjectOf(machine.mac, node);
+    const caller = { address, mac: asked.mac };
+    if (bootsLocally(node, this.#deps.directory)) {
+      // This script contains no secrets, so it is never refused.
+      if (access.isNode(node, caller)) record({ kind: "local", ...subject, atMs: clock.nowMs() });
+      return this.#render({ kind: "local", machine, node }, asker);
+    }
+    const denial = access.denyBoot(node, caller);
+    if (denial !== undefined) {
+      // Retry quickly while the node counts as running, so that a reset node boots as soon as its last report has expired.
+      const seconds = denial === "running" ? 1 : 10;
+      return this.#render(
+        { kind: "denied", machine: asked, reason: denialText(denial, address), seconds },
+        asker,
+      );
+    }
+    const firmware = this.#deps.firmwareOf?.(node, machine.mac);
+    const plan = this.#plan(node, this.#findThisTurn, architectureOfFirmware(firmware));
+    const { reference, image, root } = plan;
+    if (image === undefined) {
+      const text = this.#tell({ kind: "no-image", machine, node, reference }, asker);
+      record({ kind: "refused", ...subject, atMs: clock.nowMs(), step: "script", message: lacking(plan) });
+      return text;
+    }
+    const reason = architectureFault(node, plan, firmware)?.message;
+    if (reason !== undefined) {
+      const text = this.#tell({ kind: "wrong-architecture", machine, node, reason }, asker);
+      record({ kind: "refused", ...subject, atMs: clock.nowMs(), step: "script", message: reason });
+      return text;
+    }
+    const turn = admission.ask(node.id, elapsedMs());
+    if (turn.kind === "wait") {
+      if (turn.joined) record({ kind: "waiting", ...subject, atMs: clock.nowMs(), before: turn.before });
+      return this.#busy(machine, node, turn.before, asker);
+    }
+    const nonce = credentials.beginBoot(node, clock.nowMs());
+    this.#scripted.set(node.id, image);
+    this.#deps.onBoot?.(image);
+    const { text, bytes } = this.#bootScript({ machine, node, image, root, nonce }, asker);
+    record({ kind: "script", ...subject, atMs: clock.nowMs(), bytes, known: true });
+    return text;
+  }
+
+  /** Returns a script that waits and retries, for use when the connection limit is reached. Does not start a boot. */
+  putOff(asked: BootIdentity, asker: Asker): string {
+    const { admission, elapsedMs } = this.#deps;
+    const node = this.#nodeOf(asked);
+    if (node === undefined) return this.#render({ kind: "wait", machine: asked }, asker);
+    return this.#busy(asked, node, admission.counts(elapsedMs()).waiting, asker);
+  }
+
+  /**
+   * Returns GRUB's initial configuration, which runs the machine's boot script in a loop. If `machine` is undefined, GRUB inserts its own
+   * MAC address.
+   */
+  grubConfig(machine: BootIdentity | undefined, { via, family }: Pick<Asker, "via" | "family">): string {
+    const urls = this.#urls(family);
+    const scriptPath = urls.grubScript(via, machine);
+    return this.#deps.templates.grub.render("main.grub", { head: urls.base, scriptPath });
+  }
+
+  /** Returns the script that this machine would receive, without starting a boot or taking a download slot. */
+  peek(asked: BootIdentity, asker: Asker = ipxeAsker, architecture?: ImageArchitecture): string {
+    const node = this.#nodeOf(asked);
+    if (node === undefined) return this.#render({ kind: "wait", machine: asked }, asker);
+    const machine = identityOf(asked.mac, node);
+    if (bootsLocally(node, this.#deps.directory))
+      return this.#render({ kind: "local", machine, node }, asker);
+    const { reference, image, root } = this.planOf(node, architecture);
+    if (image === undefined) return this.#render({ kind: "no-image", machine, node, reference }, asker);
+    return this.#bootScript({ machine, node, image, root, nonce: previewNumber }, asker).text;
+  }
+
+  /** Returns the script that this node would receive. */
+  preview(node: ClusterNode, asker: Asker, architecture?: ImageArchitecture): string {
+    const [mac] = node.macs;
+    if (mac === undefined) return `# ${node.name} has no MAC address, so its boot script cannot be shown\n`;
+    return this.peek({ mac }, asker, architecture);
+  }
+
+  /** Records that the node has downloaded part of its kernel, initrd, overlay or root image. */
+  progress(node: ClusterNode): void {
+    this.#deps.admission.progress(node.id, this.#deps.elapsedMs());
+  }
+
+  /** Records that the node has started a download. */
+  begins(node: ClusterNode, file: BootFile | "image"): void {
+    if (file === "image") this.#deps.admission.enter(node.id, this.#deps.elapsedMs());
+    this.progress(node);
+    if (file === "initrd") this.#deps.admission.initrd(node.id, false);
+  }
+
+  /** Records a finished download. The slot is released after the overlay, or after the much larger root image if the root is in RAM. */
+  loaded(node: ClusterNode, file: BootFile | "image"): void {
+    if (file === "initrd") this.#deps.admission.initrd(node.id, true);
+    const last = this.planOf(node).root === "ram" ? "image" : "overlay";
+    if (file === last) this.#deps.admission.done(node.id);
+  }
+
+  /** Returns the number of machines ahead of this node in the boot queue, or undefined if it is not queued. */
+  placeOf(node: ClusterNode): number | undefined {
+    return this.#deps.admission.placeOf(node.id, this.#deps.elapsedMs());
+  }
+
+  counters(): { loading: number; waiting: number } {
+    return this.#deps.admission.counts(this.#deps.elapsedMs());
+  }
+
+  /** Returns a script that waits. The delay grows with the queue position, so 1,000 machines send about 100 requests per second. */
+  #busy(machine: BootIdentity, node: ClusterNode, before: number, asker: Asker): string {
+    const seconds = Math.min(10, 2 + Math.floor(before / 50));
+    return this.#render({ kind: "busy", machine, node, before, seconds }, asker);
+  }
+
+  #bootScript(
+    {
+      machine,
+      node,
+      image,
+      root,
+      nonce,
+    }: Omit<Extract<ScriptResponse, { kind: "boot" }>, "kind" | "arguments"> & RootedImage,
+    asker: Asker,
+  ): { text: string; bytes: number } {
+    const { directory } = this.#deps;
+    const source = {
+      node,
+      image,
+      lineage: directory.lineage(node.groups),
+      template: this.#template("boot", asker.dialect),
+    };
+    const key = `${asker.dialect} ${asker.via} ${asker.family} ${machine.mac} ${machine.name ?? ""}`;
+    return this.#scripts.script(key, source, { text: nonce, placeholder }, () =>
+      this.#render(
+        {
+          kind: "boot",
+          machine,
+          node,
+          image,
+          nonce: placeholder,
+          arguments: this.argumentsOf(machine, node, { image, root }),
+        },
+        asker,
+      ),
+    );
+  }
+
+  #tell(
+    answer: Extract<ScriptResponse, { kind: "wait" | "no-image" | "wrong-architecture" }>,
+    asker: Asker,
+  ): string {
+    const text = this.#render(answer, asker);
+    const { record, clock } = this.#deps;
+    record({
+      kind: "script",
+      ...subjectOf(answer.machine.mac, answer.kind === "wait" ? undefined : answer.node),
+      atMs: clock.nowMs(),
+      bytes: Buffer.byteLength(text),
+      known: answer.kind !== "wait",
+    });
+    return text;
+  }
+
+  #render(answer: ScriptResponse, asker: Asker): string {
+    return this.#template(answer.kind, asker.dialect)(scriptView(answer, asker, this.#urls(asker.family)));
+  }
+
+  #urls(family: IpFamily): BootUrls {
+    const { urls } = this.#deps;
+    return urls[family] ?? urls.ipv4;
+  }
+
+  readonly #findThisTurn: ImageCatalog["find"] = (reference, architecture) => {
+    const key = `${reference} ${architecture}`;
+    if (!this.#images.has(key)) {
+      this.#forgetNextTurn();
+      this.#images.set(key, this.#sameImage(key, this.#deps.catalog.find(reference, architecture)));
+    }
+    return this.#images.get(key);
+  };
+
+  #sameImage(key: string, found: ImageVersion | undefined): ImageVersion | undefined {
+    const last = this.#lastImages.get(key);
+    if (found === undefined) this.#lastImages.delete(key);
+    else if (!isDeepStrictEqual(found, last)) this.#lastImages.set(key, found);
+    return this.#lastImages.get(key);
+  }
+
+  #template(kind: ScriptResponse["kind"], dialect: Dialect): (view: object) => string {
+    const name = `${kind}.${dialect}`;
+    let run = this.#templates.get(name);
+    if (run === undefined) {
+      this.#forgetNextTurn();
+      run = this.#deps.templates[dialect].compiled(name);
+      this.#templates.set(name, run);
+    }
+    return run;
+  }
+
+  #forgetNextTurn(): void {
+    if (this.#images.size + this.#templates.size > 0) return;
+    setImmediate(() => {
+      this.#images.clear();
+      this.#templates.clear();
+    });
+  }
+}

@@ -1,0 +1,28 @@
+import type { Config } from "../../../config/config.ts";
+import { type ServerName, serverNames, reasonToStayOff } from "../../../doctor/server-obstacles.ts";
+
+export type ServerChoice = {
+  switches: Record<ServerName, boolean>;
+  /** Lines that list the services that are on, and give the reason for each that is off. */
+  summary: string[];
+};
+
+/** Turns on each network service that is not in `without` and cannot clash with this machine or its network. */
+export async function chooseServers(
+  config: Config,
+  without: readonly string[],
+  searchPath: string,
+): Promise<ServerChoice> {
+  const switches = { dns: false, nat: false, ntp: false, logs: false };
+  const reasons: string[] = [];
+  for (const name of serverNames.filter((each) => !without.includes(each))) {
+    const reason = await reasonToStayOff(name, config, searchPath);
+    if (reason === undefined) switches[name] = true;
+    else reasons.push(`  ${name} is off: ${reason}`);
+  }
+  const on = serverNames.filter((name) => switches[name]);
+  return {
+    switches,
+    summary: [`Network services (networkServices): ${on.join(", ") || "none"}`, ...reasons],
+  };
+}

@@ -1,0 +1,65 @@
+import type { Config } from "../config/config.ts";
+import { ntpPort } from "../ntp/probe.ts";
+import { run } from "../os/processes.ts";
+import { findServerProgram, serverPrograms } from "../system/server-programs.ts";
+import { type Port, tryPort } from "./facts.ts";
+
+export const serverNames = ["dns", "nat", "ntp", "logs"] as const;
+
+export type ServerName = (typeof serverNames)[number];
+
+export type Obstacle = { message: string; fix: string };
+
+/** Returns the missing program or the occupied port that keeps a service from starting. Binds its ports briefly. */
+export async function startObstacle(
+  service: ServerName,
+  config: Config,
+  searchPath: string,
+): Promise<Obstacle | undefined> {
+  if ((service === "nat" || service === "ntp") && findServerProgram(service, searchPath) === undefined) {
+    const { program, debianPackage } = serverPrograms[service];
+    return { message: `${program} is not installed`, fix: `apt-get install ${debianPackage}` };
+  }
+  for (const { port, transport } of portsOf(service, config)) {
+    const { problem } = await tryPort(config, { service, port, transport, address: config.address });
+    if (problem?.message.includes("already in use") === true)
+      return { message: problem.message, fix: `stop that program, or keep it off ${config.address}` };
+  }
+  return undefined;
+}
+
+function portsOf(service: ServerName, { ports }: Config): Pick<Port, "port" | "transport">[] {
+  switch (service) {
+    case "dns":
+      return (["udp", "tcp"] as const).map((transport) => ({ port: 53, transport }));
+    case "ntp":
+      return [{ port: ntpPort, transport: "udp" }];
+    case "logs":
+      return [{ port: ports.logs, transport: "tcp" }];
+    case "nat":
+      return [];
+  }
+}
+
+/** Returns why a new configuration must leave a service off: it could not start, or it could disturb the site. */
+export async function reasonToStayOff(
+  service: ServerName,
+  config: Config,
+  searchPath: string,
+): Promise<string | undefined> {
+  const [{ router, dns }] = config.networks;
+  if (service !== "logs" && config.dhcp.mode === "proxy")
+    return "the network of another DHCP server has its own";
+  if (service === "logs" && [config.ports.http, config.ports.nfs].includes(config.ports.logs))
+    return `another service of the head uses its port, ${config.ports.logs}`;
+  if (service === "dns" && dns.length > 0) return "the nodes have other DNS servers";
+  if (service === "nat" && router !== undefined) return "the nodes have a router";
+  if (service === "nat" && (await hasDefaultRoute(config.interface)))
+    return `${config.interface} has the head's default route, so its network already has a router`;
+  const obstacle = await startObstacle(service, config, searchPath);
+  return obstacle === undefined ? undefined : `${obstacle.message} (try: ${obstacle.fix})`;
+}
+
+async function hasDefaultRoute(device: string): Promise<boolean> {
+  return (await run(["ip", "-4", "route", "show", "default", "dev", device])) !== "";
+}

@@ -1,0 +1,147 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Config } from "../config/config.ts";
+import { type HostSources, LiveHosts } from "../dns/hosts.ts";
+import { DnsServer } from "../dns/server.ts";
+import { systemResolvers } from "../dns/system-resolvers.ts";
+import { AppError, messageOf } from "../lib/errors.ts";
+import { formatSubnet, isIpv4, type Subnet, subnetContains } from "../lib/ipv4.ts";
+import { type Ip, isLinkLocal, parseIpv6, prefixOf } from "../lib/ipv6.ts";
+import type { Log } from "../lib/log.ts";
+import { subnetsText } from "../model/network.ts";
+import { NatGateway } from "../nat/gateway.ts";
+import { readTable, removeNat } from "../nat/kernel.ts";
+import { natTable } from "../nat/ruleset.ts";
+import { type Chrony, startChrony } from "../ntp/chrony.ts";
+import { ntpPort, servesTime } from "../ntp/probe.ts";
+import type { Component } from "../system/components.ts";
+import { optionalPart } from "../system/optional-part.ts";
+import { findServerProgram, requireServerProgram } from "../system/server-programs.ts";
+import { headName } from "../overlay/node-files.ts";
+
+// DNS, NAT and NTP as components of the head.
+
+const dnsPort = 53;
+
+/** Single queries also fail when a remote domain is broken. */
+const failuresUntilDegraded = 5;
+
+export function dnsComponent(config: Config, sources: Omit<HostSources, "head">, log: Log): Component {
+  const { interface: device, address, domain, ipv6, networks } = config;
+  const head = { name: headName(), addresses: [address, ipv6?.address ?? []].flat() };
+  const { dnsForwarders } = config.networkServices;
+  const firstSerial = Math.floor(sources.nowMs() / 1000);
+  const server = new DnsServer({
+    // The head's own queries can arrive on the loopback interface.
+    listeners: [...new Set([device, "lo"])].flatMap((each) =>
+      head.addresses.map((own) => ({ device: each, address: own, port: dnsPort })),
+    ),
+    zones: {
+      domains: [domain, ...networks.map((network) => network.domain).filter((other) => other !== domain)],
+      // In proxy mode, the site's DNS knows the other hosts of these networks.
+      subnets: config.dhcp.mode === "proxy" ? [] : networks.map(({ subnet }) => subnet),
+      prefix: ipv6 === undefined ? undefined : prefixOf(ipv6.address),
+      headName: head.name,
+      hosts: new LiveHosts({ ...sources, head }),
+      serial: () => firstSerial + sources.revision(),
+    },
+    isServed: servedClients(config),
+    forwarding: {
+      servers: dnsForwarders === undefined ? systemResolvers(head.addresses) : () => dnsForwarders,
+    },
+    log,
+  });
+  const status: Component["status"] = () => {
+    const servers = server.forwarder.servers().join(", ");
+    const isFailing = server.forwarder.failures >= failuresUntilDegraded;
+    const forwarding = isFailing ? `no response from the forwarders ${servers}` : `forwarding to ${servers}`;
+    const detail = `${address}:${dnsPort} on ${device}, ${domain}; ${servers === "" ? "no forwarders" : forwarding}`;
+    return {
+      detail,
+      counters: server.counters(),
+      ...(isFailing && servers !== "" ? { state: "degraded" } : {}),
+    };
+  };
+  return optionalPart({ name: "dns", start: () => server.start(), stop: () => server.stop(), status }, log);
+}
+
+function servedSubnets({ networks, boot }: Config): Subnet[] {
+  return [...networks.map(({ subnet }) => subnet), ...boot.natAddresses];
+}
+
+function servedClients(config: Config): (client: Ip) => boolean {
+  const subnets = servedSubnets(config);
+  const prefix = config.ipv6 === undefined ? undefined : prefixOf(config.ipv6.address).base;
+  return (client) => {
+    if (isIpv4(client)) return subnets.some((subnet) => subnetContains(subnet, client));
+    const address = parseIpv6(client.replace(/%.*/, ""));
+    return address !== undefined && (isLinkLocal(address) || prefixOf(address).base === prefix);
+  };
+}
+
+/** With NAT switched off, the component only removes what a crashed head has left, and is not shown. */
+export function natComponent(config: Config, searchPath: string, log: Log): Component {
+  const { interface: device, networks } = config;
+  if (!config.networkServices.nat)
+    return { name: "nat", start: () => removeLeftoverNat(device, searchPath, log), stop: async () => {} };
+  let gateway: NatGateway | undefined;
+  return optionalPart(
+    {
+      name: "nat",
+      start: async () => {
+        const subnets = networks.map(({ subnet }) => subnet);
+        gateway ??= new NatGateway(requireServerProgram("nat", searchPath), { device, subnets });
+        await gateway.update();
+      },
+      check: async () => gateway?.update(),
+      stop: async () => gateway?.remove(),
+      status: () => {
+        const uplinks = gateway?.uplinks().join(", ") ?? "";
+        const route = uplinks === "" ? ", but the head has no other network" : ` through ${uplinks}`;
+        return {
+          detail: `${subnetsText(networks)}${route}; table ${natTable}`,
+          counters: gateway?.counters ?? {},
+        };
+      },
+    },
+    log,
+  );
+}
+
+async function removeLeftoverNat(device: string, searchPath: string, log: Log): Promise<void> {
+  const nft = findServerProgram("nat", searchPath);
+  // A head that cannot read the table cannot have created it.
+  const table = nft === undefined ? undefined : await readTable(nft).catch(() => undefined);
+  if (nft === undefined || table?.device !== device) return;
+  await removeNat(nft, table.enabled).catch((error: unknown) =>
+    log.error({ error: messageOf(error) }, "cannot remove the NAT table of a previous run"),
+  );
+}
+
+const chronyStartMs = 20_000;
+
+export function ntpComponent(config: Config, searchPath: string, log: Log): Component {
+  const { address } = config;
+  let chrony: Chrony | undefined;
+  let exit: string | undefined;
+  const check = async (): Promise<void> => {
+    if (exit !== undefined) throw new AppError("environment", exit);
+  };
+  const start = async (): Promise<void> => {
+    const program = requireServerProgram("ntp", searchPath);
+    exit = undefined;
+    chrony = startChrony({ program, address, clients: servedSubnets(config).map(formatSubnet) });
+    void chrony.ended.then((reason) => (exit = reason));
+    // chronyd keeps running if it cannot open its port.
+    const deadline = performance.now() + chronyStartMs;
+    while (!(await servesTime(address, 500))) {
+      await check();
+      if (performance.now() > deadline)
+        throw new AppError("environment", `chronyd does not respond on ${address}:${ntpPort}`, {
+          hint: "check whether another program uses this UDP port",
+        });
+      await sleep(50);
+    }
+  };
+  const status: Component["status"] = () => ({ detail: `chronyd at ${address}:${ntpPort}` });
+  return optionalPart({ name: "ntp", start, check, stop: async () => chrony?.stop(), status }, log);
+}

@@ -1,0 +1,71 @@
+import { existsSync } from "node:fs";
+import { dirname } from "node:path";
+import { execa } from "execa";
+import { AppError } from "../lib/errors.ts";
+import { readState, removeFile, writeState } from "./files.ts";
+import { localUnit, packagedUnit, serviceName } from "./head-layout.ts";
+import type { Session } from "./session.ts";
+
+/** The link that `systemctl enable` creates. */
+const enableLink = `${dirname(localUnit)}/multi-user.target.wants/${serviceName}`;
+
+/** Returns true if the session changes a system on which systemd is running. */
+function hasSystemd({ root }: Session): boolean {
+  return root.isThisMachine && existsSync("/run/systemd/system");
+}
+
+export async function isUnitActive(session: Session): Promise<boolean> {
+  if (!hasSystemd(session)) return false;
+  const { stdout } = await execa("systemctl", ["is-active", serviceName], { reject: false });
+  return ["active", "activating", "deactivating"].includes(stdout);
+}
+
+/** Stops the head, and an NFS server that a crashed head has left. */
+export async function stopUnit(session: Session): Promise<void> {
+  if (await isUnitActive(session)) {
+    if (!session.dryRun) await systemctl("stop", serviceName);
+    session.report({ action: "stop", type: "service", name: serviceName });
+  }
+  if (!hasSystemd(session) || session.dryRun) return;
+  // Both fail if there is nothing to do.
+  for (const verb of ["kill", "reset-failed"])
+    await execa("systemctl", [verb, serviceName], { reject: false });
+}
+
+export function disableUnit(session: Session): void {
+  const { root } = session;
+  if (root.lstat(enableLink)?.isSymbolicLink() !== true) return;
+  if (!session.dryRun) removeFile(root.locate(enableLink));
+  session.removed.add(root.locate(enableLink));
+  session.report({ action: "remove", type: "link", name: enableLink });
+}
+
+/** Keeps the service enabled when the Debian package's unit has taken the place of the local one. */
+export function enablePackagedUnit(session: Session): void {
+  const { root } = session;
+  const link = readState(root.locate(enableLink));
+  if (typeof link !== "object" || link.type !== "link" || link.target !== localUnit) return;
+  if (root.exists(localUnit) && !session.removed.has(root.locate(localUnit))) return;
+  if (!session.dryRun) writeState(root.locate(enableLink), { type: "link", target: packagedUnit });
+  session.report({ action: "update", type: "link", name: enableLink, target: packagedUnit });
+}
+
+export async function reloadUnits(session: Session): Promise<void> {
+  if (hasSystemd(session) && !session.dryRun) await systemctl("daemon-reload");
+}
+
+/** Applies the configured kernel settings below `prefixes`. A container may refuse, which is not an error. */
+export async function applySysctls(session: Session, prefixes: readonly string[]): Promise<void> {
+  if (!hasSystemd(session) || session.dryRun) return;
+  const args = prefixes.map((prefix) => `--prefix=${prefix}`);
+  await execa("/usr/lib/systemd/systemd-sysctl", args, { reject: false });
+}
+
+async function systemctl(...args: string[]): Promise<void> {
+  const result = await execa("systemctl", args, { reject: false });
+  if (!result.failed) return;
+  throw new AppError(
+    "environment",
+    `systemctl ${args.join(" ")} failed: ${result.stderr || result.shortMessage}`,
+  );
+}

@@ -1,0 +1,326 @@
+import { readFile } from "node:fs/promises";
+import { hostname } from "node:os";
+import { join } from "node:path";
+import type { Config } from "../config/config.ts";
+import { AppError, formatError, messageOf, type ValidationError } from "../lib/errors.ts";
+import { ntpServersOf, resolverOf } from "../dhcp/option-settings.ts";
+import { inSlices, mapInSteps, pollSockets } from "../lib/steps.ts";
+import type { Owner } from "../model/description.ts";
+import type { Directory } from "../model/directory.ts";
+import { hostArchitecture } from "../model/image-architecture.ts";
+import type { ImageVersion } from "../model/image.ts";
+import { similarityKey } from "../model/inventory-errors.ts";
+import { namesText } from "../model/names-text.ts";
+import { effectiveSettings, settingOrigins } from "../model/settings/effective.ts";
+import { type ClusterNode, isNodeName, nameClash } from "../model/node.ts";
+import { exportsOf, sharedMount } from "../nfs/exports.ts";
+import { type Bundles, bundlePrograms, type NodePrograms } from "../nodeconfig/agent-bundle.ts";
+import { ClusterFiles } from "../nodeconfig/cluster-files.ts";
+import { contributedFiles, type FileSource, type RenderedFiles } from "../nodeconfig/file-sources.ts";
+import { nativeProgram } from "../nodeconfig/native-program.ts";
+import type { OverlayFile } from "../nodeconfig/overlay-file.ts";
+import { noTemplateDirectory, ownFileFaults, ownView } from "../nodeconfig/custom-files.ts";
+import { commonTemplates, overlayFiles } from "../nodeconfig/overlay.ts";
+import { storageConfig } from "../nodeconfig/storage.ts";
+import { listedNodes, nodeView, type NodeView, type OverlayInput } from "../nodeconfig/view.ts";
+import { templateDirectory } from "../paths.ts";
+import { createTemplates, type Templates } from "../template/engine.ts";
+import { CrossPrograms } from "./cross-programs.ts";
+import { RenderInputs } from "./render-inputs.ts";
+
+/** What is one node's alone, and one boot's. */
+type OverlayIdentity = Pick<OverlayInput, "token" | "sshHostKey" | "programs" | "image"> & {
+  storage: Parameters<typeof storageConfig>[1];
+  logToken?: string;
+};
+
+/** Files that list more nodes than this are rendered in slices. */
+const nodesAtOnce = 2000;
+
+/** The state of validating one change. `sound` has the settings whose generated files have been rendered without an error. */
+type Validation = {
+  templates: Templates;
+  own: Templates | undefined;
+  common: ClusterFiles;
+  sound: Set<object>;
+};
+
+const noPrograms: NodePrograms = {
+  agent: new Uint8Array(),
+  storage: new Uint8Array(),
+  mon: new Uint8Array(),
+  migration: new Uint8Array(),
+};
+
+/** Stands in for the secrets of a boot, where the rendered overlay is not booted. */
+function withoutSecrets(node: ClusterNode, programs: NodePrograms): OverlayIdentity {
+  return {
+    token: "0".repeat(64),
+    sshHostKey: { privateKey: "", publicKey: node.sshPublicKey },
+    storage: { mark: "0".repeat(64), wipe: undefined },
+    programs,
+  };
+}
+
+/** What runs on nodes, and on the head. `native`: the file of mexec here; `fault`: why there is none. */
+export type Programs = NodePrograms & Bundles & { native?: string; fault?: string };
+
+async function makePrograms(stateDirectory: string): Promise<Programs> {
+  const compile = async (): Promise<Pick<Programs, "native" | "mexec" | "fault">> => {
+    try {
+      const native = await nativeProgram(join(stateDirectory, "native"));
+      return { native, mexec: await readFile(native) };
+    } catch (error) {
+      if (!(error instanceof AppError)) throw error;
+      return { fault: `${error.message}${error.hint === undefined ? "" : `; ${error.hint}`}` };
+    }
+  };
+  const [bundles, native] = await Promise.all([bundlePrograms(), compile()]);
+  return { ...bundles, ...native };
+}
+
+/** Renders node overlays, both to serve them and to validate a proposed inventory. */
+export class NodeFiles {
+  readonly #config: Config;
+  readonly #url: string;
+  readonly #sharedMount: OverlayInput["sharedMount"];
+  readonly #templates = createTemplates(templateDirectory("node"), "templates/node");
+  readonly #own: Templates | undefined;
+  readonly #common = new ClusterFiles();
+  readonly #sources: FileSource[] = [];
+  readonly #inputs: RenderInputs;
+  readonly crossPrograms: CrossPrograms;
+  #programs: Promise<Programs> | undefined;
+
+  /** `url`: the head's, by HTTP. */
+  constructor(config: Config, url: string) {
+    this.#config = config;
+    this.#url = url;
+    this.#sharedMount = sharedMount(exportsOf(config));
+    this.#own = config.templates === undefined ? undefined : createTemplates(config.templates);
+    this.#inputs = new RenderInputs(config, this.#own);
+    this.crossPrograms = new CrossPrograms(join(config.stateDirectory, "native"));
+  }
+
+  /** Registers a feature that contributes files to nodes. */
+  addSource(source: FileSource): void {
+    this.#sources.push(source);
+  }
+
+  /** Returns another value whenever `current` may return other files for an unchanged inventory. */
+  revision(): string {
+    this.#inputs.refresh();
+    return [this.#inputs, this.crossPrograms, ...this.#sources].map((each) => each.revision()).join(" ");
+  }
+
+  /** Renders the overlay of a running node, without the secrets of a boot. A template or source that fails affects only the files that it produces. */
+  async current(node: ClusterNode, directory: Directory, image?: ImageVersion): Promise<RenderedFiles> {
+    const own = withoutSecrets(node, await this.#programsFor(image));
+    const input = this.#input(node, directory, { ...own, ...(image && { image }) });
+    const view = await this.#prepareCommon(input);
+    const sources = contributedFiles(this.#sources, node, directory);
+    const broken = new Map<string, string>();
+    const prepared = await this.#prepareOwn(input, view, (path, error) => {
+      const reason = error instanceof AppError ? errorMessages(error).join("; ") : messageOf(error);
+      broken.set(path, `cannot render ${path}: ${reason}`);
+    });
+    const files = Object.entries(input.settings.files ?? {}).filter(([path]) => !broken.has(path));
+    const settings =
+      broken.size === 0 ? input.settings : { ...input.settings, files: Object.fromEntries(files) };
+    return {
+      files: overlayFiles(
+        this.#templates,
+        { ...prepared, settings, contributed: sources.files },
+        this.#common,
+      ),
+      keep: [...broken.keys(), ...sources.keep],
+      errors: [...broken.values(), ...sources.errors, ...this.#inputs.errors()],
+    };
+  }
+
+  /** @throws AppError("invalid") for files that cannot be made */
+  async of(
+    node: ClusterNode,
+    directory: Directory,
+    own: Omit<OverlayIdentity, "programs">,
+  ): Promise<readonly OverlayFile[]> {
+    this.#inputs.refresh();
+    const input = this.#input(node, directory, { ...own, programs: await this.#programsFor(own.image) });
+    const prepared =
+      input.nodes.length > nodesAtOnce
+        ? await this.#prepareOwn(input, await this.#prepareCommon(input))
+        : input;
+    const contributed = contributedFiles(this.#sources, node, directory).files;
+    return overlayFiles(this.#templates, { ...prepared, contributed }, this.#common);
+  }
+
+  /** In a large inventory, caches the files that list all nodes without holding up the event loop. Returns the node's view. */
+  async #prepareCommon(input: OverlayInput): Promise<NodeView> {
+    const view = nodeView(input, this.#common.faults(input.nodes));
+    if (input.nodes.length <= nodesAtOnce) return view;
+    await pollSockets();
+    await inSlices(listedNodes(input.nodes, input.head.name, input.directory));
+    for (const template of commonTemplates(view, input))
+      await this.#common.prepare(this.#templates, template, view, input.nodes);
+    return view;
+  }
+
+  /** Renders the administrator's templates in slices, and returns an input that reuses the results. Without `onError`, it throws. */
+  async #prepareOwn(
+    input: OverlayInput,
+    view: NodeView,
+    onError?: (path: string, error: unknown) => void,
+  ): Promise<OverlayInput> {
+    const own = this.#own;
+    const texts = new Map<string, string>();
+    for (const [path, { template }] of Object.entries(input.settings.files ?? {})) {
+      if (template === undefined) continue;
+      this.#inputs.use(template);
+      try {
+        if (own === undefined) throw noTemplateDirectory(template);
+        texts.set(template, await own.renderInSlices(template, ownView(input.settings, view)));
+      } catch (error) {
+        if (onError === undefined) throw error;
+        onError(path, error);
+      }
+    }
+    return own === undefined
+      ? input
+      : { ...input, ownTemplates: { ...own, render: (name) => texts.get(name) ?? "" } };
+  }
+
+  /** Made once. A head without a C compiler boots its nodes all the same, but without mexec. */
+  programs = (): Promise<Programs> => (this.#programs ??= makePrograms(this.#config.stateDirectory));
+
+  /** Returns the programs with mexec for the image's architecture. Without a cross compiler, mexec is left out. */
+  async #programsFor(image: ImageVersion | undefined): Promise<NodePrograms> {
+    const programs = await this.programs();
+    if (image === undefined || image.architecture === hostArchitecture) return programs;
+    const { mexec: _ofHead, ...scripts } = programs;
+    const { mexec } = await this.crossPrograms.of(image.architecture);
+    return { ...scripts, ...(mexec && { mexec }) };
+  }
+
+  /** What could not be made for some nodes of a proposed inventory, each fault once, with all nodes that have it. Packets are answered meanwhile. */
+  async faults(nodes: readonly ClusterNode[], directory: Directory): Promise<readonly ValidationError[]> {
+    const validation: Validation = {
+      templates: this.#templates.sampled(),
+      own: this.#own?.sampled(),
+      common: new ClusterFiles(),
+      sound: new Set(),
+    };
+    const found = new Map<string, { fault: ValidationError; nodes: string[] }>();
+    const take = (node: ClusterNode): void => {
+      for (const fault of this.#faultsOf(node, directory, validation)) {
+        // Nodes with the same error share one entry.
+        const key = similarityKey(fault);
+        const known = found.get(key);
+        if (known === undefined) found.set(key, { fault, nodes: [node.name] });
+        else known.nodes.push(node.name);
+      }
+    };
+    if (nodes.length > 0) await inSlices(listedNodes(directory.nodes(), headName(), directory));
+    await inSlices(mapInSteps(nodes, take));
+    return [...found.values()].map(({ fault, nodes: names }) => ({
+      ...fault,
+      message: `${fault.message} (${namesText(names)})`,
+    }));
+  }
+
+  #faultsOf(
+    node: ClusterNode,
+    directory: Directory,
+    { templates, own: ownTemplates, common, sound }: Validation,
+  ): ValidationError[] {
+    const settings = effectiveSettings(node, directory);
+    if (sound.has(settings) && settings.files === undefined) return [];
+    const input = this.#input(node, directory, withoutSecrets(node, noPrograms));
+    try {
+      // Of the nodes that share their settings, only the administrator's templates can fail for one and not for another.
+      if (sound.has(settings)) renderOwnTemplates(settings, nodeView(input, []), ownTemplates);
+      else overlayFiles(templates, ownTemplates === undefined ? input : { ...input, ownTemplates }, common);
+      sound.add(settings);
+      return [];
+    } catch (error) {
+      if (!(error instanceof AppError)) throw error;
+      const own = ownFileFaults(input.settings, nodeView(input, common.faults(input.nodes)), ownTemplates);
+      if (own.length === 0)
+        return errorMessages(error).map((message) => ({
+          path: ["node", node.name],
+          message,
+        }));
+      return own.flatMap(({ path, faults }) => {
+        const { kind, name } = ownerOf(node, path, directory);
+        return faults.map((error) => ({
+          path: [kind, name, "settings", "files", path],
+          message: formatError(error),
+        }));
+      });
+    }
+  }
+
+  #input(
+    node: ClusterNode,
+    directory: Directory,
+    { storage, logToken = "", ...own }: OverlayIdentity,
+  ): OverlayInput {
+    const { address, domain, accounts, networkServices: services, ports } = this.#config;
+    const settings = effectiveSettings(node, directory);
+    const ntpServers = ntpServersOf(node, this.#config, directory);
+    // Only systemd-networkd passes on the servers in the boot NIC's lease, and only to systemd-timesyncd.
+    const system = own.image?.system;
+    const needsNtpServers =
+      ntpServers.length > 0 &&
+      system !== undefined &&
+      (system.networkRenderer !== "networkd" || system.timeService === "chrony");
+    return {
+      ...own,
+      node,
+      settings,
+      storage: storageConfig(settings, storage),
+      nodes: directory.nodes(),
+      directory,
+      head: { name: headName(), address, domain, url: this.#url },
+      authorizedKeys: this.#inputs.authorizedKeys(),
+      accounts: accounts.enabled,
+      sharedMount: this.#sharedMount,
+      exports: this.#config.exports,
+      ...resolverOf(node, this.#config, directory),
+      headServers: {
+        ...(services.ntp || needsNtpServers ? { ntpServers } : {}),
+        ...(services.logs ? { logs: { address, port: ports.logs, nodeId: node.id, token: logToken } } : {}),
+      },
+      ...(this.#own === undefined ? {} : { ownTemplates: this.#own }),
+    };
+  }
+}
+
+function renderOwnTemplates(
+  settings: OverlayInput["settings"],
+  view: NodeView,
+  templates: Templates | undefined,
+): void {
+  for (const { template } of Object.values(settings.files ?? {}))
+    if (template !== undefined) templates?.render(template, ownView(settings, view));
+}
+
+function errorMessages({ message, faults }: AppError): string[] {
+  return faults.length === 0 ? [message] : faults.map(formatError);
+}
+
+/** Who says what a file is made of. */
+function ownerOf(node: ClusterNode, file: string, directory: Directory): Owner {
+  const origins = settingOrigins(node, directory).filter(
+    ({ path }) => path[0] === "files" && path[1] === file,
+  );
+  const from = (origins.find(({ path }) => path[2] === "template") ?? origins[0])?.from ?? "node";
+  return from === "node"
+    ? { kind: "node", name: node.name }
+    : { kind: "group", name: from.slice("group ".length).split(" > ").at(-1) ?? "" };
+}
+
+/** The head's own name, as nodes have it in /etc/hosts; a name that is no label there becomes `head`. */
+export function headName(): string {
+  const name = hostname().split(".")[0]?.toLowerCase() ?? "";
+  return isNodeName(name) && nameClash(name) === undefined ? name : "head";
+}

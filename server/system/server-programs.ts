@@ -1,0 +1,24 @@
+import { AppError } from "../lib/errors.ts";
+import { findProgram } from "../os/processes.ts";
+
+/** The programs that the head's optional network servers run. */
+export const serverPrograms = {
+  nat: { program: "nft", debianPackage: "nftables" },
+  ntp: { program: "chronyd", debianPackage: "chrony" },
+} as const;
+
+type Server = keyof typeof serverPrograms;
+
+export function findServerProgram(server: Server, searchPath: string): string | undefined {
+  return findProgram(serverPrograms[server].program, searchPath);
+}
+
+/** @throws AppError("environment") that names the missing package */
+export function requireServerProgram(server: Server, searchPath: string): string {
+  const path = findServerProgram(server, searchPath);
+  if (path !== undefined) return path;
+  const { program, debianPackage } = serverPrograms[server];
+  throw new AppError("environment", `${program} is not installed`, {
+    hint: `apt-get install ${debianPackage}`,
+  });
+}

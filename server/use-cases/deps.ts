@@ -1,0 +1,76 @@
+import type { BootScripts } from "../boot/boot-scripts.ts";
+import type { BootUrls } from "../boot/boot-urls.ts";
+import type { Config } from "../config/config.ts";
+import type { Frontend } from "../frontend/frontend.ts";
+import type { Inventory } from "../inventory/inventory.ts";
+import type { ListenerStatus, ComponentStatus } from "../model/responses.ts";
+import type { JournalStore } from "../logs/store.ts";
+import type { LoaderKind } from "../model/arch.ts";
+import type { Directory } from "../model/directory.ts";
+import type { HeadFault } from "../model/head-fault.ts";
+import type { ImageCatalog, ImageVersion } from "../model/image.ts";
+import type { ClusterNode, Lease } from "../model/node.ts";
+import type { PowerDriver } from "../model/power.ts";
+import type { OverlayFile } from "../nodeconfig/overlay-file.ts";
+import type { SlurmCluster } from "../slurm/cluster.ts";
+import type { SlurmSupervisor } from "../slurm/supervisor.ts";
+import type { BootStore } from "../store/boot-store.ts";
+import type { Database } from "../store/database.ts";
+import type { HistoryStore } from "../store/history-store.ts";
+import type { JobRulesTable } from "../store/job-rules-table.ts";
+import type { LeaseLog } from "../store/leases/lease-log.ts";
+import type { TokenStore } from "../store/token-store.ts";
+import type { WipeOrders } from "../store/wipe-orders.ts";
+import type { StorageWatch } from "../tracker/storage-watch.ts";
+import type { Tracker } from "../tracker/tracker.ts";
+import type { CrossPrograms } from "../overlay/cross-programs.ts";
+import type { LiveUpdates } from "../overlay/live-updates.ts";
+
+/** State that exists only while the head's network servers run. */
+export type RunningHead = {
+  startedAtMs: number;
+  /** False until every component has started. */
+  hasStarted: () => boolean;
+  /** Returns the state of the TCP listener of the REST API and the dashboard, if it is enabled. */
+  listener?: () => ListenerStatus | undefined;
+  slurm?: SlurmSupervisor;
+  parts: () => readonly ComponentStatus[];
+  leases: () => readonly Lease[];
+  /** Returns the problems of the head's servers that would stop a boot. */
+  faults: () => readonly HeadFault[];
+};
+
+/** The components that services are built on. Each service picks the ones it uses. */
+export type UseCaseDeps = {
+  config: Config;
+  database: Database;
+  directory: Directory;
+  inventory: Inventory;
+  history: HistoryStore;
+  tokenStore: TokenStore;
+  journals: JournalStore;
+  tracker: Tracker;
+  catalog: ImageCatalog;
+  bootScripts: BootScripts;
+  urls: BootUrls;
+  leaseLog: LeaseLog;
+  bootStore: BootStore;
+  storage: StorageWatch;
+  wipeOrders: WipeOrders;
+  jobRules: JobRulesTable;
+  slurm: SlurmCluster;
+  liveUpdates: LiveUpdates;
+  frontend: Frontend;
+  /** Returns the loader of a node, or the one for unknown machines. */
+  loaderFor: (node: ClusterNode | undefined) => LoaderKind;
+  /**
+   * Renders a node's overlay. Without a boot token the result is a preview that cannot be booted. `image` defaults to the
+   * version that the node's script named or, in a preview, would name.
+   */
+  overlay: (node: ClusterNode, token?: string, image?: ImageVersion) => Promise<readonly OverlayFile[]>;
+  crossPrograms: CrossPrograms;
+  /** Loads the power driver for the machines of a lab. Undefined unless this is the head of a lab. */
+  labDriver: (() => Promise<PowerDriver>) | undefined;
+  /** Returns undefined when a command has opened the store because no head is running. */
+  running: () => RunningHead | undefined;
+};

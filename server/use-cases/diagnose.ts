@@ -1,0 +1,165 @@
+import { architectureFault } from "../boot/architecture-fault.ts";
+import { diskFaults } from "../boot/head-faults.ts";
+import { loaderDirectories } from "../boot/loader-directories.ts";
+import { findUnreadable } from "../image/versions.ts";
+import { systemClock } from "../lib/clock.ts";
+import { AppError } from "../lib/errors.ts";
+import { type Mac, parseMac } from "../lib/mac.ts";
+import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
+import type { WhyResponse } from "../model/responses.ts";
+import { loaderKindFor } from "../model/arch.ts";
+import type { BootEvent } from "../model/boot-event.ts";
+import type { Contact } from "../model/contact.ts";
+import type { HeadFault } from "../model/head-fault.ts";
+import type { ClusterNode } from "../model/node.ts";
+import { bootsLocally } from "../model/settings/local-boot.ts";
+import { storageFindings } from "../model/storage-word.ts";
+import { isAccessRefusal, withAccessFindings } from "../tracker/access-findings.ts";
+import { linkTroubles } from "../tracker/bond-changes.ts";
+import { diagnose } from "../tracker/diagnosis.ts";
+import { withNodeFindings } from "../tracker/node-findings.ts";
+import { withUpdateFindings } from "../tracker/update-findings.ts";
+import type { UseCaseDeps } from "./deps.ts";
+import type { PowerLookup, PowerUseCases } from "./power.ts";
+
+type Deps = Pick<
+  UseCaseDeps,
+  | "config"
+  | "catalog"
+  | "directory"
+  | "tracker"
+  | "bootStore"
+  | "bootScripts"
+  | "storage"
+  | "loaderFor"
+  | "running"
+  | "liveUpdates"
+  | "crossPrograms"
+>;
+
+/** Explains how far a boot got and why it stopped. */
+export class DiagnoseUseCases {
+  readonly #deps: Deps;
+  readonly #power: PowerUseCases;
+
+  constructor(deps: Deps, power: PowerUseCases) {
+    this.#deps = deps;
+    this.#power = power;
+  }
+
+  /**
+   * Diagnoses the last boot of a node or an unknown machine. `subject` is a node name or a MAC address.
+   * `powerOf` replaces the request to the BMC.
+   * @throws AppError("not-found") if it is neither
+   */
+  async why(subject: string, powerOf?: PowerLookup): Promise<WhyResponse> {
+    const deps = this.#deps;
+    const running = deps.running();
+    const { directory, tracker } = deps;
+    const mac = parseMac(subject);
+    const node = directory.byName(subject) ?? (mac === undefined ? undefined : directory.byMac(mac));
+    if (node === undefined && mac === undefined) {
+      throw new AppError("not-found", `${subject} is neither the name of a node nor a MAC address`, {
+        hint: "provision list-nodes",
+      });
+    }
+    await tracker.flush();
+    const boot = node === undefined ? tracker.lastBootOf(mac ?? ("" as never)) : tracker.lastBootOf(node);
+    const events = boot === undefined ? [] : await deps.bootStore.eventsOfBoot(boot.id);
+    const state = node === undefined ? undefined : tracker.stateOf(node);
+    const before = node === undefined ? undefined : deps.bootScripts.placeOf(node);
+    const machine = tracker.discovered().find((seen) => seen.mac === mac);
+    const timeline = events.map((recorded) => recorded.event);
+    const diagnosis = diagnose({
+      subject: node?.name ?? mac ?? subject,
+      phase: state?.phase ?? (mac === undefined ? "new" : tracker.phaseOfMachine(mac)),
+      phaseSinceMs: state?.phaseSinceMs ?? 0,
+      ...(node === undefined
+        ? {}
+        : { node, linkTroubles: linkTroubles(tracker.bondsOf(node), tracker.missingPortsOf(node)) }),
+      ...(machine === undefined ? {} : { machine }),
+      ...(state?.lastHeartbeatMs === undefined ? {} : { lastHeartbeatMs: state.lastHeartbeatMs }),
+      ...(before === undefined ? {} : { before }),
+      events: timeline.filter((event) => !isAccessRefusal(event)),
+      contacts: this.#contactsOf(node, mac),
+      bootsLocally: node !== undefined && bootsLocally(node, directory),
+      headFaults: this.#faultsFor(node, timeline),
+      unknownMachines: tracker.discovered(),
+      headRuns: running !== undefined,
+      nowMs: systemClock.nowMs(),
+    });
+    const answer = withAccessFindings(diagnosis, timeline, systemClock.nowMs());
+    if (node === undefined) return answer;
+    const storage = deps.storage.stateOf(node.id);
+    const findings = [...answer.findings, ...(storage === undefined ? [] : storageFindings(storage))];
+    const plan = deps.bootScripts.planOf(node);
+    findings.push(...(await this.#mexecFindings(plan.image?.architecture)));
+    const updates = await deps.liveUpdates.stateOf(node, plan);
+    const withPower = await this.#power.withPowerState({ ...answer, findings }, node, powerOf);
+    return withNodeFindings(withUpdateFindings(withPower, updates), {
+      ip: node.ip,
+      problems: tracker.problemsOf(node),
+      wait: tracker.waitOf(node),
+      nowMs: systemClock.nowMs(),
+    });
+  }
+
+  async #mexecFindings(architecture: ImageArchitecture = hostArchitecture): Promise<string[]> {
+    if (architecture === hostArchitecture) return [];
+    const { error } = await this.#deps.crossPrograms.of(architecture);
+    if (error === undefined) return [];
+    const fix = error.hint === undefined ? "" : `; ${error.hint}, then reboot the node`;
+    return [`it cannot run jobs: ${error.message}${fix}`];
+  }
+
+  #faultsFor(node: ClusterNode | undefined, events: readonly BootEvent[]): HeadFault[] {
+    const { running, bootScripts, config, directory, loaderFor } = this.#deps;
+    const ofServers = running()?.faults() ?? [];
+    if (node === undefined) return [...ofServers];
+    if (bootsLocally(node, directory)) return ofServers.filter(({ stops }) => stops === "offered");
+    const plan = bootScripts.planOf(node);
+    const request = events.findLast((event) => event.kind === "offered" && event.client !== "system");
+    const firmware = request?.kind === "offered" ? request.firmware : undefined;
+    const mismatch = architectureFault(node, plan, firmware);
+    // The damaged version of another architecture does not concern this machine.
+    const hasImage = plan.image !== undefined && mismatch === undefined;
+    return [
+      ...(mismatch === undefined ? [] : [mismatch]),
+      ...ofServers,
+      ...(hasImage ? [] : unreadableImageFaults(this.#deps, node)),
+      ...diskFaults(
+        plan,
+        loaderDirectories(config, this.#deps.catalog),
+        loaderKindFor(firmware, loaderFor(node)),
+      ),
+    ];
+  }
+
+  #contactsOf(node: ClusterNode | undefined, mac: Mac | undefined): Contact[] {
+    const { tracker, running } = this.#deps;
+    const macs = node?.macs ?? (mac === undefined ? [] : [mac]);
+    const leases = (running()?.leases() ?? []).filter(
+      (lease) =>
+        lease.state !== "declined" &&
+        (macs.includes(lease.mac) || (lease.ip === node?.ip && lease.hostname === node.name)),
+    );
+    const contacts = tracker.contacts.of(node?.id, [...macs, ...leases.map((lease) => lease.mac)]);
+    if (contacts.some(({ protocol }) => protocol === "DHCP")) return contacts;
+    // Contacts are lost when the head restarts, but a lease proves a request.
+    const proven = leases.map(({ mac: holder, ip, startedAtMs }): Contact => ({
+      protocol: "DHCP",
+      atMs: startedAtMs,
+      mac: holder,
+      address: ip,
+      request: "REQUEST",
+      outcome: "answered",
+      detail: "ACK",
+    }));
+    return [...proven.slice(-1), ...contacts];
+  }
+}
+
+function unreadableImageFaults({ catalog, bootScripts }: Deps, node: ClusterNode): HeadFault[] {
+  const found = findUnreadable(catalog, bootScripts.planOf(node).reference);
+  return found === undefined ? [] : [{ stops: "script", message: found.message, fix: found.hint }];
+}

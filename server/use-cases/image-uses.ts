@@ -1,0 +1,83 @@
+import type { ImageUses } from "../image/library.ts";
+import { loaderImage } from "../model/arch.ts";
+import { hostArchitecture } from "../model/image-architecture.ts";
+import { cachedFind, type ImageUsers, type ImageVersion } from "../model/image.ts";
+import { parseReference, currentTag } from "../model/image-reference.ts";
+import type { Phase } from "../model/phase.ts";
+import type { UseCaseDeps } from "./deps.ts";
+
+export type ImageUseDeps = Pick<
+  UseCaseDeps,
+  "config" | "directory" | "tracker" | "catalog" | "bootScripts"
+> & {
+  slurm: Pick<UseCaseDeps["slurm"], "isMember">;
+};
+
+/** A node in one of these has let go of its image; one that is lost may only be silent. */
+const ended: ReadonlySet<Phase> = new Set(["new", "down", "failed", "local"]);
+
+/** Who uses which image: what the site, groups and nodes name, and what the record of boots says that nodes have booted. */
+export function imageUses(deps: ImageUseDeps): ImageUses {
+  const { config, directory, tracker, catalog } = deps;
+  const named = new Map<string, ImageUsers>();
+  const note = (reference: string | undefined, add: (users: ImageUsers) => Partial<ImageUsers>): void => {
+    if (reference === undefined) return;
+    const key = canonical(reference);
+    const users = named.get(key) ?? nobody;
+    named.set(key, { ...users, ...add(users) });
+  };
+  note(config.image, () => ({ site: true }));
+  for (const { name, image } of directory.groups()) {
+    note(image, ({ groups }) => ({ groups: [...groups, name] }));
+  }
+  const nodes = directory.nodes();
+  const bySetting = Map.groupBy(
+    nodes.filter(({ image }) => image !== undefined),
+    ({ image }) => image,
+  );
+  for (const [image, some] of bySetting) note(image, () => ({ nodes: some.map(({ name }) => name) }));
+  const running = Map.groupBy(
+    nodes.filter((node) => !ended.has(tracker.stateOf(node).phase)),
+    (node) => tracker.bootFactsOf(node).image,
+  );
+  const find = cachedFind(catalog);
+  return {
+    ofReference: (reference, architecture) => {
+      if (architecture === undefined) return named.get(canonical(reference)) ?? nobody;
+      const planOf = deps.bootScripts.planner();
+      const booting = nodes.filter((node) => {
+        const plan = planOf(node);
+        const isNamed = canonical(plan.reference) === canonical(reference);
+        // The head serves the arm64 loaders from one image, and runs Slurm's controller from its own architecture of the nodes' image.
+        const hasLoaders = architecture === "arm64" && canonical(reference) === canonical(loaderImage.name);
+        if (plan.architecture === architecture) return isNamed || hasLoaders;
+        return isNamed && architecture === hostArchitecture && deps.slurm.isMember(node);
+      });
+      return { ...nobody, nodes: booting.map(({ name }) => name) };
+    },
+    ofVersion: (image) => {
+      const users = [...named].flatMap(([reference, each]) =>
+        isSame(find(reference, image.architecture), image) ? [each] : [],
+      );
+      return {
+        site: users.some(({ site }) => site),
+        groups: users.flatMap(({ groups }) => groups),
+        nodes: users.flatMap(({ nodes: some }) => some),
+        running: (running.get(`${image.name}@${image.version}`) ?? []).map(({ name }) => name),
+      };
+    },
+  };
+}
+
+const nobody: ImageUsers = { site: false, groups: [], nodes: [], running: [] };
+
+/** A bare name is its current version's. */
+function canonical(reference: string): string {
+  const { name, version, tag } = parseReference(reference) ?? {};
+  if (name === undefined) return reference;
+  return version === undefined ? `${name}:${tag ?? currentTag}` : reference;
+}
+
+function isSame(left: ImageVersion | undefined, right: ImageVersion): boolean {
+  return left !== undefined && left.name === right.name && left.version === right.version;
+}

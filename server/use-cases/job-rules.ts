@@ -1,0 +1,95 @@
+import { systemClock } from "../lib/clock.ts";
+import { pacer, mapInSlices } from "../lib/steps.ts";
+import type { ChangeResponse } from "../model/change-requests.ts";
+import {
+  changedRules,
+  changeText,
+  checkChange,
+  type JobRulesRequest,
+  type JobStatusResponse,
+  nodeJobs,
+  type NodeJobsResponse,
+  withConnections,
+  withSlurmJobs,
+} from "../model/job-rules.ts";
+import type { ClusterNode } from "../model/node.ts";
+import { nodesOfRange } from "../model/node-lookup.ts";
+import { isMountWait } from "../tracker/node-findings.ts";
+import type { UseCaseDeps } from "./deps.ts";
+
+type Deps = Pick<UseCaseDeps, "directory" | "tracker" | "jobRules" | "frontend" | "slurm" | "running">;
+
+/** Controls which nodes accept remote jobs, and orders reboots. */
+export class JobRuleUseCases {
+  readonly #deps: Deps;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Applies one change to every node in the range and stores it before resolving. `by` is the administrator's name.
+   * @throws AppError, and nothing is changed
+   */
+  async change({ range, change, dryRun = false }: JobRulesRequest, by: string): Promise<ChangeResponse> {
+    const { directory, tracker, jobRules } = this.#deps;
+    checkChange(change);
+    const pause = pacer();
+    const selected = nodesOfRange(range, directory);
+    await pause();
+    // An order for a node that is away would lie in wait for it.
+    const { nodes = [], away = [] } = Object.groupBy(selected, (node) => {
+      const isOrdered = jobRules.of(node.id).rebooting !== undefined;
+      const isReachable =
+        tracker.stateOf(node).phase === "up" || isMountWait(tracker.waitOf(node), systemClock.nowMs());
+      return change.kind !== "reboot" || isOrdered || isReachable ? "nodes" : "away";
+    });
+    const said = { atMs: systemClock.nowMs(), by };
+    const ids = nodes.map(({ id }) => id);
+    await pause();
+    const changed = await jobRules.change(ids, (rules) => changedRules(rules, change, said), { dryRun });
+    if (!dryRun) for (const node of nodes) if (changed.has(node.id)) tracker.forgetJobs(node);
+    await pause();
+    const names = (wanted: boolean): string[] =>
+      nodes.filter(({ id }) => changed.has(id) === wanted).map(({ name }) => name);
+    const text = changeText(change);
+    return {
+      dryRun,
+      changed: names(true),
+      unchanged: names(false),
+      failed: away.map(({ name }) => ({
+        name,
+        message: "is not up, so it cannot receive the reboot request; power-cycle it instead",
+      })),
+      lines: await mapInSlices(names(true), (name) => `${name}: ${text}`),
+    };
+  }
+
+  /** Returns the rules and job counts of the nodes in the range. */
+  list(range = "all"): JobStatusResponse {
+    const deps = this.#deps;
+    const nodes = nodesOfRange(range, deps.directory);
+    return {
+      running: deps.running() !== undefined,
+      nodes: nodes.map((node) => {
+        const { phase, bootId } = deps.tracker.stateOf(node);
+        return {
+          name: node.name,
+          phase,
+          ...(bootId === undefined ? {} : { bootId }),
+          ...jobsOfNode(deps, node),
+        };
+      }),
+    };
+  }
+}
+
+export function jobsOfNode(
+  { tracker, jobRules, frontend, slurm }: Pick<Deps, "tracker" | "jobRules" | "frontend" | "slurm">,
+  node: ClusterNode,
+): NodeJobsResponse {
+  const rules = jobRules.of(node.id);
+  const { phase } = tracker.stateOf(node);
+  const jobs = withConnections(nodeJobs(rules, phase, tracker.jobsOf(node)), frontend.connectionsOf(node.id));
+  return withSlurmJobs(jobs, phase === "up" ? slurm.jobsOn(node, rules) : undefined);
+}

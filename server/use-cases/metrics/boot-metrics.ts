@@ -1,0 +1,89 @@
+import { Counter, Histogram, Registry } from "@prometheus-io/client";
+import type { RecordedEvent } from "../../model/boot-record.ts";
+import { bootSteps, type Phase, stepIndex } from "../../model/phase.ts";
+import type { UseCaseDeps } from "../deps.ts";
+
+type Deps = Pick<UseCaseDeps, "directory" | "tracker">;
+
+/** A boot that is under way. */
+type Progress = { bootId: number; phase: Phase; sinceMs: number };
+
+const files = ["loader", "kernel", "initrd", "overlay", "image"];
+
+/** Accumulates the metrics that derive from boot events. */
+export class BootMetrics {
+  readonly #deps: Deps;
+  readonly #booting = new Map<number, Progress>();
+  readonly #registry = new Registry();
+  readonly #phaseSeconds = new Histogram({
+    name: "provision_boot_phase_duration_seconds",
+    help: "Time that nodes spent in a boot phase until they reached a later one.",
+    labelNames: ["phase"],
+    buckets: [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 20, 40, 80, 160, 320],
+    registers: [this.#registry],
+  });
+  readonly #bootSeconds = new Histogram({
+    name: "provision_boot_duration_seconds",
+    help: "Time from the first request of a boot until the node was up.",
+    buckets: [5, 10, 15, 20, 30, 45, 60, 90, 120, 180, 300, 600],
+    registers: [this.#registry],
+  });
+  readonly #started = this.#counter("provision_boots_started_total", "Boots that nodes have started.", []);
+  readonly #events = this.#counter("provision_events_total", "Events of nodes and unknown machines.", [
+    "kind",
+  ]);
+  readonly #bytes = this.#counter(
+    "provision_served_bytes_total",
+    "Bytes of completed downloads of boot files.",
+    ["protocol", "file"],
+  );
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+    // Prometheus does not see the first increase of a series that appears with a value above zero.
+    for (const phase of bootSteps) if (phase !== "up") this.#phaseSeconds.zero({ phase });
+    for (const kind of ["up", "lost", "failed", "refused"]) this.#events.inc({ kind }, 0);
+    for (const protocol of ["http", "tftp"]) for (const file of files) this.#bytes.inc({ protocol, file }, 0);
+  }
+
+  observe(recorded: RecordedEvent): void {
+    const { event, nodeId } = recorded;
+    this.#events.inc({ kind: event.kind });
+    if ("via" in event) this.#bytes.inc({ protocol: event.via, file: event.kind }, event.bytes);
+    if (nodeId !== undefined) this.#advance(nodeId, recorded);
+  }
+
+  render(): Promise<string> {
+    return this.#registry.metrics();
+  }
+
+  #advance(nodeId: number, { bootId, event }: RecordedEvent): void {
+    const { directory, tracker } = this.#deps;
+    const node = directory.byId(nodeId);
+    const boot = node === undefined ? undefined : tracker.lastBootOf(node);
+    if (node === undefined || boot === undefined) return;
+    const { phase, phaseSinceMs: sinceMs } = tracker.stateOf(node);
+    const known = this.#booting.get(nodeId);
+    const before = known?.bootId === bootId ? known : undefined;
+    if (before?.phase === phase) return;
+    const isBooting = phase !== "up" && stepIndex(phase) >= 0;
+    if (isBooting) this.#booting.set(nodeId, { bootId, phase, sinceMs });
+    else this.#booting.delete(nodeId);
+
+    if (before === undefined) {
+      if (isBooting && event.atMs === boot.startedAtMs) this.#started.inc();
+    } else if (stepIndex(phase) > stepIndex(before.phase)) {
+      this.#phaseSeconds.observe({ phase: before.phase }, secondsBetween(before.sinceMs, sinceMs));
+      if (phase === "up") this.#bootSeconds.observe(secondsBetween(boot.startedAtMs, sinceMs));
+    }
+  }
+
+  #counter(name: string, help: string, labelNames: string[]): Counter<string> {
+    return new Counter({ name, help, labelNames, registers: [this.#registry] });
+  }
+}
+
+/** The system clock can be set back during a boot. */
+function secondsBetween(startMs: number, endMs: number): number {
+  return Math.max(0, endMs - startMs) / 1000;
+}

@@ -1,0 +1,225 @@
+import { randomBytes } from "node:crypto";
+import { foldNames } from "../../common/fold-names.ts";
+import { AppError, messageOf } from "../lib/errors.ts";
+import type { SettingEdit } from "../model/change-requests.ts";
+import { jobsOf } from "../model/job-rules.ts";
+import { nodesOfRange } from "../model/node-lookup.ts";
+import type { ClusterNode } from "../model/node.ts";
+import { effectiveSettings } from "../model/settings/effective.ts";
+import type { Settings } from "../model/settings/settings.ts";
+import type {
+  DisableSlurmRequest,
+  EnableSlurmRequest,
+  SlurmChangeResponse,
+  SlurmStatusResponse,
+} from "../model/slurm.ts";
+import { inspectImages, lackingControllerImage, versionProblems } from "../slurm/images.ts";
+import { nodeStates, type SlurmNodeState, unfinishedJobs } from "../slurm/queries.ts";
+import type { Author } from "../store/history-store.ts";
+import type { UseCaseDeps } from "./deps.ts";
+import { GroupUseCases } from "./groups.ts";
+import { NodeUseCases } from "./nodes.ts";
+
+type Deps = Pick<
+  UseCaseDeps,
+  "config" | "directory" | "inventory" | "catalog" | "tracker" | "slurm" | "running"
+>;
+
+type Edit = { author: Author; dryRun: boolean };
+
+const enabledPath = ["slurm", "enabled"];
+
+/** MUNGE's default key length. */
+const mungeKeyBytes = 128;
+
+/** Adds nodes to Slurm, removes them, and reports Slurm's state. */
+export class SlurmUseCases {
+  readonly #deps: Deps;
+  readonly #nodes: NodeUseCases;
+  readonly #groups: GroupUseCases;
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+    this.#nodes = new NodeUseCases(deps);
+    this.#groups = new GroupUseCases(deps);
+  }
+
+  /** The ranges `all` and `@GROUP` also cover nodes that are added later. */
+  async enable({ range, dryRun = false }: EnableSlurmRequest, author: Author): Promise<SlurmChangeResponse> {
+    const { directory, slurm, catalog } = this.#deps;
+    const nodes = nodesOfRange(range, directory);
+    const response = this.#response(nodes, (node) => !slurm.isMember(node), dryRun);
+    const ofMembers = inspectImages(
+      slurm.members().map((node) => slurm.imageOf(node)),
+      catalog,
+    );
+    const images = [...response.images, ...lackingControllerImage([...response.images, ...ofMembers])];
+    const [problem] = versionProblems(
+      [...images, ...ofMembers].map(({ reference }) => reference),
+      catalog,
+    );
+    if (problem !== undefined)
+      throw new AppError("conflict", problem, {
+        hint: "install one release of Slurm in all images, such as OpenHPC's or your own build",
+      });
+    const lines = await this.#setEnabled(range, true, { author, dryRun });
+    const allNodes = range === "all" || slurm.setup?.allNodes === true;
+    if (!dryRun && slurm.setup?.allNodes !== allNodes) {
+      await slurm.save({
+        allNodes,
+        mungeKey: slurm.setup?.mungeKey ?? randomBytes(mungeKeyBytes).toString("base64"),
+      });
+    }
+    return { ...response, images, lines };
+  }
+
+  async disable(
+    { range, force = false, dryRun = false }: DisableSlurmRequest,
+    author: Author,
+  ): Promise<SlurmChangeResponse> {
+    const { directory, slurm } = this.#deps;
+    const isComplete = range === undefined || range === "all";
+    const nodes = isComplete ? slurm.members() : nodesOfRange(range, directory);
+    if (!force)
+      await this.#checkNoJobs(
+        nodes.filter((node) => slurm.isMember(node)),
+        isComplete,
+      );
+    const response = this.#response(nodes, (node) => slurm.isMember(node), dryRun);
+    const edit = { author, dryRun };
+    if (!isComplete) return { ...response, lines: await this.#setEnabled(range, false, edit) };
+    const lines = await this.#unsetEverywhere(() => true, edit);
+    if (!dryRun) await slurm.save(undefined);
+    return { ...response, lines };
+  }
+
+  async status(): Promise<SlurmStatusResponse> {
+    const { config, slurm, tracker, catalog, running } = this.#deps;
+    if (slurm.setup === undefined) {
+      return {
+        enabled: false,
+        controller: { running: false, detail: "Slurm is disabled" },
+        nodes: [],
+        problems: [],
+      };
+    }
+    const supervisor = running()?.slurm;
+    let controller = supervisor?.status() ?? { running: false, detail: "no head is running" };
+    let states = new Map<string, SlurmNodeState>();
+    try {
+      if (supervisor !== undefined && controller.running) states = await nodeStates(supervisor.run);
+    } catch (error) {
+      controller = { running: false, detail: messageOf(error) };
+    }
+    const members = slurm.members();
+    const incomplete = inspectImages(
+      members.map((node) => slurm.imageOf(node)),
+      catalog,
+    ).filter(({ missingPackages }) => missingPackages.length > 0);
+    return {
+      enabled: true,
+      controller,
+      nodes: members.map((node) => ({
+        name: node.name,
+        phase: tracker.stateOf(node).phase,
+        ...states.get(node.name),
+      })),
+      problems: [
+        ...(slurm.confError === undefined || slurm.confError === controller.detail ? [] : [slurm.confError]),
+        ...incomplete.map(
+          ({ reference, architecture, missingPackages }) =>
+            `the image ${reference} (${architecture}) lacks the packages ${missingPackages.join(", ")}`,
+        ),
+        ...versionProblems(
+          members.map((node) => slurm.imageOf(node)),
+          catalog,
+        ),
+        ...(config.accounts.enabled
+          ? []
+          : ["accounts.enabled is false in the configuration, so Slurm knows only the image's users"]),
+      ],
+    };
+  }
+
+  #response(
+    nodes: readonly ClusterNode[],
+    changes: (node: ClusterNode) => boolean,
+    dryRun: boolean,
+  ): Omit<SlurmChangeResponse, "lines"> {
+    const { slurm, catalog, directory } = this.#deps;
+    const bootsImage = (node: ClusterNode): boolean => effectiveSettings(node, directory).boot !== "local";
+    const names = (wanted: boolean): string[] =>
+      nodes.filter((node) => (bootsImage(node) && changes(node)) === wanted).map(({ name }) => name);
+    const images = inspectImages(
+      nodes.filter(bootsImage).map((node) => slurm.imageOf(node)),
+      catalog,
+    );
+    return { dryRun, changed: names(true), unchanged: names(false), failed: [], images };
+  }
+
+  /** Sets `slurm.enabled` at the widest level that the range names. Returns the lines of the changes. */
+  async #setEnabled(range: string, value: boolean, edit: Edit): Promise<string[]> {
+    const { directory } = this.#deps;
+    if (range === "all") return await this.#unsetEverywhere((enabled) => enabled !== value, edit);
+    const set: SettingEdit = { op: "set", path: enabledPath, value };
+    const group = range.startsWith("@") ? directory.group(range.slice(1)) : undefined;
+    const differs = (node: ClusterNode): boolean =>
+      effectiveSettings(node, directory).slurm?.enabled !== value;
+    if (group === undefined)
+      return await this.#editNodes(nodesOfRange(range, directory).filter(differs), set, edit);
+    const lines =
+      group.settings?.slurm?.enabled === value ? [] : await this.#editGroup(group.name, set, edit);
+    // A node's own setting or a nearer group can override the group. A dry run sees only the former.
+    const overrides = (node: ClusterNode): boolean =>
+      edit.dryRun ? node.settings?.slurm?.enabled === !value : differs(node);
+    return [
+      ...lines,
+      ...(await this.#editNodes(nodesOfRange(range, directory).filter(overrides), set, edit)),
+    ];
+  }
+
+  async #unsetEverywhere(matches: (enabled: boolean) => boolean, edit: Edit): Promise<string[]> {
+    const { directory } = this.#deps;
+    const unset: SettingEdit = { op: "unset", path: enabledPath };
+    const isSet = ({ settings }: { settings?: Settings }): boolean =>
+      settings?.slurm?.enabled !== undefined && matches(settings.slurm.enabled);
+    const lines = await this.#editNodes(directory.nodes().filter(isSet), unset, edit);
+    for (const { name } of directory.groups().filter(isSet))
+      lines.push(...(await this.#editGroup(name, unset, edit)));
+    return lines;
+  }
+
+  async #editNodes(
+    nodes: readonly ClusterNode[],
+    change: SettingEdit,
+    { author, dryRun }: Edit,
+  ): Promise<string[]> {
+    if (nodes.length === 0) return [];
+    const range = foldNames(nodes.map(({ name }) => name));
+    return [...(await this.#nodes.update({ range, settingEdits: [change], dryRun }, author)).lines];
+  }
+
+  async #editGroup(name: string, change: SettingEdit, { author, dryRun }: Edit): Promise<string[]> {
+    return [...(await this.#groups.update({ name, settingEdits: [change], dryRun }, author)).lines];
+  }
+
+  /** @throws AppError("conflict") if jobs would be lost, or if that cannot be ruled out */
+  async #checkNoJobs(nodes: readonly ClusterNode[], includePending: boolean): Promise<void> {
+    const supervisor = this.#deps.running()?.slurm;
+    if (nodes.length === 0 || supervisor?.lacksImage === true) return;
+    const { running, detail } = supervisor?.status() ?? { running: false, detail: "no head is running" };
+    if (supervisor === undefined || !running) {
+      throw new AppError("conflict", `cannot check for Slurm jobs: ${detail}`, {
+        hint: "try again later, or force the change",
+      });
+    }
+    const names = new Set(nodes.map(({ name }) => name));
+    const jobs = (await unfinishedJobs(supervisor.run)).filter(
+      (job) => includePending || job.nodes.some((name) => names.has(name)),
+    );
+    if (jobs.length === 0) return;
+    throw new AppError("conflict", `${jobsOf(jobs.length)} in Slurm would be lost`, {
+      hint: "wait for the jobs (provision drain), cancel them with scancel, or force the change",
+    });
+  }
+}

@@ -1,0 +1,132 @@
+import { hash, randomBytes } from "node:crypto";
+import { naturalOrder } from "../../common/natural-order.ts";
+import { type Clock, systemClock } from "../lib/clock.ts";
+import { AppError } from "../lib/errors.ts";
+import { exceedsLimit, limits } from "../lib/limits.ts";
+import type { Caller, NewTokenResponse, Role, TokenResponse } from "../model/access.ts";
+import type { StoredToken } from "../store/token-store.ts";
+import type { UseCaseDeps } from "./deps.ts";
+
+export type AddTokenRequest = { name: string; role: Role; lifetimeSeconds?: number; dryRun?: boolean };
+
+const daySeconds = 86_400;
+const defaultLifetimeSeconds = 90 * daySeconds;
+/** The time of the last use is written at most this often. */
+const lastUseStepMs = 600_000;
+
+/** Creates, lists, revokes and verifies API tokens. */
+export class TokenUseCases {
+  readonly #store: UseCaseDeps["tokenStore"];
+  readonly #clock: Clock;
+  #pending: Promise<unknown> = Promise.resolve();
+
+  constructor({ tokenStore }: Pick<UseCaseDeps, "tokenStore">, clock: Clock = systemClock) {
+    this.#store = tokenStore;
+    this.#clock = clock;
+  }
+
+  /** Creates a token and returns its secret, which cannot be retrieved later. @throws AppError */
+  add(request: AddTokenRequest, createdBy: string): Promise<NewTokenResponse> {
+    const { name, role, lifetimeSeconds = defaultLifetimeSeconds, dryRun = false } = request;
+    return this.#exclusive(async () => {
+      this.#validate(name, lifetimeSeconds);
+      const secret = `prv_${randomBytes(32).toString("base64url")}`;
+      const createdAtMs = this.#clock.nowMs();
+      const expiresAtMs = createdAtMs + lifetimeSeconds * 1000;
+      const token = { name, role, createdAtMs, createdBy, expiresAtMs, digest: digestOf(secret) };
+      if (dryRun) return { ...this.#response(token), dryRun };
+      await this.#store.add(token);
+      return { ...this.#response(token), dryRun, secret };
+    });
+  }
+
+  /** Returns all tokens by name, including expired ones. */
+  list(): TokenResponse[] {
+    return this.#store
+      .all()
+      .map((token) => this.#response(token))
+      .toSorted((one, other) => naturalOrder(one.name, other.name));
+  }
+
+  /** Revokes a token. @throws AppError("not-found") */
+  remove(name: string, dryRun = false): Promise<TokenResponse & { dryRun: boolean }> {
+    return this.#exclusive(async () => {
+      const token = this.#named(name);
+      if (token === undefined)
+        throw new AppError("not-found", `there is no token ${name}`, { hint: "provision list-tokens" });
+      if (!dryRun) await this.#store.remove(token);
+      return { ...this.#response(token), dryRun };
+    });
+  }
+
+  /** Returns the caller that a secret identifies. @throws AppError("unauthenticated") */
+  authenticate(secret: string): Caller {
+    const token = this.#store.byDigest(digestOf(secret));
+    if (token === undefined)
+      throw new AppError("unauthenticated", "the token is invalid or has been removed");
+    const nowMs = this.#clock.nowMs();
+    if (token.expiresAtMs <= nowMs)
+      throw new AppError("unauthenticated", `the token ${token.name} has expired`, {
+        hint: "create a new one on the head with provision add-token",
+      });
+    // A database that cannot be written must not lock callers out. `status` reports that failure.
+    if (nowMs - (token.lastUsedAtMs ?? 0) >= lastUseStepMs)
+      this.#store.markUsed(token, nowMs).catch(() => undefined);
+    return { name: callerName(token), role: token.role };
+  }
+
+  /** Returns a check that fails once the caller's token has expired or been removed. It always passes for a local user. */
+  validityOf(caller: Caller): () => boolean {
+    const digest = this.#store.all().find((token) => callerName(token) === caller.name)?.digest;
+    return () =>
+      digest === undefined || (this.#store.byDigest(digest)?.expiresAtMs ?? 0) > this.#clock.nowMs();
+  }
+
+  #validate(name: string, lifetimeSeconds: number): void {
+    const faults = [];
+    if (!/^[A-Za-z0-9][\w.@-]{0,62}$/.test(name))
+      faults.push({
+        path: ["name"],
+        message:
+          "expected 1 to 63 letters, digits or the characters . _ @ -, starting with a letter or digit",
+      });
+    if (!(lifetimeSeconds >= 1 && lifetimeSeconds <= limits.tokenDays * daySeconds))
+      faults.push({
+        path: ["lifetimeSeconds"],
+        message: `must be from 1 second to ${limits.tokenDays} days`,
+      });
+    if (faults.length > 0) throw new AppError("invalid", "cannot add the token", { faults });
+    if (this.#named(name) !== undefined)
+      throw new AppError("conflict", `the token ${name} already exists`, {
+        hint: `choose another name, or run provision remove-token ${name}`,
+      });
+    if (this.#store.all().length >= limits.tokens)
+      throw new AppError("conflict", `the number of tokens ${exceedsLimit(limits.tokens, "tokens")}`, {
+        hint: "provision list-tokens",
+      });
+  }
+
+  #named(name: string): StoredToken | undefined {
+    return this.#store.all().find((token) => token.name === name);
+  }
+
+  #response(stored: StoredToken): TokenResponse {
+    const { digest: _, ...token } = stored;
+    return { ...token, expired: token.expiresAtMs <= this.#clock.nowMs() };
+  }
+
+  #exclusive<T>(change: () => Promise<T>): Promise<T> {
+    const result = this.#pending.then(change);
+    this.#pending = result.catch(() => undefined);
+    return result;
+  }
+}
+
+function callerName({ name }: StoredToken): string {
+  return `${name} (token)`;
+}
+
+/** A secret has 256 random bits, so a fast hash without a salt is enough. */
+function digestOf(secret: string): string {
+  return hash("sha256", secret);
+}

@@ -1,0 +1,94 @@
+import { BackupUseCases } from "./backups.ts";
+import { ClusterUseCases } from "./cluster.ts";
+import { ConsoleUseCases } from "./consoles.ts";
+import type { UseCaseDeps } from "./deps.ts";
+import { DiagnoseUseCases } from "./diagnose.ts";
+import { DiscoveryUseCases } from "./discovery.ts";
+import { DiskWipeUseCases } from "./disk-wipes.ts";
+import { EventUseCases } from "./events.ts";
+import { GroupUseCases } from "./groups.ts";
+import { HttpServiceUseCases } from "./http-services.ts";
+import { ImageUseCases } from "./images.ts";
+import { InventoryQueryUseCases } from "./inventory-queries.ts";
+import { JobRuleUseCases } from "./job-rules.ts";
+import { LeaseUseCases } from "./leases.ts";
+import { LoginUseCases } from "./logins.ts";
+import { MetricsUseCases } from "./metrics/metrics.ts";
+import { NodeLogUseCases } from "./node-logs.ts";
+import { NodeUseCases } from "./nodes.ts";
+import { PowerTargets } from "./power-targets.ts";
+import { PowerUseCases } from "./power.ts";
+import { RackUseCases } from "./rack.ts";
+import { RenderUseCases } from "./render.ts";
+import { RunningJobUseCases } from "./running-jobs.ts";
+import { SlurmUseCases } from "./slurm.ts";
+import { SnapshotUseCases } from "./snapshots.ts";
+import { StatusUseCases } from "./status.ts";
+import { StoredDataUseCases } from "./stored-data.ts";
+import { TokenUseCases } from "./tokens.ts";
+
+/** Every use case of the head. Services take and return typed values and know nothing of flags, HTTP or terminals. */
+export type UseCases = {
+  nodes: NodeUseCases;
+  groups: GroupUseCases;
+  frontend: HttpServiceUseCases;
+  cluster: ClusterUseCases;
+  queries: InventoryQueryUseCases;
+  status: StatusUseCases;
+  rack: RackUseCases;
+  runningJobs: RunningJobUseCases;
+  logins: LoginUseCases;
+  diagnose: DiagnoseUseCases;
+  render: RenderUseCases;
+  images: ImageUseCases;
+  jobRules: JobRuleUseCases;
+  power: PowerUseCases;
+  consoles: ConsoleUseCases;
+  slurm: SlurmUseCases;
+  diskWipes: DiskWipeUseCases;
+  leases: LeaseUseCases;
+  discovery: DiscoveryUseCases;
+  events: EventUseCases;
+  nodeLogs: NodeLogUseCases;
+  snapshots: SnapshotUseCases;
+  backups: BackupUseCases;
+  storedData: StoredDataUseCases;
+  tokens: TokenUseCases;
+  metrics: MetricsUseCases;
+};
+
+export function createUseCases(deps: UseCaseDeps): UseCases {
+  const leases = new LeaseUseCases(deps);
+  const powerTargets = new PowerTargets(deps);
+  const power = new PowerUseCases(deps, powerTargets);
+  const status = new StatusUseCases(deps, leases);
+  const tokens = new TokenUseCases(deps);
+  return {
+    nodes: new NodeUseCases(deps),
+    groups: new GroupUseCases(deps),
+    frontend: new HttpServiceUseCases(deps),
+    cluster: new ClusterUseCases(deps),
+    queries: new InventoryQueryUseCases(deps),
+    diagnose: new DiagnoseUseCases(deps, power),
+    status,
+    rack: new RackUseCases(deps),
+    runningJobs: new RunningJobUseCases(deps),
+    logins: new LoginUseCases(status, tokens),
+    render: new RenderUseCases(deps),
+    images: new ImageUseCases(deps),
+    jobRules: new JobRuleUseCases(deps),
+    power,
+    consoles: new ConsoleUseCases(deps, powerTargets),
+    slurm: new SlurmUseCases(deps),
+    diskWipes: new DiskWipeUseCases(deps),
+    leases,
+    discovery: new DiscoveryUseCases(deps),
+    events: new EventUseCases(deps),
+    nodeLogs: new NodeLogUseCases(deps),
+    snapshots: new SnapshotUseCases(deps),
+    backups: new BackupUseCases(deps),
+    storedData: new StoredDataUseCases(deps),
+    metrics: new MetricsUseCases(deps),
+    tokens,
+  };
+}
