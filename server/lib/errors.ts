@@ -1,5 +1,7 @@
 import { limits } from "./limits.ts";
 
+export { errnoOf, messageOf, orUndefined } from "../../common/errors.ts";
+
 /** The category of an error. The tables below map each code to an HTTP status and an exit status. */
 export type ErrorCode =
   | "invalid" // a value from outside is wrong; `faults` lists each
@@ -139,17 +141,6 @@ export class DecodeError extends Error {
     this.code = code;
     this.offset = offset;
   }
-}
-
-/** Returns the message of any thrown value. */
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}
-
-/** The errno name (`ENOENT`, `EADDRINUSE`) of a system error, if it is one. */
-export function errnoOf(error: unknown): string | undefined {
-  if (error instanceof Error && "code" in error && typeof error.code === "string") return error.code;
-  return undefined;
 }
 
 /** Returns the result of `read`, or undefined if it throws a DecodeError. */
