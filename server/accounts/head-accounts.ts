@@ -6,7 +6,7 @@ import { type Accounts, noAccounts } from "../../common/accounts.ts";
 import type { Config } from "../config/config.ts";
 import { errnoOf, messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
-import type { ComponentStatus } from "../model/responses.ts";
+import type { ComponentStatus } from "../model/responses/head.ts";
 import { fileVersion } from "../os/file-version.ts";
 import { type Database, localAccountFiles, nssService, nsswitchFile, servicesOf } from "./nss.ts";
 import { emptyService, readService, type ServiceAccounts } from "./read-service.ts";

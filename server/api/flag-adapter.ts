@@ -1,13 +1,8 @@
 import { inTextNotation } from "../inventory/per-node.ts";
 import { ErrorList, type Report } from "../inventory/validate/report.ts";
 import { AppError, type ValidationError } from "../lib/errors.ts";
-import type {
-  AddNodesRequest,
-  ChangeResponse,
-  ChangeResult,
-  GroupRequest,
-  UpdateNodesRequest,
-} from "../model/change-requests.ts";
+import type { AddNodesRequest, GroupRequest, UpdateNodesRequest } from "../model/change-requests.ts";
+import type { ChangeResponse, ChangeResult } from "../model/responses/changes.ts";
 import { inventoryReason, rejection, summarizeErrors } from "../model/inventory-errors.ts";
 import { pathText } from "../model/settings/path.ts";
 import {

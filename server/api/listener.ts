@@ -7,7 +7,7 @@ import { createBoundedServer, defaultConnectionLimits } from "../http/server.ts"
 import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
 import { limits } from "../lib/limits.ts";
 import type { Log } from "../lib/log.ts";
-import type { ListenerStatus } from "../model/responses.ts";
+import type { ListenerStatus } from "../model/responses/head.ts";
 import { type KeyPair, readKeyPair } from "../system/api-certificate.ts";
 
 const defaultPort = 8470;

@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { provisionVersion } from "../paths.ts";
-import { problemContentType, problemSchema } from "./problem-details.ts";
+import { problemContentType } from "./problem-details.ts";
+import { problemSchema } from "../model/responses/problems.ts";
 import { apiPrefix, type ParsedRouteKey, parseRouteKey } from "./route-key.ts";
 import type { Route } from "./route.ts";
 

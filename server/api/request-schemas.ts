@@ -1,15 +1,6 @@
 import { z } from "zod";
 import { AppError } from "../lib/errors.ts";
-import { imageArchitectures } from "../model/image-architecture.ts";
-import type { ApplyRequest, PlanRequest, RollbackRequest } from "../model/plan-responses.ts";
-import type {
-  CollectImagesRequest,
-  PromoteImageRequest,
-  RemoveImageRequest,
-  RollbackImageRequest,
-} from "../model/responses.ts";
-import type { JobRulesRequest } from "../model/job-rules.ts";
-import type { WipeDisksRequest } from "../model/wipe-orders.ts";
+import { dryRun } from "../model/requests.ts";
 import type { AddNodesFlags, GroupFlags, UpdateNodesFlags } from "./flag-requests.ts";
 
 // Parameters of the versioned routes.
@@ -61,7 +52,6 @@ export const namePathSchema = z.object({ name: z.string() });
 
 const text = z.string().max(100_000);
 const texts = z.array(text).max(10_000);
-export const dryRun = z.boolean().exactOptional().describe("Validate and report, but change nothing.");
 const settings = {
   image: text.exactOptional(),
   loader: text.exactOptional(),
@@ -76,22 +66,6 @@ const identifiers = {
   clientIds: texts.exactOptional(),
   relayPort: text.exactOptional(),
 };
-
-export const wipeFields = { disks: texts.exactOptional(), cancel: z.boolean().exactOptional(), dryRun };
-
-export const wipeRequestSchema: z.ZodType<WipeDisksRequest> = z.strictObject({ node: text, ...wipeFields });
-
-export const jobRulesRequestSchema: z.ZodType<JobRulesRequest> = z.strictObject({
-  range: text,
-  change: z.discriminatedUnion("kind", [
-    z.strictObject({ kind: z.literal(["drain", "reboot"]), now: z.boolean() }),
-    z.strictObject({ kind: z.literal(["undrain", "cancel-reboot"]) }),
-    z.strictObject({ kind: z.literal("block") }),
-    z.strictObject({ kind: z.literal("unblock") }),
-    z.strictObject({ kind: z.literal("limit"), limit: z.int().min(0).nullable() }),
-  ]),
-  dryRun,
-});
 
 export const addNodesFlagsSchema: z.ZodType<AddNodesFlags> = z.strictObject({
   range: text,
@@ -118,51 +92,6 @@ export const groupFlagsSchema: z.ZodType<GroupFlags> = z.strictObject({
   groups: texts.exactOptional(),
   unset: texts.exactOptional(),
   ...settings,
-});
-
-/** Limits a request about an image to one of its architectures. */
-export const architecture = z.enum(imageArchitectures).exactOptional();
-
-export const promoteImageSchema: z.ZodType<PromoteImageRequest> = z.strictObject({
-  reference: text,
-  tag: text.exactOptional(),
-  architecture,
-  dryRun,
-});
-
-export const rollbackImageSchema: z.ZodType<RollbackImageRequest> = z.strictObject({
-  name: text,
-  tag: text.exactOptional(),
-  architecture,
-  dryRun,
-});
-
-export const removeImageSchema: z.ZodType<RemoveImageRequest> = z.strictObject({
-  reference: text,
-  architecture,
-  dryRun,
-});
-
-export const collectImagesSchema: z.ZodType<CollectImagesRequest> = z.strictObject({
-  name: text.exactOptional(),
-  keep: z.int().min(0).max(10_000).exactOptional(),
-  dryRun,
-});
-
-/** The YAML parser checks the size. */
-const wholeText = z.string();
-const confirmed = { plan: text.exactOptional(), force: z.boolean().exactOptional() };
-
-const clusterFile = { text: wholeText, file: text, merge: z.boolean().exactOptional() };
-
-export const planRequestSchema: z.ZodType<PlanRequest> = z.strictObject(clusterFile);
-
-export const applySchema: z.ZodType<ApplyRequest> = z.strictObject({ ...clusterFile, ...confirmed });
-
-export const rollbackSchema: z.ZodType<RollbackRequest> = z.strictObject({
-  to: z.int("expected a change number from the history").min(0, "the change number must be 0 or greater"),
-  ...confirmed,
-  dryRun,
 });
 
 /** A `temporary` backup is for the client to copy elsewhere and delete. */

@@ -5,7 +5,7 @@ import { text } from "node:stream/consumers";
 import { type Method, parseRouteKey } from "../api/route-key.ts";
 import type { EventRouteKey, JsonRouteKey, RequestArguments, RouteResponse } from "../api/routes.ts";
 import { AppError, errnoOf, type ErrorCode, exitStatusOf } from "../lib/errors.ts";
-import type { ProblemDetails, ProblemResponse } from "../model/responses.ts";
+import type { ProblemDetails, ProblemResponse } from "../model/responses/problems.ts";
 import { socketProblem } from "./output/problem.ts";
 import type { RemoteHead } from "./remote-head.ts";
 

@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { formatTime } from "../../common/time.ts";
 import type { ApiConfig } from "../config/config.ts";
 import { AppError, errnoOf } from "../lib/errors.ts";
-import type { ListenerStatus } from "../model/responses.ts";
+import type { ListenerStatus } from "../model/responses/head.ts";
 import { readKeyPair } from "../system/api-certificate.ts";
 import { type Check, fail, ok, warn } from "./check.ts";
 

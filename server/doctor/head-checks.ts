@@ -2,7 +2,7 @@ import type { Config } from "../config/config.ts";
 import { debianLoaderDirectories, grub, loaderImage, placesOfLoader, pxelinux, shim } from "../model/arch.ts";
 import { addressCommand, type MachineNetwork, machineFaults } from "../config/machine.ts";
 import { type AppError, type ErrorDetail, messageOf } from "../lib/errors.ts";
-import type { ComponentStatus, StatusResponse, StoredProblem } from "../model/responses.ts";
+import type { ComponentStatus, StatusResponse, StoredProblem } from "../model/responses/head.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { rivalAmong } from "../net/port-rivals.ts";
 import type { UdpListener } from "../net/udp-listeners.ts";

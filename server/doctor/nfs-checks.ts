@@ -1,6 +1,6 @@
 import type { Config } from "../config/config.ts";
 import { exportObstacle } from "../config/export-directory.ts";
-import type { ComponentStatus } from "../model/responses.ts";
+import type { ComponentStatus } from "../model/responses/head.ts";
 import { type Check, fail, ok, warn } from "./check.ts";
 
 /** Warns if NFS gives access to more than the nodes need. `part` is the NFS server's status, if the head is running. */

@@ -1,7 +1,7 @@
 import type { Config } from "../config/config.ts";
 import { systemResolvers } from "../dns/system-resolvers.ts";
 import { formatSubnet } from "../lib/ipv4.ts";
-import type { ComponentStatus } from "../model/responses.ts";
+import type { ComponentStatus } from "../model/responses/head.ts";
 import { droppingChains } from "../nat/kernel.ts";
 import { findServerProgram } from "../system/server-programs.ts";
 import { type Check, fail, ok, warn } from "./check.ts";

@@ -1,4 +1,4 @@
-import type { BackendResponse, BackendState } from "../model/http-service.ts";
+import type { BackendResponse, BackendState } from "../model/responses/services.ts";
 import type { NodeUsage } from "./batch-load.ts";
 import { type Listener, proxyName, type ServerEntry, serverOptions } from "./haproxy-config.ts";
 import type { ServerStatus } from "./runtime-api.ts";

@@ -1,10 +1,11 @@
 import { messageOf, type ValidationError } from "../lib/errors.ts";
 import type { Directory } from "../model/directory.ts";
-import type { HttpService, ServiceResponse } from "../model/http-service.ts";
+import type { HttpService } from "../model/http-service.ts";
+import type { ServiceResponse } from "../model/responses/services.ts";
 import type { JobRules } from "../model/job-rules.ts";
 import { existingNodesOfRange } from "../model/node-lookup.ts";
 import type { ClusterNode } from "../model/node.ts";
-import type { ComponentStatus } from "../model/responses.ts";
+import type { ComponentStatus } from "../model/responses/head.ts";
 import { runtimeCommands, serverEntries, weighBackends, type WeightedBackend } from "./backends.ts";
 import { nextUsage, type NodeUsage } from "./batch-load.ts";
 import { nodeIdOfServer, serverName } from "./haproxy-config.ts";

@@ -1,9 +1,5 @@
-import {
-  type BackendResponse,
-  type HttpService,
-  parseListen,
-  type ServiceResponse,
-} from "../model/http-service.ts";
+import { type HttpService, parseListen } from "../model/http-service.ts";
+import type { BackendResponse, ServiceResponse } from "../model/responses/services.ts";
 import { describeBackend, type WeightedBackend } from "./backends.ts";
 import { nodeIdOfServer } from "./haproxy-config.ts";
 import type { ServerStatus } from "./runtime-api.ts";

@@ -13,7 +13,7 @@ import type { LoadLink } from "../frontend/load-link.ts";
 import type { Clock } from "../lib/clock.ts";
 import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
-import type { ComponentStatus } from "../model/responses.ts";
+import type { ComponentStatus } from "../model/responses/head.ts";
 import { decideRestart } from "../nfs/restart-policy.ts";
 import { pinnedNode } from "../paths.ts";
 import type { Registry } from "../trust/registry.ts";

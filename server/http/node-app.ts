@@ -1,7 +1,7 @@
 import type { IncomingMessage, RequestListener, Server } from "node:http";
 import express, { type Express } from "express";
 import { AppError } from "../lib/errors.ts";
-import type { ComponentStatus } from "../model/responses.ts";
+import type { ComponentStatus } from "../model/responses/head.ts";
 import { bootHandler, type BootHandlerDeps } from "./boot/boot-handler.ts";
 import { ConnectionGate } from "./connection-gate.ts";
 import { FileCache, type FileCacheLimits } from "./boot/file-cache.ts";

@@ -1,7 +1,7 @@
 import type { ErrorRequestHandler, Response } from "express";
 import { AppError, httpStatusOf, messageOf, toErrorDetail } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
-import type { ProblemResponse } from "../model/responses.ts";
+import type { ProblemResponse } from "../model/responses/problems.ts";
 
 /** Errors as JSON, for the command line and the agents. */
 export function problemHandler(log: Log): ErrorRequestHandler {

@@ -4,7 +4,7 @@ import { foldNames } from "../../common/fold-names.ts";
 import type { Clock } from "../lib/clock.ts";
 import { AppError, errnoOf } from "../lib/errors.ts";
 import { hostArchitecture, type ImageArchitecture, imageArchitectures } from "../model/image-architecture.ts";
-import type { ImageChangeResponse as ImageChange } from "../model/responses.ts";
+import type { ImageChangeResponse as ImageChange } from "../model/responses/images.ts";
 import type { ImageCatalog, ImageUsers, ImageVersion } from "../model/image.ts";
 import { currentTag, imageNameOf, isTagName, parseReference } from "../model/image-reference.ts";
 import { nearestName } from "../model/nearest-name.ts";

@@ -1,7 +1,7 @@
 import { optionText } from "../dhcp/option-text.ts";
 import { clientIdText, relayPortText } from "../model/machine-identity.ts";
 import type { Group } from "../model/node.ts";
-import type { PlannedChange } from "../model/plan-responses.ts";
+import type { PlannedChange } from "../model/responses/changes.ts";
 import { hiddenText } from "../model/settings/hidden.ts";
 import { type OwnSetting, ownSettings } from "../model/settings/own.ts";
 import { parsePath, shapeAt } from "../model/settings/path.ts";

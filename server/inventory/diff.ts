@@ -2,7 +2,7 @@ import { optionNameAndText } from "../dhcp/option-text.ts";
 import type { HttpService } from "../model/http-service.ts";
 import { clientIdText, relayPortText } from "../model/machine-identity.ts";
 import type { DhcpOption, Group } from "../model/node.ts";
-import type { PlannedChange, ValueChange } from "../model/plan-responses.ts";
+import type { PlannedChange, ValueChange } from "../model/responses/changes.ts";
 import { hiddenText, isSecret } from "../model/settings/hidden.ts";
 import { pathText, shapeAt } from "../model/settings/path.ts";
 import type { Settings } from "../model/settings/settings.ts";

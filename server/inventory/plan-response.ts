@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { AppError } from "../lib/errors.ts";
 import { mapInSteps, sortInSteps, type Steps } from "../lib/steps.ts";
 import { namesText } from "../model/names-text.ts";
-import type { PlanResponse, PlannedChange } from "../model/plan-responses.ts";
+import type { PlanResponse, PlannedChange } from "../model/responses/changes.ts";
 import type { Directory } from "../model/directory.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
 import { inherited } from "../model/inherited.ts";

@@ -1,8 +1,10 @@
 import { chmodSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { renderConfigFile } from "../config/template.ts";
 import { AppError } from "../lib/errors.ts";
-import type { EventResponse, NodeResponse, StatusResponse } from "../model/responses.ts";
-import type { ChangeResponse } from "../model/change-requests.ts";
+import type { EventResponse } from "../model/responses/events.ts";
+import type { StatusResponse } from "../model/responses/head.ts";
+import type { NodeResponse } from "../model/responses/nodes.ts";
+import type { ChangeResponse } from "../model/responses/changes.ts";
 import { prepareAccounts, withMount } from "./accounts.ts";
 import { labNetwork } from "./addresses.ts";
 import type { LabAddresses } from "./lab-subnet.ts";

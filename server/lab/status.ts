@@ -1,4 +1,5 @@
-import type { EventResponse, NodeResponse } from "../model/responses.ts";
+import type { EventResponse } from "../model/responses/events.ts";
+import type { NodeResponse } from "../model/responses/nodes.ts";
 import { type BootStep, bootSteps, type Phase, stepIndex } from "../model/phase.ts";
 import type { ImageArchitecture } from "../model/image-architecture.ts";
 import { portsToBoot } from "./boot-loader.ts";

@@ -14,22 +14,6 @@ export type Role = (typeof roles)[number];
 /** The authenticated sender of a request. The history records `name`. */
 export type Caller = { name: string; role: Role };
 
-/** An API token without its secret. */
-export type ApiToken = {
-  name: string;
-  role: Role;
-  createdAtMs: number;
-  createdBy: string;
-  expiresAtMs: number;
-  /** Accurate to ten minutes. Absent if the token was never used. */
-  lastUsedAtMs?: number;
-};
-
-export type TokenResponse = ApiToken & { expired: boolean };
-
-/** `secret` is returned only once, and not in a dry run. */
-export type NewTokenResponse = TokenResponse & { dryRun: boolean; secret?: string };
-
 /** Returns true if the caller's role includes `needed`. An unknown role on either side gives false. */
 export function hasRole(caller: Pick<Caller, "role">, needed: Role): boolean {
   return roles.includes(needed) && roles.indexOf(caller.role) >= roles.indexOf(needed);

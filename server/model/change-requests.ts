@@ -1,9 +1,7 @@
 import { z } from "zod";
-import type { Reason } from "../lib/errors.ts";
 import { readIpv4, readMac } from "../lib/read-address.ts";
 import { loaderKinds } from "./arch.ts";
 import { parseClientId, parseStoredRelayPort, parseUuid } from "./machine-identity.ts";
-import type { PlannedChange } from "./plan-responses.ts";
 import { settingsSchema } from "./settings/schema.ts";
 import type { Settings } from "./settings/settings.ts";
 
@@ -129,21 +127,3 @@ export type RemoveGroupRequest = z.output<typeof removeGroupSchema>;
 
 export type CommonFields = Omit<GroupRequest, "name">;
 export type NodeFields = Omit<AddNodesRequest, "fromDiscovered">;
-
-/** The result of a change or a dry run. `failed` has entries only if the change succeeded for other nodes of the range. */
-export type ChangeResponse = {
-  dryRun: boolean;
-  /** The names of the changed items, in the order of the range. */
-  changed: readonly string[];
-  /** The names of the items that already had the requested values. */
-  unchanged: readonly string[];
-  failed: readonly { name: string; message: string }[];
-  /** One line of text for each change, such as `n001: ip 10.0.1.1 -> 10.0.1.9`. */
-  lines: readonly string[];
-};
-
-/** The result of a change to nodes or groups. `changes` has the old and new values, except the content of files. */
-export type ChangeResult = Omit<ChangeResponse, "failed"> & {
-  failed: readonly { name: string; message: string; reason: Reason }[];
-  changes: readonly PlannedChange[];
-};

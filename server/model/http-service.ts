@@ -1,24 +1,9 @@
 import { readIpv4 } from "../lib/read-address.ts";
 import { parseIpv6 } from "../lib/ipv6.ts";
+import type { ServiceResponse } from "./responses/services.ts";
 
 /** An HTTP service of the front end: HAProxy on the head accepts its requests and distributes them over nodes. */
-export type HttpService = {
-  name: string;
-  /** The node range that selects the backends. It is evaluated again after every change to the inventory. */
-  nodes: string;
-  /** TCP port of the web server on each node. */
-  port: number;
-  /** Where the head listens: `:80`, `192.0.2.1:80` or `[::]:80`. */
-  listen: string;
-  /** Path of the health check, which must return 2xx or 3xx. Absent: `/` must return a status below 500. */
-  check?: string;
-  /** Path on the head of the PEM certificate chain. Absent: plain HTTP. */
-  certificate?: string;
-  /** Path on the head of the PEM private key. Absent: the key is in the certificate file. */
-  key?: string;
-  /** How long a backend or a client may stay silent during a request. */
-  timeoutSeconds?: number;
-};
+export type HttpService = Omit<ServiceResponse, "state" | "problem" | "requestsPerSecond" | "backends">;
 
 /** A service as specified in a request or a cluster file, before validation. */
 export type DescribedService = Pick<HttpService, "name"> & Partial<HttpService>;
@@ -58,40 +43,3 @@ export function endpointsOverlap(one: Endpoint, other: Endpoint): boolean {
 export function isCheckPath(text: string): boolean {
   return text.length <= 1000 && /^\/(?:[\w\-.~!$&()*+,;=:@/?]|%[0-9a-f]{2})*$/i.test(text);
 }
-
-/**
- * - `up`: passes its health check and receives requests.
- * - `busy`: healthy, but receives no requests because of batch load.
- * - `starting`: not checked yet.
- * - `down`: fails its health check.
- * - `draining`: receives no new requests and still has open connections. `drained`: has none.
- * - `unknown`: HAProxy does not serve it.
- */
-export const backendStates = ["up", "busy", "starting", "down", "draining", "drained", "unknown"] as const;
-export type BackendState = (typeof backendStates)[number];
-
-export type BackendResponse = {
-  node: string;
-  address: string;
-  state: BackendState;
-  /** Share of requests relative to the other backends, 0 to 100. */
-  weight: number;
-  requestsPerSecond: number;
-  /** Requests and upgraded connections in progress. */
-  connections: number;
-  /** Requests since HAProxy was started or reloaded. */
-  requests: number;
-  /** Percentage of the spare CPU capacity that batch work takes. Absent: gossip has no recent load of the node. */
-  batchLoad?: number;
-  /** Why the health check fails. */
-  detail?: string;
-};
-
-export type ServiceResponse = HttpService & {
-  /** `degraded`: it has a `problem` or a backend that is down. `down`: no backend receives requests. `stopped`: nothing listens. */
-  state: "up" | "degraded" | "down" | "stopped";
-  /** The reason why HAProxy does not serve the service as configured. */
-  problem?: string;
-  requestsPerSecond: number;
-  backends: readonly BackendResponse[];
-};

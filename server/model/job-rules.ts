@@ -1,59 +1,17 @@
 import { AppError } from "../lib/errors.ts";
 import type { JobsReport, RebootReport } from "../../common/contract.ts";
 import type { Phase } from "./phase.ts";
-
-/** A drain stops new remote jobs; with `evicts`, it also stops running ones. `by` is the user who requested it at `atMs`. */
-type Drain = { atMs: number; by: string; evicts: boolean };
+import type { JobRulesChange } from "./requests.ts";
+import type { NodeJobsResponse } from "./responses/jobs.ts";
 
 /** The administrator's rules for remote jobs on a node. Without rules, the node accepts as many as it has capacity for. */
-export type JobRules = {
-  /** The node is being taken out of service. */
-  drained?: Drain;
-  /** The node is drained for the rest of this boot. It reboots once all jobs that run on it or were started from it have finished. */
-  rebooting?: Drain;
-  /** The node runs only the jobs of its local users. */
-  blocked?: true;
-  /** The maximum number of remote jobs. */
-  limit?: number;
-};
-
-export type JobRulesChange =
-  | { kind: "drain"; now: boolean }
-  | { kind: "reboot"; now: boolean }
-  | { kind: "cancel-reboot" }
-  | { kind: "undrain" }
-  | { kind: "block" }
-  | { kind: "unblock" }
-  /** A `limit` of null removes the limit. */
-  | { kind: "limit"; limit: number | null };
-
-export type JobRulesRequest = { range: string; change: JobRulesChange; dryRun?: boolean };
+export type JobRules = Pick<NodeJobsResponse, "drained" | "rebooting" | "blocked" | "limit">;
 
 /** The largest number of remote jobs that fits in a gossip entry (agent/gossip/entry.ts). */
 export const mostGuestJobs = 1023;
 
 /** The job data in a node's latest report since its rules changed. `jobs` is absent if the agent does not run jobs. */
 export type HeardJobs = { jobs?: JobsReport };
-
-/** A node's job rules and remote job counts, as returned by the API. */
-export type NodeJobsResponse = JobRules & {
-  /** The number of remote jobs in the node's latest report. Absent if the node has not reported it. */
-  guests?: number;
-  /** The open HTTP service connections of a node that is draining or will reboot. Absent once the front end no longer uses it. */
-  connections?: number;
-  /** Set for a drained node. True if no remote job runs on it and none can start. */
-  settled?: boolean;
-  /** The Slurm jobs that a drain or reboot waits for; `unknown` until Slurm has responded. Absent if there are none. */
-  slurmJobs?: number | "unknown";
-  /** The progress of a pending reboot. Set once the node has acknowledged the request. */
-  reboot?: RebootReport;
-};
-
-/** `running` is true if a head is running and can notify the nodes. `bootId` identifies the node's last recorded boot. */
-export type JobStatusResponse = {
-  running: boolean;
-  nodes: readonly (NodeJobsResponse & { name: string; phase: Phase; bootId?: number })[];
-};
 
 /** Returns the rules after a change, or the same object if nothing changes. */
 export function changedRules(

@@ -1,22 +1,7 @@
-/** One entry of a node's systemd journal. All text comes from the node and can contain control characters. */
-export type JournalEntry = {
-  /** Increases with each entry of a node, also across its boots. */
-  sequence: number;
-  /** The time of the entry according to the node's clock. */
-  atMs: number;
-  /** The kernel's boot ID. */
-  boot: string;
-  /** An index into `priorityNames`. */
-  priority: number;
-  /** The program that wrote the entry. */
-  identifier: string;
-  pid?: number;
-  /** The systemd unit that the entry comes from or is about. */
-  unit?: string;
-  message: string;
-};
+import type { LogEntryResponse } from "./responses/logs.ts";
 
-export type LogEntryResponse = JournalEntry & { node: string };
+/** One entry of a node's systemd journal. All text comes from the node and can contain control characters. */
+export type JournalEntry = Omit<LogEntryResponse, "node">;
 
 /** The levels of syslog(3), most severe first. */
 export const priorityNames = ["emerg", "alert", "crit", "err", "warning", "notice", "info", "debug"] as const;

@@ -2,6 +2,7 @@ import type { Ipv4 } from "../lib/ipv4.ts";
 import type { Mac } from "../lib/mac.ts";
 import type { LoaderKind } from "./arch.ts";
 import type { ClientId, Identifier, RelayPort, Uuid } from "./machine-identity.ts";
+import type { DiscoveredMachineResponse, LeaseResponse } from "./responses/leases.ts";
 import type { Settings } from "./settings/settings.ts";
 
 /** A node in the inventory. */
@@ -55,34 +56,12 @@ export type Group = {
 export type DhcpOption = { code: number; value: Uint8Array };
 
 /** A machine that tried to boot and is not in the inventory. */
-export type DiscoveredMachine = {
-  mac: Mac;
-  firstSeenMs: number;
-  lastSeenMs: number;
-  /** The firmware type, such as `bios` or `uefi-x64` (see arch.ts). */
-  firmware?: string;
-  /** The vendor class that the machine sent in option 60. */
-  vendorClass?: string;
-  /** The pool address that the machine was last offered. */
-  ip?: Ipv4;
-  uuid?: Uuid;
-  relayPort?: RelayPort;
-};
+export type DiscoveredMachine = Omit<DiscoveredMachineResponse, "relayPort"> & { relayPort?: RelayPort };
 
 /** A DHCP lease or a declined address. Each address has at most one. */
-export type Lease = {
-  ip: Ipv4;
-  /** The lease holder (RFC 2131 section 4.2): `id:<hex>` if the client sent option 61, otherwise `mac:<mac>`. */
-  client: string;
-  mac: Mac;
-  /** The node's name, or the host name that an unknown machine sent. */
-  hostname?: string;
+export type Lease = Omit<LeaseResponse, "node" | "origin" | "expired"> & {
   /** The node's identifier, or `port` if it has only MACs. It is stored because the system may send fewer identifiers than firmware. */
   knownBy?: Identifier | "port";
-  /** `declined`: a client found the address in use (RFC 2131 section 4.3.3), so it is not assigned until this entry expires. */
-  state: "bound" | "released" | "declined";
-  startedAtMs: number;
-  expiresAtMs: number;
 };
 
 /** Returns why a name cannot be used for a node, a group or a service, or undefined if it can. */

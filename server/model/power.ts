@@ -7,28 +7,6 @@ export type PowerState = (typeof powerStates)[number];
 export const powerChanges = ["on", "off", "cycle"] as const;
 export type PowerChange = (typeof powerChanges)[number];
 
-export type PowerRequest = {
-  range: string;
-  action: PowerChange;
-  /** Makes the next boot, and only that one, a network boot. */
-  networkBoot?: boolean;
-  dryRun?: boolean;
-};
-
-export type PowerResult = {
-  name: string;
-  /** Absent if the node has no BMC. */
-  driver?: string;
-  /** The state after the request. */
-  state: PowerState;
-  /** Whether the power was switched, or in a dry run would be. */
-  changed: boolean;
-  error?: string;
-  hint?: string;
-};
-
-export type PowerResponse = { nodes: readonly PowerResult[] };
-
 /** The machine that a driver acts on. */
 export type PowerTarget = {
   node: ClusterNode;
@@ -68,13 +46,4 @@ export type PowerDriver = {
   control: (target: PowerTarget) => PowerControl;
   /** Absent if the driver has no console. `target.signal` limits only the time to connect. */
   console?: (target: PowerTarget, options: ConsoleOptions) => Promise<ConsoleLink>;
-};
-
-export type ConsoleOutput = {
-  /** The bytes, in base64. */
-  data: string;
-  /** The value of `after` for the next request. */
-  next: number;
-  /** Why the connection has ended, if it has. */
-  ended?: string;
 };

@@ -1,4 +1,4 @@
-import type { DiskContent, WipeOrder } from "../../common/contract.ts";
+import type { WipeOrder } from "../../common/contract.ts";
 
 /** A request to wipe disks of a node. It is stored from the administrator's command until the node reports the result. */
 export type WipeState = WipeOrder & {
@@ -7,20 +7,4 @@ export type WipeState = WipeOrder & {
   boot?: string;
   /** Identifies the run on the node that has claimed the request. */
   nonce?: string;
-};
-
-/** `disks` lists names, serial numbers or paths. If it is absent, all disks of the node are wiped. */
-export type WipeDisksRequest = {
-  node: string;
-  disks?: readonly string[];
-  cancel?: boolean;
-  dryRun?: boolean;
-};
-
-/** The result of a wipe request or a dry run, with the known contents of each disk. */
-export type WipeDisksResponse = {
-  node: string;
-  dryRun: boolean;
-  cancelled: boolean;
-  disks: readonly DiskContent[];
 };

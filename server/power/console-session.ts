@@ -1,5 +1,6 @@
 import { EventEmitter, once } from "node:events";
-import type { ConsoleLink, ConsoleOutput } from "../model/power.ts";
+import type { ConsoleLink } from "../model/power.ts";
+import type { ConsoleOutput } from "../model/responses/power.ts";
 
 /** Output that a reader can fall behind by without missing any. */
 const backlogBytes = 256 * 1024;

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { AppError } from "../lib/errors.ts";
-import type { PowerControl, PowerRequest, PowerState } from "../model/power.ts";
+import type { PowerControl, PowerState } from "../model/power.ts";
+import type { PowerRequest } from "../model/requests.ts";
 
 const pollMs = 1000;
 

@@ -12,7 +12,7 @@ import type { Config } from "../config/config.ts";
 import { parseConfig } from "../config/load.ts";
 import { AppError } from "../lib/errors.ts";
 import { imageNameOf } from "../model/image-reference.ts";
-import type { StatusResponse } from "../model/responses.ts";
+import type { StatusResponse } from "../model/responses/head.ts";
 import { onWireOf } from "../model/network.ts";
 import type { ImageCatalog } from "../model/image.ts";
 import { headFailure, startHead, waitForHead } from "../system/head-process.ts";

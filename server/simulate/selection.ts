@@ -1,7 +1,7 @@
 import { foldNames } from "../../common/fold-names.ts";
 import { AppError } from "../lib/errors.ts";
 import { parseIpv4 } from "../lib/ipv4.ts";
-import type { NodeResponse } from "../model/responses.ts";
+import type { NodeResponse } from "../model/responses/nodes.ts";
 import { networkOf, type Network, onWireOf } from "../model/network.ts";
 import type { WalkFirmware } from "./effects.ts";
 import type { WalkMachine } from "./spec.ts";

@@ -2,7 +2,7 @@ import { naturalOrder } from "../../common/natural-order.ts";
 import { findAll } from "../image/versions.ts";
 import { hostArchitecture } from "../model/image-architecture.ts";
 import type { ImageCatalog, ImageVersion } from "../model/image.ts";
-import type { SlurmImage } from "../model/slurm.ts";
+import type { SlurmImage } from "../model/responses/slurm.ts";
 import { hasSlurm, missingSlurmPackages, slurmVersionOf } from "./installation.ts";
 
 /** The image that the controller runs from, and its version of Slurm. */

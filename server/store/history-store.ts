@@ -1,6 +1,6 @@
 import { inBatches, inSlices, mapInSlices, pacer, type Steps } from "../lib/steps.ts";
 import type { HttpService } from "../model/http-service.ts";
-import type { HistoryEntryResponse } from "../model/plan-responses.ts";
+import type { HistoryEntryResponse } from "../model/responses/changes.ts";
 import type { ClusterNode, Group, SshHostKey } from "../model/node.ts";
 import type { Database } from "./database.ts";
 import { insertInto, type Write } from "./statements.ts";

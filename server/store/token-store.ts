@@ -1,4 +1,5 @@
-import type { ApiToken, Role } from "../model/access.ts";
+import type { Role } from "../model/access.ts";
+import type { ApiToken } from "../model/responses/tokens.ts";
 import type { Database } from "./database.ts";
 import { insertInto } from "./statements.ts";
 

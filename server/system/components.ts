@@ -1,6 +1,6 @@
 import { AppError, messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
-import type { ComponentStatus } from "../model/responses.ts";
+import type { ComponentStatus } from "../model/responses/head.ts";
 import type { InterfaceProperty } from "./interface-monitor.ts";
 
 /** `stop` also releases whatever a failed `start` left open. */

@@ -2,7 +2,7 @@ import { closeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AppError } from "../lib/errors.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
-import type { StatusResponse } from "../model/responses.ts";
+import type { StatusResponse } from "../model/responses/head.ts";
 import { deviceTcpListener } from "../net/device-socket.ts";
 import { provisionCommand } from "../paths.ts";
 import { inNamespace } from "./namespace.ts";

@@ -1,6 +1,6 @@
 import { formatRoundedDuration } from "../../common/time.ts";
 import type { BootEvent } from "../model/boot-event.ts";
-import type { WhyResponse } from "../model/responses.ts";
+import type { WhyResponse } from "../model/responses/boots.ts";
 
 type Refusal = BootEvent & { kind: "refused"; address: string };
 

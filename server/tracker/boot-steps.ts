@@ -1,4 +1,4 @@
-import type { WhyStep } from "../model/responses.ts";
+import type { WhyStep } from "../model/responses/boots.ts";
 import type { BootEvent } from "../model/boot-event.ts";
 import { type BootStep, bootSteps, type Phase, stepIndex } from "../model/phase.ts";
 import { textOf } from "./event-text.ts";

@@ -1,5 +1,5 @@
 import { formatRoundedDuration } from "../../common/time.ts";
-import type { WhyResponse } from "../model/responses.ts";
+import type { WhyResponse } from "../model/responses/boots.ts";
 import type { BootEvent } from "../model/boot-event.ts";
 import type { Contact } from "../model/contact.ts";
 import type { HeadFault } from "../model/head-fault.ts";

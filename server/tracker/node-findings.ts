@@ -1,7 +1,7 @@
 import { type NodeProblem, problemText } from "../../common/contract.ts";
 import { requiredMountWait } from "../../common/mount-options.ts";
 import { formatRoundedDuration } from "../../common/time.ts";
-import type { WhyResponse } from "../model/responses.ts";
+import type { WhyResponse } from "../model/responses/boots.ts";
 
 /** The last report of what a node with a mounted root file system is waiting for before it is up. */
 export type BootWait = { waitingFor: string; atMs: number };

@@ -1,4 +1,4 @@
-import type { WhyResponse } from "../model/responses.ts";
+import type { WhyResponse } from "../model/responses/boots.ts";
 
 /** Why a node may have stopped reporting, by what is known about its power. */
 export const silenceCauses = {

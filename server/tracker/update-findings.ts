@@ -1,5 +1,5 @@
 import type { NodeUpdates } from "../model/node-updates.ts";
-import type { WhyResponse } from "../model/responses.ts";
+import type { WhyResponse } from "../model/responses/boots.ts";
 
 /** Adds the state of a running node's updates to its diagnosis. */
 export function withUpdateFindings(answer: WhyResponse, updates: NodeUpdates | undefined): WhyResponse {

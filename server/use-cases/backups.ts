@@ -1,7 +1,7 @@
 import { glob, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { systemClock } from "../lib/clock.ts";
-import type { SnapshotResponse } from "../model/responses.ts";
+import type { SnapshotResponse } from "../model/responses/head.ts";
 import type { HeadFiles } from "../store/backups/contents.ts";
 import type { UseCaseDeps } from "./deps.ts";
 

@@ -19,12 +19,8 @@ import type { Config } from "../config/config.ts";
 import type { ValidationError } from "../lib/errors.ts";
 import { inSlices, mapInSlices } from "../lib/steps.ts";
 import { type Caller, hasRole } from "../model/access.ts";
-import type {
-  HistoryEntryResponse,
-  PlanResponse,
-  PlanRequest,
-  RollbackRequest,
-} from "../model/plan-responses.ts";
+import type { PlanRequest, RollbackRequest } from "../model/requests.ts";
+import type { HistoryEntryResponse, PlanResponse } from "../model/responses/changes.ts";
 import type { Author, HistoryStore } from "../store/history-store.ts";
 import { historyWithoutFileContents } from "./redaction.ts";
 

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { AppError, messageOf } from "../lib/errors.ts";
 import { exceedsLimit, limits } from "../lib/limits.ts";
 import type { ClusterNode } from "../model/node.ts";
-import type { ConsoleOutput } from "../model/power.ts";
+import type { ConsoleOutput } from "../model/responses/power.ts";
 import { appendConsoleLog, readConsoleLog } from "../power/console-log.ts";
 import { ConsoleSession } from "../power/console-session.ts";
 import type { UseCaseDeps } from "./deps.ts";

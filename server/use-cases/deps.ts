@@ -3,7 +3,7 @@ import type { BootUrls } from "../boot/boot-urls.ts";
 import type { Config } from "../config/config.ts";
 import type { Frontend } from "../frontend/frontend.ts";
 import type { Inventory } from "../inventory/inventory.ts";
-import type { ListenerStatus, ComponentStatus } from "../model/responses.ts";
+import type { ListenerStatus, ComponentStatus } from "../model/responses/head.ts";
 import type { JournalStore } from "../logs/store.ts";
 import type { LoaderKind } from "../model/arch.ts";
 import type { Directory } from "../model/directory.ts";

@@ -6,7 +6,7 @@ import { systemClock } from "../lib/clock.ts";
 import { AppError } from "../lib/errors.ts";
 import { type Mac, parseMac } from "../lib/mac.ts";
 import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
-import type { WhyResponse } from "../model/responses.ts";
+import type { WhyResponse } from "../model/responses/boots.ts";
 import { loaderKindFor } from "../model/arch.ts";
 import type { BootEvent } from "../model/boot-event.ts";
 import type { Contact } from "../model/contact.ts";

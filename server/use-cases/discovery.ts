@@ -1,4 +1,4 @@
-import type { DiscoveredMachineResponse } from "../model/responses.ts";
+import type { DiscoveredMachineResponse } from "../model/responses/leases.ts";
 import { relayPortText } from "../model/machine-identity.ts";
 import type { DiscoveredMachine } from "../model/node.ts";
 import type { UseCaseDeps } from "./deps.ts";

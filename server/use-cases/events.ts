@@ -1,5 +1,5 @@
 import { mapInSlices, pacer } from "../lib/steps.ts";
-import type { EventResponse } from "../model/responses.ts";
+import type { EventResponse } from "../model/responses/events.ts";
 import type { RecordedEvent } from "../model/boot-record.ts";
 import type { Directory } from "../model/directory.ts";
 import { nodesOfRange } from "../model/node-lookup.ts";

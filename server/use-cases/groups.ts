@@ -5,11 +5,11 @@ import { allFiles, diffGroup } from "../inventory/diff.ts";
 import { editGroup } from "../inventory/edit.ts";
 import type { Inventory } from "../inventory/inventory.ts";
 import { AppError } from "../lib/errors.ts";
-import type { ChangeResult, GroupRequest, RemoveGroupRequest } from "../model/change-requests.ts";
+import type { GroupRequest, RemoveGroupRequest } from "../model/change-requests.ts";
+import type { ChangeResult, PlannedChange } from "../model/responses/changes.ts";
 import type { Directory } from "../model/directory.ts";
 import { namesText } from "../model/names-text.ts";
 import { type Group, nameError } from "../model/node.ts";
-import type { PlannedChange } from "../model/plan-responses.ts";
 import type { Author } from "../store/history-store.ts";
 
 /** Adds, updates and removes groups. A change is validated for every node that inherits from the group. Errors are as in `NodeUseCases`. */

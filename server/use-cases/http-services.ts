@@ -5,10 +5,11 @@ import { planServices } from "../inventory/service-change.ts";
 import { ErrorList } from "../inventory/validate/report.ts";
 import { AppError } from "../lib/errors.ts";
 import { clipped } from "../lib/limits.ts";
-import type { ChangeResult, RemoveServiceRequest, ServiceRequest } from "../model/change-requests.ts";
+import type { RemoveServiceRequest, ServiceRequest } from "../model/change-requests.ts";
+import type { ChangeResult, PlannedChange } from "../model/responses/changes.ts";
 import type { Directory } from "../model/directory.ts";
-import type { DescribedService, HttpService, ServiceResponse } from "../model/http-service.ts";
-import type { PlannedChange } from "../model/plan-responses.ts";
+import type { DescribedService, HttpService } from "../model/http-service.ts";
+import type { ServiceResponse } from "../model/responses/services.ts";
 import type { Author } from "../store/history-store.ts";
 import type { UseCaseDeps } from "./deps.ts";
 

@@ -2,12 +2,11 @@ import { ImageLibrary } from "../image/library.ts";
 import { systemClock } from "../lib/clock.ts";
 import type {
   CollectImagesRequest,
-  ImageResponse,
-  ImageChangeResponse,
   PromoteImageRequest,
   RemoveImageRequest,
   RollbackImageRequest,
-} from "../model/responses.ts";
+} from "../model/requests.ts";
+import type { ImageResponse, ImageChangeResponse } from "../model/responses/images.ts";
 import type { UnreadableImage } from "../model/image.ts";
 import { currentTag } from "../model/image-reference.ts";
 import { type ImageUseDeps, imageUses } from "./image-uses.ts";

@@ -6,7 +6,7 @@ import type {
   GroupResponse,
   NodeResponse,
   NodeOriginsResponse,
-} from "../model/responses.ts";
+} from "../model/responses/nodes.ts";
 import { inherited } from "../model/inherited.ts";
 import { nodeNamed, nodesOfRange } from "../model/node-lookup.ts";
 import type { NodeUpdates } from "../model/node-updates.ts";

@@ -1,17 +1,16 @@
 import { systemClock } from "../lib/clock.ts";
 import { pacer, mapInSlices } from "../lib/steps.ts";
-import type { ChangeResponse } from "../model/change-requests.ts";
+import type { ChangeResponse } from "../model/responses/changes.ts";
 import {
   changedRules,
   changeText,
   checkChange,
-  type JobRulesRequest,
-  type JobStatusResponse,
   nodeJobs,
-  type NodeJobsResponse,
   withConnections,
   withSlurmJobs,
 } from "../model/job-rules.ts";
+import type { JobRulesRequest } from "../model/requests.ts";
+import type { JobStatusResponse, NodeJobsResponse } from "../model/responses/jobs.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { nodesOfRange } from "../model/node-lookup.ts";
 import { isMountWait } from "../tracker/node-findings.ts";

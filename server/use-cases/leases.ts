@@ -1,6 +1,6 @@
 import { systemClock } from "../lib/clock.ts";
 import { type LazyList, lazyList } from "../lib/lazy-list.ts";
-import type { LeaseResponse } from "../model/responses.ts";
+import type { LeaseResponse } from "../model/responses/leases.ts";
 import type { Directory } from "../model/directory.ts";
 import type { Lease } from "../model/node.ts";
 import type { UseCaseDeps } from "./deps.ts";

@@ -3,10 +3,9 @@ import { type Clock, systemClock } from "../lib/clock.ts";
 import { AppError } from "../lib/errors.ts";
 import { limits } from "../lib/limits.ts";
 import type { Caller, Role } from "../model/access.ts";
+import type { LoginLink } from "../model/responses/tokens.ts";
 import type { StatusUseCases } from "./status.ts";
 import type { TokenUseCases } from "./tokens.ts";
-
-export type LoginLink = { url: string; user: string; role: Role; expiresAtMs: number };
 
 /** The right to use the dashboard. It ends when the API token behind it, if there is one, expires or is removed. */
 export type Login = { caller: Caller; isValid: () => boolean };

@@ -1,11 +1,6 @@
 import { AppError } from "../lib/errors.ts";
-import {
-  type JournalEntry,
-  type LogEntryResponse,
-  type LogFilter,
-  type LogQuery,
-  priorityNames,
-} from "../model/node-log.ts";
+import { type JournalEntry, type LogFilter, type LogQuery, priorityNames } from "../model/node-log.ts";
+import type { LogEntryResponse } from "../model/responses/logs.ts";
 import { nodesOfRange } from "../model/node-lookup.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { UseCaseDeps } from "./deps.ts";

@@ -3,7 +3,8 @@ import type { LoaderKind } from "../model/arch.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { secretFiles, withoutSecrets } from "../model/settings/hidden.ts";
 import type { Inherited } from "../model/inherited.ts";
-import { jobsWord, type NodeJobsResponse } from "../model/job-rules.ts";
+import { jobsWord } from "../model/job-rules.ts";
+import type { NodeJobsResponse } from "../model/responses/jobs.ts";
 import type { Lineage } from "../model/lineage.ts";
 import { optionNameAndText } from "../dhcp/option-text.ts";
 import type {
@@ -12,7 +13,7 @@ import type {
   GroupResponse,
   NodeResponse,
   OptionResponse,
-} from "../model/responses.ts";
+} from "../model/responses/nodes.ts";
 import type { NodeState } from "../model/boot-record.ts";
 import type { Directory } from "../model/directory.ts";
 import { clientIdText, relayPortText } from "../model/machine-identity.ts";

@@ -4,12 +4,8 @@ import { editNodes, newNodes } from "../inventory/edit.ts";
 import type { Inventory } from "../inventory/inventory.ts";
 import { AppError } from "../lib/errors.ts";
 import { mapInSlices } from "../lib/steps.ts";
-import type {
-  AddNodesRequest,
-  ChangeResult,
-  RemoveNodesRequest,
-  UpdateNodesRequest,
-} from "../model/change-requests.ts";
+import type { AddNodesRequest, RemoveNodesRequest, UpdateNodesRequest } from "../model/change-requests.ts";
+import type { ChangeResult } from "../model/responses/changes.ts";
 import { nodesOfRange } from "../model/node-lookup.ts";
 import type { Author } from "../store/history-store.ts";
 

@@ -1,6 +1,6 @@
 import { settingsOf } from "../dhcp/option-settings.ts";
 import { optionNameAndText } from "../dhcp/option-text.ts";
-import type { NodeOriginsResponse, OriginResponse } from "../model/responses.ts";
+import type { NodeOriginsResponse, OriginResponse } from "../model/responses/nodes.ts";
 import { settingOrigins } from "../model/settings/effective.ts";
 import { hiddenText, isSecret, secretFiles } from "../model/settings/hidden.ts";
 import { inherited } from "../model/inherited.ts";

@@ -6,7 +6,7 @@ import { inherited } from "../model/inherited.ts";
 import { type Condition, conditionOf } from "../model/node-condition.ts";
 import { nodeNamed, nodesOfRange } from "../model/node-lookup.ts";
 import type { ClusterNode } from "../model/node.ts";
-import type { ComponentStatus } from "../model/responses.ts";
+import type { ComponentStatus } from "../model/responses/head.ts";
 import { storageFindings } from "../model/storage-word.ts";
 import { linkTroubles } from "../tracker/bond-changes.ts";
 import { type Progress, progressAfter } from "../tracker/boot-progress.ts";

@@ -1,5 +1,5 @@
-import type { HistoryEntryResponse } from "../model/plan-responses.ts";
-import type { NodeOriginsResponse } from "../model/responses.ts";
+import type { HistoryEntryResponse } from "../model/responses/changes.ts";
+import type { NodeOriginsResponse } from "../model/responses/nodes.ts";
 import { hiddenText, withoutSecrets } from "../model/settings/hidden.ts";
 import type { Settings } from "../model/settings/settings.ts";
 

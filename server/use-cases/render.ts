@@ -10,7 +10,7 @@ import { hostArchitecture, type ImageArchitecture } from "../model/image-archite
 import { networkOf } from "../model/network.ts";
 import { nodeNamed } from "../model/node-lookup.ts";
 import type { ClusterNode } from "../model/node.ts";
-import type { RenderResponse } from "../model/responses.ts";
+import type { RenderResponse } from "../model/responses/boots.ts";
 import type { UseCaseDeps } from "./deps.ts";
 
 type Deps = Pick<

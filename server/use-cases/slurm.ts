@@ -7,12 +7,8 @@ import { nodesOfRange } from "../model/node-lookup.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
 import type { Settings } from "../model/settings/settings.ts";
-import type {
-  DisableSlurmRequest,
-  EnableSlurmRequest,
-  SlurmChangeResponse,
-  SlurmStatusResponse,
-} from "../model/slurm.ts";
+import type { SlurmChangeResponse, SlurmStatusResponse } from "../model/responses/slurm.ts";
+import type { DisableSlurmRequest, EnableSlurmRequest } from "../model/slurm.ts";
 import { inspectImages, lackingControllerImage, versionProblems } from "../slurm/images.ts";
 import { nodeStates, type SlurmNodeState, unfinishedJobs } from "../slurm/queries.ts";
 import type { Author } from "../store/history-store.ts";

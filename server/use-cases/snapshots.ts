@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import type { SnapshotResponse } from "../model/responses.ts";
+import type { SnapshotResponse } from "../model/responses/head.ts";
 import type { UseCaseDeps } from "./deps.ts";
 
 type Deps = Pick<UseCaseDeps, "database">;

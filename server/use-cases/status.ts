@@ -1,5 +1,5 @@
 import { formatIpv4Range, formatSubnet } from "../lib/ipv4.ts";
-import type { ListenerStatus, StatusResponse } from "../model/responses.ts";
+import type { ListenerStatus, StatusResponse } from "../model/responses/head.ts";
 import { type LoaderKind, loaderKinds } from "../model/arch.ts";
 import { storageWord } from "../model/storage-word.ts";
 import { provisionVersion } from "../paths.ts";

@@ -1,4 +1,4 @@
-import type { StoredProblem } from "../model/responses.ts";
+import type { StoredProblem } from "../model/responses/head.ts";
 import type { UseCaseDeps } from "./deps.ts";
 
 type Deps = Pick<UseCaseDeps, "database" | "catalog" | "running">;

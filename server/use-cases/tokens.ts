@@ -3,7 +3,8 @@ import { naturalOrder } from "../../common/natural-order.ts";
 import { type Clock, systemClock } from "../lib/clock.ts";
 import { AppError } from "../lib/errors.ts";
 import { exceedsLimit, limits } from "../lib/limits.ts";
-import type { Caller, NewTokenResponse, Role, TokenResponse } from "../model/access.ts";
+import type { Caller, Role } from "../model/access.ts";
+import type { NewTokenResponse, TokenResponse } from "../model/responses/tokens.ts";
 import type { StoredToken } from "../store/token-store.ts";
 import type { UseCaseDeps } from "./deps.ts";
 

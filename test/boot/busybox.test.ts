@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { machinePaths } from "../../server/lab/paths.ts";
-import type { StatusResponse } from "../../server/model/responses.ts";
+import type { StatusResponse } from "../../server/model/responses/head.ts";
 import { provisionCommand } from "../../server/paths.ts";
 import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
 import { readFromHead } from "../support/head-socket.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { WhyResponse } from "../../server/model/responses.ts";
+import type { WhyResponse } from "../../server/model/responses/boots.ts";
 import { writeSyntheticImage } from "../../server/simulate/synthetic-image.ts";
 import { eventually } from "../support/boot-lab.ts";
 import { foreignServer, startDnsmasq } from "../support/foreign-dhcp.ts";

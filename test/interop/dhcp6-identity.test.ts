@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
-import type { EventsResponse } from "../../server/model/responses.ts";
+import type { EventsResponse } from "../../server/model/responses/events.ts";
 import { type Uuid, uuidTheOtherWayRound } from "../../server/model/machine-identity.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
 import { createRack, type Rack, type RackHost } from "../support/netns.ts";

@@ -6,7 +6,7 @@ import { execa } from "execa";
 import { describeError } from "../../server/cli/output/problem.ts";
 import { findHaproxy } from "../../server/frontend/haproxy-process.ts";
 import { RuntimeApi } from "../../server/frontend/runtime-api.ts";
-import type { StatusResponse } from "../../server/model/responses.ts";
+import type { StatusResponse } from "../../server/model/responses/head.ts";
 import { writeCertificate } from "../support/certificates.ts";
 import { FrontendRack, headAddress } from "../support/frontend-rack.ts";
 import { readFromHead } from "../support/head-socket.ts";

@@ -17,7 +17,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
 import type { CertificateResponse, Membership } from "../../common/membership.ts";
 import { readIdentity } from "../../agent/peers/verify.ts";
-import type { StatusResponse } from "../../server/model/responses.ts";
+import type { StatusResponse } from "../../server/model/responses/head.ts";
 import { writeSyntheticImage } from "../../server/simulate/synthetic-image.ts";
 import type { ClusterFile } from "../support/cluster-driver.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";

@@ -4,12 +4,10 @@ import { once } from "node:events";
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import type {
-  EventsResponse,
-  LeasesResponse,
-  NodesResponse,
-  StatusResponse,
-} from "../../server/model/responses.ts";
+import type { EventsResponse } from "../../server/model/responses/events.ts";
+import type { StatusResponse } from "../../server/model/responses/head.ts";
+import type { LeasesResponse } from "../../server/model/responses/leases.ts";
+import type { NodesResponse } from "../../server/model/responses/nodes.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
 import { createRack, type Rack, type RackOptions } from "../support/netns.ts";
 import { temporaryDirectory } from "../support/temporary.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { parse } from "yaml";
 import type { Check } from "../../server/doctor/check.ts";
-import type { ComponentStatus, StatusResponse } from "../../server/model/responses.ts";
+import type { ComponentStatus, StatusResponse } from "../../server/model/responses/head.ts";
 import { pinnedNode, provisionCommand } from "../../server/paths.ts";
 import { processesIn } from "../../server/system/namespace.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";

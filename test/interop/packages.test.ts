@@ -5,7 +5,7 @@ import { after, before, describe, it } from "node:test";
 import { execa } from "execa";
 import { programArchitecture } from "../../server/image/node-binary.ts";
 import { imageArchitectures } from "../../server/model/image-architecture.ts";
-import type { StatusResponse } from "../../server/model/responses.ts";
+import type { StatusResponse } from "../../server/model/responses/head.ts";
 import { provisionVersion } from "../../server/paths.ts";
 import { eventually } from "../support/boot-lab.ts";
 import { createHeadProcess } from "../support/head-process.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
 import { apiChecks } from "../../server/doctor/api-checks.ts";
-import type { StatusResponse } from "../../server/model/responses.ts";
+import type { StatusResponse } from "../../server/model/responses/head.ts";
 import { provisionCommand } from "../../server/paths.ts";
 import { createHeadProcess, type HeadProcess } from "../support/head-process.ts";
 import { createRack } from "../support/netns.ts";

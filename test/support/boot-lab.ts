@@ -4,13 +4,9 @@ import { setTimeout as delay } from "node:timers/promises";
 import { execa, execaSync } from "execa";
 import { labPaths, type LabPaths } from "../../server/lab/paths.ts";
 import type { LabStatus } from "../../server/lab/status.ts";
-import type {
-  EventResponse,
-  EventsResponse,
-  NodeResponse,
-  NodesResponse,
-  WhyResponse,
-} from "../../server/model/responses.ts";
+import type { WhyResponse } from "../../server/model/responses/boots.ts";
+import type { EventResponse, EventsResponse } from "../../server/model/responses/events.ts";
+import type { NodeResponse, NodesResponse } from "../../server/model/responses/nodes.ts";
 import { readFromHead } from "./head-socket.ts";
 import { nodeShell } from "./node-shell.ts";
 

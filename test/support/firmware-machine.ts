@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { execa } from "execa";
 import { uefiCode, uefiVariables } from "../../server/lab/firmware.ts";
-import type { EventResponse, EventsResponse } from "../../server/model/responses.ts";
+import type { EventResponse, EventsResponse } from "../../server/model/responses/events.ts";
 import type { HeadProcess } from "./head-process.ts";
 import { readFromHead } from "./head-socket.ts";
 import type { Rack, RackHost } from "./netns.ts";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { execa, type ResultPromise } from "execa";
 import { readIdentity } from "../../agent/peers/verify.ts";
 import type { CertificateResponse, Membership } from "../../common/membership.ts";
-import type { ServiceResponse } from "../../server/model/http-service.ts";
+import type { ServiceResponse } from "../../server/model/responses/services.ts";
 import { writeSyntheticImage } from "../../server/simulate/synthetic-image.ts";
 import { provisionInProcess } from "../unit/cli/in-process.ts";
 import type { NodeFile } from "./frontend-node-driver.ts";

@@ -14,7 +14,7 @@ import type { Ipv4 } from "../../server/lib/ipv4.ts";
 import type { Mac } from "../../server/lib/mac.ts";
 import { atOnce } from "../../server/lib/steps.ts";
 import type { RemoveGroupRequest, RemoveNodesRequest } from "../../server/model/change-requests.ts";
-import type { RollbackRequest } from "../../server/model/plan-responses.ts";
+import type { RollbackRequest } from "../../server/model/requests.ts";
 import { ClusterUseCases } from "../../server/use-cases/cluster.ts";
 import { GroupUseCases } from "../../server/use-cases/groups.ts";
 import { NodeUseCases } from "../../server/use-cases/nodes.ts";

@@ -3,7 +3,7 @@ import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import type { LoaderKind } from "../../server/model/arch.ts";
-import type { WhyResponse } from "../../server/model/responses.ts";
+import type { WhyResponse } from "../../server/model/responses/boots.ts";
 import { eventsUntil, type FirmwareMachine, startFirmwareMachine } from "./firmware-machine.ts";
 import { createHeadProcess } from "./head-process.ts";
 import { readFromHead } from "./head-socket.ts";

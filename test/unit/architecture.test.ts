@@ -372,6 +372,19 @@ test("the use cases and the layers below them name no command-line flag", () => 
   assert.deepEqual(violations, []);
 });
 
+test("the command line imports only the types of responses, so that it starts without building their schemas", () => {
+  const violations = sources.filter(
+    ({ file, code }) =>
+      isIn(file, server("cli", "model", "config")) &&
+      !isIn(file, server("model/responses")) &&
+      /^import (?!type )[^;]*\/responses\/[^;]*;/m.test(code),
+  );
+  assert.deepEqual(
+    violations.map(({ file }) => file),
+    [],
+  );
+});
+
 test("only server/paths.ts locates installed files", () => {
   const locating = sources.filter(({ code }) =>
     /import\.meta\.(?:dirname|filename|url|resolve)|process\.execPath/.test(code),

@@ -1,8 +1,10 @@
 import { z } from "zod";
 import { beforeFilter, rangeFilterSchema } from "../request-schemas.ts";
 import { defaultPageItems, eventRoute, jsonRoute, pageLimit, pageRoute, type RouteTable } from "../route.ts";
-import { discoveredMachineSchema, eventSchema, leaseSchema, whySchema } from "../schemas/boots.ts";
-import { cursorPage, cursorPageSchema } from "../schemas/cursor-page.ts";
+import { whySchema } from "../../model/responses/boots.ts";
+import { eventSchema } from "../../model/responses/events.ts";
+import { discoveredMachineSchema, leaseSchema } from "../../model/responses/leases.ts";
+import { cursorPage, cursorPageSchema } from "../cursor-page.ts";
 
 export const bootRoutes = {
   "GET /api/v1/leases": pageRoute({

@@ -1,9 +1,10 @@
 import { z } from "zod";
 import { clusterFile } from "../../use-cases/cluster.ts";
-import { applySchema, beforeFilter, planRequestSchema, rollbackSchema } from "../request-schemas.ts";
+import { beforeFilter } from "../request-schemas.ts";
+import { applySchema, planRequestSchema, rollbackSchema } from "../../model/requests.ts";
 import { defaultPageItems, jsonRoute, pageLimit, type RouteTable } from "../route.ts";
-import { clusterSchema, historyEntrySchema, planSchema } from "../schemas/changes.ts";
-import { cursorPage, cursorPageSchema } from "../schemas/cursor-page.ts";
+import { clusterSchema, historyEntrySchema, planSchema } from "../../model/responses/changes.ts";
+import { cursorPage, cursorPageSchema } from "../cursor-page.ts";
 
 export const clusterRoutes = {
   "GET /api/v1/cluster": jsonRoute({

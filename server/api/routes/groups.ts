@@ -1,8 +1,8 @@
 import { groupSchema as groupRequestSchema, removeGroupSchema } from "../../model/change-requests.ts";
 import { nameSchema } from "../request-schemas.ts";
 import { jsonRoute, pageRoute, type RouteTable } from "../route.ts";
-import { changeResultSchema } from "../schemas/changes.ts";
-import { groupSchema } from "../schemas/nodes.ts";
+import { changeResultSchema } from "../../model/responses/changes.ts";
+import { groupSchema } from "../../model/responses/nodes.ts";
 
 export const groupRoutes = {
   "GET /api/v1/groups": pageRoute({

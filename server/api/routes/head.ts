@@ -2,7 +2,7 @@ import { z } from "zod";
 import { toErrorDetail } from "../../lib/errors.ts";
 import { storedErrors } from "../flag-adapter.ts";
 import { jsonRoute, type RouteTable, textRoute } from "../route.ts";
-import { checkSchema, snapshotSchema, statusSchema } from "../schemas/head.ts";
+import { checkSchema, snapshotSchema, statusSchema } from "../../model/responses/head.ts";
 
 export const headRoutes = {
   "GET /api/v1/openapi.json": jsonRoute({

@@ -1,6 +1,6 @@
-import * as requests from "../request-schemas.ts";
+import * as requests from "../../model/requests.ts";
 import { jsonRoute, pageRoute, type RouteTable } from "../route.ts";
-import { imageChangeSchema, imageSchema } from "../schemas/images.ts";
+import { imageChangeSchema, imageSchema } from "../../model/responses/images.ts";
 
 export const imageRoutes = {
   "GET /api/v1/images": pageRoute({

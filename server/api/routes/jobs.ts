@@ -1,7 +1,8 @@
-import { jobRulesRequestSchema, nameSchema, rangeFilterSchema, wipeFields } from "../request-schemas.ts";
+import { nameSchema, rangeFilterSchema } from "../request-schemas.ts";
+import { jobRulesRequestSchema, wipeRequestSchema } from "../../model/requests.ts";
 import { jsonRoute, pageRoute, type RouteTable } from "../route.ts";
-import { changeSchema } from "../schemas/changes.ts";
-import { nodeJobRulesSchema, wipeDisksSchema } from "../schemas/jobs.ts";
+import { changeSchema } from "../../model/responses/changes.ts";
+import { nodeJobRulesSchema, wipeDisksSchema } from "../../model/responses/jobs.ts";
 
 export const jobRoutes = {
   "GET /api/v1/job-rules": pageRoute({
@@ -21,7 +22,7 @@ export const jobRoutes = {
   "POST /api/v1/nodes/:name/wipe-disks": jsonRoute({
     summary: "Request or cancel wiping a node's disks at its next boot",
     role: "admin",
-    request: nameSchema.extend(wipeFields),
+    request: wipeRequestSchema.omit({ node: true }).extend(nameSchema.shape),
     response: wipeDisksSchema,
     handler: ({ name, ...fields }, { diskWipes }) => diskWipes.request({ node: name, ...fields }),
   }),

@@ -1,21 +1,7 @@
 import { z } from "zod";
-import { type LogEntryResponse, priorityNames } from "../../model/node-log.ts";
+import { priorityNames } from "../../model/node-log.ts";
+import { logEntrySchema } from "../../model/responses/logs.ts";
 import { defaultPageItems, eventRoute, jsonRoute, type RouteTable } from "../route.ts";
-import { schemaFor } from "../schema-for.ts";
-
-const entrySchema = schemaFor<LogEntryResponse>()(
-  z.strictObject({
-    node: z.string(),
-    sequence: z.number().describe("Increases with each entry of the node."),
-    atMs: z.number().describe("By the node's clock."),
-    boot: z.string().describe("The kernel's boot ID."),
-    priority: z.number().describe("The syslog level, from 0 (emerg) to 7 (debug)."),
-    identifier: z.string(),
-    pid: z.number().exactOptional(),
-    unit: z.string().exactOptional(),
-    message: z.string().describe("Untrusted text. It can contain control characters."),
-  }),
-);
 
 const filterSchema = z.strictObject({
   range: z.string().min(1).describe("A node, or a range of nodes."),
@@ -37,7 +23,7 @@ export const logRoutes = {
         .describe(`The maximum number of entries. Default: ${defaultPageItems}.`),
       boot: z.int().max(0).optional().describe("Only one boot: 0 is the latest, -1 the one before it."),
     }),
-    response: z.strictObject({ entries: z.array(entrySchema) }),
+    response: z.strictObject({ entries: z.array(logEntrySchema) }),
     handler: async ({ limit = defaultPageItems, ...filter }, { nodeLogs }) => ({
       entries: await nodeLogs.recent({ ...filter, limit }),
     }),
@@ -46,7 +32,7 @@ export const logRoutes = {
     summary: "Follow the journals of nodes",
     role: "operator",
     request: filterSchema,
-    response: entrySchema,
+    response: logEntrySchema,
     handler: (filter, { nodeLogs }) => nodeLogs.feed(filter),
   }),
 } satisfies RouteTable;

@@ -1,10 +1,11 @@
 import { AppError } from "../../lib/errors.ts";
 import { addNodesSchema, removeNodesSchema, updateNodesSchema } from "../../model/change-requests.ts";
-import { architecture, nameSchema, rangeFilterSchema } from "../request-schemas.ts";
+import { nameSchema, rangeFilterSchema } from "../request-schemas.ts";
+import { architecture } from "../../model/requests.ts";
 import { jsonRoute, pageRoute, type RouteTable } from "../route.ts";
-import { renderSchema } from "../schemas/boots.ts";
-import { changeResultSchema } from "../schemas/changes.ts";
-import { nodeOriginsSchema, nodeSchema } from "../schemas/nodes.ts";
+import { renderSchema } from "../../model/responses/boots.ts";
+import { changeResultSchema } from "../../model/responses/changes.ts";
+import { nodeOriginsSchema, nodeSchema } from "../../model/responses/nodes.ts";
 
 // Every change needs `admin`: a MAC address alone decides which machine receives a node's secrets.
 

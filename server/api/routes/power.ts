@@ -1,25 +1,10 @@
 import { z } from "zod";
-import { powerChanges, powerStates } from "../../model/power.ts";
+import { powerRequestSchema } from "../../model/requests.ts";
+import { consoleOutputSchema, powerSchema } from "../../model/responses/power.ts";
 import { nameSchema } from "../request-schemas.ts";
 import { jsonRoute, type RouteTable } from "../route.ts";
 
-const range = z.string().min(1).describe("The nodes, as a range such as `n[001-004],@gpu`.");
-
-const powerSchema = z.strictObject({
-  nodes: z
-    .array(
-      z.strictObject({
-        name: z.string(),
-        driver: z.string().exactOptional().describe("Absent if the node has no BMC."),
-        state: z.enum(powerStates),
-        changed: z.boolean(),
-        error: z.string().exactOptional().describe("Why the request failed for this node."),
-        hint: z.string().exactOptional(),
-      }),
-    )
-    .readonly(),
-});
-
+const { range } = powerRequestSchema.shape;
 const position = z.int().min(0);
 
 export const powerRoutes = {
@@ -33,12 +18,7 @@ export const powerRoutes = {
   "POST /api/v1/power": jsonRoute({
     summary: "Power nodes on or off, or power-cycle them",
     role: "operator",
-    request: z.strictObject({
-      range,
-      action: z.enum(powerChanges),
-      networkBoot: z.boolean().exactOptional().describe("Makes the next boot a network boot."),
-      dryRun: z.boolean().exactOptional(),
-    }),
+    request: powerRequestSchema,
     response: powerSchema,
     handler: (request, { power, author }) => power.change(request, author.user),
   }),
@@ -64,11 +44,7 @@ export const powerRoutes = {
     role: "admin",
     interactive: true,
     request: nameSchema.extend({ after: position }),
-    response: z.strictObject({
-      data: z.base64(),
-      next: position.describe("The value of `after` for the next read."),
-      ended: z.string().exactOptional().describe("Why the connection has ended, if it has."),
-    }),
+    response: consoleOutputSchema,
     handler: ({ name, after }, { consoles, signal }) => consoles.read(name, after, signal),
   }),
   "POST /api/v1/nodes/:name/console/input": jsonRoute({

@@ -1,8 +1,8 @@
 import { removeServiceSchema, serviceSchema as serviceRequestSchema } from "../../model/change-requests.ts";
 import { nameSchema } from "../request-schemas.ts";
 import { jsonRoute, pageRoute, type RouteTable } from "../route.ts";
-import { changeResultSchema } from "../schemas/changes.ts";
-import { serviceSchema } from "../schemas/services.ts";
+import { changeResultSchema } from "../../model/responses/changes.ts";
+import { serviceSchema } from "../../model/responses/services.ts";
 
 export const serviceRoutes = {
   "GET /api/v1/services": pageRoute({

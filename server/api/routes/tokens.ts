@@ -1,21 +1,9 @@
 import { z } from "zod";
-import { type NewTokenResponse, roles, type TokenResponse } from "../../model/access.ts";
-import { dryRun, nameSchema } from "../request-schemas.ts";
+import { flag, text } from "../../model/responses/fields.ts";
+import { newTokenSchema, role, tokenSchema } from "../../model/responses/tokens.ts";
+import { nameSchema } from "../request-schemas.ts";
+import { dryRun } from "../../model/requests.ts";
 import { jsonRoute, pageRoute, type RouteTable } from "../route.ts";
-import { schemaFor } from "../schema-for.ts";
-import { flag, number, optionalNumber, optionalText, text } from "../schemas/fields.ts";
-
-const role = z.enum(roles);
-
-const token = z.strictObject({
-  name: text,
-  role,
-  createdAtMs: number,
-  createdBy: text,
-  expiresAtMs: number,
-  lastUsedAtMs: optionalNumber,
-  expired: flag,
-});
 
 export const tokenRoutes = {
   "GET /api/v1/caller": jsonRoute({
@@ -27,7 +15,7 @@ export const tokenRoutes = {
   "GET /api/v1/tokens": pageRoute({
     summary: "List API tokens, without their secrets",
     role: "admin",
-    item: schemaFor<TokenResponse>("Token")(token),
+    item: tokenSchema,
     items: (_, { tokens }) => tokens.list(),
   }),
   "POST /api/v1/tokens": jsonRoute({
@@ -38,14 +26,14 @@ export const tokenRoutes = {
       lifetimeSeconds: z.int().exactOptional().describe("Default: 90 days."),
       dryRun,
     }),
-    response: schemaFor<NewTokenResponse>("NewToken")(token.extend({ dryRun: flag, secret: optionalText })),
+    response: newTokenSchema,
     handler: (request, { tokens, caller }) => tokens.add(request, caller.name),
   }),
   "DELETE /api/v1/tokens/:name": jsonRoute({
     summary: "Revoke an API token",
     role: "admin",
     request: nameSchema.extend({ dryRun }),
-    response: token.extend({ dryRun: flag }),
+    response: tokenSchema.extend({ dryRun: flag }),
     handler: (request, { tokens }) => tokens.remove(request.name, request.dryRun),
   }),
 } satisfies RouteTable;

@@ -1,5 +1,12 @@
 import { renameFields } from "../../lib/rename-fields.ts";
 import { removeGroupSchema, removeNodesSchema } from "../../model/change-requests.ts";
+import {
+  applySchema,
+  architecture,
+  planRequestSchema,
+  rollbackSchema,
+  wipeRequestSchema,
+} from "../../model/requests.ts";
 import { clusterFile } from "../../use-cases/cluster.ts";
 import {
   addNodesFromFlags,
@@ -10,19 +17,14 @@ import {
 } from "../flag-adapter.ts";
 import * as requests from "../request-schemas.ts";
 import { eventRoute, jsonRoute, listRoute, type Route, type RouteTable } from "../route.ts";
-import {
-  discoveredSchema,
-  eventSchema,
-  eventsSchema,
-  leaseSchema,
-  renderSchema,
-  whySchema,
-} from "../schemas/boots.ts";
-import { changeSchema, clusterSchema, historySchema, planSchema } from "../schemas/changes.ts";
-import { snapshotSchema } from "../schemas/head.ts";
-import { imagesSchema } from "../schemas/images.ts";
-import { jobRulesSchema, wipeDisksSchema } from "../schemas/jobs.ts";
-import { briefNodeSchema, groupsSchema, nodeOriginsSchema, nodeSchema } from "../schemas/nodes.ts";
+import { renderSchema, whySchema } from "../../model/responses/boots.ts";
+import { eventSchema, eventsSchema } from "../../model/responses/events.ts";
+import { discoveredSchema, leaseSchema } from "../../model/responses/leases.ts";
+import { changeSchema, clusterSchema, historySchema, planSchema } from "../../model/responses/changes.ts";
+import { snapshotSchema } from "../../model/responses/head.ts";
+import { imagesSchema } from "../../model/responses/images.ts";
+import { jobRulesSchema, wipeDisksSchema } from "../../model/responses/jobs.ts";
+import { briefNodeSchema, groupsSchema, nodeOriginsSchema, nodeSchema } from "../../model/responses/nodes.ts";
 import { bootRoutes } from "./boots.ts";
 import { clusterRoutes } from "./cluster.ts";
 import { groupRoutes } from "./groups.ts";
@@ -137,13 +139,13 @@ export const unversionedRoutes = {
   }),
   "POST /api/cluster/plan": jsonRoute({
     ...accessOf(clusterRoutes["POST /api/v1/cluster/plan"]),
-    request: requests.planRequestSchema,
+    request: planRequestSchema,
     response: planSchema,
     handler: (request, { cluster }) => withFlagWording(cluster.plan(clusterFile(request))),
   }),
   "POST /api/cluster/apply": jsonRoute({
     ...accessOf(clusterRoutes["POST /api/v1/cluster/apply"]),
-    request: requests.applySchema,
+    request: applySchema,
     response: planSchema,
     handler: ({ text, file, merge = false, ...options }, { cluster, author }) =>
       withFlagWording(cluster.apply(clusterFile({ text, file, merge }), options, author)),
@@ -158,7 +160,7 @@ export const unversionedRoutes = {
   }),
   "POST /api/rollback": jsonRoute({
     ...accessOf(clusterRoutes["POST /api/v1/cluster/rollback"]),
-    request: requests.rollbackSchema,
+    request: rollbackSchema,
     response: planSchema,
     handler: (request, { cluster, author }) => withFlagWording(cluster.rollback(request, author)),
   }),
@@ -184,7 +186,7 @@ export const unversionedRoutes = {
   "POST /api/job-rules": jobRoutes["POST /api/v1/job-rules"],
   "POST /api/wipe-disks": jsonRoute({
     ...accessOf(jobRoutes["POST /api/v1/nodes/:name/wipe-disks"]),
-    request: requests.wipeRequestSchema,
+    request: wipeRequestSchema,
     response: wipeDisksSchema,
     // Released clients expect the flag as the place of an unknown disk.
     handler: (request, { diskWipes }) => renameFields({ disks: "--disk" }, () => diskWipes.request(request)),
@@ -224,8 +226,8 @@ export const unversionedRoutes = {
   }),
   "GET /api/render/:name": jsonRoute({
     ...accessOf(nodeRoutes["GET /api/v1/nodes/:name/render"]),
-    request: requests.namePathSchema.extend({ architecture: requests.architecture }),
+    request: requests.namePathSchema.extend({ architecture: architecture }),
     response: renderSchema,
-    handler: ({ name, architecture }, { render }) => render.node(name, architecture),
+    handler: (request, { render }) => render.node(request.name, request.architecture),
   }),
 } satisfies RouteTable;

@@ -1,6 +1,6 @@
 import { escapeControls } from "../../../common/escape-controls.ts";
 import { foldNames } from "../../../common/fold-names.ts";
-import type { ChangeResponse } from "../../model/change-requests.ts";
+import type { ChangeResponse } from "../../model/responses/changes.ts";
 import type { Run } from "../run.ts";
 
 /** More lines than this are a flood; --json has them all. */

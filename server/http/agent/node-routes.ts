@@ -28,7 +28,7 @@ import {
   nodeReportSchema,
   phaseReportSchema,
   wipeRequestSchema,
-} from "./node-schemas.ts";
+} from "../../model/node-reports.ts";
 
 export type NodeRouteDeps = {
   directory: Directory;

@@ -1,4 +1,4 @@
-import type { ComponentStatus } from "../../model/responses.ts";
+import type { ComponentStatus } from "../../model/responses/head.ts";
 import type { Family, Labels, Sample } from "./family.ts";
 
 // Gives the counters of `provision status` their Prometheus names.

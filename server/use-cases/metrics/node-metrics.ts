@@ -1,5 +1,5 @@
 import type { ArrayReport, BondReport, Load, NodeProblem } from "../../../common/contract.ts";
-import type { NodeJobsResponse } from "../../model/job-rules.ts";
+import type { NodeJobsResponse } from "../../model/responses/jobs.ts";
 import type { ClusterNode } from "../../model/node.ts";
 import { bootSteps, type Phase } from "../../model/phase.ts";
 import { bondTrouble } from "../../tracker/bond-changes.ts";

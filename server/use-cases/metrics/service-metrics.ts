@@ -1,4 +1,4 @@
-import { backendStates, type ServiceResponse } from "../../model/http-service.ts";
+import { backendStates, type ServiceResponse } from "../../model/responses/services.ts";
 import type { Family, Sample } from "./family.ts";
 
 /** The HTTP services that the head balances over nodes. */

@@ -1,5 +1,5 @@
 import type { JsonRouteKey } from "../../api/routes.ts";
-import type { ChangeResponse } from "../../model/change-requests.ts";
+import type { ChangeResponse } from "../../model/responses/changes.ts";
 import type { UseCases } from "../../use-cases/use-cases.ts";
 import type { Author } from "../../store/history-store.ts";
 import type { Values } from "../text.ts";

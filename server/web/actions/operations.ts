@@ -1,5 +1,6 @@
-import type { JobRulesChange } from "../../model/job-rules.ts";
-import type { PowerChange, PowerResult } from "../../model/power.ts";
+import type { JobRulesChange } from "../../model/requests.ts";
+import type { PowerChange } from "../../model/power.ts";
+import type { PowerResult } from "../../model/responses/power.ts";
 import type { Action } from "./action.ts";
 
 function jobRule(verb: string, change: (now: boolean) => JobRulesChange, more: Partial<Action> = {}): Action {

@@ -1,6 +1,6 @@
 import { foldNames } from "../../../common/fold-names.ts";
 import { clipped } from "../../lib/limits.ts";
-import type { ComponentStatus } from "../../model/responses.ts";
+import type { ComponentStatus } from "../../model/responses/head.ts";
 import type { RackNode, RackSnapshot } from "../../use-cases/rack.ts";
 import { countText, pathWith } from "../text.ts";
 

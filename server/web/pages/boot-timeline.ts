@@ -1,5 +1,5 @@
 import { formatDuration } from "../../../common/time.ts";
-import type { WhyStep } from "../../model/responses.ts";
+import type { WhyStep } from "../../model/responses/boots.ts";
 import { shareOf } from "../charts.ts";
 
 const titles = new Map([

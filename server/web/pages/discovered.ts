@@ -1,5 +1,5 @@
 import { AppError } from "../../lib/errors.ts";
-import type { DiscoveredMachineResponse } from "../../model/responses.ts";
+import type { DiscoveredMachineResponse } from "../../model/responses/leases.ts";
 import type { RackSnapshot } from "../../use-cases/rack.ts";
 import type { UseCases } from "../../use-cases/use-cases.ts";
 import { pathWith } from "../text.ts";

@@ -1,6 +1,6 @@
 import { clipped } from "../../lib/limits.ts";
 import type { RackState } from "../../model/node-condition.ts";
-import type { EventResponse } from "../../model/responses.ts";
+import type { EventResponse } from "../../model/responses/events.ts";
 
 /** Returns events for display, newest first, with their texts shortened to `length` characters. */
 export function eventRows(events: readonly EventResponse[], length: number): object[] {

@@ -1,7 +1,7 @@
 import { clipped } from "../../lib/limits.ts";
 import { imageArchitectures } from "../../model/image-architecture.ts";
 import { namesText } from "../../model/names-text.ts";
-import type { ImageResponse } from "../../model/responses.ts";
+import type { ImageResponse } from "../../model/responses/images.ts";
 import type { Page } from "./page.ts";
 
 export const imagesPage: Page = {

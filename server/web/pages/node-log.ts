@@ -2,7 +2,8 @@ import { routes } from "../../api/routes.ts";
 import { AppError } from "../../lib/errors.ts";
 import { clipped } from "../../lib/limits.ts";
 import { hasRole } from "../../model/access.ts";
-import { type LogEntryResponse, priorityNames } from "../../model/node-log.ts";
+import { priorityNames } from "../../model/node-log.ts";
+import type { LogEntryResponse } from "../../model/responses/logs.ts";
 import { problemView } from "../problem-view.ts";
 import type { PageRequest } from "./page.ts";
 

@@ -1,6 +1,6 @@
 import { pollSockets } from "../../lib/steps.ts";
 import { type RackState, rackStates } from "../../model/node-condition.ts";
-import type { EventResponse } from "../../model/responses.ts";
+import type { EventResponse } from "../../model/responses/events.ts";
 import type { RackNode } from "../../use-cases/rack.ts";
 import { lineChart, shareOf } from "../charts.ts";
 import { attention } from "./attention.ts";

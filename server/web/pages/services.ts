@@ -1,6 +1,6 @@
-import type { BackendResponse, BackendState, ServiceResponse } from "../../model/http-service.ts";
+import type { BackendResponse, BackendState, ServiceResponse } from "../../model/responses/services.ts";
 import type { RackState } from "../../model/node-condition.ts";
-import type { ComponentStatus } from "../../model/responses.ts";
+import type { ComponentStatus } from "../../model/responses/head.ts";
 import type { Page } from "./page.ts";
 
 const tones: Readonly<Record<ComponentStatus["state"] | ServiceResponse["state"] | BackendState, RackState>> =

@@ -15,12 +15,9 @@ import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { claimOffset, madeOffset } from "../../../agent/storage/claim.ts";
 import { diskFile } from "../../../server/lab/paths.ts";
-import type {
-  EventResponse,
-  NodeResponse,
-  NodesResponse,
-  StatusResponse,
-} from "../../../server/model/responses.ts";
+import type { EventResponse } from "../../../server/model/responses/events.ts";
+import type { StatusResponse } from "../../../server/model/responses/head.ts";
+import type { NodeResponse, NodesResponse } from "../../../server/model/responses/nodes.ts";
 import {
   bootLab,
   checkout,

@@ -6,7 +6,7 @@ import {
   nodeReportSchema,
   phaseReportSchema,
   wipeRequestSchema,
-} from "../../../server/http/agent/node-schemas.ts";
+} from "../../../server/model/node-reports.ts";
 import { checked } from "../../../server/http/checked.ts";
 import { AppError } from "../../../server/lib/errors.ts";
 import { bondChanges, linkTroubles } from "../../../server/tracker/bond-changes.ts";

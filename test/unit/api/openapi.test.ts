@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { Validator } from "@seriousme/openapi-schema-validator";
 import { build } from "esbuild";
 import { generate } from "openapi-typescript-codegen";
+import { openApiDocument } from "../../../server/api/openapi.ts";
 import { routes } from "../../../server/api/routes.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 import { serveApi } from "./api-fixture.ts";
@@ -12,6 +13,8 @@ import { serveOverTcp } from "./network-fixture.ts";
 type Operation = { operationId: string; parameters: { name: string; in: string; required?: boolean }[] };
 
 type Document = { paths: Record<string, Record<string, Operation>> };
+
+type Schema = { description?: string; properties?: Record<string, Schema>; oneOf?: Schema[] };
 
 type GeneratedClient = { nodes: Record<string, (request: object) => Promise<Record<string, unknown>>> };
 
@@ -48,6 +51,24 @@ test("a validator accepts the OpenAPI document, which has every versioned route"
     Object.keys(routes)
       .filter((key) => key.includes(" /api/v1/"))
       .toSorted(),
+  );
+});
+
+test("every named response has a description, and so has each of its fields", () => {
+  const { schemas } = openApiDocument(routes)["components"] as { schemas: Record<string, Schema> };
+  const responses = Object.entries(schemas).filter(([name]) => !name.endsWith("Input"));
+  const described = responses.flatMap(([name, schema]) => [
+    [name, schema] as const,
+    ...(schema.oneOf ?? [schema]).flatMap(({ properties = {} }) =>
+      Object.entries(properties).map(([field, value]) => [`${name}.${field}`, value] as const),
+    ),
+  ]);
+  const descriptions = new Map(described.map(([path, { description }]) => [path, description]));
+  assert.match(descriptions.get("Node.effectiveImage") ?? "", /after inheritance/);
+  assert.match(descriptions.get("Event.silentMs") ?? "", /heartbeat/);
+  assert.deepEqual(
+    described.filter(([, { description = "" }]) => !description.endsWith(".")).map(([path]) => path),
+    [],
   );
 });
 

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { describe, it } from "node:test";
-import type { PlanResponse } from "../../../server/model/plan-responses.ts";
+import type { PlanResponse } from "../../../server/model/responses/changes.ts";
 import { fakeHead, headDirectory, problem, provision } from "./fake-head.ts";
 import { provisionInProcess } from "./in-process.ts";
 

@@ -1,10 +1,14 @@
-import type * as api from "../../../server/model/responses.ts";
-import type { ChangeResponse } from "../../../server/model/change-requests.ts";
-import type { RenderResponse } from "../../../server/model/responses.ts";
+import type { WhyResponse, RenderResponse } from "../../../server/model/responses/boots.ts";
+import type { EventResponse } from "../../../server/model/responses/events.ts";
+import type { StatusResponse } from "../../../server/model/responses/head.ts";
+import type { ImageResponse } from "../../../server/model/responses/images.ts";
+import type { LeaseResponse } from "../../../server/model/responses/leases.ts";
+import type { NodeResponse } from "../../../server/model/responses/nodes.ts";
+import type { ChangeResponse } from "../../../server/model/responses/changes.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
 import type { Mac } from "../../../server/lib/mac.ts";
 
-export const upNode: api.NodeResponse = {
+export const upNode: NodeResponse = {
   name: "n001",
   macs: ["52:54:00:00:00:01", "52:54:00:00:01:01"],
   ip: "10.9.0.2",
@@ -51,7 +55,7 @@ export const upNode: api.NodeResponse = {
   addedAtMs: Date.UTC(2026, 10, 22, 12, 0, 0),
 };
 
-export const newNode: api.NodeResponse = {
+export const newNode: NodeResponse = {
   name: "n002",
   macs: [],
   ip: "10.9.0.3",
@@ -71,7 +75,7 @@ export const newNode: api.NodeResponse = {
   addedAtMs: Date.UTC(2026, 10, 22, 12, 0, 0),
 };
 
-export const status: api.StatusResponse = {
+export const status: StatusResponse = {
   version: "0.1.0",
   running: true,
   pid: 4711,
@@ -101,7 +105,7 @@ export const status: api.StatusResponse = {
   images: 1,
 };
 
-export const image: api.ImageResponse = {
+export const image: ImageResponse = {
   name: "debian-13",
   version: "20261122-3f9a1c04",
   architecture: "amd64",
@@ -119,7 +123,7 @@ export const image: api.ImageResponse = {
   users: { site: true, groups: ["compute"], nodes: ["n001", "n002"], running: ["n001"] },
 };
 
-export const lease: api.LeaseResponse = {
+export const lease: LeaseResponse = {
   ip: "10.9.0.201" as Ipv4,
   client: "mac:52:54:00:00:00:07",
   mac: "52:54:00:00:00:07" as Mac,
@@ -131,7 +135,7 @@ export const lease: api.LeaseResponse = {
   expired: false,
 };
 
-export function event(sequence: number, node: string, words: string): api.EventResponse {
+export function event(sequence: number, node: string, words: string): EventResponse {
   return {
     sequence,
     node,
@@ -143,7 +147,7 @@ export function event(sequence: number, node: string, words: string): api.EventR
   };
 }
 
-export const why: api.WhyResponse = {
+export const why: WhyResponse = {
   subject: "n001",
   phase: "kernel",
   summary: "n001 stopped after its kernel was sent, 40 s ago",

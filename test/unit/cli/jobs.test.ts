@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import type { ServerResponse } from "node:http";
 import { describe, it, type TestContext } from "node:test";
-import type { ChangeResponse } from "../../../server/model/change-requests.ts";
-import type { JobStatusResponse } from "../../../server/model/job-rules.ts";
+import type { ChangeResponse } from "../../../server/model/responses/changes.ts";
+import type { JobStatusResponse } from "../../../server/model/responses/jobs.ts";
 import { fakeHead, provision } from "./fake-head.ts";
 
 const changed: ChangeResponse = {

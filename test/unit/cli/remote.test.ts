@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { TokenResponse } from "../../../server/model/access.ts";
+import type { TokenResponse } from "../../../server/model/responses/tokens.ts";
 import { serveHead } from "../../support/served-head.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 import { serveOverTcp } from "../api/network-fixture.ts";

@@ -8,7 +8,7 @@ import { machineChecks, type MachineFacts } from "../../../server/doctor/machine
 import type { DhcpSearch } from "../../../server/doctor/other-servers.ts";
 import { AppError } from "../../../server/lib/errors.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
-import type { StatusResponse } from "../../../server/model/responses.ts";
+import type { StatusResponse } from "../../../server/model/responses/head.ts";
 import type { ImageVersion } from "../../../server/model/image.ts";
 
 const config = parseConfig(

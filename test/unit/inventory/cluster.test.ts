@@ -12,7 +12,7 @@ import type { Inventory } from "../../../server/inventory/inventory.ts";
 import type { Site } from "../../../server/inventory/change.ts";
 import { AppError, formatError } from "../../../server/lib/errors.ts";
 import { parseIpv4, parseSubnet } from "../../../server/lib/ipv4.ts";
-import type { PlanResponse } from "../../../server/model/plan-responses.ts";
+import type { PlanResponse } from "../../../server/model/responses/changes.ts";
 import { generateSshHostKey } from "../../../server/nodeconfig/ssh-host-key.ts";
 import { soundDescription } from "../../support/descriptions.ts";
 import { openInventory } from "../../support/inventory.ts";

@@ -11,7 +11,8 @@ import type { LabState } from "../../../server/lab/state.ts";
 import { notUp, readStatus, secondsOfSteps, stepsDone } from "../../../server/lab/status.ts";
 import { AppError } from "../../../server/lib/errors.ts";
 import { plainHardware } from "../../support/lab-hardware.ts";
-import type { EventResponse, NodeResponse } from "../../../server/model/responses.ts";
+import type { EventResponse } from "../../../server/model/responses/events.ts";
+import type { NodeResponse } from "../../../server/model/responses/nodes.ts";
 
 const mac = machineMac(1);
 const myself = identify(process.pid);

@@ -6,10 +6,10 @@ import {
   checkChange,
   type HeardJobs,
   type JobRules,
-  type JobRulesChange,
   jobsWord,
   nodeJobs,
 } from "../../../server/model/job-rules.ts";
+import type { JobRulesChange } from "../../../server/model/requests.ts";
 import type { Phase } from "../../../server/model/phase.ts";
 
 const said = { atMs: 100, by: "anna" };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { WhyResponse } from "../../../server/model/responses.ts";
+import type { WhyResponse } from "../../../server/model/responses/boots.ts";
 import { withNodeFindings } from "../../../server/tracker/node-findings.ts";
 
 const stalled: WhyResponse = {

@@ -1,5 +1,5 @@
 import { createInterface } from "node:readline/promises";
-import type { PlannedChange, PlanResponse } from "../../../model/plan-responses.ts";
+import type { PlannedChange, PlanResponse } from "../../../model/responses/changes.ts";
 import type { HeadClient } from "../../client.ts";
 import { reportPlan } from "./plan-report.ts";
 import { usageError } from "../../output/problem.ts";

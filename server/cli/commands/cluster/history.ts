@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { escapeControls } from "../../../../common/escape-controls.ts";
-import type { HistoryEntryResponse } from "../../../model/plan-responses.ts";
+import type { HistoryEntryResponse } from "../../../model/responses/changes.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatTime } from "../../../../common/time.ts";
 import type { CliContext } from "../../run.ts";

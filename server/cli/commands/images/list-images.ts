@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { foldNames } from "../../../../common/fold-names.ts";
 import { formatBytes } from "../../../../common/sizes.ts";
-import type { ImageResponse } from "../../../model/responses.ts";
+import type { ImageResponse } from "../../../model/responses/images.ts";
 import type { ImageUsers } from "../../../model/image.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatAge } from "../../../../common/time.ts";

@@ -1,6 +1,7 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { foldNames } from "../../../../common/fold-names.ts";
-import { type JobStatusResponse, slurmJobsText } from "../../../model/job-rules.ts";
+import { slurmJobsText } from "../../../model/job-rules.ts";
+import type { JobStatusResponse } from "../../../model/responses/jobs.ts";
 import type { HeadClient } from "../../client.ts";
 import type { Run } from "../../run.ts";
 

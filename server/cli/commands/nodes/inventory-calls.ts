@@ -1,7 +1,7 @@
 import type * as FlagAdapter from "../../../api/flag-adapter.ts";
 import type { AddNodesFlags, GroupFlags, UpdateNodesFlags } from "../../../api/flag-requests.ts";
 import { AppError } from "../../../lib/errors.ts";
-import type { ChangeResponse } from "../../../model/change-requests.ts";
+import type { ChangeResponse } from "../../../model/responses/changes.ts";
 import type { HeadClient } from "../../client.ts";
 
 /** Loads the flag parsers on first use, so that other commands start without them. */

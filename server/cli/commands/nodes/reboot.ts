@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
 import { foldNames } from "../../../../common/fold-names.ts";
 import { AppError } from "../../../lib/errors.ts";
-import type { ChangeResponse } from "../../../model/change-requests.ts";
+import type { ChangeResponse } from "../../../model/responses/changes.ts";
 import { connectionsText, rebootText, slurmJobsText } from "../../../model/job-rules.ts";
 import { reportChange } from "../../output/changes.ts";
 import type { HeadClient } from "../../client.ts";

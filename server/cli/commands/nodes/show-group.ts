@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { foldNames } from "../../../../common/fold-names.ts";
 import { AppError } from "../../../lib/errors.ts";
-import type { GroupResponse } from "../../../model/responses.ts";
+import type { GroupResponse } from "../../../model/responses/nodes.ts";
 import { lineagesOf } from "../../../model/lineage.ts";
 import { nearestName } from "../../../model/nearest-name.ts";
 import { act, type CommandText, define } from "../../define.ts";

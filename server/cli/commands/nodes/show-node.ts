@@ -6,8 +6,9 @@ import type {
   NodeResponse,
   OriginResponse,
   OriginsResponse,
-} from "../../../model/responses.ts";
-import { jobsWord, type NodeJobsResponse } from "../../../model/job-rules.ts";
+} from "../../../model/responses/nodes.ts";
+import { jobsWord } from "../../../model/job-rules.ts";
+import type { NodeJobsResponse } from "../../../model/responses/jobs.ts";
 import { updatesText } from "../../../model/node-updates.ts";
 import { arrayText } from "../../../model/storage-word.ts";
 import {

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
-import type { WipeDisksResponse } from "../../../model/wipe-orders.ts";
+import type { WipeDisksResponse } from "../../../model/responses/jobs.ts";
 import { ask } from "../../prompt.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";

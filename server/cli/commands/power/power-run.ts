@@ -2,7 +2,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import pLimit from "p-limit";
 import { foldNames } from "../../../../common/fold-names.ts";
 import { messageOf } from "../../../lib/errors.ts";
-import type { PowerChange, PowerResponse, PowerResult } from "../../../model/power.ts";
+import type { PowerChange } from "../../../model/power.ts";
+import type { PowerResponse, PowerResult } from "../../../model/responses/power.ts";
 import { renderTable } from "../../output/table.ts";
 import type { Run } from "../../run.ts";
 

@@ -1,7 +1,8 @@
 import { resolve } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
 import { renameFields } from "../../../lib/rename-fields.ts";
-import type { ChangeResponse, ServiceRequest } from "../../../model/change-requests.ts";
+import type { ServiceRequest } from "../../../model/change-requests.ts";
+import type { ChangeResponse } from "../../../model/responses/changes.ts";
 import type { Run } from "../../run.ts";
 
 /** `false` comes from a `--no-` flag. */

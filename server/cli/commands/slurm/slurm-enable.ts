@@ -6,7 +6,7 @@ import type { Session } from "../../../install/session.ts";
 import { slurmCommandChanges, slurmFeature } from "../../../install/slurm-commands.ts";
 import { labPaths } from "../../../lab/paths.ts";
 import { AppError } from "../../../lib/errors.ts";
-import type { SlurmChangeResponse, SlurmStatusResponse } from "../../../model/slurm.ts";
+import type { SlurmChangeResponse, SlurmStatusResponse } from "../../../model/responses/slurm.ts";
 import { slurmLayout } from "../../../slurm/layout.ts";
 import { headListens } from "../../client.ts";
 import { act, type CommandText, define } from "../../define.ts";

@@ -6,7 +6,7 @@ import { systemClock } from "../../../lib/clock.ts";
 import { AppError } from "../../../lib/errors.ts";
 import { hostArchitecture, type ImageArchitecture } from "../../../model/image-architecture.ts";
 import { currentTag, parseReference } from "../../../model/image-reference.ts";
-import type { SlurmImage } from "../../../model/slurm.ts";
+import type { SlurmImage } from "../../../model/responses/slurm.ts";
 import { imageDefinitions } from "../../../paths.ts";
 import { slurmPackagesAmong } from "../../../slurm/installation.ts";
 import { createProgressReport } from "../../output/progress.ts";

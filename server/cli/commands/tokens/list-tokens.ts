@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { formatAge } from "../../../../common/time.ts";
 import { limits } from "../../../lib/limits.ts";
-import type { TokenResponse } from "../../../model/access.ts";
+import type { TokenResponse } from "../../../model/responses/tokens.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { type Column, renderTable } from "../../output/table.ts";
 import type { CliContext } from "../../run.ts";

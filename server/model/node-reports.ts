@@ -1,17 +1,20 @@
-import { architectures } from "../../../common/architecture.ts";
-import type { CertificateRequest } from "../../../common/membership.ts";
+import { architectures } from "../../common/architecture.ts";
+import type { CertificateRequest } from "../../common/membership.ts";
 import { z } from "zod";
 import {
   type CredentialRequest,
+  type Hardware,
+  type NodeProblem,
   type NodeReport,
   type PhaseReport,
   problemLimits,
   type StorageReport,
   storageTextLimit,
   type WipeRequest,
-} from "../../../common/contract.ts";
+} from "../../common/contract.ts";
 
-/** The agent's contract as checks: a node is a machine on the network like any other. */
+// These schemas validate what agents send, and describe it in API responses. The agent cannot import zod, so the types are
+// in common/contract.ts, and the annotations check the schemas against them.
 
 const count = z.int().min(0);
 const size = z.number().min(0);
@@ -39,7 +42,7 @@ const nic = z.strictObject({
   pciAddress: word.exactOptional(),
   pciId: word.exactOptional(),
   pciSubsystemId: word.exactOptional(),
-  port: count,
+  port: count.describe("The index of the NIC on a card that has several."),
   linkUp: z.boolean(),
   speedMbps: size.exactOptional(),
 });
@@ -53,7 +56,7 @@ const disk = z.strictObject({
   path: word.exactOptional(),
 });
 
-export const hardwareSchema = z.strictObject({
+export const hardwareSchema: z.ZodType<Hardware> = z.strictObject({
   cpu: z.strictObject({ model: word, sockets: count, cores: count, threads: count, mhz: size }),
   memoryBytes: size,
   nics: z.array(nic).max(256),
@@ -68,10 +71,13 @@ export const hardwareSchema = z.strictObject({
 export const bondReportSchema = z.strictObject({
   name: word,
   mode: word,
-  active: word.exactOptional(),
+  active: word.exactOptional().describe("The NIC in use, in the modes that use one at a time."),
   up: z.boolean(),
-  ports: z.array(z.strictObject({ name: word, up: z.boolean(), failures: count })).max(256),
-  failovers: count,
+  ports: z
+    .array(z.strictObject({ name: word, up: z.boolean(), failures: count }))
+    .max(256)
+    .readonly(),
+  failovers: count.describe("The changes of the active NIC since the agent started."),
 });
 
 const reason = z.string().max(storageTextLimit);
@@ -113,7 +119,7 @@ export const storageReportSchema: z.ZodType<StorageReport> = z.strictObject({
     .max(256),
   refusals: z.array(z.strictObject({ subject: reason, reason })).max(256),
   disks: z.array(diskContentSchema).max(1024),
-  done: z.array(reason).max(100),
+  done: z.array(reason).max(100).describe("What was done to the disks in this boot, in order."),
 });
 
 export const wipeRequestSchema: z.ZodType<WipeRequest> = z.strictObject({
@@ -122,15 +128,15 @@ export const wipeRequestSchema: z.ZodType<WipeRequest> = z.strictObject({
 });
 
 export const loadSchema = z.strictObject({
-  average: z.tuple([size, size, size]),
+  average: z.tuple([size, size, size]).describe("The load average over 1, 5 and 15 minutes."),
   runnable: count,
   memoryAvailableBytes: size,
-  cpuBusy: z.number().min(0).max(1),
+  cpuBusy: z.number().min(0).max(1).describe("The share of CPU time in use since the previous report."),
 });
 
 export const rebootReportSchema = z.strictObject({ jobsLeft: count, fault: word.exactOptional() });
 
-export const problemsSchema = z
+export const problemsSchema: z.ZodType<readonly NodeProblem[]> = z
   .array(
     z.strictObject({
       kind: z.string().max(problemLimits.kind),

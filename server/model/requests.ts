@@ -1,0 +1,98 @@
+import { z } from "zod";
+import { imageArchitectures } from "./image-architecture.ts";
+import { powerChanges } from "./power.ts";
+
+// These schemas check only the shape of a request. The use cases validate the values and report all errors together.
+// The requests that change nodes, groups and HTTP services are in change-requests.ts.
+
+const text = z.string().max(100_000);
+const optionalText = text.exactOptional();
+const flag = z.boolean().exactOptional();
+export const dryRun = flag.describe("Validate and report, but change nothing.");
+
+export const wipeRequestSchema = z.strictObject({
+  node: text,
+  disks: z
+    .array(text)
+    .max(10_000)
+    .readonly()
+    .exactOptional()
+    .describe("Names, serial numbers or paths. Default: all."),
+  cancel: flag.describe("Cancel the pending wipe."),
+  dryRun,
+});
+export type WipeDisksRequest = z.output<typeof wipeRequestSchema>;
+
+export const jobRulesRequestSchema = z.strictObject({
+  range: text,
+  change: z.discriminatedUnion("kind", [
+    z.strictObject({ kind: z.literal(["drain", "reboot"]), now: z.boolean().describe("Stop running jobs.") }),
+    z.strictObject({ kind: z.literal(["undrain", "cancel-reboot"]) }),
+    z.strictObject({ kind: z.literal("block") }),
+    z.strictObject({ kind: z.literal("unblock") }),
+    z.strictObject({
+      kind: z.literal("limit"),
+      limit: z.int().min(0).nullable().describe("Null: no limit."),
+    }),
+  ]),
+  dryRun,
+});
+export type JobRulesRequest = z.output<typeof jobRulesRequestSchema>;
+export type JobRulesChange = JobRulesRequest["change"];
+
+export const powerRequestSchema = z.strictObject({
+  range: z.string().min(1).describe("The nodes, as a range such as `n[001-004],@gpu`."),
+  action: z.enum(powerChanges),
+  networkBoot: flag.describe("Make the next boot, and only that one, a network boot."),
+  dryRun,
+});
+export type PowerRequest = z.output<typeof powerRequestSchema>;
+
+/** Limits a request about an image to one of its architectures. */
+export const architecture = z.enum(imageArchitectures).exactOptional();
+const tagMove = { tag: optionalText.describe("The tag to move. Default: `current`."), architecture, dryRun };
+
+export const promoteImageSchema = z.strictObject({
+  reference: text.describe("The version, as `NAME@VERSION` or `NAME:TAG`."),
+  ...tagMove,
+});
+export type PromoteImageRequest = z.output<typeof promoteImageSchema>;
+
+export const rollbackImageSchema = z.strictObject({ name: text, ...tagMove });
+export type RollbackImageRequest = z.output<typeof rollbackImageSchema>;
+
+export const removeImageSchema = z.strictObject({ reference: text, architecture, dryRun });
+export type RemoveImageRequest = z.output<typeof removeImageSchema>;
+
+export const collectImagesSchema = z.strictObject({
+  name: optionalText,
+  keep: z.int().min(0).max(10_000).exactOptional().describe("Untagged versions to keep. Default: 3."),
+  dryRun,
+});
+export type CollectImagesRequest = z.output<typeof collectImagesSchema>;
+
+export const planRequestSchema = z.strictObject({
+  // The YAML parser checks the size.
+  text: z.string().describe("The content of the cluster file."),
+  file: text.describe("The name of the file in error messages."),
+  merge: flag.describe("Keep the nodes, groups and fields that the file omits."),
+});
+export type PlanRequest = z.output<typeof planRequestSchema>;
+
+const confirmed = {
+  plan: optionalText.describe("The hash of a plan. The request is rejected if that plan is out of date."),
+  force: flag.describe("Also remove nodes that are up."),
+};
+
+export const applySchema = planRequestSchema.extend(confirmed);
+export type ApplyRequest = z.output<typeof applySchema>;
+
+export const rollbackSchema = z.strictObject({
+  to: z
+    .int("expected a change number from the history")
+    .min(0, "the change number must be 0 or greater")
+    .describe("Restore the state after this change. 0 is the state before the first change."),
+  ...confirmed,
+  dryRun,
+});
+export type RollbackRequest = z.output<typeof rollbackSchema>;

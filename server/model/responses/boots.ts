@@ -1,0 +1,54 @@
+import { z } from "zod";
+import { bootSteps } from "../phase.ts";
+import { flag, list, named, number, optionalNumber, optionalText, rows, text, texts } from "./fields.ts";
+
+export const phase = z
+  .enum(["new", ...bootSteps, "lost", "down", "failed", "local"])
+  .describe("The last boot step. `new`: never booted. `lost`: no heartbeats. `local`: boots from its disk.");
+
+export const whySchema = named("Diagnosis", "Where the boot of a machine stands, and why.", {
+  subject: text.describe("The node name or MAC address in the request."),
+  phase,
+  summary: text.describe("The diagnosis in one sentence."),
+  steps: rows({
+    step: text,
+    state: z.enum(["done", "failed", "missing", "waiting"]).describe("`missing`: not reached yet."),
+    atMs: optionalNumber,
+    sinceStartMs: optionalNumber.describe("The time since the boot's first event."),
+    bytes: optionalNumber,
+    durationMs: optionalNumber,
+    text,
+  }).describe("The last boot, step by step."),
+  findings: texts.describe("Further observations, one sentence each."),
+  tryNext: texts.describe("Suggested next steps, as command lines where possible."),
+  power: z
+    .enum(["on", "off", "unknown"])
+    .exactOptional()
+    .describe("The power state that the BMC reports. The head queries it only if the node is not up."),
+});
+export type WhyResponse = z.output<typeof whySchema>;
+export type WhyStep = WhyResponse["steps"][number];
+
+const option = z.strictObject({
+  name: text,
+  value: text,
+  from: optionalText.describe("The level that sets it: `node`, `group NAME`, `network SUBNET` or `site`."),
+});
+
+export const renderSchema = z.strictObject({
+  node: text.describe("The node's name."),
+  image: text.describe("The image that the node boots."),
+  network: optionalText.describe("The node's network. Absent if its address is in no served network."),
+  dhcp: rows({ client: text, options: list(option) }).describe("The DHCP options for each kind of client."),
+  bootScript: text.describe("The script that the node's loader receives."),
+  kernelArguments: text.describe("The kernel's command line."),
+  files: rows({
+    path: text,
+    mode: text.describe("The permissions in octal, such as `0644`."),
+    bytes: number,
+    text: optionalText.describe("Absent for secret files and binary files."),
+    secret: flag,
+  }).describe("The files of the node's overlay."),
+});
+export type RenderResponse = z.output<typeof renderSchema>;
+export type RenderedFile = RenderResponse["files"][number];

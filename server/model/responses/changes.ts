@@ -1,0 +1,77 @@
+import { z } from "zod";
+import {
+  dryRun,
+  flag,
+  list,
+  named,
+  number,
+  optionalFlag,
+  optionalNumber,
+  optionalText,
+  rows,
+  text,
+  texts,
+} from "./fields.ts";
+import { reason } from "./problems.ts";
+
+const failures = "The nodes that were not changed, although the change succeeded for the rest of the range.";
+
+export const changeSchema = z.strictObject({
+  dryRun,
+  changed: texts.describe("The names of the changed items, in the order of the range."),
+  unchanged: texts.describe("The names of the items that already had the requested values."),
+  failed: rows({ name: text, message: text }).describe(failures),
+  lines: texts.describe("One line of text for each change, such as `n001: ip 10.0.1.1 -> 10.0.1.9`."),
+});
+export type ChangeResponse = z.output<typeof changeSchema>;
+
+const plannedChanges = rows({
+  name: text,
+  change: z.enum(["added", "removed", "changed"]),
+  renamedFrom: optionalText.describe("The previous name of a renamed node."),
+  values: rows({
+    path: text.describe("The path of the value, such as `settings.bonds.bond0.mode`."),
+    before: z.unknown().exactOptional().describe("Absent if the value is added."),
+    after: z.unknown().exactOptional().describe("Absent if the value is removed."),
+    chosen: optionalFlag.describe("Set on an address that the head chose because the file has none."),
+  }),
+});
+export type PlannedChange = z.output<typeof plannedChanges>[number];
+export type ValueChange = PlannedChange["values"][number];
+
+export const changeResultSchema = named("ChangeResult", "The result of a change to the inventory.", {
+  ...changeSchema.shape,
+  failed: rows({ name: text, message: text, reason }).describe(failures),
+  changes: plannedChanges.describe("The old and new values, except the content of files."),
+});
+export type ChangeResult = z.output<typeof changeResultSchema>;
+
+export const clusterSchema = z.strictObject({ text: text.describe("The inventory as a cluster file.") });
+export type ClusterResponse = z.output<typeof clusterSchema>;
+
+export const planSchema = named("Plan", "The changes that lead to a cluster file or an earlier state.", {
+  hash: text.describe("Identifies this plan. Pass it as `plan` to apply exactly these changes."),
+  groups: plannedChanges.describe("The changes to groups."),
+  nodes: plannedChanges.describe("The changes to nodes."),
+  services: plannedChanges.exactOptional().describe("The changes to HTTP services. Absent if none changes."),
+  reboots: rows({ node: text, up: flag, because: texts }).describe(
+    "The nodes with changes, including inherited ones, that take effect only at the next boot.",
+  ),
+  protected: texts.describe("The nodes that are up and would be removed, which requires `force`."),
+  applied: flag.describe("True if the inventory was changed."),
+  number: optionalNumber.describe("The number of the change in the history, once it is applied."),
+});
+export type PlanResponse = z.output<typeof planSchema>;
+
+export const historyEntrySchema = named("HistoryEntry", "A change to the inventory.", {
+  number: number.describe("The number of the change. A rollback restores the state after it."),
+  atMs: number.describe("When the change was made."),
+  user: text.describe("The user or token that made the change."),
+  command: text.describe("The command or dashboard action, or `api`."),
+  summary: text.describe("The change in one line."),
+  lines: texts.describe("The details. For a secret, they show only that it changed."),
+});
+export type HistoryEntryResponse = z.output<typeof historyEntrySchema>;
+
+export const historySchema = z.strictObject({ changes: list(historyEntrySchema) });
+export type HistoryResponse = z.output<typeof historySchema>;

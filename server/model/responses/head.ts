@@ -1,0 +1,79 @@
+import { z } from "zod";
+import { loaderKinds } from "../arch.ts";
+import { flag, list, named, number, optionalFlag, optionalText, rows, text, texts } from "./fields.ts";
+
+const counters = z.record(text, number).readonly();
+
+const component = z.strictObject({
+  name: z.enum([
+    "dhcp",
+    "proxy-dhcp",
+    "dhcp6",
+    "tftp",
+    "http",
+    "nfs",
+    "frontend",
+    "dns",
+    "nat",
+    "ntp",
+    "logs",
+    "agent",
+    "database",
+    "accounts",
+    "slurm",
+    "schedules",
+    "consoles",
+    "image-builds",
+  ]),
+  state: z.enum(["running", "degraded", "starting", "backing-off", "failed", "stopped"]),
+  detail: text,
+  counters,
+});
+export type ComponentStatus = z.output<typeof component>;
+
+const listener = z.union([
+  z.strictObject({ url: text.describe("The base URL of the REST API and the dashboard.") }),
+  z.strictObject({ problem: text.describe("Why their TCP port could not be opened.") }),
+]);
+export type ListenerStatus = z.output<typeof listener>;
+
+export const statusSchema = named("Status", "The state of the head, and a summary of its nodes.", {
+  version: text.describe("The version of Provision."),
+  running: flag.describe("True once the head has started. False if a command read the database itself."),
+  starting: optionalFlag.describe("Set while the head is still starting its components."),
+  pid: number.describe("The ID of the process that responded."),
+  startedAtMs: number.describe("When the head started, or 0 if none is running."),
+  config: text.describe("The path of the configuration file."),
+  interface: text.describe("The interface on which the head serves nodes."),
+  address: text.describe("The head's address on that interface."),
+  subnet: text.describe("The network of that interface."),
+  networks: rows({ subnet: text, wire: text, pool: optionalText }).describe("The other served networks."),
+  pool: optionalText.describe("The dynamic addresses. Absent if another DHCP server assigns them."),
+  parts: list(component).describe("The components of the head."),
+  nodes: counters.describe("The number of nodes in each phase."),
+  degraded: texts.describe("The nodes that are up but have a degraded bond or a missing NIC."),
+  loaders: list(z.enum(loaderKinds)).describe("The loaders configured for nodes and unknown machines."),
+  storage: counters.describe("The number of nodes in each storage state, such as `ok` or `rebuilding`."),
+  drained: texts.describe("The nodes that are drained or draining."),
+  unknownMachines: number.describe("The number of machines that tried to boot and are not nodes."),
+  leases: number.describe("The number of DHCP leases."),
+  images: number.describe("The number of image versions."),
+  api: listener.exactOptional().describe("Absent if no head is running or the TCP listener is disabled."),
+});
+export type StatusResponse = z.output<typeof statusSchema>;
+
+const storedProblems = rows({ subject: z.enum(["database", "image store"]), message: text, hint: text });
+export type StoredProblem = z.output<typeof storedProblems>[number];
+
+export const checkSchema = z.strictObject({
+  faults: rows({ place: text, message: text }).describe(
+    "Stored values that the configuration makes invalid.",
+  ),
+  problems: storedProblems.exactOptional().describe("Data that is damaged, unwritable or too new."),
+});
+export type CheckResponse = z.output<typeof checkSchema>;
+
+export const snapshotSchema = z.strictObject({
+  file: text.describe("The path on the head of a copy of the database, which includes secrets."),
+});
+export type SnapshotResponse = z.output<typeof snapshotSchema>;

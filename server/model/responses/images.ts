@@ -1,0 +1,60 @@
+import { z } from "zod";
+import { imageArchitectures } from "../image-architecture.ts";
+import { imageSystemSchema } from "../image-system.ts";
+import {
+  dryRun,
+  flag,
+  list,
+  named,
+  number,
+  optionalNumber,
+  optionalText,
+  rows,
+  text,
+  texts,
+} from "./fields.ts";
+
+const users = z.strictObject({
+  site: flag.describe("True if the head's configuration refers to the image."),
+  groups: texts.describe("The groups that refer to the image."),
+  nodes: texts.describe("The nodes that refer to the image."),
+  running: texts.describe("The nodes that have booted the image and are not known to have stopped."),
+});
+
+export const imageSchema = named("Image", "One immutable version of a node image.", {
+  name: text.describe("The name of the image, such as `debian-13`."),
+  version: text.describe("The build date and the start of `inputsDigest`, such as `20261122-3f9a1c04`."),
+  architecture: z.enum(imageArchitectures).describe("The architecture of the nodes that can boot it."),
+  root: text.describe("The absolute path of the root file system, which is exported read-only."),
+  kernel: text.describe("The absolute path of the kernel."),
+  initrd: text.describe("The absolute path of the initrd."),
+  kernelVersion: text.describe("The release of the kernel."),
+  kernelArguments: texts.describe("The kernel arguments in the image's definition."),
+  builtAtMs: number.describe("When the version was built."),
+  inputsDigest: text.describe("The SHA-256 of the definition and all inputs: the cache key of a build."),
+  current: flag.describe("True for the version that nodes boot if they specify only the image's name."),
+  tags: texts.describe("All tags of this version, including `current`, in sorted order."),
+  squashfs: optionalText.describe("The root file system as one file, for nodes that load it into memory."),
+  squashfsBytes: optionalNumber.describe("The size of the `squashfs` file."),
+  source: optionalText.describe("The origin of an image that was not built from a definition."),
+  system: imageSystemSchema.exactOptional().describe("Absent without systemd, and in older images."),
+  bytes: number.describe("The size of the root file system, the kernel and the initrd."),
+  users: users.describe("What uses this version, according to the inventory and the nodes' boots."),
+});
+export type ImageResponse = z.output<typeof imageSchema>;
+
+const unreadable = rows({ name: text, version: text, tags: texts, message: text, hint: text });
+
+export const imagesSchema = z.strictObject({
+  images: list(imageSchema),
+  unreadable: unreadable.exactOptional().describe("Versions whose manifest is missing, damaged or too new."),
+});
+export type ImagesResponse = z.output<typeof imagesSchema>;
+
+export const imageChangeSchema = z.strictObject({
+  dryRun,
+  lines: texts.describe("One line of text for each change."),
+  changed: texts.describe("The versions that were removed or whose tags changed, as `NAME@VERSION`."),
+  freedBytes: number.describe("The disk space that the removed versions used."),
+});
+export type ImageChangeResponse = z.output<typeof imageChangeSchema>;

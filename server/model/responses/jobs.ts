@@ -1,0 +1,46 @@
+import { z } from "zod";
+import { diskContentSchema, rebootReportSchema } from "../node-reports.ts";
+import { phase } from "./boots.ts";
+import { dryRun, flag, list, number, optionalFlag, optionalNumber, text } from "./fields.ts";
+
+const drain = z.strictObject({
+  atMs: number,
+  by: text.describe("The user who requested it."),
+  evicts: flag.describe("True if running jobs are stopped instead of left to finish."),
+});
+
+export const nodeJobs = z.strictObject({
+  drained: drain.exactOptional().describe("Set if the node is being taken out of service."),
+  rebooting: drain.exactOptional().describe("Set if the node reboots once all its jobs have finished."),
+  blocked: z.literal(true).exactOptional().describe("Set if the node runs only its local users' jobs."),
+  limit: optionalNumber.describe("The maximum number of remote jobs."),
+  guests: optionalNumber.describe("The number of remote jobs in the node's latest report."),
+  connections: optionalNumber.describe("The open HTTP connections that a drain or reboot waits for."),
+  settled: optionalFlag.describe("Set for a drained node. True if no remote job runs or can start on it."),
+  slurmJobs: z
+    .union([number, z.literal("unknown")])
+    .exactOptional()
+    .describe("The Slurm jobs that a drain or reboot waits for; `unknown` until Slurm has responded."),
+  reboot: rebootReportSchema.exactOptional().describe("The progress of a reboot that the node acknowledged."),
+});
+export type NodeJobsResponse = z.output<typeof nodeJobs>;
+
+export const nodeJobRulesSchema = nodeJobs.extend({
+  name: text.describe("The node's name."),
+  phase,
+  bootId: optionalNumber.describe("Identifies the node's last recorded boot."),
+});
+
+export const jobRulesSchema = z.strictObject({
+  running: flag.describe("True if a head is running and can notify the nodes."),
+  nodes: list(nodeJobRulesSchema),
+});
+export type JobStatusResponse = z.output<typeof jobRulesSchema>;
+
+export const wipeDisksSchema = z.strictObject({
+  node: text.describe("The node's name."),
+  dryRun,
+  cancelled: flag.describe("True if a pending wipe was cancelled."),
+  disks: list(diskContentSchema).describe("The disks to be wiped, with their known contents."),
+});
+export type WipeDisksResponse = z.output<typeof wipeDisksSchema>;

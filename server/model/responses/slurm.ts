@@ -1,0 +1,27 @@
+import { z } from "zod";
+import { imageArchitectures } from "../image-architecture.ts";
+import { changeSchema } from "./changes.ts";
+import { flag, optionalText, rows, text, texts } from "./fields.ts";
+
+export const slurmChangeSchema = changeSchema.extend({
+  images: rows({
+    reference: text,
+    architecture: z.enum(imageArchitectures),
+    version: optionalText.describe("Absent if the store lacks the image for this architecture."),
+    missingPackages: texts,
+  }).describe("The images that the nodes in the request boot, or that the controller needs."),
+});
+export type SlurmChangeResponse = z.output<typeof slurmChangeSchema>;
+export type SlurmImage = SlurmChangeResponse["images"][number];
+
+export const slurmStatusSchema = z.strictObject({
+  enabled: flag.describe("True if Slurm is set up."),
+  controller: z
+    .strictObject({ running: flag, detail: text })
+    .describe("`detail` is the version of a running controller, and otherwise the reason."),
+  nodes: rows({ name: text, phase: text, state: optionalText, reason: optionalText }).describe(
+    "`state` and `reason` are Slurm's, and absent while the controller does not respond.",
+  ),
+  problems: texts.describe("What keeps Slurm from working, one sentence each."),
+});
+export type SlurmStatusResponse = z.output<typeof slurmStatusSchema>;
