@@ -2,7 +2,6 @@ import type { BackendLoads, RequestRates } from "../common/request-rates.ts";
 import { startCluster } from "./membership/cluster.ts";
 import { followHead } from "./membership/head-role.ts";
 import { Members } from "./membership/members.ts";
-import { releaseUnusedCode } from "./memory.ts";
 
 // head.mjs SOCKET PROGRAM [ADDRESS:EXPORT...]: the head's own part in its cluster, started by the head, which says by standard input who it is and who the others are.
 const [socket = "/run/provision/agent.sock", program = "", ...exports] = process.argv.slice(2);
@@ -13,7 +12,6 @@ function say(line: string): void {
 }
 
 async function run(): Promise<void> {
-  releaseUnusedCode();
   const members = new Members();
   const shared = exports.map((location) => ({ path: location.slice(location.indexOf(":") + 1), location }));
   const cluster = startCluster({ members, program, socket, shared, say });

@@ -6,7 +6,6 @@ import { startCluster } from "./membership/cluster.ts";
 import { loadConfig } from "./config.ts";
 import type { JobsReport, NodeProblem, StorageReport } from "../common/contract.ts";
 import { connectHead } from "./session/head-client.ts";
-import { releaseUnusedCode } from "./memory.ts";
 import { Joining } from "./membership/joining.ts";
 import { Members } from "./membership/members.ts";
 import {
@@ -58,7 +57,6 @@ async function run(): Promise<void> {
   const config = loadConfig(configFile);
   say(`agent started on ${config.node}, reporting to ${config.url}`);
 
-  releaseUnusedCode();
   const head = connectHead(config.url);
   const members = new Members();
   const joining = new Joining({ head, members, keyFile: join(stateDirectory, "member-key"), say });

@@ -1,6 +1,6 @@
 import { FrameError } from "../local/frames.ts";
 
-/** What the agent wants to know of a process that is to run elsewhere. The rest of it is for mexecd (agent/native/process.h). */
+/** What the agent wants to know of a process that is to run elsewhere. The rest of it is for mexecd (agent/native/mexecd/process.h). */
 export type ProcessSpec = {
   directory: string;
   command: readonly string[];
@@ -13,7 +13,7 @@ const flags = { tty: 1, detached: 32 } as const;
 const limitsMost = 32;
 const controlsMost = 64;
 
-/** mexecd takes no more, and ends at what it does not take (FRAME_LIMIT of agent/native/wire.h). */
+/** mexecd takes no more, and ends at what it does not take (FRAME_LIMIT of agent/native/common/wire.h). */
 const bytesMost = 8 << 20;
 
 /** A job list shows no more of a command, in characters. */

@@ -1,5 +1,5 @@
 /**
- * What clients of the local socket, the agent and mexecd say to one another; agent/native/wire.h has the same in C, and says
+ * What clients of the local socket, the agent and mexecd say to one another; agent/native/common/wire.h has the same in C, and says
  * what each frame carries.
  *
  * On the local socket a frame is u32 length of the payload, u8 type, payload; between mexecd and the agent a u32 stream

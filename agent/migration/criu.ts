@@ -19,7 +19,7 @@ const restoreLogFile = "restore.log";
 const jobOptions = ["--manage-cgroups=ignore", "--cpu-cap=fpu,ins"];
 
 /**
- * Holds the restored processes before they run (agent/native/migratable.h). If this script is killed or mexecd closes the pipe,
+ * Holds the restored processes before they run (agent/native/mexecd/migratable.h). If this script is killed or mexecd closes the pipe,
  * CRIU kills them. CRIU passes no descriptors to its scripts.
  */
 const gateScript = `#!/bin/sh
@@ -123,7 +123,7 @@ export class Criu {
     return program;
   }
 
-  /** Returns the words that start CRIU, with access to the files of `owner` where NFS denies it to root (agent/native/owner-access.h). */
+  /** Returns the words that start CRIU, with access to the files of `owner` where NFS denies it to root (agent/native/owner-access/owner-access.h). */
   #command(owner: Owner | undefined): string[] {
     if (owner === undefined || owner.uid === 0) return [this.#program()];
     const { uid, gid, groups } = owner;

@@ -32,7 +32,7 @@ export type Offer = {
   cpu: CpuFeatures;
   /** Inodes of the job's pipes, by which CRIU's images name them. */
   pipes: readonly string[];
-  /** The deleted file from which the job's init runs (agent/native/migratable.c). */
+  /** The deleted file from which the job's init runs (agent/native/mexecd/migratable.c). */
   initFile: string;
   /** The target declines if the job would cost more there (balance.ts). */
   maxCost?: number;

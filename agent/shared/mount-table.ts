@@ -28,7 +28,7 @@ const networkTypes = new Set(
   "lustre ceph gpfs beegfs cifs smb3 pvfs2 wekafs panfs afs fuse.glusterfs fuse.ceph-fuse".split(" "),
 );
 
-/** mpmake remembers changed directories for this long (agent/native/news.c), so a longer cache could hide new files. */
+/** mpmake remembers changed directories for this long (agent/native/mpmake/news.c), so a longer cache could hide new files. */
 const longestCacheSeconds = 60;
 
 /** Builds the table from the text of /proc/self/mountinfo and from the directories that this machine exports. */

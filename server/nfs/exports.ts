@@ -111,7 +111,7 @@ export function rootMount(exports: NfsExports, rootDirectory: string): Mount {
 
 /**
  * For how many seconds a node believes what it knows of a directory: in a build, what other nodes have made since is to be found. mpmake asks about
- * anything younger (agent/native/coherence.c); the price is a call a second for each directory in use.
+ * anything younger (agent/native/mpsh/coherence.c); the price is a call a second for each directory in use.
  */
 const believedDirectories = "acdirmin=1,acdirmax=1";
 

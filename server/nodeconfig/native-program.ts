@@ -2,17 +2,18 @@ import { createHash, randomUUID } from "node:crypto";
 import { copyFile, mkdir, mkdtempDisposable, readdir, readFile, rename, rm, symlink } from "node:fs/promises";
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, dirname, join } from "node:path";
+import { basename, dirname, join, relative } from "node:path";
 import { execa } from "execa";
 import { AppError, messageOf } from "../lib/errors.ts";
 import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
 import { nativeSources, prebuiltNativeProgram } from "../paths.ts";
 import { crossCompiler, missingCrossPackages } from "../system/cross-compiler.ts";
 
-/** Static, as nodes have other libraries than the head. */
+/** The program is static, because nodes have other libraries than the head. */
 const options = ["-std=c11", "-O2", "-Wall", "-Wextra", "-static", "-s"];
 
-/** For the library that the program embeds (agent/native/owner-access.h). */
+/** The program embeds this library (agent/native/owner-access/owner-access.h). */
+const librarySource = "owner-access/preload.c";
 const libraryOptions = [
   "-std=c11",
   "-O2",
@@ -85,11 +86,14 @@ async function compile(
   const compiler = architecture === hostArchitecture ? "cc" : crossCompiler(architecture);
   await using scratch = await mkdtempDisposable(join(tmpdir(), "provision-native-"));
   try {
-    const library = ["-o", join(scratch.path, "owner-access.so"), "owner-access.c"];
-    await execa(compiler, [...libraryOptions, ...library], { cwd: join(nativeSources, "preload") });
-    const files = sources.filter((file) => dirname(file) === nativeSources && file.endsWith(".c"));
-    const words = [...options, `-Wa,-I${scratch.path}`, "-o", output, ...files.map((file) => basename(file))];
-    await execa(compiler, words, { cwd: nativeSources });
+    const library = ["-o", join(scratch.path, "owner-access.so"), librarySource];
+    await execa(compiler, [...libraryOptions, ...library], { cwd: nativeSources });
+    const files = sources
+      .map((file) => relative(nativeSources, file))
+      .filter((file) => file.endsWith(".c") && file !== librarySource);
+    await execa(compiler, [...options, `-Wa,-I${scratch.path}`, "-o", output, ...files], {
+      cwd: nativeSources,
+    });
   } catch (error) {
     await rm(output, { force: true });
     throw new AppError("environment", `cannot compile mexec: ${messageOf(error)}`, {
@@ -99,7 +103,7 @@ async function compile(
   }
 }
 
-/** What users call it by. Mpmake finds the shell of its recipes beside the program, as `mpmake/sh`: make has to know it by the name `sh`. */
+/** These are the commands for users. The recipe shell is linked separately as `mpmake/sh`, because make must see the name `sh`. */
 const userNames = ["mexec", "mps", "mkill", "mpmake"];
 
 async function link(directory: string, path: string, program: string): Promise<void> {

@@ -1,7 +1,6 @@
 import { readFileSync } from "node:fs";
 import { startCluster } from "../../agent/membership/cluster.ts";
 import { Members, type OwnIdentity } from "../../agent/membership/members.ts";
-import { releaseUnusedCode } from "../../agent/memory.ts";
 import type { Membership } from "../../common/membership.ts";
 import { runnableIn, textOf } from "./run-queue.ts";
 
@@ -29,7 +28,6 @@ function readKernelFile(path: string): string | undefined {
   return path === "proc/meminfo" ? textOf("/proc/meminfo") : undefined;
 }
 
-releaseUnusedCode();
 const members = new Members();
 const cluster = startCluster({
   members,

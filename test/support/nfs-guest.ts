@@ -34,7 +34,7 @@ ls | cpio --create --format=newc --quiet >> ../initrd
 const guest =
   "-M q35 -accel tcg,tb-size=128 -cpu max,-erms,-fsrm,-la57 -m 1600 -nographic -no-reboot -nic none -device virtio-rng-pci";
 
-const nativeSources = fileURLToPath(import.meta.resolve("../../agent/native"));
+const nativeSources = fileURLToPath(import.meta.resolve("../../agent/native/mpsh"));
 
 /** nfs-pairs.c for any machine of this one's architecture. */
 export async function compileNfsPairs(program: string): Promise<void> {

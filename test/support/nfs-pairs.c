@@ -5,7 +5,7 @@
  *     nfs-pairs client DIRECTORY careful|careless
  *
  * The consumer has looked for everything before it is made, so that it remembers the wrong. `careless` does nothing of what coherence.c does. Prints one
- * line of JSON: failures by kind, and the time of a pair. Compiled with agent/native/{coherence,recipe}.c.
+ * line of JSON: failures by kind, and the time of a pair. Compiled with agent/native/mpsh/{coherence,recipe}.c.
  */
 #define _GNU_SOURCE
 #include <dirent.h>
@@ -20,7 +20,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "../../agent/native/recipe.h"
+#include "../../agent/native/mpsh/recipe.h"
 
 #define CLIENTS_MOST 32
 /* Headers that are looked for again only when every mount has forgotten by itself (acdirmax of /shared is 1 second). */

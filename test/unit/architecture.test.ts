@@ -163,7 +163,6 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "server/cli": ["server"],
 
   "agent/config.ts": [],
-  "agent/memory.ts": agent("probes"),
   "agent/probes": [],
   "agent/local": [],
   "agent/peers": [],

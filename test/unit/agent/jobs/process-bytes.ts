@@ -6,7 +6,7 @@ export type ProcessInput = {
   detached?: boolean;
 };
 
-/** What mexec sends of a process (agent/native/wire.h, PROCESS). */
+/** What mexec sends of a process (agent/native/common/wire.h, PROCESS). */
 export function processBytes({
   directory = "/shared",
   command = ["true"],

@@ -12,7 +12,7 @@ const path = join(scratch, "agent.sock");
 
 type Answer = (request: Readonly<Record<string, unknown>>, socket: Socket) => void;
 
-/** u32 length, u8 type, payload: as agent/native/wire.h. */
+/** u32 length, u8 type, payload: as agent/native/common/wire.h. */
 function frame(type: number, text: string): Buffer {
   const payload = Buffer.from(text);
   const header = Buffer.alloc(5);

@@ -15,6 +15,13 @@ struct migratable {
   struct migratable *next;
 };
 
+struct command_end {
+  struct job *job;   /* NULL: no command has ended */
+  const char *error; /* why the command never ran, or NULL */
+  int status;
+  struct rusage usage;
+};
+
 /* Like job_start, but under an init process in new PID and time namespaces. */
 bool migratable_start(struct job *job, const struct process *process, const struct owner *owner);
 /* Starts CRIU as the RESTORE payload specifies. The job stays held until RESUME. Returns false with errno set on failure. */
@@ -26,10 +33,10 @@ void migratable_hold(struct job *job);
 void migratable_resume(struct job *job);
 void migratable_signal(const struct job *job, int number);
 
-/* Reads the status pipes and gates of all jobs. May free jobs. */
-void migratable_poll(void);
-/* Handles the exit of job->pid. May free the job. */
-void migratable_reaped(struct job *job, int status, const struct rusage *usage);
+/* Reads the status pipes and gates of the jobs, until it finds a command that has ended. */
+struct command_end migratable_poll(void);
+/* Handles the exit of job->pid, which is CRIU or the job's init. */
+struct command_end migratable_reaped(struct job *job, int status, const struct rusage *usage);
 
 /* Appends the state of the job's three streams, without changing it. Returns false with errno set on failure. */
 bool snapshot_take(const struct job *job, struct buffer *snapshot);

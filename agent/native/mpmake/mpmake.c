@@ -30,11 +30,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "architecture.h"
-#include "client.h"
+#include "../client/architecture.h"
+#include "../client/client.h"
 #include "make-arguments.h"
 #include "mpmake.h"
-#include "signals.h"
+#include "../client/signals.h"
 
 #define PROGRESS_SECONDS 0.25
 /* Linux has pidfds since 5.3. Without them, mpmake polls the processes of recipe lines at this interval. */

@@ -2,7 +2,7 @@
 #ifndef PROVISION_GROUPS_H
 #define PROVISION_GROUPS_H
 
-#include "wire.h"
+#include "../common/wire.h"
 
 struct group {
   int directory; /* O_PATH, for clone3 */

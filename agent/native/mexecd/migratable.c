@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "control.h"
-#include "job-init.h"
+#include "../mexec-init/job-init.h"
 
 #define RESTORE_ARGUMENTS_MOST 64
 
@@ -230,25 +230,26 @@ void migratable_signal(const struct job *job, int number) {
   if (job->migratable->init > 0) sigqueue(job->migratable->init, INIT_FORWARD_SIGNAL, (union sigval){.sival_int = number});
 }
 
-static void command_exited(struct job *job, int status, const struct rusage *usage) {
+static const struct command_end no_end;
+
+static struct command_end command_exited(struct job *job, int status, const struct rusage *usage) {
   close_endpoint(&job->migratable->status);
   close_gate(job->migratable);
   migratable_resume(job);
-  job_exited(job, status, usage);
+  return (struct command_end){.job = job, .status = status, .usage = *usage};
 }
 
-/* Returns true if init has reported the command's exit. In that case the job may have been freed. */
-static bool read_status(struct job *job) {
+/* Returns the command's exit if init has reported it. */
+static struct command_end read_status(struct job *job) {
   struct endpoint *status = &job->migratable->status;
   struct init_report report;
   const ssize_t got = status->file < 0 ? -1 : read(status->file, &report, sizeof report);
   if (got == 0) close_endpoint(status);
-  if (got != sizeof report) return false;
+  if (got != sizeof report) return no_end;
   const struct rusage usage = {
       .ru_utime = {(time_t)(report.cpu_microseconds / 1000000), (suseconds_t)(report.cpu_microseconds % 1000000)},
       .ru_maxrss = (long)report.resident_kib};
-  command_exited(job, (int)report.wait_status, &usage);
-  return true;
+  return command_exited(job, (int)report.wait_status, &usage);
 }
 
 static void read_gate(struct migratable *migratable) {
@@ -260,25 +261,28 @@ static void read_gate(struct migratable *migratable) {
   tell(FRAME_RESTORED, migratable->job->id, NULL, 0);
 }
 
-void migratable_poll(void) {
-  for (struct migratable *each = all, *next = NULL; each != NULL; each = next) {
-    next = each->next;
+struct command_end migratable_poll(void) {
+  for (struct migratable *each = all; each != NULL; each = each->next) {
     read_gate(each);
-    read_status(each->job);
+    const struct command_end reported = read_status(each->job);
+    if (reported.job != NULL) return reported;
   }
+  return no_end;
 }
 
-void migratable_reaped(struct job *job, int status, const struct rusage *usage) {
+struct command_end migratable_reaped(struct job *job, int status, const struct rusage *usage) {
   struct migratable *migratable = job->migratable;
-  if (read_status(job)) return;
-  if (!migratable->restoring) {
-    /* Init was killed, and the kernel has killed the command with it. */
-    command_exited(job, status, usage);
-  } else if (status == 0 && migratable->init > 0) {
+  const struct command_end reported = read_status(job);
+  if (reported.job != NULL) return reported;
+  /* Init was killed, and the kernel has killed the command with it. */
+  if (!migratable->restoring) return command_exited(job, status, usage);
+  if (status == 0 && migratable->init > 0) {
     /* CRIU has exited, so init is now a child of mexecd, the nearest subreaper. */
     migratable->restoring = false;
     job->pid = migratable->init;
     tell_running(job);
-  } else if (job->killed && !migratable->held) command_exited(job, SIGKILL, usage);
-  else job_abandon(job, WIFSIGNALED(status) ? "criu restore was killed by a signal" : "criu restore failed");
+    return no_end;
+  }
+  if (job->killed && !migratable->held) return command_exited(job, SIGKILL, usage);
+  return (struct command_end){.job = job, .error = WIFSIGNALED(status) ? "criu restore was killed by a signal" : "criu restore failed"};
 }

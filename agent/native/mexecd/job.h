@@ -8,7 +8,7 @@
 #include "endpoint.h"
 #include "groups.h"
 #include "process.h"
-#include "wire.h"
+#include "../common/wire.h"
 
 struct job {
   uint32_t id;
@@ -39,11 +39,6 @@ bool job_make_streams(struct job *job, const struct process *process, const stru
 void job_close_streams(const int streams[3]);
 /* Like fork(2), but creates the child in the control group, with the given clone(2) flags. */
 pid_t job_fork(const struct group *group, uint64_t flags);
-
-/* Records the command's exit. Frees the job if all its output has been read. */
-void job_exited(struct job *job, int status, const struct rusage *usage);
-/* Kills and frees a job whose command never ran, and reports the error. */
-void job_abandon(struct job *job, const char *error);
 
 /* Writes as much buffered input to the job's stdin as is possible without blocking. */
 void job_write_input(struct job *job);

@@ -20,7 +20,7 @@
 #include "endpoint.h"
 #include "groups.h"
 #include "jobs.h"
-#include "wire.h"
+#include "../common/wire.h"
 
 static struct endpoint signals = {.place = PLACE_SIGNALS};
 

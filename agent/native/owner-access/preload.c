@@ -15,7 +15,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "../owner-access.h"
+#include "owner-access.h"
 
 static long uid, gid;
 

@@ -1,4 +1,4 @@
-/* Starts CRIU with preload/owner-access.c, which lets it reach a job's files on NFS as the job's owner. */
+/* Starts CRIU with preload.c, which lets it reach a job's files on NFS as the job's owner. */
 #ifndef PROVISION_OWNER_ACCESS_H
 #define PROVISION_OWNER_ACCESS_H
 

@@ -6,7 +6,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "process.h"
 #include "run.h"
 #include "terminal.h"
 

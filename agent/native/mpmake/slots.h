@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "recipe.h"
+#include "../mpsh/recipe.h"
 
 #define COMMANDS_KNOWN 256
 

@@ -3,7 +3,7 @@
 #define PROVISION_JOBS_H
 
 #include "endpoint.h"
-#include "wire.h"
+#include "../common/wire.h"
 
 /* Must be called before the first job starts. Returns false with errno set on failure. */
 bool jobs_begin(void);

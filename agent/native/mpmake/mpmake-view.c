@@ -6,7 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "client.h"
+#include "../client/client.h"
 #include "mpmake.h"
 
 /* Maximum number of remote slots. It is limited because each remote recipe keeps a waiting process on this machine. */

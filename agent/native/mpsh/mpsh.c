@@ -32,7 +32,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "client.h"
+#include "../client/client.h"
 #include "plain.h"
 #include "recipe.h"
 

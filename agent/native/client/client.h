@@ -2,7 +2,7 @@
 #ifndef PROVISION_CLIENT_H
 #define PROVISION_CLIENT_H
 
-#include "wire.h"
+#include "../common/wire.h"
 
 /* Exit statuses for mexec's own failures. The command's exit status is passed on unchanged. */
 #define STATUS_FAILED 255

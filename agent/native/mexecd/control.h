@@ -4,7 +4,7 @@
 
 #include <sys/types.h>
 
-#include "wire.h"
+#include "../common/wire.h"
 
 /* Maximum number of supplementary groups of a user (NGROUPS_MAX). */
 #define GROUPS_MOST 65536u

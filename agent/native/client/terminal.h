@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-#include "wire.h"
+#include "../common/wire.h"
 
 /* Prints a line to standard error, prefixed with "mexec: ". */
 void say(const char *format, ...) __attribute__((format(printf, 1, 2)));

@@ -3,7 +3,7 @@
 #define PROVISION_CONNECTIONS_H
 
 #include "endpoint.h"
-#include "wire.h"
+#include "../common/wire.h"
 
 /* Listens at `path` and lets all users connect. Returns false with errno set on failure. */
 bool connections_listen(const char *path);

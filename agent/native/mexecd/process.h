@@ -4,7 +4,7 @@
 
 #include <sys/types.h>
 
-#include "wire.h"
+#include "../common/wire.h"
 
 #define LIMITS_MOST 32
 #define CONTROLS_MOST 64

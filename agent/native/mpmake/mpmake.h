@@ -8,9 +8,9 @@
 #include <sys/types.h>
 
 #include "news.h"
-#include "recipe.h"
+#include "../mpsh/recipe.h"
 #include "slots.h"
-#include "wire.h"
+#include "../common/wire.h"
 
 #define RUNNING_MOST 4096
 

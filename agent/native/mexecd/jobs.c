@@ -105,11 +105,6 @@ void job_restore(uint32_t id, uint8_t *payload, size_t length) {
   free_job(job);
 }
 
-void job_abandon(struct job *job, const char *error) {
-  tell(FRAME_ERROR, job->id, error, strlen(error));
-  remove_job(job, 0);
-}
-
 void job_spawn(uint32_t id, uint8_t *payload, size_t length, bool migratable) {
   struct owner owner;
   struct process process;
@@ -167,7 +162,8 @@ static void finish(struct job *job) {
   if (job->reaped && is_drained(job)) end_job(job);
 }
 
-void job_exited(struct job *job, int status, const struct rusage *usage) {
+/* Records the command's exit. Frees the job if all its output has been read. */
+static void job_exited(struct job *job, int status, const struct rusage *usage) {
   job->reaped = true;
   job->status = status;
   job->usage = *usage;
@@ -176,8 +172,19 @@ void job_exited(struct job *job, int status, const struct rusage *usage) {
   else add_ending(job, now_ms() + LINGER_MS);
 }
 
+/* Returns false if no command has ended. May free the job. */
+static bool take_end(struct command_end end) {
+  if (end.job == NULL) return false;
+  if (end.error == NULL) job_exited(end.job, end.status, &end.usage);
+  else {
+    tell(FRAME_ERROR, end.job->id, end.error, strlen(end.error));
+    remove_job(end.job, 0);
+  }
+  return true;
+}
+
 void jobs_reap(void) {
-  migratable_poll();
+  while (take_end(migratable_poll())) continue;
   for (;;) {
     int status;
     struct rusage usage;
@@ -185,7 +192,7 @@ void jobs_reap(void) {
     if (pid <= 0) return;
     struct job *job = job_of_pid(pid);
     if (job == NULL) continue; /* an orphan of a job, inherited because mexecd is a subreaper */
-    if (job->migratable != NULL) migratable_reaped(job, status, &usage);
+    if (job->migratable != NULL) take_end(migratable_reaped(job, status, &usage));
     else job_exited(job, status, &usage);
   }
 }

@@ -1,0 +1,149 @@
+/* Parses the command line of mexec. */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <getopt.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "../client/architecture.h"
+#include "../client/client.h"
+
+extern char **environ;
+
+static unsigned long whole_number(const char *program, const char *option, const char *text, unsigned long most) {
+  char *end;
+  errno = 0;
+  const unsigned long number = strtoul(text, &end, 10);
+  if (errno != 0 || end == text || *end != '\0' || text[0] == '-' || number > most)
+    usage_fault(program, "%s: expected an integer from 0 to %lu, got \"%s\"", option, most, text);
+  return number;
+}
+
+/* Parses a size such as 500M or 2G. Returns MiB, rounded up. */
+static uint64_t memory_size(const char *text) {
+  char *end;
+  errno = 0;
+  const double number = strtod(text, &end);
+  const char *units = "KMGT", *unit = *end == '\0' ? NULL : strchr(units, *end & ~0x20);
+  double bytes = number;
+  if (*end == '\0') bytes *= 1048576;
+  else if (unit != NULL && *unit != '\0')
+    for (const char *each = units; each <= unit; each++) bytes *= 1024;
+  else usage_fault("mexec", "--memory: expected a size such as 500M or 2G, got \"%s\"", text);
+  const char *rest = *end == '\0' ? end : end + 1;
+  if (strcmp(rest, "") != 0 && strcmp(rest, "B") != 0 && strcmp(rest, "iB") != 0) usage_fault("mexec", "--memory: expected a size such as 500M or 2G, got \"%s\"", text);
+  if (errno != 0 || end == text || !(bytes > 0) || bytes > 1e15) usage_fault("mexec", "--memory: expected a size such as 500M or 2G, got \"%s\"", text);
+  return (uint64_t)((bytes + 1048575) / 1048576);
+}
+
+static bool is_named(const char *entry, const char *name, size_t length) { return strncmp(entry, name, length) == 0 && entry[length] == '='; }
+
+static bool is_always_passed(const char *entry) {
+  static const char *const names[] = {"HOME", "LANG", "LOGNAME", "PATH", "SHELL", "TERM", "USER"};
+  for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    if (is_named(entry, names[i], strlen(names[i]))) return true;
+  return strncmp(entry, "LC_", 3) == 0;
+}
+
+/* Builds the command's environment from the -e options: NAME=VALUE sets a variable, and NAME selects one to pass on. */
+static char **chosen_environment(char **words, size_t count) {
+  size_t before = 0, kept = 0;
+  bool some_only = false;
+  while (environ[before] != NULL) before++;
+  for (size_t i = 0; i < count; i++) some_only = some_only || strchr(words[i], '=') == NULL;
+  char **environment = must(calloc(before + count + 1, sizeof *environment));
+  for (size_t i = 0; i < before; i++) {
+    bool passed = !some_only || is_always_passed(environ[i]);
+    for (size_t k = 0; k < count; k++) {
+      const char *equals = strchr(words[k], '=');
+      if (equals == NULL) passed = passed || is_named(environ[i], words[k], strlen(words[k]));
+      else if (is_named(environ[i], words[k], (size_t)(equals - words[k]))) { passed = false; break; }
+    }
+    if (passed) environment[kept++] = environ[i];
+  }
+  for (size_t k = 0; k < count; k++)
+    if (strchr(words[k], '=') != NULL) environment[kept++] = words[k];
+  return environment;
+}
+
+enum long_option { OPTION_CORES = 256, OPTION_RETRY, OPTION_WHY, OPTION_MIGRATABLE, OPTION_MIGRATE, OPTION_ARCHITECTURE };
+
+static const struct option mexec_options[] = {
+    {"nodes", required_argument, NULL, 'n'},   {"best", no_argument, NULL, 'b'},
+    {"all", no_argument, NULL, 'a'},           {"memory", required_argument, NULL, 'm'},
+    {"cores", required_argument, NULL, OPTION_CORES}, {"why", no_argument, NULL, OPTION_WHY},
+    {"chdir", required_argument, NULL, 'C'},   {"env", required_argument, NULL, 'e'},
+    {"tty", no_argument, NULL, 't'},           {"no-stdin", no_argument, NULL, 'N'},
+    {"retry", required_argument, NULL, OPTION_RETRY}, {"detach", no_argument, NULL, 'd'},
+    {"output", required_argument, NULL, 'o'},  {"verbose", no_argument, NULL, 'v'},
+    {"migratable", no_argument, NULL, OPTION_MIGRATABLE}, {"migrate", no_argument, NULL, OPTION_MIGRATE},
+    {"architecture", required_argument, NULL, OPTION_ARCHITECTURE},
+    /* These abbreviations of --memory and --all predate the three options above. */
+    {"m", required_argument, NULL, 'm'},       {"a", no_argument, NULL, 'a'},
+    {"help", no_argument, NULL, 'h'},          {NULL, 0, NULL, 0}};
+
+static void check_together(const struct run_options *options) {
+  if (options->arguments[0] == NULL && !options->why) usage_fault("mexec", "missing command");
+  if (options->all && (options->tty || options->detach || options->retries > 0)) usage_fault("mexec", "--all cannot be combined with --tty, --detach or --retry");
+  if (options->tty && options->detach) usage_fault("mexec", "--tty cannot be combined with --detach: a detached command has no terminal");
+  if (options->migratable && (options->all || options->tty)) usage_fault("mexec", "--migratable cannot be combined with --all or --tty");
+  if (options->output != NULL && !options->detach) usage_fault("mexec", "--output requires --detach; otherwise redirect the output with >");
+}
+
+/* mexec --migrate [--dry-run] [--json] JOB [NODE] */
+static int migrate_main(int argc, char **argv) {
+  static const struct option known[] = {{"migrate", no_argument, NULL, OPTION_MIGRATE}, {"dry-run", no_argument, NULL, 'r'},
+                                        {"json", no_argument, NULL, 'j'}, {"help", no_argument, NULL, 'h'}, {NULL, 0, NULL, 0}};
+  struct buffer request = {0};
+  json_text(&request, "kind", "migrate");
+  optind = 0;
+  for (int option; (option = getopt_long(argc, argv, "h", known, NULL)) != -1;) {
+    switch (option) {
+      case OPTION_MIGRATE: break;
+      case 'r': json_flag(&request, "dryRun", true); break;
+      case 'j': json_flag(&request, "json", true); break;
+      case 'h': fputs(mexec_help, stdout); return 0;
+      default: fputs("try: mexec --help\n", stderr); return STATUS_USAGE;
+    }
+  }
+  if (optind == argc) usage_fault("mexec", "--migrate: missing job ID; run mps to list jobs");
+  if (argc - optind > 2) usage_fault("mexec", "--migrate: unexpected argument \"%s\"", argv[optind + 2]);
+  json_text(&request, "job", argv[optind]);
+  if (argc - optind == 2) json_text(&request, "node", argv[optind + 1]);
+  buffer_add8(&request, '}');
+  return ask_agent(&request);
+}
+
+int mexec_main(int argc, char **argv) {
+  struct run_options options = {0};
+  char **words = must(calloc((size_t)argc, sizeof *words));
+  size_t word_count = 0;
+  for (int option; (option = getopt_long(argc, argv, "+n:bam:C:e:tNdo:vh", mexec_options, NULL)) != -1;) {
+    switch (option) {
+      case 'n': options.nodes = optarg; break;
+      case 'b': options.best = true; break;
+      case 'a': options.all = true; break;
+      case 'm': options.memory_mib = memory_size(optarg); break;
+      case OPTION_CORES: options.cores = (unsigned)whole_number("mexec", "--cores", optarg, 4095); break;
+      case OPTION_ARCHITECTURE: options.architecture = architecture_parse("mexec", optarg); break;
+      case OPTION_WHY: options.why = true; break;
+      case OPTION_MIGRATABLE: options.migratable = true; break;
+      case OPTION_MIGRATE: return migrate_main(argc, argv);
+      case 'C': options.directory = optarg; break;
+      case 'e': words[word_count++] = optarg; break;
+      case 't': options.tty = true; break;
+      case 'N': options.no_stdin = true; break;
+      case OPTION_RETRY: options.retries = (unsigned)whole_number("mexec", "--retry", optarg, 100); break;
+      case 'd': options.detach = true; break;
+      case 'o': options.output = optarg; break;
+      case 'v': options.verbose = true; break;
+      case 'h': fputs(mexec_help, stdout); return 0;
+      default: fputs("try: mexec --help\n", stderr); return STATUS_USAGE;
+    }
+  }
+  options.arguments = argv + optind;
+  if (word_count > 0) options.environment = chosen_environment(words, word_count);
+  if (options.all) options.no_stdin = true;
+  check_together(&options);
+  return run_command(&options);
+}

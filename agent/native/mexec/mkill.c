@@ -1,0 +1,49 @@
+#define _GNU_SOURCE
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "../client/client.h"
+
+static unsigned signal_number(const char *text) {
+  const char *name = strncasecmp(text, "SIG", 3) == 0 ? text + 3 : text;
+  for (int i = 1; i < NSIG; i++) {
+    const char *known = sigabbrev_np(i);
+    if (known != NULL && strcasecmp(known, name) == 0) return (unsigned)i;
+  }
+  char *end;
+  const unsigned long number = strtoul(text, &end, 10);
+  if (end == text || *end != '\0' || number < 1 || number > 64) usage_fault("mkill", "unknown signal \"%s\"", text);
+  return (unsigned)number;
+}
+
+int mkill_main(int argc, char **argv) {
+  unsigned number = SIGTERM;
+  int at = 1;
+  for (; at < argc && argv[at][0] == '-' && argv[at][1] != '\0'; at++) {
+    const char *word = argv[at];
+    if (strcmp(word, "--") == 0) { at++; break; }
+    if (strcmp(word, "-h") == 0 || strcmp(word, "--help") == 0) {
+      fputs(mkill_help, stdout);
+      return 0;
+    }
+    if (strncmp(word, "--signal=", 9) == 0) number = signal_number(word + 9);
+    else if (strcmp(word, "-s") == 0 || strcmp(word, "--signal") == 0) {
+      if (++at == argc) usage_fault("mkill", "%s requires a signal name or number", word);
+      number = signal_number(argv[at]);
+    } else number = signal_number(word + 1);
+  }
+  if (at == argc) usage_fault("mkill", "missing job ID; run mps to list jobs");
+  int status = 0;
+  for (; at < argc; at++) {
+    struct buffer request = {0};
+    json_text(&request, "kind", "kill");
+    json_text(&request, "job", argv[at]);
+    json_number(&request, "signal", number);
+    buffer_add8(&request, '}');
+    const int one = ask_agent(&request);
+    free(request.data);
+    if (one > status) status = one;
+  }
+  return status;
+}
