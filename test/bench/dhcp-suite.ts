@@ -75,6 +75,10 @@ export async function dhcpSuite(bench: Bench): Promise<Row[]> {
         bench.workplace.say(`dhcp, ${population.name}, round ${round} of ${rounds}: ${server.name}`);
         try {
           await measure(bench, population, server, measurements);
+          if (population === dynamic && !closedOnly.has(server.name) && !bench.quick) {
+            const best = await bestRateByPerfdhcp(bench, server);
+            measurements.add(`${population.name}, new clients by perfdhcp`, server.name, "exchanges/s", best);
+          }
         } catch (error) {
           measurements.fail(server.name, error, population.name);
         }
@@ -230,6 +234,28 @@ async function load(
 
 /** perfdhcp offers 35,000 a second at most on one core. */
 const perfdhcpMost = 35_000;
+const perfdhcpSeconds = 2;
+
+/**
+ * Returns the highest rate of new clients that perfdhcp reports for a server. perfdhcp offers a fixed rate, so the offer rises
+ * until the server falls behind. Each offer gets a restarted server, so that all clients are new to it.
+ */
+async function bestRateByPerfdhcp(bench: Bench, server: DhcpServer): Promise<number> {
+  const unknown = { ...dynamic, clients: dynamic.clients - dynamic.warmers };
+  let best = 0;
+  for (let offered = 5000; offered * perfdhcpSeconds <= unknown.clients; offered += 5000) {
+    const running = await server.start();
+    try {
+      await warmUp(bench, dynamic, running);
+      const { rate: achieved } = await perfdhcp(bench, unknown, running, offered);
+      best = Math.max(best, achieved);
+      if (achieved < offered * 0.9) break;
+    } finally {
+      await running.stop();
+    }
+  }
+  return best;
+}
 
 async function perfdhcp(
   { workplace, rivals }: Bench,
@@ -238,7 +264,7 @@ async function perfdhcp(
   rate: number,
 ): Promise<{ rate: number; answeredPercent: number }> {
   const { command } = await rivals.get("perfdhcp");
-  const words = perfdhcpWords({ rate, clients, firstMac, seconds: 2 });
+  const words = perfdhcpWords({ rate, clients, firstMac, seconds: perfdhcpSeconds });
   // Its exit status is 3 where something was not answered.
   return readPerfdhcp(await workplace.load([...command, ...words], running, [3]));
 }

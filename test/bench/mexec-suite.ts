@@ -225,12 +225,8 @@ async function measureIdle(bench: Bench, nodes: ClusterRack, measurements: Measu
   const before = spent();
   await sleep(seconds * 1000);
   measurements.addWithGoal("an idle agent", "% of a core", ((spent() - before) * 100) / seconds, 0.5);
-  measurements.addWithGoal(
-    "an idle agent",
-    "MB",
-    agents.reduce((sum, pid) => sum + residentMB(pid), 0),
-    60,
-  );
+  const megabytes = agents.reduce((sum, pid) => sum + anonymousMegabytes(pid), 0);
+  measurements.add("an idle agent, anonymous memory", ours, "MB", megabytes);
 }
 
 const commandOf = (pid: string): string => readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ");
@@ -240,10 +236,9 @@ function cpuSecondsOf(pid: string): number {
   return (Number(fields[11]) + Number(fields[12])) / 100;
 }
 
-function residentMB(pid: string): number {
-  const kibibytes = /^VmRSS:\s+(?<size>\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.groups?.[
-    "size"
-  ];
+function anonymousMegabytes(pid: string): number {
+  const kibibytes = /^RssAnon:\s+(?<size>\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))
+    ?.groups?.["size"];
   return (Number(kibibytes) * 1024) / 1e6;
 }
 

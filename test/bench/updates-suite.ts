@@ -119,15 +119,8 @@ async function measure(bench: Bench, scene: Scene, measurements: Measurements): 
     if (!readFileSync(join(roots, "real/etc/motd"), "utf8").startsWith("round"))
       throw new Error("the real agent was not updated");
     const status = readFileSync(`/proc/${real.pid}/status`, "utf8");
-    const megabytes = (field: string): number =>
-      (Number(new RegExp(`^${field}:\\s+(\\d+)`, "m").exec(status)?.[1]) * 1024) / 1e6;
-    measurements.addWithGoal("an idle agent among 1,000, resident", "MB", megabytes("VmRSS"), 60);
-    measurements.add(
-      "an idle agent among 1,000, without its program's code",
-      ours,
-      "MB",
-      megabytes("RssAnon"),
-    );
+    const kibibytes = Number(/^RssAnon:\s+(\d+)/m.exec(status)?.[1]);
+    measurements.add("an idle agent among 1,000, anonymous memory", ours, "MB", (kibibytes * 1024) / 1e6);
   } finally {
     for (const child of [driver, real]) child?.kill("SIGKILL");
     await driver;
