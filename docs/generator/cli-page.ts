@@ -44,10 +44,11 @@ export function renderCliPage(): string {
     ["Other programs", [...Object.keys(programs), "mpmake"].map((name) => link(name, name)).join(", ")],
   ];
   return page("Command reference", [
-    "This page contains the output of `--help` for every command.",
+    "This page contains the output of `--help` for every command, without the [general options](#general-options) that they share.",
     table(["Subject", "Commands"], index),
+    ...generalOptionsSection(program),
     "## provision",
-    codeBlock("text", helpOf(program)),
+    codeBlock("text", ownHelpOf(program)),
     ...[...groups].flatMap(([group, commands]) => [`## ${group}`, ...commands.flatMap(commandSections)]),
     "## Help topics",
     ...[...helpTopics].flatMap(([topic, text]) => [`### Topic ${topic}`, codeBlock("text", text)]),
@@ -63,10 +64,32 @@ export function renderCliPage(): string {
   ]);
 }
 
+const generalOptions = /^General options:\n(?: .*\n)+\n?/m;
+
+function ownHelpOf(command: Command): string {
+  return helpOf(command).replace(generalOptions, "");
+}
+
+function generalOptionsSection(program: Command): string[] {
+  const commands = leavesOf(program);
+  const hasJson = (command: Command): boolean => command.options.some(({ long }) => long === "--json");
+  const example = commands.find((command) => command.name() === "status") ?? program;
+  const withoutJson = commands.filter((command) => !hasJson(command));
+  return [
+    "## General options",
+    codeBlock("text", generalOptions.exec(helpOf(example))?.[0].trimEnd() ?? ""),
+    `These commands have no \`--json\`: ${withoutJson.map((command) => `\`${fullName(command)}\``).join(", ")}.`,
+  ];
+}
+
+function leavesOf(command: Command): Command[] {
+  return command.commands.length === 0 ? [command] : command.commands.flatMap(leavesOf);
+}
+
 function commandSections(command: Command): string[] {
   return [
     `### ${fullName(command)}`,
-    codeBlock("text", helpOf(command)),
+    codeBlock("text", ownHelpOf(command)),
     ...command.commands.flatMap(commandSections),
   ];
 }
@@ -88,10 +111,10 @@ export function helpOf(command: Command): string {
 
 /** Reads a help text from the C source, so that generating the page needs no compiler. */
 export function nativeHelp(program: string): string {
-  const source = readFileSync(new URL("../../agent/native/help.c", import.meta.url), "utf8");
+  const source = readFileSync(new URL("../../agent/native/client/help.c", import.meta.url), "utf8");
   const literal = String.raw`"(?:[^"\\]|\\.)*"`;
   const literals = new RegExp(String.raw`\b${program}_help\[\] =((?:\s*${literal})+);`).exec(source)?.[1];
-  if (literals === undefined) throw new Error(`agent/native/help.c does not define ${program}_help`);
+  if (literals === undefined) throw new Error(`agent/native/client/help.c does not define ${program}_help`);
   return [...literals.matchAll(new RegExp(literal, "g"))]
     .map(([text]) => JSON.parse(text) as string)
     .join("");
