@@ -296,7 +296,7 @@ function labDriverOf({ file }: Config): UseCaseDeps["labDriver"] {
 
 function nfsNodesOf({ directory, addresses, tracker }: State): NfsNodes {
   return {
-    revision: () => directory.revision() + addresses.revision(),
+    inputs: () => [directory.revision(), addresses.revision()],
     addresses: () => addresses.systemAddresses(),
     count: directory.count,
     anyRunning: () =>
@@ -345,7 +345,7 @@ function createRegistry(
     store: new TrustStore(database),
     nodes: directory.nodes,
     jobRules: (nodeId) => slurm.mexecRules(nodeId, jobRules.of(nodeId)),
-    revision: () => directory.revision() + jobRules.revision() + slurm.setupRevision,
+    inputs: () => [directory.revision(), jobRules.revision(), slurm.setup],
     groupsOf: ({ groups }) => directory.lineage(groups).map(({ group }) => group.name),
     backends,
     head: { name: headName(), address: config.address },

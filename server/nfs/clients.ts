@@ -1,12 +1,13 @@
 import { type Ipv4, ipv4FromNumber, ipv4ToNumber, type Subnet, subnetContains } from "../lib/ipv4.ts";
+import { reconcile } from "../lib/reconcile.ts";
 
 /** Who may mount the exports, and how many connections the server must hold. */
 export type NfsClients = { subnets: readonly Subnet[]; connections: number };
 
 /** What the NFS server needs to know about the inventory. */
 export type NfsNodes = {
-  /** Changes whenever `addresses` or `count` may have changed. */
-  revision: () => number;
+  /** Returns the revisions that `addresses` and `count` depend on. */
+  inputs: () => readonly unknown[];
   addresses: () => readonly Ipv4[];
   count: () => number;
   /** Returns true if a node may have an export mounted. */
@@ -26,15 +27,11 @@ const spareConnections = 64;
 
 /** Returns a function that returns the current clients. It returns the same object for as long as they are unchanged. */
 export function trackClients(config: ClientConfig, nodes: NfsNodes): () => NfsClients {
-  let known: { revision: number; key: string; clients: NfsClients } | undefined;
-  return () => {
-    const revision = nodes.revision();
-    if (known?.revision === revision) return known.clients;
-    const clients = clientsOf(config, nodes);
-    const key = JSON.stringify(clients);
-    known = { revision, key, clients: known?.key === key ? known.clients : clients };
-    return known.clients;
-  };
+  const distinct = reconcile({
+    inputs: (clients: NfsClients) => [JSON.stringify(clients)],
+    run: (clients) => clients,
+  });
+  return reconcile({ inputs: nodes.inputs, run: () => distinct(clientsOf(config, nodes)) });
 }
 
 function clientsOf({ address, networks, nfs, boot }: ClientConfig, nodes: NfsNodes): NfsClients {

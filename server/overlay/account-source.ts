@@ -7,7 +7,7 @@ export function accountSource(head: Pick<HeadAccounts, "current" | "revision" | 
   let encoded: { accounts: Accounts; content: Uint8Array } | undefined;
   return {
     name: "accounts",
-    revision: () => head.revision(),
+    inputs: () => [head.revision()],
     errors: () => head.errors(),
     of: () => {
       const accounts = head.current();

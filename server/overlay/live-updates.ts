@@ -9,6 +9,7 @@ import {
 import type { BootPlan } from "../boot/boot-plan.ts";
 import type { Config } from "../config/config.ts";
 import { messageOf } from "../lib/errors.ts";
+import { reconcile } from "../lib/reconcile.ts";
 import { pacer } from "../lib/steps.ts";
 import type { Directory } from "../model/directory.ts";
 import type { ImageCatalog, ImageVersion } from "../model/image.ts";
@@ -23,7 +24,7 @@ import type { NodeFiles } from "./node-files.ts";
 
 export type LiveUpdateDeps = {
   config: Config;
-  directory: Directory & { revision: () => number };
+  directory: Directory;
   catalog: ImageCatalog;
   nodeFiles: NodeFiles;
   planOf: (node: ClusterNode) => BootPlan;
@@ -38,7 +39,7 @@ export type LiveUpdateDeps = {
 type Wanted = { version?: string; boot?: BootDigests; errors: readonly string[] };
 
 /** `report` is undefined for an agent of a release without live updates. */
-type Tracked = { report: UpdatesReport | undefined; wanted?: { revision: string; value: Promise<Wanted> } };
+type Tracked = { report: UpdatesReport | undefined; wanted: (node: ClusterNode) => Promise<Wanted> };
 
 /** A heartbeat waits no longer for its node's files to be rendered. The next one gets the result. */
 const renderWaitMs = 500;
@@ -50,7 +51,13 @@ export class LiveUpdates {
   readonly #pace = pacer();
   readonly #settled = new WeakMap<Promise<Wanted>, Wanted>();
   #queue: Promise<unknown> = Promise.resolve();
-  #prunedAt = 0;
+  readonly #prune = reconcile({
+    inputs: () => [this.#deps.directory.revision()],
+    run: () => {
+      for (const id of this.#nodes.keys())
+        if (this.#deps.directory.byId(id) === undefined) this.#nodes.delete(id);
+    },
+  });
 
   constructor(deps: LiveUpdateDeps) {
     this.#deps = deps;
@@ -88,11 +95,11 @@ export class LiveUpdates {
   /** Records a node's report. Returns the version that it should have, or undefined if it should not update now. */
   async reported(node: ClusterNode, report: UpdatesReport | undefined): Promise<string | undefined> {
     this.#prune();
-    const tracked = this.#nodes.get(node.id) ?? { report };
+    const tracked = this.#nodes.get(node.id) ?? { report, wanted: this.#wantedCache() };
     tracked.report = report;
     this.#nodes.set(node.id, tracked);
     if (report === undefined || !this.#deps.config.liveUpdates) return undefined;
-    const value = this.#wanted(node, tracked);
+    const value = tracked.wanted(node);
     const wanted =
       this.#settled.get(value) ?? Promise.race([value, sleep(renderWaitMs, undefined, { ref: false })]);
     return (await wanted)?.version;
@@ -119,7 +126,7 @@ export class LiveUpdates {
     const tracked = this.#nodes.get(node.id);
     if (tracked === undefined || !this.tracks(node)) return undefined;
     const { report } = tracked;
-    const { version, boot, errors } = await this.#wanted(node, tracked);
+    const { version, boot, errors } = await tracked.wanted(node);
     if (report === undefined) return { behind: false, rebootFor: ["agent"], errors };
     if (boot === undefined) return { behind: false, rebootFor: [], errors };
     const digests = { ...boot, ...this.#bootValues(node, plan) };
@@ -132,14 +139,16 @@ export class LiveUpdates {
       : { behind: false, rebootFor: differs ? [...changed, "files"] : changed, errors };
   }
 
-  #wanted(node: ClusterNode, tracked: Tracked): Promise<Wanted> {
+  #wantedCache(): Tracked["wanted"] {
     const { directory, nodeFiles, bootedImage } = this.#deps;
-    const revision = `${directory.revision()} ${nodeFiles.revision()} ${bootedImage(node)}`;
-    if (tracked.wanted?.revision === revision) return tracked.wanted.value;
-    const value = this.#queued(() => this.#render(directory.byId(node.id) ?? node));
-    void value.then((wanted) => this.#settled.set(value, wanted));
-    tracked.wanted = { revision, value };
-    return value;
+    return reconcile({
+      inputs: (node: ClusterNode) => [directory.revision(), bootedImage(node), ...nodeFiles.inputs()],
+      run: (node) => {
+        const value = this.#queued(() => this.#render(directory.byId(node.id) ?? node));
+        void value.then((wanted) => this.#settled.set(value, wanted));
+        return value;
+      },
+    });
   }
 
   /** Renders the node's files for the version that it runs, which need not be the one that it would boot now. */
@@ -176,12 +185,5 @@ export class LiveUpdates {
       "kernel arguments": digestOf([config.kernelArguments, ofGroups, node.kernelArguments]),
       disks: digestOf([disks, arrays, filesystems]),
     };
-  }
-
-  #prune(): void {
-    const { directory } = this.#deps;
-    if (this.#prunedAt === directory.revision()) return;
-    this.#prunedAt = directory.revision();
-    for (const id of this.#nodes.keys()) if (directory.byId(id) === undefined) this.#nodes.delete(id);
   }
 }

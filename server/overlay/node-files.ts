@@ -107,10 +107,11 @@ export class NodeFiles {
     this.#sources.push(source);
   }
 
-  /** Returns another value whenever `current` may return other files for an unchanged inventory. */
-  revision(): string {
+  /** Returns what `current` depends on besides the inventory, as for `reconcile`. */
+  inputs(): unknown[] {
     this.#inputs.refresh();
-    return [this.#inputs, this.crossPrograms, ...this.#sources].map((each) => each.revision()).join(" ");
+    const ofSources = this.#sources.flatMap((source) => source.inputs());
+    return [this.#inputs.revision(), this.crossPrograms.revision(), ...ofSources];
   }
 
   /** Renders the overlay of a running node, without the secrets of a boot. A template or source that fails affects only the files that it produces. */

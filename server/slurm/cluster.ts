@@ -17,7 +17,7 @@ import { slurmConf, type SlurmNode } from "./slurm-conf.ts";
 export type SlurmClusterDeps = {
   config: Config;
   headName: string;
-  directory: Directory & { revision: () => number };
+  directory: Directory;
   store: {
     load: () => Promise<SlurmSetup | undefined>;
     save: (setup: SlurmSetup | undefined) => Promise<void>;
@@ -36,7 +36,6 @@ export class SlurmCluster {
   #setup: SlurmSetup | undefined;
   #published: { conf: string; files: Contribution } | undefined;
   #setupRevision = 0;
-  #confRevision = 0;
 
   constructor(deps: SlurmClusterDeps) {
     this.#deps = deps;
@@ -134,12 +133,11 @@ export class SlurmCluster {
       conf,
       files: slurmNodeFiles(Buffer.from(conf), Buffer.from(this.#setup.mungeKey, "base64")),
     };
-    this.#confRevision += 1;
   }
 
   readonly fileSource: FileSource = {
     name: "slurm",
-    revision: () => `${this.#setupRevision}.${this.#confRevision}`,
+    inputs: () => [this.#setup, this.#published],
     of: (node) => {
       if (!this.isMember(node)) return undefined;
       // A running node then keeps the files that it has.

@@ -8,6 +8,7 @@ import type {
   UserRule,
 } from "../../common/membership.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
+import { reconcile } from "../lib/reconcile.ts";
 import type { JobRules } from "../model/job-rules.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { Authority, KeptKey, KeptKeys, MemberBinding } from "../model/trust.ts";
@@ -26,8 +27,8 @@ export type RegistryDeps = {
   store: TrustStore;
   nodes: () => readonly ClusterNode[];
   jobRules: (nodeId: number) => JobRules;
-  /** Another number whenever anything of the nodes, groups or job rules has changed. */
-  revision: () => number;
+  /** Returns the revisions of the nodes, the groups and the job rules. */
+  inputs: () => readonly unknown[];
   /** All that a node belongs to, groups of its groups too. */
   groupsOf: (node: ClusterNode) => readonly string[];
   /** Returns the IDs of the nodes that are backends of an HTTP service. */
@@ -48,9 +49,8 @@ type Holder = Pick<ClusterNode, "id" | "name" | "ip">;
 
 type KeyToCertify = CertificateRequest & { credentialDigest: string; nowMs: number };
 
-/** All that the version is of; `staleAtMs`: when a key in it is not taken any more. */
+/** The member list and its version. At `staleAtMs`, one of the keys expires. */
 type Known = {
-  revision: number;
   version: string;
   keys: Membership["keys"];
   members: readonly Member[];
@@ -65,8 +65,15 @@ export class Registry {
   #authority: Authority | undefined;
   #kept: KeptKeys = { keys: [], members: "" };
   #rotating: Promise<unknown> = Promise.resolve();
-  #known: Known | undefined;
-  /** Changes of what running nodes were given: the inventory's revision does not tell of them. */
+  readonly #known = reconcile({
+    inputs: (_nowMs: number) => [...this.#deps.inputs(), this.#given],
+    run: (nowMs) => {
+      const turn = this.#rotating.catch(() => {}).then(() => this.#rotate(nowMs));
+      this.#rotating = turn;
+      return turn;
+    },
+  });
+  /** Counts changes of the names, addresses and architectures that nodes run with, which the inventory does not show. */
   #given = 0;
 
   constructor(deps: RegistryDeps) {
@@ -156,15 +163,10 @@ export class Registry {
   }
 
   async #now(nowMs: number): Promise<Known> {
-    const known = this.#known;
-    if (known?.revision === this.#revision && nowMs < known.staleAtMs) return known;
-    const turn = this.#rotating.catch(() => {}).then(() => this.#rotate(nowMs));
-    this.#rotating = turn;
-    return turn;
-  }
-
-  get #revision(): number {
-    return this.#deps.revision() + this.#given;
+    const known = await this.#known(nowMs);
+    if (nowMs < known.staleAtMs) return known;
+    this.#known.invalidate();
+    return this.#known(nowMs);
   }
 
   async #bind(node: Holder, { nowMs, ...certified }: KeyToCertify): Promise<MemberBinding | undefined> {
@@ -235,7 +237,6 @@ export class Registry {
 
   /** Makes a key where somebody has been removed since the newest was made. */
   async #rotate(nowMs: number): Promise<Known> {
-    const revision = this.#revision;
     const members = this.#members();
     const ids = members.map(({ id }) => id).join(" ");
     if (ids !== this.#kept.members) {
@@ -247,8 +248,7 @@ export class Registry {
     const keys = taken.map(({ id, key }) => ({ id, key }));
     const version = digest(JSON.stringify([keys, members, this.#deps.users])).slice(0, 16);
     const staleAtMs = Math.min(...taken.map(({ retiredAtMs = Infinity }) => retiredAtMs + formerKeyMs));
-    this.#known = { revision, version, keys, members, staleAtMs };
-    return this.#known;
+    return { version, keys, members, staleAtMs };
   }
 
   #keysOf(members: string, nowMs: number): KeptKeys {

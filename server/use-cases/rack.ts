@@ -1,5 +1,6 @@
 import { type Load, problemText } from "../../common/contract.ts";
 import { systemClock } from "../lib/clock.ts";
+import { reconcile } from "../lib/reconcile.ts";
 import { inBatches, pollSockets } from "../lib/steps.ts";
 import type { NodeState } from "../model/boot-record.ts";
 import { inherited } from "../model/inherited.ts";
@@ -41,7 +42,7 @@ export type RackNode = Pick<ClusterNode, "name" | "ip" | "macs" | "groups"> &
     usage: (Capacity & { load: Load; remoteJobs: number }) | undefined;
   };
 
-/** All nodes in name order, and the head's services. `revision` is the number of the latest inventory change. */
+/** All nodes in name order, and the head's components. `revision` is the number of the latest inventory change. */
 export type RackSnapshot = {
   atMs: number;
   revision: number;
@@ -64,7 +65,15 @@ export class RackUseCases {
   readonly #progress = new Map<number, Progress | undefined>();
   readonly #capacities = new Map<number, { bootId: number | undefined; capacity: Capacity | undefined }>();
   #stop: (() => void) | undefined;
-  #shared: { key: string; untilMs: number; snapshot: Promise<RackSnapshot> } | undefined;
+  /** The time at which the shared snapshot expires. It does not expire while it is being taken. */
+  #sharedUntilMs = Infinity;
+  readonly #shared = reconcile({
+    inputs: () => [this.#deps.inventory.changeNumber, this.#deps.jobRules.revision()],
+    run: () => {
+      this.#sharedUntilMs = Infinity;
+      return this.#takeSnapshot().finally(() => (this.#sharedUntilMs = performance.now() + sharedMs));
+    },
+  });
 
   constructor(deps: Deps) {
     this.#deps = deps;
@@ -94,14 +103,8 @@ export class RackUseCases {
   readonly stop = async (): Promise<void> => this.#stop?.();
 
   snapshot(): Promise<RackSnapshot> {
-    const { inventory, jobRules } = this.#deps;
-    const key = `${inventory.changeNumber} ${jobRules.revision()}`;
-    if (this.#shared?.key === key && performance.now() < this.#shared.untilMs) return this.#shared.snapshot;
-    const shared = { key, untilMs: Infinity, snapshot: this.#takeSnapshot() };
-    const expire = (): void => void (shared.untilMs = performance.now() + sharedMs);
-    shared.snapshot.then(expire, expire);
-    this.#shared = shared;
-    return shared.snapshot;
+    if (performance.now() >= this.#sharedUntilMs) this.#shared.invalidate();
+    return this.#shared();
   }
 
   /** Returns one node. @throws AppError("not-found") */

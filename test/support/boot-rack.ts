@@ -175,7 +175,7 @@ export async function openBootRack(
     store: new TrustStore(database),
     nodes: directory.nodes,
     jobRules: jobRules.of,
-    revision: () => directory.revision() + jobRules.revision(),
+    inputs: () => [directory.revision(), jobRules.revision()],
     groupsOf: ({ groups }) => groups,
     head: { name: "head", address: "10.0.1.1" as Ipv4 },
     users: { uidMin: 1000, uidMax: 60_000 },

@@ -5,7 +5,6 @@ import type { NfsNodes } from "../../server/nfs/clients.ts";
 export class FakeNodes implements NfsNodes {
   readonly #running: boolean;
   #addresses: readonly Ipv4[] = [];
-  #revision = 0;
 
   constructor(running = false) {
     this.#running = running;
@@ -13,10 +12,9 @@ export class FakeNodes implements NfsNodes {
 
   set(addresses: readonly string[]): void {
     this.#addresses = addresses as readonly Ipv4[];
-    this.#revision += 1;
   }
 
-  revision = (): number => this.#revision;
+  inputs = (): unknown[] => [this.#addresses];
   addresses = (): readonly Ipv4[] => this.#addresses;
   count = (): number => this.#addresses.length;
   anyRunning = (): boolean => this.#running;

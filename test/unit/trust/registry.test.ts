@@ -43,7 +43,7 @@ async function headOf(
     store,
     nodes: () => nodes,
     jobRules: (id) => rules.get(id) ?? {},
-    revision: () => nodes.length + rules.size,
+    inputs: () => [nodes.length, rules.size],
     groupsOf: ({ groups }) => groups,
     head: { name: "pc1", address: "10.0.1.254" as Ipv4 },
     users: { uidMin: 1000, uidMax: 60_000 },

@@ -15,9 +15,9 @@ function contribute(
   { core }: Awaited<ReturnType<typeof updateScene>>,
   first: () => Contribution | undefined,
 ) {
-  let [of, revision] = [first, 0];
-  core.nodeFiles.addSource({ name: "feature", revision: () => revision, of: () => of() });
-  return (next: typeof first): void => void ([of, revision] = [next, revision + 1]);
+  let of = first;
+  core.nodeFiles.addSource({ name: "feature", inputs: () => [of], of: () => of() });
+  return (next: typeof first): void => void (of = next);
 }
 
 test("a running node gets new and changed files by rename, and removal restores the image's file", async (t) => {
