@@ -142,6 +142,7 @@ async function compose(config: Config, database: Database, log: Log, searchPath:
   const deps: UseCaseDeps = {
     ...state,
     inventory,
+    registry,
     frontend,
     bootScripts,
     crossPrograms: state.nodeFiles.crossPrograms,
@@ -186,6 +187,7 @@ async function compose(config: Config, database: Database, log: Log, searchPath:
 type State = Omit<
   UseCaseDeps,
   | "inventory"
+  | "registry"
   | "frontend"
   | "bootScripts"
   | "loaderFor"

@@ -260,6 +260,7 @@ function httpComponent(core: Core, log: Log): Component {
   const app = nodeFacing(
     {
       ...core,
+      nodeReports: core.useCases.nodeReports,
       clock,
       log,
       record: tracker.record,

@@ -1,4 +1,4 @@
-import type { BondReport } from "../../common/contract.ts";
+import type { BondReport, NodeReport } from "../../common/contract.ts";
 import type { BondChange } from "../model/boot-event.ts";
 
 /** A change of a bond that is recorded as an event. */
@@ -35,7 +35,10 @@ function linkNews(before: BondReport | undefined, bond: BondReport): BondNews[] 
 }
 
 /** Returns one message for each missing NIC and each degraded bond. */
-export function linkTroubles(bonds: readonly BondReport[], missingPorts: readonly string[]): string[] {
+export function linkTroubles({
+  bonds = [],
+  missingPorts = [],
+}: Pick<NodeReport, "bonds" | "missingPorts">): string[] {
   return [
     ...missingPorts.map((port) => `interface ${port}: configured, but the node has no matching NIC`),
     ...bonds.flatMap((bond) => {

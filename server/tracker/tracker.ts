@@ -1,11 +1,4 @@
-import {
-  type BondReport,
-  type Hardware,
-  type Load,
-  lostAfterMs,
-  type NodeProblem,
-  type NodeReport,
-} from "../../common/contract.ts";
+import { type Hardware, lostAfterMs, type NodeReport } from "../../common/contract.ts";
 import type { Clock } from "../lib/clock.ts";
 import type { Log } from "../lib/log.ts";
 import type { Mac } from "../lib/mac.ts";
@@ -13,7 +6,6 @@ import type { BootEvent, Subject } from "../model/boot-event.ts";
 import type { Boot, BootFacts, NodeState, RecordedEvent, TrackerBatch } from "../model/boot-record.ts";
 import { nodeOfSeen } from "../model/boot-identity.ts";
 import type { Directory } from "../model/directory.ts";
-import type { HeardJobs } from "../model/job-rules.ts";
 import type { ClusterNode, DiscoveredMachine } from "../model/node.ts";
 import { type Phase, stepIndex } from "../model/phase.ts";
 import { bootsLocally } from "../model/settings/local-boot.ts";
@@ -23,7 +15,13 @@ import { Contacts } from "./contacts.ts";
 import { HeldEvents } from "./held-events.ts";
 import { HeardOrder } from "./last-seen.ts";
 import { Journal } from "./journal.ts";
-import type { BootWait } from "./node-findings.ts";
+import {
+  newNodeBootState,
+  type NodeBootState,
+  type NodeStatus,
+  nodeStatus,
+  reportOfBoot,
+} from "./node-status.ts";
 import {
   isKept,
   isOwnEvent,
@@ -64,40 +62,10 @@ type TrackerDeps = {
   onOffered?: (event: BootEvent & { kind: "offered" }, node: ClusterNode | undefined) => void;
 };
 
-/** A node's boot state and the data from its latest report. */
-type NodeBootState = BootState &
-  BootFacts & {
-    lastHeartbeatMs: number | undefined;
-    load: Load | undefined;
-    /** The bonds in the latest report of this boot. */
-    bonds: readonly BondReport[] | undefined;
-    /** The configured interfaces for which the node has no NIC, according to its latest report. */
-    missingPorts: readonly string[];
-    problems: readonly NodeProblem[];
-    wait: BootWait | undefined;
-    /** The job data in the latest report. */
-    jobs: HeardJobs | undefined;
-  };
-
-function newNodeBootState(phaseSinceMs: number): NodeBootState {
-  return {
-    ...newBootState(phaseSinceMs),
-    lastHeartbeatMs: undefined,
-    load: undefined,
-    bonds: undefined,
-    missingPorts: [],
-    problems: [],
-    wait: undefined,
-    jobs: undefined,
-    firmware: undefined,
-    image: undefined,
-  };
-}
-
 /** The intervals for writing queued changes and for checking for silent nodes. */
 const writeEveryMs = 100;
 const lookEveryMs = 500;
-/** A heartbeat causes a write only after a gap of this length, because the stored time is used only for display. */
+/** The interval for storing the time of a node's heartbeat. It is long, because the stored time is used only for display. */
 const heartbeatWriteMs = 300_000;
 /** The maximum number of nodes to mark as lost in one iteration of the event loop. */
 const lostAtOnce = 1000;
@@ -149,14 +117,8 @@ export class Tracker {
     }
     for (const { state, boot, facts } of loaded.states) {
       const { nodeId, phase, phaseSinceMs, lastHeartbeatMs } = state;
-      const bootState = {
-        ...newNodeBootState(phaseSinceMs),
-        ...facts,
-        phase,
-        boot,
-        lastHeartbeatMs,
-      };
-      this.#nodes.set(nodeId, bootState);
+      const stored = { ...facts, phase, boot, lastHeartbeatMs, savedHeartbeatMs: lastHeartbeatMs ?? 0 };
+      this.#nodes.set(nodeId, { ...newNodeBootState(phaseSinceMs), ...stored });
       if (phase === "up") this.#heard.hear(nodeId, nowMs);
     }
   }
@@ -202,15 +164,12 @@ export class Tracker {
       this.#hardwareRevision += 1;
     }
     bootState.lastHeartbeatMs = nowMs;
-    bootState.load = report.load;
-    bootState.missingPorts = report.missingPorts ?? [];
-    bootState.problems = report.problems ?? [];
-    bootState.jobs = report.jobs === undefined ? {} : { jobs: report.jobs };
+    const bondsBefore = reportOfBoot(bootState)?.bonds;
+    bootState.latest = { report, bootId: bootState.boot?.id, predatesJobRules: false };
     if (bootState.phase === "up") this.#heard.hear(node.id, nowMs);
     if (subject === undefined) return;
-    for (const change of bondChanges(bootState.bonds, report.bonds ?? []))
+    for (const change of bondChanges(bondsBefore, report.bonds ?? []))
       this.record({ kind: "bond", ...subject, atMs: nowMs, ...change });
-    bootState.bonds = report.bonds;
   }
 
   /** Processes a node's report of what delays its boot. The node repeats it every few seconds, so it is not stored as an event. */
@@ -262,41 +221,14 @@ export class Tracker {
     return { firmware: firmware?.name ?? waiting(), image, phase };
   }
 
-  loadOf(node: ClusterNode): Load | undefined {
-    return this.#nodes.get(node.id)?.load;
-  }
-
-  /** Returns the bonds that the node reports, while it is up. */
-  bondsOf(node: ClusterNode): readonly BondReport[] {
-    const bootState = this.#nodes.get(node.id);
-    return bootState?.phase === "up" ? (bootState.bonds ?? []) : [];
-  }
-
-  /** Returns the configured interfaces for which the node has no NIC, while it is up. */
-  missingPortsOf(node: ClusterNode): readonly string[] {
-    const bootState = this.#nodes.get(node.id);
-    return bootState?.phase === "up" ? bootState.missingPorts : [];
-  }
-
-  /** Returns the problems that the node reports, while it is up. */
-  problemsOf(node: ClusterNode): readonly NodeProblem[] {
-    const bootState = this.#nodes.get(node.id);
-    return bootState?.phase === "up" ? bootState.problems : [];
-  }
-
-  /** Returns the last report of a delay in the node's current boot. */
-  waitOf(node: ClusterNode): BootWait | undefined {
-    return this.#nodes.get(node.id)?.wait;
-  }
-
-  /** Returns the job data in the node's latest report, or undefined if it has not reported since `forgetJobs`. */
-  jobsOf(node: ClusterNode): HeardJobs | undefined {
-    return this.#nodes.get(node.id)?.jobs;
+  statusOf(node: ClusterNode): NodeStatus {
+    return nodeStatus(this.#nodes.get(node.id));
   }
 
   /** Discards the reported job data after the node's job rules change, because that data does not reflect the new rules. */
   forgetJobs(node: ClusterNode): void {
-    this.#bootStateOf(node).jobs = undefined;
+    const { latest } = this.#bootStateOf(node);
+    if (latest !== undefined) latest.predatesJobRules = true;
   }
 
   /** Returns the last reported hardware by node ID. It is only needed for display, so it is read from the database. */
@@ -387,12 +319,7 @@ export class Tracker {
     if (!step.begins && bootState.boot === undefined && event.kind === "offered") return;
     if (!isWithinRate(bootState, event, step)) return;
     this.#advance(bootState, event, step, node.id);
-    if (step.begins) {
-      bootState.bonds = undefined;
-      bootState.missingPorts = [];
-      bootState.problems = [];
-      bootState.wait = undefined;
-    }
+    if (step.begins) bootState.wait = undefined;
     if (event.kind === "stopping" || event.kind === "powered-off") this.#held.take(node.id);
     if (bootState.phase !== "up") this.#heard.forget(node.id);
     else if (!this.#heard.has(node.id)) this.#heard.hear(node.id, this.#deps.clock.nowMs());

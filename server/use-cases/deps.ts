@@ -1,5 +1,8 @@
+import type { BootAccess } from "../boot/access.ts";
+import type { AddressBook } from "../boot/address-book.ts";
 import type { BootScripts } from "../boot/boot-scripts.ts";
 import type { BootUrls } from "../boot/boot-urls.ts";
+import type { Credentials } from "../boot/credentials.ts";
 import type { Config } from "../config/config.ts";
 import type { Frontend } from "../frontend/frontend.ts";
 import type { Inventory } from "../inventory/inventory.ts";
@@ -25,6 +28,7 @@ import type { StorageWatch } from "../tracker/storage-watch.ts";
 import type { Tracker } from "../tracker/tracker.ts";
 import type { CrossPrograms } from "../overlay/cross-programs.ts";
 import type { LiveUpdates } from "../overlay/live-updates.ts";
+import type { Registry } from "../trust/registry.ts";
 
 /** State that exists only while the head's network servers run. */
 export type RunningHead = {
@@ -40,7 +44,7 @@ export type RunningHead = {
   faults: () => readonly HeadFault[];
 };
 
-/** The components that services are built on. Each service picks the ones it uses. */
+/** What use cases are built on. Each use case picks what it needs. */
 export type UseCaseDeps = {
   config: Config;
   database: Database;
@@ -60,6 +64,10 @@ export type UseCaseDeps = {
   jobRules: JobRulesTable;
   slurm: SlurmCluster;
   liveUpdates: LiveUpdates;
+  credentials: Credentials;
+  access: BootAccess;
+  addresses: AddressBook;
+  registry: Registry;
   frontend: Frontend;
   /** Returns the loader of a node, or the one for unknown machines. */
   loaderFor: (node: ClusterNode | undefined) => LoaderKind;

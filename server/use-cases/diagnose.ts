@@ -74,9 +74,7 @@ export class DiagnoseUseCases {
       subject: node?.name ?? mac ?? subject,
       phase: state?.phase ?? (mac === undefined ? "new" : tracker.phaseOfMachine(mac)),
       phaseSinceMs: state?.phaseSinceMs ?? 0,
-      ...(node === undefined
-        ? {}
-        : { node, linkTroubles: linkTroubles(tracker.bondsOf(node), tracker.missingPortsOf(node)) }),
+      ...(node === undefined ? {} : { node, linkTroubles: linkTroubles(tracker.statusOf(node)) }),
       ...(machine === undefined ? {} : { machine }),
       ...(state?.lastHeartbeatMs === undefined ? {} : { lastHeartbeatMs: state.lastHeartbeatMs }),
       ...(before === undefined ? {} : { before }),
@@ -96,10 +94,11 @@ export class DiagnoseUseCases {
     findings.push(...(await this.#mexecFindings(plan.image?.architecture)));
     const updates = await deps.liveUpdates.stateOf(node, plan);
     const withPower = await this.#power.withPowerState({ ...answer, findings }, node, powerOf);
+    const { problems, wait } = tracker.statusOf(node);
     return withNodeFindings(withUpdateFindings(withPower, updates), {
       ip: node.ip,
-      problems: tracker.problemsOf(node),
-      wait: tracker.waitOf(node),
+      problems,
+      wait,
       nowMs: systemClock.nowMs(),
     });
   }

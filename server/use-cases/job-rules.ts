@@ -40,7 +40,7 @@ export class JobRuleUseCases {
     const { nodes = [], away = [] } = Object.groupBy(selected, (node) => {
       const isOrdered = jobRules.of(node.id).rebooting !== undefined;
       const isReachable =
-        tracker.stateOf(node).phase === "up" || isMountWait(tracker.waitOf(node), systemClock.nowMs());
+        tracker.stateOf(node).phase === "up" || isMountWait(tracker.statusOf(node).wait, systemClock.nowMs());
       return change.kind !== "reboot" || isOrdered || isReachable ? "nodes" : "away";
     });
     const said = { atMs: systemClock.nowMs(), by };
@@ -89,6 +89,9 @@ export function jobsOfNode(
 ): NodeJobsResponse {
   const rules = jobRules.of(node.id);
   const { phase } = tracker.stateOf(node);
-  const jobs = withConnections(nodeJobs(rules, phase, tracker.jobsOf(node)), frontend.connectionsOf(node.id));
+  const jobs = withConnections(
+    nodeJobs(rules, phase, tracker.statusOf(node).jobs),
+    frontend.connectionsOf(node.id),
+  );
   return withSlurmJobs(jobs, phase === "up" ? slurm.jobsOn(node, rules) : undefined);
 }

@@ -1,4 +1,4 @@
-import type { BondReport, Hardware, Load, NodeProblem, StorageReport } from "../../common/contract.ts";
+import type { BondReport, Hardware, StorageReport } from "../../common/contract.ts";
 import type { LoaderKind } from "../model/arch.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { secretFiles, withoutSecrets } from "../model/settings/hidden.ts";
@@ -23,15 +23,13 @@ import type { Settings } from "../model/settings/settings.ts";
 import { bondTrouble, linkTroubles } from "../tracker/bond-changes.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
 import { storageWord } from "../model/storage-word.ts";
+import type { NodeStatus } from "../tracker/node-status.ts";
 
 /** What is shown of a node besides its settings. */
 export type NodeFacts = {
   state: NodeState;
-  load: Load | undefined;
+  status: NodeStatus;
   hardware: Hardware | undefined;
-  bonds: readonly BondReport[];
-  missingPorts: readonly string[];
-  problems: readonly NodeProblem[];
   updates: NodeUpdates | undefined;
   storage?: StorageReport | undefined;
   toBeWiped?: readonly string[] | undefined;
@@ -43,8 +41,8 @@ export type NodeFacts = {
 
 /** A node as the API shows it: no secret of it is in here. */
 export function nodeResponse(node: ClusterNode, facts: NodeFacts): NodeResponse {
-  const { state, load, hardware, bonds, missingPorts, storage, toBeWiped, jobs, plan, loader, lineage } =
-    facts;
+  const { state, status, hardware, storage, toBeWiped, jobs, plan, loader, lineage } = facts;
+  const { load, bonds, missingPorts, problems } = status;
   return {
     name: node.name,
     macs: node.macs,
@@ -72,7 +70,7 @@ export function nodeResponse(node: ClusterNode, facts: NodeFacts): NodeResponse 
     ...(load === undefined || state.phase !== "up" ? {} : { load }),
     ...(bonds.length === 0 ? {} : { bonds: bonds.map(bondResponse) }),
     ...(missingPorts.length === 0 ? {} : { missingPorts }),
-    ...(facts.problems.length === 0 ? {} : { problems: facts.problems }),
+    ...(problems.length === 0 ? {} : { problems: problems }),
     ...(facts.updates === undefined ? {} : { updates: facts.updates }),
     jobs,
     sshHostKey: node.sshPublicKey.trim(),
@@ -99,7 +97,7 @@ export function briefNodeResponse(node: NodeResponse): BriefNodeResponse {
       nics: nics.map((nic) => ({ name: nic.name, linkUp: nic.linkUp })),
     };
   }
-  const troubles = linkTroubles(node.bonds ?? [], node.missingPorts ?? []);
+  const troubles = linkTroubles(node);
   if (troubles.length > 0) brief.linkTroubles = troubles;
   if (node.problems !== undefined) brief.problems = node.problems;
   if (node.updates !== undefined) brief.updates = node.updates;

@@ -11,8 +11,8 @@ import type { ComponentStatus } from "../model/responses/head.ts";
 import { storageFindings } from "../model/storage-word.ts";
 import { linkTroubles } from "../tracker/bond-changes.ts";
 import { type Progress, progressAfter } from "../tracker/boot-progress.ts";
-import { patienceMs } from "../tracker/diagnosis.ts";
 import { waitValidMs } from "../tracker/node-findings.ts";
+import { patienceMs } from "../tracker/stalls.ts";
 import type { UseCaseDeps } from "./deps.ts";
 import { LoadHistory, type LoadSample } from "./load-history.ts";
 import { UpdateSurvey } from "./update-survey.ts";
@@ -180,7 +180,7 @@ export class RackUseCases {
     });
     const load = this.#loadOf(node);
     const { threads = 1, memoryBytes = 0 } = this.#capacities.get(node.id)?.capacity ?? {};
-    const remoteJobs = tracker.jobsOf(node)?.jobs?.guests ?? 0;
+    const remoteJobs = tracker.statusOf(node).jobs?.jobs?.guests ?? 0;
     return {
       name: node.name,
       ip: node.ip,
@@ -197,16 +197,17 @@ export class RackUseCases {
 
   #loadOf(node: ClusterNode): Load | undefined {
     const { tracker } = this.#deps;
-    return tracker.stateOf(node).phase === "up" ? tracker.loadOf(node) : undefined;
+    return tracker.stateOf(node).phase === "up" ? tracker.statusOf(node).load : undefined;
   }
 
   #problemsOf(node: ClusterNode): string[] {
     const { tracker, storage } = this.#deps;
+    const status = tracker.statusOf(node);
     const disks = storage.stateOf(node.id);
     return [
       ...(disks === undefined ? [] : storageFindings(disks)),
-      ...linkTroubles(tracker.bondsOf(node), tracker.missingPortsOf(node)),
-      ...tracker.problemsOf(node).map(problemText),
+      ...linkTroubles(status),
+      ...status.problems.map(problemText),
     ];
   }
 
@@ -219,7 +220,7 @@ export class RackUseCases {
     const { tracker, bootScripts } = this.#deps;
     const limitMs = patienceMs[phase];
     if (limitMs === undefined || nowMs - (progress?.atMs ?? phaseSinceMs) < limitMs) return undefined;
-    const isWaiting = nowMs - (tracker.waitOf(node)?.atMs ?? 0) < waitValidMs;
+    const isWaiting = nowMs - (tracker.statusOf(node).wait?.atMs ?? 0) < waitValidMs;
     return isWaiting || bootScripts.placeOf(node) !== undefined ? undefined : limitMs;
   }
 }

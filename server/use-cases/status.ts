@@ -37,8 +37,7 @@ export class StatusUseCases {
     for (const node of directory.nodes()) {
       const { phase } = tracker.stateOf(node);
       nodes[phase] = (nodes[phase] ?? 0) + 1;
-      if (linkTroubles(tracker.bondsOf(node), tracker.missingPortsOf(node)).length > 0)
-        degraded.push(node.name);
+      if (linkTroubles(tracker.statusOf(node)).length > 0) degraded.push(node.name);
     }
     const api = this.listener();
     return {

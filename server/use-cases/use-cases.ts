@@ -15,6 +15,7 @@ import { LeaseUseCases } from "./leases.ts";
 import { LoginUseCases } from "./logins.ts";
 import { MetricsUseCases } from "./metrics/metrics.ts";
 import { NodeLogUseCases } from "./node-logs.ts";
+import { NodeReportUseCases } from "./node-reports.ts";
 import { NodeUseCases } from "./nodes.ts";
 import { PowerTargets } from "./power-targets.ts";
 import { PowerUseCases } from "./power.ts";
@@ -27,7 +28,7 @@ import { StatusUseCases } from "./status.ts";
 import { StoredDataUseCases } from "./stored-data.ts";
 import { TokenUseCases } from "./tokens.ts";
 
-/** Every use case of the head. Services take and return typed values and know nothing of flags, HTTP or terminals. */
+/** Every use case of the head. They take and return typed values and know nothing of flags, HTTP or terminals. */
 export type UseCases = {
   nodes: NodeUseCases;
   groups: GroupUseCases;
@@ -50,6 +51,7 @@ export type UseCases = {
   discovery: DiscoveryUseCases;
   events: EventUseCases;
   nodeLogs: NodeLogUseCases;
+  nodeReports: NodeReportUseCases;
   snapshots: SnapshotUseCases;
   backups: BackupUseCases;
   storedData: StoredDataUseCases;
@@ -85,6 +87,7 @@ export function createUseCases(deps: UseCaseDeps): UseCases {
     discovery: new DiscoveryUseCases(deps),
     events: new EventUseCases(deps),
     nodeLogs: new NodeLogUseCases(deps),
+    nodeReports: new NodeReportUseCases(deps),
     snapshots: new SnapshotUseCases(deps),
     backups: new BackupUseCases(deps),
     storedData: new StoredDataUseCases(deps),

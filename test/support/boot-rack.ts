@@ -32,6 +32,7 @@ import { RefusalLog } from "../../server/tracker/refusal-log.ts";
 import { StorageWatch } from "../../server/tracker/storage-watch.ts";
 import { Tracker } from "../../server/tracker/tracker.ts";
 import { Registry } from "../../server/trust/registry.ts";
+import { NodeReportUseCases } from "../../server/use-cases/node-reports.ts";
 import { openInventory } from "./inventory.ts";
 import { temporaryDirectory } from "./temporary.ts";
 
@@ -182,15 +183,26 @@ export async function openBootRack(
     rootJobs: false,
   });
   await registry.load();
-  const nodes = nodeFacing(
+  const nodeReports = new NodeReportUseCases(
     {
+      tracker,
+      storage,
+      jobRules,
+      wipeOrders,
+      credentials,
+      access,
+      addresses,
       registry,
       liveUpdates: { reported: async () => undefined },
       frontend: { connectionsOf: () => undefined },
       slurm: { jobsOn: () => undefined },
-      storage,
-      wipeOrders,
-      jobRules,
+    },
+    clock,
+  );
+  const nodes = nodeFacing(
+    {
+      registry,
+      nodeReports,
       directory,
       credentials,
       access,

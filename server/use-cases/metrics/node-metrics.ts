@@ -25,14 +25,15 @@ export function nodeSnapshot(
 ): NodeSnapshot {
   const { tracker, storage } = deps;
   const { phase } = tracker.stateOf(node);
+  const { load, bonds, missingPorts, problems } = tracker.statusOf(node);
   return {
     name: node.name,
     phase,
-    load: phase === "up" ? tracker.loadOf(node) : undefined,
-    bonds: tracker.bondsOf(node),
+    load: phase === "up" ? load : undefined,
+    bonds,
     arrays: storage.stateOf(node.id)?.arrays ?? [],
-    missingNics: tracker.missingPortsOf(node).length,
-    problems: tracker.problemsOf(node),
+    missingNics: missingPorts.length,
+    problems,
     jobs: jobsOfNode(deps, node),
   };
 }

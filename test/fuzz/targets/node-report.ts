@@ -103,7 +103,7 @@ function interpret(report: NodeReport): void {
   checked(nodeReportSchema, JSON.parse(JSON.stringify(report)));
   const reported = { arrays: [], refusals: [], ...report.storage, unmounted: [] };
   const messages = [
-    ...linkTroubles(report.bonds ?? [], report.missingPorts ?? []),
+    ...linkTroubles(report),
     ...[undefined, bonds]
       .flatMap((before) => bondChanges(before, report.bonds ?? []))
       .map(({ message }) => message),

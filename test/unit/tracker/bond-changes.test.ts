@@ -54,8 +54,8 @@ test("the first report produces events only for problems", () => {
 });
 
 test("link problems include missing NICs and degraded bonds", () => {
-  assert.deepEqual(linkTroubles([bond("zn1")], []), []);
-  assert.deepEqual(linkTroubles([bond("zn1", ["zn3"])], ["zn4"]), [
+  assert.deepEqual(linkTroubles({ bonds: [bond("zn1")] }), []);
+  assert.deepEqual(linkTroubles({ bonds: [bond("zn1", ["zn3"])], missingPorts: ["zn4"] }), [
     "interface zn4: configured, but the node has no matching NIC",
     "bond bond0: no link on zn3",
   ]);

@@ -140,13 +140,25 @@ test("the missing NICs that a node reports are returned only while it is up", as
   t.after(r.close);
   r.see(offered("ipxe"));
   r.tracker.heartbeat(r.node(), { ...report, missingPorts: ["zn4"] });
-  assert.deepEqual(r.tracker.missingPortsOf(r.node()), ["zn4"]);
+  assert.deepEqual(r.tracker.statusOf(r.node()).missingPorts, ["zn4"]);
   r.tracker.heartbeat(r.node(), report);
-  assert.deepEqual(r.tracker.missingPortsOf(r.node()), []);
+  assert.deepEqual(r.tracker.statusOf(r.node()).missingPorts, []);
   r.tracker.heartbeat(r.node(), { ...report, missingPorts: ["zn4"] });
   r.see(offered("firmware"));
   pass(lostAfterMs, r.clock, r.tracker);
-  assert.deepEqual(r.tracker.missingPortsOf(r.node()), []);
+  assert.deepEqual(r.tracker.statusOf(r.node()).missingPorts, []);
+});
+
+test("a report from the previous boot shows no problems in the next one", async (t) => {
+  const r = await rack(t);
+  t.after(r.close);
+  const problems = [{ kind: "unit", subject: "cron.service", message: "failed" }];
+  r.see(offered("ipxe"));
+  r.tracker.heartbeat(r.node(), { ...report, problems });
+  assert.deepEqual(r.tracker.statusOf(r.node()).problems, problems);
+  for (const event of [{ kind: "stopping" }, offered("ipxe"), { kind: "up" }]) r.see(event);
+  assert.equal(r.tracker.stateOf(r.node()).phase, "up");
+  assert.deepEqual(r.tracker.statusOf(r.node()).problems, []);
 });
 
 test("a node is lost exactly at the silence limit, and is up again after a heartbeat", async (t) => {

@@ -1,0 +1,60 @@
+import type { BondReport, Load, NodeProblem, NodeReport } from "../../common/contract.ts";
+import type { BootFacts } from "../model/boot-record.ts";
+import type { HeardJobs } from "../model/job-rules.ts";
+import { type BootState, newBootState } from "./boot-state.ts";
+import type { BootWait } from "./node-findings.ts";
+
+/** A node's boot state and its latest report. */
+export type NodeBootState = BootState &
+  BootFacts & {
+    lastHeartbeatMs: number | undefined;
+    /** The time of the latest heartbeat that was queued for the database. */
+    savedHeartbeatMs: number;
+    /** The latest report, and the ID of the boot that it came from. */
+    latest: { report: NodeReport; bootId: number | undefined; predatesJobRules: boolean } | undefined;
+    wait: BootWait | undefined;
+  };
+
+/** What a node has reported. The three lists are empty unless the node is up. */
+export type NodeStatus = {
+  /** The last known load, which may be from an earlier boot. */
+  load: Load | undefined;
+  bonds: readonly BondReport[];
+  /** The configured interfaces for which the node has no NIC. */
+  missingPorts: readonly string[];
+  problems: readonly NodeProblem[];
+  /** Undefined if the node has not reported since its job rules changed. */
+  jobs: HeardJobs | undefined;
+  /** The last report of a delay in the current boot. */
+  wait: BootWait | undefined;
+};
+
+export function newNodeBootState(phaseSinceMs: number): NodeBootState {
+  return {
+    ...newBootState(phaseSinceMs),
+    lastHeartbeatMs: undefined,
+    savedHeartbeatMs: 0,
+    latest: undefined,
+    wait: undefined,
+    firmware: undefined,
+    image: undefined,
+  };
+}
+
+/** Returns the latest report, unless another boot has started since. */
+export function reportOfBoot({ latest, boot }: NodeBootState): NodeReport | undefined {
+  return latest?.bootId === boot?.id ? latest?.report : undefined;
+}
+
+export function nodeStatus(state: NodeBootState | undefined): NodeStatus {
+  const latest = state?.latest;
+  const current = state?.phase === "up" ? reportOfBoot(state) : undefined;
+  return {
+    load: latest?.report.load,
+    bonds: current?.bonds ?? [],
+    missingPorts: current?.missingPorts ?? [],
+    problems: current?.problems ?? [],
+    jobs: latest?.predatesJobRules === false ? latest.report : undefined,
+    wait: state?.wait,
+  };
+}
