@@ -1,55 +1,8 @@
 import { formatCompactBytes } from "../../common/sizes.ts";
 import { formatClockDuration } from "../../common/time.ts";
+import type { Job, JobList } from "../local/job-list.ts";
 import type { Canvas } from "./canvas.ts";
-import { isRecord, type Sample } from "./sample.ts";
-
-/** A job of the cluster, as the agent lists it. */
-export type Job = {
-  /** `n003:117`: the node it was started from, and its number there. */
-  id: string;
-  user: string;
-  /** Names of nodes: where it runs and where it was started. */
-  node: string;
-  home: string;
-  command: string;
-  state: string;
-  startedAtMs: number;
-  cpuSeconds: number;
-  memoryBytes: number;
-};
-
-/** Jobs of one node; `problem`: why there is no list. */
-export type JobList = { node: number; jobs: readonly Job[]; problem?: string };
-
-/** What is no job in the agent's answer is left out: a picture is better with gaps than not at all. */
-export function decodeJobs(value: unknown): readonly Job[] {
-  const list = isRecord(value) ? value["jobs"] : value;
-  if (!Array.isArray(list)) return [];
-  return list.flatMap((each: unknown) => (isRecord(each) ? [decodeJob(each)] : []));
-}
-
-function decodeJob(job: Readonly<Record<string, unknown>>): Job {
-  const { command } = job;
-  return {
-    id: textOf(job["id"]),
-    user: textOf(job["user"]),
-    node: textOf(job["node"]),
-    home: textOf(job["home"]),
-    command: Array.isArray(command) ? command.map(textOf).join(" ") : textOf(command),
-    state: textOf(job["state"]),
-    startedAtMs: numberOf(job["startedAtMs"]),
-    cpuSeconds: numberOf(job["cpuSeconds"]),
-    memoryBytes: numberOf(job["memoryBytes"]),
-  };
-}
-
-function textOf(value: unknown): string {
-  return typeof value === "string" || typeof value === "number" ? String(value) : "";
-}
-
-function numberOf(value: unknown): number {
-  return typeof value === "number" && Number.isFinite(value) && value > 0 ? value : 0;
-}
+import type { Sample } from "./sample.ts";
 
 type Column = { title: string; right?: boolean; of: (job: Job, nowMs: number) => string };
 

@@ -1,10 +1,11 @@
+import { messageOf } from "../../common/errors.ts";
 import { escapeControls, escapeControlsInLines } from "../../common/escape-controls.ts";
 import { capabilitiesOf, plainCapabilities } from "./capabilities.ts";
 import { completionScript, helpText, type Options, parseOptions, UsageError } from "./options.ts";
 import { plainText } from "./paint.ts";
 import { drawPicture } from "./picture.ts";
 import { Session } from "./session.ts";
-import { AgentSource, type Fresh, messageOf, Recording, type Source } from "./source.ts";
+import { AgentSource, type Fresh, Recording, type Source } from "./source.ts";
 import { Terminal } from "./terminal.ts";
 import { totalsOf } from "./totals.ts";
 import { beginningAt } from "./view.ts";

@@ -1,8 +1,9 @@
+import type { JobList } from "../local/job-list.ts";
 import { Canvas, type Line } from "./canvas.ts";
 import type { Capabilities } from "./capabilities.ts";
 import { ageText, drawChart } from "./chart.ts";
 import { drawHelp, helpLines } from "./help-page.ts";
-import { drawJobs, type JobList } from "./jobs-page.ts";
+import { drawJobs } from "./jobs-page.ts";
 import { type Layout, layoutOf, type Room } from "./layout.ts";
 import { loadOf, type NodeSample, type Sample } from "./sample.ts";
 import { barOf, scaleOf, unitOf } from "./scale.ts";

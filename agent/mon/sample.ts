@@ -1,3 +1,5 @@
+import { isRecord } from "../local/client.ts";
+
 /** What mon draws: the load of every member at one moment, as this machine's agent knows it. */
 export type Sample = {
   /** Of the sample, by the clock of the machine that took it. */
@@ -106,10 +108,6 @@ export function isStale(node: NodeSample, staleMs: number): boolean {
 export function guestShare(node: NodeSample): number {
   const all = Math.max(node.runnable, node.jobsGuest + node.jobsOwn);
   return all === 0 ? 0 : node.jobsGuest / all;
-}
-
-export function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 /** What is not known, or cannot be, counts as nothing. */

@@ -1,5 +1,5 @@
 import type { Capabilities } from "./capabilities.ts";
-import type { JobList } from "./jobs-page.ts";
+import type { JobList } from "../local/job-list.ts";
 import type { Line } from "./canvas.ts";
 import { drawPicture } from "./picture.ts";
 import type { Sample } from "./sample.ts";

@@ -1,8 +1,9 @@
 import { readFileSync } from "node:fs";
-import { connect, type Socket } from "node:net";
-import { frame } from "../local/frames.ts";
-import { decodeJobs, type JobList } from "./jobs-page.ts";
-import { decodeSample, isRecord, type Sample } from "./sample.ts";
+import type { Socket } from "node:net";
+import { messageOf } from "../../common/errors.ts";
+import { ask, isRecord } from "../local/client.ts";
+import { type JobList, listJobs } from "../local/job-list.ts";
+import { decodeSample, type Sample } from "./sample.ts";
 
 /** A sample as it is drawn, and as it came. */
 export type Fresh = { sample: Sample; raw: Readonly<Record<string, unknown>> };
@@ -18,14 +19,7 @@ export type Source = {
   close: () => void;
 };
 
-/** u32 length of the payload, u8 type, payload; little-endian. */
-const headerBytes = 5;
-/** Of one frame: 65,536 members fit. */
-const frameLimit = 64 << 20;
-
 const reconnectMs = 1000;
-/** Longer than an agent with all processors against it takes to answer. */
-const answerLimitMs = 5000;
 
 /** The agent of this machine, by its local socket. */
 export class AgentSource implements Source {
@@ -63,87 +57,14 @@ export class AgentSource implements Source {
     );
   }
 
-  async jobsOf({ id, name }: { id: number; name: string }): Promise<JobList> {
-    const { promise, resolve } = Promise.withResolvers<JobList>();
-    const parts: string[] = [];
-    const limit = setTimeout(() => socket.destroy(new Error("the agent did not respond")), answerLimitMs);
-    const socket = ask(
-      this.#path,
-      { kind: "jobs", nodes: name, all: true, json: true },
-      {
-        text: (text) => void parts.push(text),
-        end: (problem) => {
-          clearTimeout(limit);
-          resolve(listOf(id, parts.join(""), problem));
-        },
-      },
-    );
-    return promise;
+  jobsOf(node: { id: number; name: string }): Promise<JobList> {
+    return listJobs(this.#path, node);
   }
 
   close(): void {
     this.#closed = true;
     clearTimeout(this.#retry);
     this.#socket?.destroy();
-  }
-}
-
-function listOf(node: number, text: string, problem: string | undefined): JobList {
-  if (problem !== undefined) return { node, jobs: [], problem };
-  try {
-    return { node, jobs: decodeJobs(JSON.parse(text)) };
-  } catch (error) {
-    return { node, jobs: [], problem: `invalid job list from the agent: ${messageOf(error)}` };
-  }
-}
-
-type Heard = { text: (text: string) => void; end: (problem: string | undefined) => void };
-
-/** Sends one question; `end` is called once, whatever happens. What a listener throws ends it too. */
-function ask(path: string, request: object, heard: Heard): Socket {
-  const socket = connect(path);
-  let unread = Buffer.alloc(0);
-  let problem: string | undefined;
-  const payload = Buffer.from(JSON.stringify(request));
-  const header = Buffer.alloc(headerBytes);
-  header.writeUInt32LE(payload.length);
-  header.writeUInt8(frame.request, 4);
-  socket.write(Buffer.concat([header, payload]));
-  socket.on("data", (chunk: Buffer) => {
-    try {
-      unread = Buffer.concat([unread, chunk]);
-      while (unread.length >= headerBytes) {
-        const length = unread.readUInt32LE();
-        if (length > frameLimit) throw new Error(`frame from the agent is too large: ${length} bytes`);
-        if (unread.length < headerBytes + length) break;
-        const type = unread.readUInt8(4);
-        const text = unread.toString("utf8", headerBytes, headerBytes + length);
-        unread = unread.subarray(headerBytes + length);
-        if (type === frame.text) heard.text(text);
-        // "mps: no answer from n003", after a list without that node's.
-        else if (type === frame.note) problem = text.replace(/^mps: /, "").trimEnd();
-        else if (type === frame.error) throw new Error(text);
-        else if (type === frame.done) socket.end();
-      }
-    } catch (error) {
-      problem = messageOf(error);
-      socket.destroy();
-    }
-  });
-  socket.on("error", (error) => (problem ??= connectProblem(path, error)));
-  socket.on("close", () => heard.end(problem));
-  return socket;
-}
-
-function connectProblem(path: string, error: NodeJS.ErrnoException): string {
-  switch (error.code) {
-    case "ENOENT":
-    case "ECONNREFUSED":
-      return `no agent is running on this machine (${path})`;
-    case "EACCES":
-      return `permission denied on the agent's socket (${path})`;
-    default:
-      return error.message;
   }
 }
 
@@ -195,8 +116,4 @@ export class Recording implements Source {
 function readSample(text: string): Fresh {
   const raw: unknown = JSON.parse(text);
   return { sample: decodeSample(raw), raw: isRecord(raw) ? raw : {} };
-}
-
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -1,6 +1,5 @@
 import { basename } from "node:path";
-import type { Job } from "../../agent/mon/jobs-page.ts";
-import { AgentSource } from "../../agent/mon/source.ts";
+import { type Job, listJobs } from "../../agent/local/job-list.ts";
 import { nodeNamed } from "../model/node-lookup.ts";
 import type { UseCaseDeps } from "./deps.ts";
 import { agentSocket } from "../head-agent/head-agent.ts";
@@ -22,7 +21,7 @@ export class RunningJobUseCases {
     const node = nodeNamed(name, directory);
     if (!config.cluster.agent)
       return { jobs: [], problem: "the head runs no agent (cluster.agent is false)" };
-    const { jobs, problem } = await new AgentSource(agentSocket(config)).jobsOf(node);
+    const { jobs, problem } = await listJobs(agentSocket(config), node);
     const programOf = ({ command }: Job): string => basename(command.split(" ", 1)[0] ?? "");
     return { jobs: jobs.map((job) => Object.assign(job, { command: programOf(job) })), problem };
   }

@@ -136,7 +136,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
     "agent/membership/head-role.ts",
   ],
 
-  "server/use-cases": [...server(...belowUseCases), ...agent("mon/source.ts", "mon/jobs-page.ts")],
+  "server/use-cases": [...server(...belowUseCases), ...agent("local/job-list.ts")],
   "server/schedules": server("model", "config", "system", "store", "image", "use-cases"),
   "server/http": server("model", "net", "store", "boot", "tracker", "trust", "overlay", "use-cases"),
   "server/api": server(
@@ -222,7 +222,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
     "wires.ts",
   ],
   "agent/gossip": ["server.ts", "socket.ts"],
-  "agent/local": ["native.ts"],
+  "agent/local": ["client.ts", "native.ts"],
   "agent/jobs": ["machine.ts"],
   "agent/migration": [
     "criu.ts",

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { fc } from "../../../support/fast-check.ts";
 import type { Capabilities } from "../../../../agent/mon/capabilities.ts";
-import { decodeJobs } from "../../../../agent/mon/jobs-page.ts";
+import { decodeJobs } from "../../../../agent/local/job-list.ts";
 import { plainText } from "../../../../agent/mon/paint.ts";
 import { drawPicture, type Scene } from "../../../../agent/mon/picture.ts";
 import { decodeSample, type Sample } from "../../../../agent/mon/sample.ts";
