@@ -158,7 +158,10 @@ export class Tracker {
     } else if (subject !== undefined && bootState.phase !== "up" && bootState.phase !== "down") {
       this.record({ kind: "up", ...subject, atMs: nowMs, uptimeSeconds: report.uptimeSeconds });
     }
-    if (nowMs - (bootState.lastHeartbeatMs ?? 0) > heartbeatWriteMs) this.#journal.state(node.id);
+    if (Math.abs(nowMs - bootState.savedHeartbeatMs) >= heartbeatWriteMs) {
+      bootState.savedHeartbeatMs = nowMs;
+      this.#journal.state(node.id);
+    }
     if (report.hardware !== undefined) {
       this.#journal.hardware(node.id, report.hardware);
       this.#hardwareRevision += 1;

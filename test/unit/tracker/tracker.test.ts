@@ -161,6 +161,20 @@ test("a report from the previous boot shows no problems in the next one", async 
   assert.deepEqual(r.tracker.statusOf(r.node()).problems, []);
 });
 
+test("the time of regular heartbeats is stored every five minutes", async (t) => {
+  const r = await rack(t);
+  t.after(r.close);
+  const firstMs = r.clock.now;
+  const stored = new Set<number | undefined>();
+  for (let minute = 0; minute <= 11; minute++) {
+    r.clock.now = firstMs + minute * 60_000;
+    r.tracker.heartbeat(r.node(), report);
+    await r.tracker.flush();
+    stored.add((await r.store.load()).states[0]?.state.lastHeartbeatMs);
+  }
+  assert.deepEqual([...stored], [firstMs, firstMs + 300_000, firstMs + 600_000]);
+});
+
 test("a node is lost exactly at the silence limit, and is up again after a heartbeat", async (t) => {
   const r = await rack(t);
   t.after(r.close);
