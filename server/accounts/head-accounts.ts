@@ -1,13 +1,14 @@
 import { readFileSync } from "node:fs";
-import { rename, writeFile } from "node:fs/promises";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Accounts, noAccounts } from "../../common/accounts.ts";
 import type { Config } from "../config/config.ts";
-import { errnoOf, messageOf } from "../lib/errors.ts";
+import { errnoOf, messageOf, orUndefined } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import type { ComponentStatus } from "../model/responses/head.ts";
 import { fileVersion } from "../os/file-version.ts";
+import { replaceWithAsync } from "../os/files.ts";
 import { type Database, localAccountFiles, nssService, nsswitchFile, servicesOf } from "./nss.ts";
 import { emptyService, readService, type ServiceAccounts } from "./read-service.ts";
 import { type AccountRule, selectAccounts } from "./select.ts";
@@ -119,11 +120,7 @@ export class HeadAccounts {
     const version = fileVersion(nsswitchFile);
     if (version === this.#nsswitchVersion) return;
     this.#nsswitchVersion = version;
-    try {
-      this.#databases = servicesOf(readFileSync(nsswitchFile, "latin1"));
-    } catch {
-      this.#databases = new Map();
-    }
+    this.#databases = orUndefined(() => servicesOf(readFileSync(nsswitchFile, "latin1"))) ?? new Map();
     // An empty or missing file does not remove the accounts of a directory service.
     const names =
       this.#databases.size > 0 ? [...this.#databases.keys()] : ["files", ...this.#services.keys()];
@@ -212,8 +209,8 @@ export class HeadAccounts {
   async #saveCache(): Promise<void> {
     const rows = [...this.#services].flatMap(([name, { accounts }]) => (accounts ? [[name, accounts]] : []));
     try {
-      await writeFile(`${this.#cacheFile}.new`, JSON.stringify(rows), { mode: 0o600, flush: true });
-      await rename(`${this.#cacheFile}.new`, this.#cacheFile);
+      const write = (draft: string): Promise<void> => writeFile(draft, JSON.stringify(rows), { mode: 0o600 });
+      await replaceWithAsync(this.#cacheFile, write, `${this.#cacheFile}.new`);
     } catch (error) {
       this.#log.warn({ file: this.#cacheFile, error: messageOf(error) }, "cannot save the cache of accounts");
     }

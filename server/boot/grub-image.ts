@@ -1,9 +1,10 @@
-import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
 import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import { grub, grubModuleDirectory } from "../model/arch.ts";
+import { replaceWithAsync } from "../os/files.ts";
 
 /** The images that grub-mkimage can build from Debian's GRUB modules. */
 const images = [
@@ -38,11 +39,11 @@ export async function makeGrubImages(directory: string, log: Log): Promise<void>
       rmSync(target, { force: true });
       continue;
     }
-    const part = `${target}.unfinished`;
-    const given = ["-O", format, "-d", place, "-p", "/grub", "-c", commands, "-o", part, ...modules];
+    const flags = ["-O", format, "-d", place, "-p", "/grub", "-c", commands];
     try {
-      await execa("grub-mkimage", given, { stdin: "ignore", timeout: 30_000 });
-      renameSync(part, target);
+      await replaceWithAsync(target, (draft) =>
+        execa("grub-mkimage", [...flags, "-o", draft, ...modules], { stdin: "ignore", timeout: 30_000 }),
+      );
     } catch (error) {
       log.warn({ error: messageOf(error) }, `cannot build ${file}; GRUB is unavailable for UEFI HTTP Boot`);
     }

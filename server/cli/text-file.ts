@@ -1,7 +1,8 @@
-import { createReadStream, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { createReadStream, statSync } from "node:fs";
 import { decodeText } from "../lib/decode-text.ts";
 import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
 import { exceedsLimit, limits } from "../lib/limits.ts";
+import { replaceFile } from "../os/files.ts";
 
 /** Returns the name of a file argument for messages. */
 export function inputName(file: string): string {
@@ -41,13 +42,10 @@ export async function readTextFile(file: string): Promise<string> {
 }
 
 /** Writes a file atomically: the old content stays until the new content is on disk. @throws AppError */
-export function writeTextFile(file: string, text: string, mode: number): void {
-  const draft = `${file}.${process.pid}.new`;
+export function writeTextFile(file: string, text: string, isSecret: boolean): void {
   try {
-    writeFileSync(draft, text, { mode, flush: true });
-    renameSync(draft, file);
+    replaceFile(file, text, isSecret ? { mode: 0o600 } : {});
   } catch (error) {
-    rmSync(draft, { force: true });
     throw new AppError("environment", `cannot write ${file}: ${messageOf(error)}`, { cause: error });
   }
 }

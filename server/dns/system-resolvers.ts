@@ -1,5 +1,5 @@
-import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
+import { readOrEmpty } from "../os/files.ts";
 
 const rereadMs = 2000;
 
@@ -17,11 +17,7 @@ export function systemResolvers(own: readonly string[], file = "/etc/resolv.conf
   return () => {
     if (performance.now() - readAtMs < rereadMs) return servers;
     readAtMs = performance.now();
-    try {
-      servers = parseNameservers(readFileSync(file, "utf8")).filter((address) => !own.includes(address));
-    } catch {
-      servers = [];
-    }
+    servers = parseNameservers(readOrEmpty(file)).filter((address) => !own.includes(address));
     return servers;
   };
 }

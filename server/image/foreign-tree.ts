@@ -17,7 +17,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import path from "node:path";
-import { AppError } from "../lib/errors.ts";
+import { AppError, orUndefined } from "../lib/errors.ts";
 import { entriesBelow } from "./walk.ts";
 
 /** Links followed before a path is taken for a loop, as Linux does (path_resolution(7)). */
@@ -53,11 +53,7 @@ export function resolveInside(root: string, place: string): string | undefined {
 }
 
 function statOf(place: string): Stats | undefined {
-  try {
-    return lstatSync(place);
-  } catch {
-    return undefined; // nothing there, or below a file
-  }
+  return orUndefined(() => lstatSync(place));
 }
 
 /**

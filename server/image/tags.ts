@@ -1,20 +1,11 @@
-import {
-  closeSync,
-  fsyncSync,
-  openSync,
-  readFileSync,
-  readlinkSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { appendFileSync, readFileSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
 import path from "node:path";
 import { z } from "zod";
-import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
+import { AppError, errnoOf, messageOf, orUndefined } from "../lib/errors.ts";
 import { newerFormatError } from "../lib/newer-format.ts";
 import { type ImageArchitecture, parseArchitecture } from "../model/image-architecture.ts";
 import { isVersionName } from "../model/image-reference.ts";
+import { flushSync, replaceWith } from "../os/files.ts";
 import { newerFormatOf, versionFiles } from "./manifest.ts";
 import { linkNames, manifestOf, tagOfLink } from "./versions.ts";
 
@@ -81,7 +72,6 @@ function moveLink(store: string, name: string, move: TagMove & { version: string
   const directory = path.join(store, name);
   const now = taggedVersion(store, name, move.tag);
   if (now === move.version) return;
-  const link = path.join(directory, `.${move.tag}-${process.pid}`);
   try {
     // A link that is older than the history, or that another hand has moved.
     const recorded = readHistory(store, name).findLast(({ tag }) => tag === move.tag)?.version;
@@ -89,12 +79,8 @@ function moveLink(store: string, name: string, move: TagMove & { version: string
       remember(directory, { atMs: move.atMs, tag: move.tag, version: now });
     }
     remember(directory, move);
-    rmSync(link, { force: true });
-    symlinkSync(move.version, link);
-    renameSync(link, path.join(directory, move.tag));
-    flushDirectory(directory);
+    replaceWith(path.join(directory, move.tag), (draft) => symlinkSync(move.version, draft));
   } catch (error) {
-    rmSync(link, { force: true });
     throw new AppError(
       "environment",
       `cannot tag ${name}@${move.version} as ${tagOfLink(move.tag)}: ${messageOf(error)}`,
@@ -111,7 +97,7 @@ export function removeTag(store: string, name: string, tag: string, atMs: number
     readHistory(store, name); // refuses a history in a newer format
     remember(directory, { atMs, tag });
     rmSync(path.join(directory, tag), { force: true });
-    flushDirectory(directory);
+    flushSync(directory);
   } catch (error) {
     throw new AppError(
       "environment",
@@ -159,19 +145,11 @@ function historyLines(store: string, name: string): (TagMove | undefined)[] {
     .split("\n")
     .filter((line) => line !== "")
     .map((line) => {
-      const value = parseLine(line);
+      const value = orUndefined((): unknown => JSON.parse(line));
       const newer = newerFormatOf(value);
       if (newer !== undefined) throw newerFormatError(file, `format ${newer}`);
       return moveSchema.safeParse(value).data;
     });
-}
-
-function parseLine(line: string): unknown {
-  try {
-    return JSON.parse(line);
-  } catch {
-    return undefined;
-  }
 }
 
 /**
@@ -192,31 +170,15 @@ export function earlierVersions(history: readonly TagMove[], tag: string, now: s
   return [...new Set(earlier)];
 }
 
-/** What a tag's link says, be there such a version or not. */
+/** Returns the target of a tag's link, whether or not that version exists. */
 export function taggedVersion(store: string, name: string, tag: string): string | undefined {
-  try {
-    return readlinkSync(path.join(store, name, tag));
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => readlinkSync(path.join(store, name, tag)));
 }
 
-/** Begins with a line's end: what came before may have been cut short. One write at the end of the file, so two at once are two lines. */
+/** Appends a move with a single write, so that concurrent moves do not mix. The leading newline ends a line that a crash cut short. */
 function remember(directory: string, move: TagMove): void {
-  const file = openSync(path.join(directory, historyFile), "a", 0o644);
-  try {
-    writeFileSync(file, `\n${JSON.stringify(move)}`);
-    fsyncSync(file);
-  } finally {
-    closeSync(file);
-  }
-}
-
-function flushDirectory(directory: string): void {
-  const descriptor = openSync(directory, "r");
-  try {
-    fsyncSync(descriptor);
-  } finally {
-    closeSync(descriptor);
-  }
+  appendFileSync(path.join(directory, historyFile), `\n${JSON.stringify(move)}`, {
+    mode: 0o644,
+    flush: true,
+  });
 }

@@ -1,6 +1,6 @@
 import { type Dirent, readFileSync, readdirSync, readlinkSync, statSync } from "node:fs";
 import path from "node:path";
-import { errnoOf, messageOf } from "../lib/errors.ts";
+import { errnoOf, messageOf, orUndefined } from "../lib/errors.ts";
 import { newerFormatError } from "../lib/newer-format.ts";
 import { hostArchitecture, imageArchitectures } from "../model/image-architecture.ts";
 import type { ImageCatalog, ImageVersion, UnreadableImage } from "../model/image.ts";
@@ -12,6 +12,7 @@ import {
   parseReference,
 } from "../model/image-reference.ts";
 import { naturalOrder } from "../../common/natural-order.ts";
+import { readJson } from "../os/files.ts";
 import { type Manifest, manifestSchema, newerFormatOf, versionFiles } from "./manifest.ts";
 
 /**
@@ -193,11 +194,7 @@ export function manifestOf({ root }: Pick<ImageVersion, "root">): Manifest | und
 }
 
 function parseManifest(file: string): Manifest | undefined {
-  try {
-    return manifestSchema.parse(JSON.parse(readFileSync(file, "utf8")));
-  } catch {
-    return undefined; // `unreadable` reports why
-  }
+  return manifestSchema.safeParse(readJson(file)).data;
 }
 
 /** Explains why a version's manifest was not accepted. */
@@ -248,9 +245,5 @@ function directoriesOf(directory: string): string[] {
 }
 
 function entriesOf(directory: string): Dirent[] {
-  try {
-    return readdirSync(directory, { withFileTypes: true });
-  } catch {
-    return []; // no store yet
-  }
+  return orUndefined(() => readdirSync(directory, { withFileTypes: true })) ?? [];
 }

@@ -3,6 +3,8 @@ import path from "node:path";
 import { execa } from "execa";
 import { AppError, messageOf } from "../lib/errors.ts";
 import type { ImageVersion } from "../model/image.ts";
+import { readOrEmpty } from "../os/files.ts";
+import { parseProcessStat } from "../os/processes.ts";
 
 /**
  * Where a version is built: `<store>/.building-<process>-<its start time>`, on the store's own file system, so that a
@@ -95,14 +97,9 @@ function livingBuilder(name: string): number | undefined {
   return started !== undefined && (ticks === undefined || ticks === started) ? pid : undefined;
 }
 
-/** Field 22 of /proc/PID/stat (proc(5)): process numbers are used again, this pair is not. */
+/** Unlike `identify`, this includes a process that has exited but has not been waited for. */
 function startTicksOf(pid: number): number | undefined {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-    return Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[19]);
-  } catch {
-    return undefined;
-  }
+  return parseProcessStat(readOrEmpty(`/proc/${pid}/stat`))?.startTicks;
 }
 
 export function mountsBelow(directory: string): string[] {

@@ -1,8 +1,9 @@
 import { dirname } from "node:path";
 import { AppError } from "../lib/errors.ts";
+import type { Owner } from "../os/files.ts";
 import { installDirectory, undoDirectory } from "./directory-changes.ts";
 import { installFile, undoFile } from "./file-changes.ts";
-import { fileState, type Owner } from "./files.ts";
+import { fileState } from "./files.ts";
 import { installGroup, undoGroup } from "./group-changes.ts";
 import { type Entry, Manifest } from "./manifest.ts";
 import type { Session } from "./session.ts";

@@ -1,6 +1,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { makeDirectory, type Owner, removeIfEmpty } from "./files.ts";
+import type { Owner } from "../os/files.ts";
+import { makeDirectory, removeIfEmpty } from "./files.ts";
 import type { DirectoryEntry } from "./manifest.ts";
 import type { Session } from "./session.ts";
 import { isBelow } from "./system-root.ts";

@@ -1,10 +1,10 @@
 import { createHash } from "node:crypto";
+import type { Owner } from "../os/files.ts";
 import { describeDifference } from "./difference.ts";
 import {
   type FileState,
   linkFile,
   moveFile,
-  type Owner,
   readState,
   removeDraft,
   removeFile,

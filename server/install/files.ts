@@ -1,30 +1,24 @@
 import {
   chmodSync,
-  closeSync,
-  fsyncSync,
   lchownSync,
   linkSync,
   lstatSync,
   mkdirSync,
-  openSync,
   readFileSync,
   readlinkSync,
-  renameSync,
   rmdirSync,
   rmSync,
   symlinkSync,
-  writeFileSync,
 } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { execaSync } from "execa";
 import { AppError, errnoOf } from "../lib/errors.ts";
+import { createFile, flushSync, type Owner, replaceWith } from "../os/files.ts";
 
 // File operations that leave either the old or the new state after a crash. Paths are those of this machine.
 
 /** A regular file, with its content in Base64, or a symbolic link. */
 export type FileState = { type: "file"; content: string; mode: number } | { type: "link"; target: string };
-
-export type Owner = { uid: number; gid: number };
 
 /** Returns the state of a file, "other" for a directory or a special file, and undefined if nothing is there. */
 export function readState(file: string): FileState | "other" | undefined {
@@ -41,10 +35,10 @@ export function fileState(content: string | Uint8Array, mode = 0o644): FileState
 
 export function writeState(file: string, state: FileState, owner?: Owner): void {
   replace(file, (draft) => {
-    if (state.type === "link") symlinkSync(state.target, draft);
-    else writeFileSync(draft, Buffer.from(state.content, "base64"), { mode: 0o600, flag: "wx", flush: true });
+    if (state.type === "file")
+      return createFile(draft, Buffer.from(state.content, "base64"), { mode: state.mode, owner });
+    symlinkSync(state.target, draft);
     if (owner !== undefined) lchownSync(draft, owner.uid, owner.gid);
-    if (state.type === "file") chmodSync(draft, state.mode);
   });
 }
 
@@ -73,7 +67,7 @@ export function removeFile(file: string): void {
   removeDraft(file);
   if (lstatSync(file, { throwIfNoEntry: false }) === undefined) return;
   rmSync(file);
-  sync(dirname(file));
+  flushSync(dirname(file));
 }
 
 /** Removes what an interrupted write of `file` has left. */
@@ -100,32 +94,17 @@ export function removeIfEmpty(directory: string): boolean {
   }
 }
 
-/** The name starts with a dot, so programs that read a whole directory skip it. */
+/** The name is fixed, so that a later run finds it. It starts with a dot, so that programs that read a whole directory skip it. */
 function draftOf(file: string): string {
   return join(dirname(file), `.${basename(file)}.provision-new`);
 }
 
 function replace(file: string, create: (draft: string) => void): void {
-  removeDraft(file);
-  create(draftOf(file));
-  renameSync(draftOf(file), file);
-  // rename(2) does nothing if both names are links to one inode.
-  removeDraft(file);
-  sync(dirname(file));
+  replaceWith(file, create, draftOf(file));
 }
 
 function copyTo(source: string, target: string): void {
   const result = execaSync("cp", ["-aT", "--", source, target], { reject: false });
   if (result.failed)
     throw new AppError("environment", `cannot copy ${source}: ${result.stderr || result.shortMessage}`);
-  if (lstatSync(target).isFile()) sync(target);
-}
-
-function sync(path: string): void {
-  const descriptor = openSync(path, "r");
-  try {
-    fsyncSync(descriptor);
-  } finally {
-    closeSync(descriptor);
-  }
 }

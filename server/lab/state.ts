@@ -1,7 +1,8 @@
-import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { z } from "zod";
-import { AppError } from "../lib/errors.ts";
+import { AppError, orUndefined } from "../lib/errors.ts";
 import { parseIpv4 } from "../lib/ipv4.ts";
+import { readJson, replaceFile } from "../os/files.ts";
 import { hardwareFields } from "./hardware.ts";
 import { type LabPaths, nameFlag } from "./paths.ts";
 
@@ -74,20 +75,12 @@ export function parseState(text: string): LabState | undefined {
 
 /** Of a lab that any version of Provision has made. Undefined when nothing can be read. */
 export function readProcesses(file: string): LabProcesses | undefined {
-  try {
-    return labProcesses.safeParse(JSON.parse(readFileSync(file, "utf8"))).data;
-  } catch {
-    return undefined;
-  }
+  return labProcesses.safeParse(readJson(file)).data;
 }
 
 /** Undefined when there is none, or none that can be read. */
 export function readState(file: string): LabState | undefined {
-  try {
-    return parseState(readFileSync(file, "utf8"));
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => parseState(readFileSync(file, "utf8")));
 }
 
 /** @throws AppError("not-found") when no such lab is up */
@@ -103,11 +96,8 @@ export function openState(paths: LabPaths): LabState {
   throw new AppError("not-found", message, { hint: `provision lab up${nameFlag(paths)}` });
 }
 
-/** In one step: a reader sees the old state or the new one. */
 export function writeState(file: string, value: LabState): void {
-  const next = `${file}.new`;
-  writeFileSync(next, `${JSON.stringify(value, undefined, 2)}\n`, { mode: 0o600 });
-  renameSync(next, file);
+  replaceFile(file, `${JSON.stringify(value, undefined, 2)}\n`, { mode: 0o600 });
 }
 
 /** The state with one machine replaced, or added. */

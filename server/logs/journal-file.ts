@@ -1,6 +1,7 @@
-import { type FileHandle, open, readFile, rename, stat, writeFile } from "node:fs/promises";
+import { type FileHandle, open, readFile, stat, writeFile } from "node:fs/promises";
 import { errnoOf } from "../lib/errors.ts";
 import type { JournalEntry } from "../model/node-log.ts";
+import { replaceWithAsync } from "../os/files.ts";
 
 // A journal file has one JSON object on each line, oldest first. Readers skip a line that a crash has cut short.
 
@@ -18,7 +19,7 @@ function ignoreMissing(error: unknown): undefined {
 }
 
 /** Returns 0 if the file does not exist. */
-export async function sizeOf(path: string): Promise<number> {
+async function sizeOf(path: string): Promise<number> {
   return (await stat(path).catch(ignoreMissing))?.size ?? 0;
 }
 
@@ -62,6 +63,6 @@ export function newestLines(lines: Buffer, maxBytes: number): Buffer {
 /** Removes the oldest lines of a file that exceeds `maxBytes`. */
 export async function shrink(path: string, maxBytes: number): Promise<void> {
   if ((await sizeOf(path)) <= maxBytes) return;
-  await writeFile(`${path}.new`, newestLines(await readFile(path), maxBytes), { mode: fileMode });
-  await rename(`${path}.new`, path);
+  const lines = newestLines(await readFile(path), maxBytes);
+  await replaceWithAsync(path, (draft) => writeFile(draft, lines, { mode: fileMode }), `${path}.new`);
 }

@@ -1,14 +1,14 @@
-import { appendFile, mkdir, readdir, rename, rm } from "node:fs/promises";
+import { appendFile, mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { JournalEntry } from "../model/node-log.ts";
 import type { ClusterNode } from "../model/node.ts";
+import { rotateLog } from "../os/files.ts";
 import {
   entriesBackwards,
   fileMode,
   newestLines,
   openIfExists,
   shrink,
-  sizeOf,
   type StoredEntry,
 } from "./journal-file.ts";
 import type { ReceivedEntry } from "./journal-json.ts";
@@ -163,7 +163,7 @@ export class JournalStore {
     const fileBytes = this.bytesPerNode / 2;
     const kept = newestLines(lines, fileBytes);
     if (kept.length === 0) return;
-    if ((await sizeOf(path)) + kept.length > fileBytes) await rename(path, `${path}.1`);
+    rotateLog(path, fileBytes, kept.length);
     await appendFile(path, kept, { mode: fileMode });
   }
 

@@ -1,6 +1,7 @@
-import { readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { execa } from "execa";
 import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
+import { readOrEmpty } from "../os/files.ts";
 import { natTable, parseDroppingChains, parseTable, type TableState } from "./ruleset.ts";
 
 // The nftables table and the forwarding settings of this process's network namespace. `nft` is the program's path.
@@ -44,11 +45,7 @@ function forwardingFile(name: string): string {
 
 /** Returns whether packets that arrive on an interface are forwarded. `all` stands for net.ipv4.ip_forward. */
 export function isForwarding(name: string): boolean {
-  try {
-    return readFileSync(forwardingFile(name), "utf8").trim() !== "0";
-  } catch {
-    return false;
-  }
+  return !["", "0"].includes(readOrEmpty(forwardingFile(name)).trim());
 }
 
 /** Ignores an interface that no longer exists. */

@@ -1,4 +1,5 @@
-import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { readdirSync, readlinkSync } from "node:fs";
+import { readOrEmpty } from "../os/files.ts";
 
 /**
  * The process that holds a local port, as `name (process 123)`, by the socket's inode in /proc/net and the descriptors
@@ -37,13 +38,5 @@ function holdsAny(pid: string, links: ReadonlySet<string>): boolean {
     return readdirSync(`/proc/${pid}/fd`).some((fd) => links.has(readlinkSync(`/proc/${pid}/fd/${fd}`)));
   } catch {
     return false; // it has ended, or is another user's
-  }
-}
-
-function readOrEmpty(file: string): string {
-  try {
-    return readFileSync(file, "utf8");
-  } catch {
-    return "";
   }
 }

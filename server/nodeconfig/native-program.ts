@@ -1,11 +1,12 @@
-import { createHash, randomUUID } from "node:crypto";
-import { copyFile, mkdir, mkdtempDisposable, readdir, readFile, rename, rm, symlink } from "node:fs/promises";
+import { createHash } from "node:crypto";
+import { copyFile, mkdir, mkdtempDisposable, readdir, readFile, rm, symlink } from "node:fs/promises";
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join, relative } from "node:path";
 import { execa } from "execa";
 import { AppError, messageOf } from "../lib/errors.ts";
 import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
+import { replaceWithAsync } from "../os/files.ts";
 import { nativeSources, prebuiltNativeProgram } from "../paths.ts";
 import { crossCompiler, missingCrossPackages } from "../system/cross-compiler.ts";
 
@@ -44,9 +45,9 @@ export async function nativeProgram(
   const program = join(directory, `mexec-${digest.digest("hex").slice(0, 16)}`);
   if (existsSync(program) && existsSync(join(directory, "bin"))) return program;
   await mkdir(directory, { recursive: true });
-  const made = join(directory, `.${randomUUID()}`);
-  await (prebuilt === undefined ? compile(inputs, made, architecture) : copyFile(prebuilt, made));
-  await rename(made, program);
+  await replaceWithAsync(program, (draft) =>
+    prebuilt === undefined ? compile(inputs, draft, architecture) : copyFile(prebuilt, draft),
+  );
   await link(directory, "mpmake/sh", program);
   for (const name of userNames) await link(directory, `bin/${name}`, program);
   for (const name of await readdir(directory)) {
@@ -95,7 +96,6 @@ async function compile(
       cwd: nativeSources,
     });
   } catch (error) {
-    await rm(output, { force: true });
     throw new AppError("environment", `cannot compile mexec: ${messageOf(error)}`, {
       hint: "run provision setup, which installs the compiler",
       cause: error,
@@ -108,7 +108,5 @@ const userNames = ["mexec", "mps", "mkill", "mpmake"];
 
 async function link(directory: string, path: string, program: string): Promise<void> {
   await mkdir(dirname(join(directory, path)), { recursive: true });
-  const made = join(directory, `.${randomUUID()}`);
-  await symlink(join("..", basename(program)), made);
-  await rename(made, join(directory, path));
+  await replaceWithAsync(join(directory, path), (draft) => symlink(join("..", basename(program)), draft));
 }

@@ -1,13 +1,13 @@
-import { appendFileSync, existsSync, mkdirSync, readFileSync, renameSync, statSync } from "node:fs";
+import { appendFileSync, existsSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { limits } from "../lib/limits.ts";
+import { rotateLog } from "../os/files.ts";
 
 /** Appends to a console log, which consists of the file and its predecessor `FILE.1`. The oldest output is dropped. */
 export function appendConsoleLog(file: string, bytes: Buffer): void {
   const fileBytes = limits.consoleLogBytes / 2;
   mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-  const size = statSync(file, { throwIfNoEntry: false })?.size ?? 0;
-  if (size > 0 && size + bytes.length > fileBytes) renameSync(file, `${file}.1`);
+  rotateLog(file, fileBytes, bytes.length);
   appendFileSync(file, bytes.subarray(-fileBytes), { mode: 0o600 });
 }
 

@@ -1,4 +1,4 @@
-import { readdirSync } from "node:fs";
+import { listOrEmpty } from "../os/files.ts";
 import { identify, type ProcessIdentity, run } from "../os/processes.ts";
 
 /** Returns a command line that runs `argv` in the network namespace. */
@@ -7,11 +7,7 @@ export function inNamespace(namespace: string, argv: readonly string[]): string[
 }
 
 export function namespaceExists(namespace: string): boolean {
-  try {
-    return readdirSync("/run/netns").includes(namespace);
-  } catch {
-    return false; // no namespace was ever made here
-  }
+  return listOrEmpty("/run/netns").includes(namespace);
 }
 
 /** Returns every process in the network namespace. */

@@ -1,7 +1,7 @@
-import { readFileSync } from "node:fs";
 import type { Ip } from "../lib/ipv6.ts";
 import type { AddressNumbers } from "../net/address-numbers.ts";
 import type { DatagramHandlers, DatagramPort, OpenDatagramPort } from "../net/datagram-port.ts";
+import { readOrEmpty } from "../os/files.ts";
 import type { Wire } from "./transfer-session.ts";
 
 /** Ports that all transfers share: as few as will do, so that each has many datagrams whenever it is looked at. */
@@ -85,9 +85,6 @@ export function frameBlockBytes(device: string, address: Ip): number {
 }
 
 function mtuOf(device: string): number {
-  try {
-    return Number(readFileSync(`/sys/class/net/${device}/mtu`, "utf8"));
-  } catch {
-    return 1500; // /sys shows another network namespace
-  }
+  // The file is missing if /sys shows another network namespace.
+  return Number(readOrEmpty(`/sys/class/net/${device}/mtu`) || 1500);
 }

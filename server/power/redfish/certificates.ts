@@ -1,5 +1,6 @@
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { replaceFile } from "../../os/files.ts";
 
 /** The fingerprints of BMCs' self-signed certificates, each remembered at the first connection. One file per BMC. */
 export class KnownCertificates {
@@ -17,8 +18,7 @@ export class KnownCertificates {
   set(endpoint: string, fingerprint: string): void {
     const file = this.#fileOf(endpoint);
     mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
-    writeFileSync(`${file}.new`, `${fingerprint}\n`, { flush: true });
-    renameSync(`${file}.new`, file);
+    replaceFile(file, `${fingerprint}\n`);
   }
 
   #fileOf(endpoint: string): string {

@@ -4,9 +4,10 @@ import { basename, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { AppError, messageOf } from "../../lib/errors.ts";
 import { newerFormatError } from "../../lib/newer-format.ts";
+import { flush } from "../../os/files.ts";
 import { failureOf, writeFailure } from "../database-errors.ts";
 import { checkNotInUse } from "../database-file.ts";
-import { backupDirectory, databaseFile, syncPath } from "../state-files.ts";
+import { backupDirectory, databaseFile } from "../state-files.ts";
 import { type CancelledRequests, cancelRequests, type HeadFiles, readHeadFiles } from "./contents.ts";
 import { namesIn } from "./directory.ts";
 import { type Backup, inspectBackup } from "./inspect.ts";
@@ -115,7 +116,7 @@ function edit<T>(file: string, change: (raw: DatabaseSync) => T): T {
 /** Moves the old database away and installs the staged one. An interruption can leave no database, but never a mix of both. */
 async function install(staged: string, stateDirectory: string, nowMs: number): Promise<string | undefined> {
   const file = databaseFile(stateDirectory);
-  await syncPath(staged);
+  await flush(staged);
   mkdirSync(backupDirectory(stateDirectory), { recursive: true, mode: 0o700 });
   checkNotInUse(stateDirectory);
   const present = ["", "-wal", "-shm", "-journal"]
@@ -126,11 +127,11 @@ async function install(staged: string, stateDirectory: string, nowMs: number): P
     const time = new Date(nowMs).toISOString().replaceAll(/[:.]/g, "-");
     const directory = mkdtempSync(join(stateDirectory, `replaced-${time}-`));
     for (const path of present) renameSync(path, join(directory, basename(path)));
-    await syncPath(directory);
+    await flush(directory);
     if (present[0] === file) replaced = databaseFile(directory);
   }
   renameSync(staged, file);
-  await syncPath(stateDirectory);
+  await flush(stateDirectory);
   return replaced;
 }
 

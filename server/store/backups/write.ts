@@ -4,10 +4,11 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { AppError, messageOf } from "../../lib/errors.ts";
+import { flush } from "../../os/files.ts";
 import { failureOf, writeFailure } from "../database-errors.ts";
 import type { DatabaseHealth } from "../database-health.ts";
 import { keyDamage } from "../key-check.ts";
-import { backupDirectory, syncPath } from "../state-files.ts";
+import { backupDirectory } from "../state-files.ts";
 import { addChecksum } from "./checksum.ts";
 import { addHeadFiles, type HeadFiles } from "./contents.ts";
 import { copyTo } from "./copy.ts";
@@ -52,7 +53,7 @@ export async function writeBackup(
         ? `${randomBytes(8).toString("hex")}.tmp`
         : nextBackupName(directory, nowMs, kind === "manual");
     renameSync(draft, join(directory, name));
-    await syncPath(directory);
+    await flush(directory);
     if (kind === "automatic" || kind === "manual") await rotate(directory, name, kind === "manual");
     return join(directory, name);
   } catch (error) {

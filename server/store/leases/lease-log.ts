@@ -5,9 +5,10 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { AppError, messageOf } from "../../lib/errors.ts";
 import { type Log, silentLog } from "../../lib/log.ts";
 import type { Lease } from "../../model/node.ts";
+import { flush } from "../../os/files.ts";
 import { AppendFile } from "./append-file.ts";
 import { writeFailure } from "../database-errors.ts";
-import { leaseFile, probeFile, syncPath } from "../state-files.ts";
+import { leaseFile, probeFile } from "../state-files.ts";
 import type { DiskSyncOptions } from "../disk-sync.ts";
 import { leaseFileHeader, lineOf, readLeases } from "./lease-lines.ts";
 
@@ -170,7 +171,7 @@ export class LeaseLog {
     this.#mostBytes = next.file.length + 0.75 * this.#roomFor(next.file.length);
     await former?.close();
     // Until the directory is flushed, a power failure can undo the rename.
-    await this.#closeOnFailure(syncPath(dirname(this.#file)));
+    await this.#closeOnFailure(flush(dirname(this.#file)));
   }
 
   /** Delays the next compaction after a failed one. The old file stays in use. */

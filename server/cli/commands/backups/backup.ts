@@ -1,19 +1,12 @@
-import {
-  createReadStream,
-  createWriteStream,
-  existsSync,
-  mkdirSync,
-  renameSync,
-  rmSync,
-  statSync,
-} from "node:fs";
+import { createReadStream, createWriteStream, existsSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
 import { AppError, messageOf } from "../../../lib/errors.ts";
+import { replaceWithAsync } from "../../../os/files.ts";
 import { nextBackupName } from "../../../store/backups/directory.ts";
-import { backupDirectory, databaseFile, leaseFile, syncPath } from "../../../store/state-files.ts";
+import { backupDirectory, databaseFile, leaseFile } from "../../../store/state-files.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
 import type { CliContext, Run } from "../../run.ts";
@@ -81,18 +74,13 @@ function targetFile(run: Run<Options>, destination: string): string {
 /** The head writes only to its own directory, and this process copies the file with its user's permissions. */
 async function backUpTo(run: Run<Options>, target: string): Promise<void> {
   const { file } = await run.head((head) => head.call("POST /api/backups", { temporary: true }));
-  const draft = `${target}.${process.pid}.unfinished`;
   const signal = run.context.interrupt();
+  const copy = (draft: string): Promise<void> =>
+    pipeline(createReadStream(file), createWriteStream(draft, { flags: "wx", mode: 0o600 }), { signal });
   try {
     mkdirSync(dirname(target), { recursive: true, mode: 0o700 });
-    await pipeline(createReadStream(file), createWriteStream(draft, { flags: "wx", mode: 0o600 }), {
-      signal,
-    });
-    await syncPath(draft);
-    renameSync(draft, target);
-    await syncPath(dirname(target));
+    await replaceWithAsync(target, copy, `${target}.${process.pid}.unfinished`);
   } catch (error) {
-    if (existsSync(draft)) rmSync(draft);
     throw new AppError("environment", `cannot write ${target}: ${messageOf(error)}`, { cause: error });
   } finally {
     rmSync(file, { force: true });

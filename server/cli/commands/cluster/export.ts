@@ -35,7 +35,7 @@ export function addExport(program: Command, context: CliContext): void {
       const answer = run.options.format === "csv" ? { text: await asTable(cluster.text) } : cluster;
       if (file === undefined && json) run.json(answer);
       else if (file === undefined || file === "-") run.terminal.out(answer.text.replace(/\n$/, ""));
-      else writeTextFile(file, answer.text, secrets ? 0o600 : 0o644);
+      else writeTextFile(file, answer.text, secrets);
     },
   );
 }

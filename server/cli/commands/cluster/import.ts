@@ -103,7 +103,7 @@ async function runImport(run: Run<Options>, files: readonly string[]): Promise<n
     description.nodes.some(({ sshHostKey }) => sshHostKey !== undefined);
   const isRefused = strict && counts.lost > 0;
   const isWritten = output !== undefined && !isRefused;
-  if (isWritten) writeTextFile(output, cluster, hasSecrets ? 0o600 : 0o644);
+  if (isWritten) writeTextFile(output, cluster, hasSecrets);
   if (json) run.json({ cluster, leftOut: notes, inputs, counts });
   else {
     if (output === undefined && !isRefused) run.terminal.out(cluster.replace(/\n$/, ""));

@@ -1,4 +1,4 @@
-import { chmodSync, existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
 import { checkExportedDirectories } from "../../../config/export-directory.ts";
@@ -8,6 +8,7 @@ import { type ConfigValues, renderConfigFile } from "../../../config/template.ts
 import type { Config } from "../../../config/config.ts";
 import { serverNames } from "../../../doctor/server-obstacles.ts";
 import { AppError, errorLocation } from "../../../lib/errors.ts";
+import { replaceFile } from "../../../os/files.ts";
 import { ask } from "../../prompt.ts";
 import { act, collectList, type CommandText, define } from "../../define.ts";
 import { dhcpServersOn } from "./dhcp-servers.ts";
@@ -268,7 +269,7 @@ async function write(
   const { openCore } = await import("../../../head/core.ts");
   const core = await openCore(config, { log: run.log(), purpose: "init" });
   await core.close();
-  writeAtomically(config.file, content);
+  replaceFile(config.file, content);
   markInitialized(config.file);
   if (run.options.json === true)
     run.json({
@@ -280,17 +281,6 @@ async function write(
     const file = run.options.config;
     run.terminal.out(services.summary.join("\n"));
     run.terminal.out(nextSteps(config, file === undefined ? "" : ` --config ${file}`));
-  }
-}
-
-function writeAtomically(file: string, content: string): void {
-  const draft = `${file}.${process.pid}.new`;
-  try {
-    writeFileSync(draft, content, { mode: 0o644, flush: true });
-    renameSync(draft, file);
-  } catch (error) {
-    rmSync(draft, { force: true });
-    throw error;
   }
 }
 
