@@ -1,3 +1,4 @@
+import { messageOf } from "../common/errors.ts";
 import type { BackendLoads, RequestRates } from "../common/request-rates.ts";
 import { startCluster } from "./membership/cluster.ts";
 import { followHead } from "./membership/head-role.ts";
@@ -31,7 +32,7 @@ async function run(): Promise<void> {
 run().then(
   () => process.exit(0),
   (error: unknown) => {
-    say(error instanceof Error ? error.message : String(error));
+    say(messageOf(error));
     process.exit(1);
   },
 );

@@ -2,6 +2,8 @@ import { existsSync } from "node:fs";
 import { uptime } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { messageOf } from "../common/errors.ts";
+import { readText } from "./lib/files.ts";
 import { startCluster } from "./membership/cluster.ts";
 import { loadConfig } from "./config.ts";
 import type { JobsReport, NodeProblem, StorageReport } from "../common/contract.ts";
@@ -30,7 +32,7 @@ import { machineStops, reboot, startStorage } from "./session/systemd.ts";
 import { currentReport, diskOutline, readStatus } from "./storage/status.ts";
 import { runWanted, storageConfigFile, unfinishedReport } from "./storage/watch.ts";
 import { Updater } from "./updates/updater.ts";
-import { readText, System } from "./probes/system.ts";
+import { System } from "./probes/system.ts";
 
 // agent.mjs [CONFIG [STATE-DIRECTORY [ROOT]]]: the defaults are a node's.
 const [configFile = "/etc/provision/agent.json", stateDirectory = "/run/provision", root = "/"] =
@@ -229,7 +231,7 @@ async function watchProblems(problems: ProblemMonitor, signal: AbortSignal): Pro
 run().then(
   () => process.exit(0),
   (error: unknown) => {
-    say(error instanceof Error ? error.message : String(error));
+    say(messageOf(error));
     process.exit(1);
   },
 );

@@ -1,3 +1,4 @@
+import { messageOf } from "../../common/errors.ts";
 import { bootClockMs } from "./clock.ts";
 import { Gossip, type Outgoing, type OwnLoad } from "./gossip.ts";
 import type { MembershipSource } from "./membership.ts";
@@ -152,7 +153,7 @@ export class GossipServer {
 
   /** Logs a socket error unless it repeats the previous one. The error is not fatal. */
   #failed(error: unknown): void {
-    const failure = error instanceof Error ? error.message : String(error);
+    const failure = messageOf(error);
     if (this.#failure !== failure) this.#deps.say(`gossip: ${failure}`);
     this.#failure = failure;
   }

@@ -1,3 +1,4 @@
+import { messageOf } from "../../common/errors.ts";
 import type { Member } from "../../common/membership.ts";
 import { frame, FrameError } from "../local/frames.ts";
 import type { LocalConnection } from "../local/native.ts";
@@ -123,7 +124,7 @@ export class JobHome {
       return await sendJob(this.#deps.peers, place, job, listener);
     } catch (error) {
       place.end();
-      listener.lost(error instanceof Error ? error.message : String(error));
+      listener.lost(messageOf(error));
       return undefined;
     }
   }

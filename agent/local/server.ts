@@ -1,3 +1,4 @@
+import { messageOf } from "../../common/errors.ts";
 import { frame } from "./frames.ts";
 import { type LocalConnection, Native } from "./native.ts";
 
@@ -61,7 +62,7 @@ export class LocalServer {
         if (!signal.aborted) say(`${reason}; jobs lost: ${lostJobs}`);
       } catch (error) {
         failures += 1;
-        const line = `cannot run jobs on this machine: ${error instanceof Error ? error.message : String(error)}`;
+        const line = `cannot run jobs on this machine: ${messageOf(error)}`;
         if (line !== said) say(line);
         said = line;
       }

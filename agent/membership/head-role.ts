@@ -1,6 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
+import { messageOf } from "../../common/errors.ts";
 import type { OwnIdentity } from "./members.ts";
 import type { Membership } from "../../common/membership.ts";
 import type { RequestRates } from "../../common/request-rates.ts";
@@ -31,9 +32,7 @@ export async function followHead(
       else if ("requestRates" in message) onRates(message);
       else members.update(message.membership);
     } catch (error) {
-      say(
-        `ignored an invalid message from the head: ${error instanceof Error ? error.message : String(error)}`,
-      );
+      say(`ignored an invalid message from the head: ${messageOf(error)}`);
     }
   }
 }

@@ -1,5 +1,6 @@
 import { createHash, generateKeyPairSync, X509Certificate } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { messageOf } from "../../common/errors.ts";
+import { readJson } from "../lib/files.ts";
 import { savePrivate } from "../session/credential.ts";
 import type { HeadResponse, HeadClient } from "../session/head-client.ts";
 import type { Members, OwnIdentity } from "./members.ts";
@@ -40,7 +41,7 @@ export class Joining {
       if (version !== members.current?.version) await this.#learnMembers(secret);
       this.#failure = "";
     } catch (error) {
-      const failure = error instanceof Error ? error.message : String(error);
+      const failure = messageOf(error);
       if (failure !== this.#failure) say(`cannot join the cluster or update the member list: ${failure}`);
       this.#failure = failure;
     } finally {
@@ -73,7 +74,7 @@ export class Joining {
   #openKey(secret: string): KeyPair {
     const { keyFile, say } = this.#deps;
     const credential = createHash("sha256").update(secret).digest("hex");
-    const kept = readKept(keyFile);
+    const kept = readJson(keyFile) as (KeyPair & { credential: string }) | undefined;
     if (kept?.credential === credential) return kept;
     const made = generateKeyPairSync("ec", {
       namedCurve: "prime256v1",
@@ -92,12 +93,4 @@ export class Joining {
 function parsed({ status, body }: HeadResponse, path: string): unknown {
   if (status !== 200) throw new Error(`the head returned HTTP status ${status} for ${path}`);
   return JSON.parse(body);
-}
-
-function readKept(file: string): (KeyPair & { credential: string }) | undefined {
-  try {
-    return JSON.parse(readFileSync(file, "utf8")) as KeyPair & { credential: string };
-  } catch {
-    return undefined; // not there, or cut short: a new one is made
-  }
 }

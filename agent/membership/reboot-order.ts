@@ -1,4 +1,5 @@
 import type { JobsReport, RebootWhen } from "../../common/contract.ts";
+import { messageOf } from "../../common/errors.ts";
 import type { Members } from "./members.ts";
 import { shortText } from "../probes/short-text.ts";
 
@@ -48,7 +49,7 @@ export class RebootOrder {
       await this.#deps.reboot();
       this.#fault = undefined;
     } catch (error) {
-      this.#fault = shortText(error instanceof Error ? error.message : String(error));
+      this.#fault = shortText(messageOf(error));
       this.#begun = false;
     }
   }

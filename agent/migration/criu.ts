@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { basename, dirname, join } from "node:path";
+import { orUndefined } from "../../common/errors.ts";
 import type { Owner } from "../jobs/host.ts";
 import type { Channel } from "../peers/channel.ts";
 import type { ImageStore } from "./image-store.ts";
@@ -174,11 +175,7 @@ export class Criu {
 
 /** Returns the name that the program of a job's init had before it was deleted. */
 export function initFileOf(pid: number): string {
-  try {
-    return readlinkSync(`/proc/${pid}/exe`).replace(/ \(deleted\)$/, "");
-  } catch {
-    return "";
-  }
+  return orUndefined(() => readlinkSync(`/proc/${pid}/exe`))?.replace(/ \(deleted\)$/, "") ?? "";
 }
 
 /** Removes the copies of that program that a killed restore has left. They would make the next restore of the job fail. */

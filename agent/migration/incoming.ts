@@ -1,3 +1,4 @@
+import { messageOf } from "../../common/errors.ts";
 import type { Member } from "../../common/membership.ts";
 import { groupRefusal, withAllowedGroups } from "../jobs/host.ts";
 import { frame } from "../local/frames.ts";
@@ -13,7 +14,7 @@ import { HostedJob } from "./hosted-job.ts";
 import { ImageStore } from "./image-store.ts";
 import { identitiesOf } from "./job-group.ts";
 import { directReader } from "./proc-reader.ts";
-import { linkMessage, moveMessage, noBytes, notBetter, type Offer, reasonOf, textOf } from "./protocol.ts";
+import { linkMessage, moveMessage, noBytes, notBetter, type Offer, textOf } from "./protocol.ts";
 import { stepTarget, type TargetEffect, type TargetEvent, targetStart } from "./target-machine.ts";
 
 /** Receives a job on this node: carries out the effects of target-machine.ts. */
@@ -64,7 +65,7 @@ export class IncomingMove {
   }
 
   #step(work: () => Promise<unknown>): void {
-    work().catch((error: unknown) => this.#fail(reasonOf(error)));
+    work().catch((error: unknown) => this.#fail(messageOf(error)));
   }
 
   #fail(reason: string): void {

@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
+import { messageOf } from "../../common/errors.ts";
 import type { Member } from "../../common/membership.ts";
 import type { Channel } from "../peers/channel.ts";
 import { blockerOf } from "./blockers.ts";
@@ -9,7 +10,7 @@ import type { HostedJob } from "./hosted-job.ts";
 import { ImageStore } from "./image-store.ts";
 import { flushFiles, identitiesOf, type JobGroup } from "./job-group.ts";
 import { directReader } from "./proc-reader.ts";
-import { isTooOld, linkMessage, moveMessage, noBytes, type Offer, reasonOf, textOf } from "./protocol.ts";
+import { isTooOld, linkMessage, moveMessage, noBytes, type Offer, textOf } from "./protocol.ts";
 import {
   mutesOriginal,
   type Outcome,
@@ -101,7 +102,7 @@ export class OutgoingMove {
       .open(target.id, { type: "offer", offer: maxCost === undefined ? offer : { ...offer, maxCost } })
       .then(
         (channel) => this.#listen(channel),
-        (error: unknown) => this.#fail(reasonOf(error)),
+        (error: unknown) => this.#fail(messageOf(error)),
       );
     return this.#result.promise;
   }
@@ -187,7 +188,7 @@ export class OutgoingMove {
   }
 
   #step(work: () => Promise<void>): void {
-    this.#steps = this.#steps.then(work).catch((error: unknown) => this.#fail(reasonOf(error)));
+    this.#steps = this.#steps.then(work).catch((error: unknown) => this.#fail(messageOf(error)));
   }
 
   /** Returns the channel and the images. Throws if the move has ended while a step was waiting. */
@@ -268,7 +269,7 @@ export class OutgoingMove {
     try {
       this.#listen(await this.#context.open(this.#plan.target.id, { type: "query", move: this.#id }));
     } catch (error) {
-      this.#dispatch({ kind: "disconnected", reason: reasonOf(error) });
+      this.#dispatch({ kind: "disconnected", reason: messageOf(error) });
     }
   }
 

@@ -100,10 +100,6 @@ export function textOf(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString();
 }
 
-export function reasonOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}
-
 /** Parses a hello. Throws if it is of another version of the protocol. */
 export function parseHello(bytes: Uint8Array): unknown {
   const hello = JSON.parse(textOf(bytes)) as { version: unknown };

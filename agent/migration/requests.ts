@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { architectureOfMember } from "../../common/architecture.ts";
+import { messageOf } from "../../common/errors.ts";
 import { escapeControls } from "../../common/escape-controls.ts";
 import type { Member } from "../../common/membership.ts";
 import { abortOnClose } from "../jobs/client.ts";
@@ -11,7 +12,7 @@ import type { Channel } from "../peers/channel.ts";
 import type { Context } from "./context.ts";
 import type { HostedJob } from "./hosted-job.ts";
 import type { Mover } from "./mover.ts";
-import { parseHello, protocolVersion, reasonOf, textOf } from "./protocol.ts";
+import { parseHello, protocolVersion, textOf } from "./protocol.ts";
 
 /** The hello of a channel of kind `migration-request`. Its one reply is JSON; a node without the job closes it without one. */
 type JobRequest = { job: string } & (
@@ -71,7 +72,7 @@ export class JobRequests {
         if (reply !== undefined) channel.send(1, Buffer.from(JSON.stringify(reply)));
         return channel.end();
       },
-      (error: unknown) => channel.destroy(reasonOf(error)),
+      (error: unknown) => channel.destroy(messageOf(error)),
     );
   }
 
@@ -97,7 +98,7 @@ export class JobRequests {
         const reply = member && (await this.#ask(member, request, signal));
         if (reply !== undefined) return reply;
       } catch (error) {
-        return { error: `no result for job ${request.job}: ${reasonOf(error)}` };
+        return { error: `no result for job ${request.job}: ${messageOf(error)}` };
       }
     }
     return { error: `job ${request.job} not found on any reachable node` };

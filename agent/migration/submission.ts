@@ -1,4 +1,5 @@
 import { randomBytes } from "node:crypto";
+import { messageOf } from "../../common/errors.ts";
 import type { Member } from "../../common/membership.ts";
 import {
   abortOnClose,
@@ -21,7 +22,7 @@ import { criuMissing } from "./criu.ts";
 import { HomeRelay } from "./home-relay.ts";
 import { HostedJob } from "./hosted-job.ts";
 import { loopback } from "./loopback.ts";
-import { type Hello, isTooOld, type JobDescription, reasonOf } from "./protocol.ts";
+import { type Hello, isTooOld, type JobDescription } from "./protocol.ts";
 
 const placesTried = 8;
 
@@ -164,7 +165,7 @@ export class Submissions {
         });
       } catch (error) {
         endPlacement();
-        listener.lost(reasonOf(error));
+        listener.lost(messageOf(error));
         return undefined;
       }
       channel.send(frame.process, bytes);

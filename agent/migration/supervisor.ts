@@ -1,9 +1,9 @@
+import { messageOf } from "../../common/errors.ts";
 import { estimateOf } from "../placement/estimate.ts";
 import { type BalancedJob, Balancer } from "./balance.ts";
 import type { Context } from "./context.ts";
 import type { HostedJob } from "./hosted-job.ts";
 import { candidates, type Mover, type MoveRequest } from "./mover.ts";
-import { reasonOf } from "./protocol.ts";
 
 const checkMs = 1000;
 
@@ -56,7 +56,7 @@ export class Supervisor {
     if (this.#timer !== undefined || this.#tracked.size === 0) return;
     this.#timer = setTimeout(() => {
       void this.#check()
-        .catch((error: unknown) => this.#context.say(`cannot check migratable jobs: ${reasonOf(error)}`))
+        .catch((error: unknown) => this.#context.say(`cannot check migratable jobs: ${messageOf(error)}`))
         .finally(() => {
           this.#timer = undefined;
           this.#schedule();

@@ -1,5 +1,6 @@
 import { connect, createServer, type Server, type TLSSocket } from "node:tls";
 import type { Socket } from "node:net";
+import { messageOf } from "../../common/errors.ts";
 import { type Member, peerPort } from "../../common/membership.ts";
 import { type Channel, type ChannelHandler, helloBytes, type Peers } from "./channel.ts";
 import { frameHeader, frameType } from "./frames.ts";
@@ -126,7 +127,7 @@ export class Mesh implements Peers {
       return link;
     } catch (error) {
       socket.destroy();
-      const text = error instanceof Error ? error.message : String(error);
+      const text = messageOf(error);
       if (codeOf(error) in untrusted)
         this.#refusals.refuse(`${member.name} at ${member.address}`, text, nowMs());
       throw new Error(`${member.name} cannot be reached: ${text}`, { cause: error });

@@ -1,3 +1,4 @@
+import { messageOf } from "../../common/errors.ts";
 import type { Member } from "../../common/membership.ts";
 import type { Channel } from "./channel.ts";
 import { frameHeader, frameType, partBytes, PeerFrameError } from "./frames.ts";
@@ -216,7 +217,7 @@ export class MuxChannel implements Channel {
       }
     } catch (error) {
       // What one member says must not end the agent, and with it the jobs of all others.
-      this.destroy(error instanceof Error ? error.message : String(error));
+      this.destroy(messageOf(error));
     } finally {
       this.#delivering = false;
     }

@@ -1,3 +1,4 @@
+import { messageOf } from "../../common/errors.ts";
 import type { Member } from "../../common/membership.ts";
 import type { Channel, Transport } from "./channel.ts";
 import { type Frame, FrameReader, frameHeader, frameType, PeerFrameError } from "./frames.ts";
@@ -160,7 +161,7 @@ export class Mux {
     try {
       this.#deps.opened(kind, channel, payload.subarray(nameLength));
     } catch (error) {
-      channel.destroy(error instanceof Error ? error.message : String(error));
+      channel.destroy(messageOf(error));
     }
   }
 }

@@ -1,5 +1,6 @@
 import { architectureOfMember, canRun } from "../../common/architecture.ts";
 import type { JobsReport, KnownLoad } from "../../common/contract.ts";
+import { messageOf } from "../../common/errors.ts";
 import type { LocalJobsReport, Placed, PlacementMember, PlacementDeps, PlaceOptions } from "./deps.ts";
 import {
   askedAtOnce,
@@ -362,7 +363,7 @@ export class Placement {
     } catch (error) {
       answers.set(candidate.id, {
         kind: "failed",
-        message: error instanceof Error ? error.message : String(error),
+        message: messageOf(error),
       });
       return undefined;
     }

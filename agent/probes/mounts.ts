@@ -1,5 +1,5 @@
-import { realpathSync } from "node:fs";
 import { optionalMountOption, requiredMountOption } from "../../common/mount-options.ts";
+import { realPath } from "../lib/files.ts";
 
 export type MountEntry = { source: string; target: string; type: string; options: readonly string[] };
 
@@ -29,16 +29,7 @@ export function supervisedMounts(fstab: string, mounts: string): readonly MountE
 /** Returns those of the mount points that are not in /proc/self/mounts. */
 export function notMounted(targets: readonly string[], mounts: string): readonly string[] {
   const mounted = new Set(entries(mounts).map(({ target }) => target));
-  return targets.filter((target) => !mounted.has(target) && !mounted.has(resolved(target)));
-}
-
-/** The kernel lists mount points without symbolic links. */
-function resolved(path: string): string {
-  try {
-    return realpathSync(path);
-  } catch {
-    return path;
-  }
+  return targets.filter((target) => !mounted.has(target) && !mounted.has(realPath(target)));
 }
 
 function entries(table: string): readonly MountEntry[] {

@@ -1,6 +1,8 @@
-import { existsSync, readdirSync, readFileSync, readlinkSync, realpathSync, statSync } from "node:fs";
+import { existsSync, readlinkSync, realpathSync, statSync } from "node:fs";
 import { release } from "node:os";
 import { basename, dirname, join } from "node:path";
+import { orUndefined } from "../../common/errors.ts";
+import { listOrEmpty, readText } from "../lib/files.ts";
 import { FailoverCount, parseBond } from "./bonds.ts";
 import type { BondReport, DiskReport, Hardware, Load } from "../../common/contract.ts";
 import { parseCpu, type ThreadPlace } from "./cpu.ts";
@@ -186,19 +188,11 @@ export class System {
   }
 
   #list(path: string): string[] {
-    try {
-      return readdirSync(join(this.#root, path)).sort();
-    } catch {
-      return [];
-    }
+    return listOrEmpty(join(this.#root, path));
   }
 
   #target(path: string): string | undefined {
-    try {
-      return realpathSync(join(this.#root, path));
-    } catch {
-      return undefined;
-    }
+    return orUndefined(() => realpathSync(join(this.#root, path)));
   }
 }
 
@@ -210,16 +204,4 @@ export function diskSequence(directory: string): number {
   return Number(
     readText(join(directory, "diskseq")) ?? statSync(directory, { throwIfNoEntry: false })?.ino ?? 0,
   );
-}
-
-/**
- * Reads a text file. Returns undefined if it is missing or unreadable, as `carrier` and `speed` are for an
- * interface that is down.
- */
-export function readText(path: string): string | undefined {
-  try {
-    return readFileSync(path, "utf8").trim();
-  } catch {
-    return undefined;
-  }
 }

@@ -1,5 +1,6 @@
 import { mkdir } from "node:fs/promises";
 import { isIP } from "node:net";
+import { messageOf } from "../../common/errors.ts";
 import { isWithin } from "../../common/paths.ts";
 import type { MountEntry } from "../probes/mounts.ts";
 import { failureText, type Run } from "../storage/command.ts";
@@ -31,8 +32,7 @@ export class DirectMounts {
       void this.#mount(entry)
         .then(
           () => this.#errors.delete(target),
-          (error: unknown) =>
-            this.#errors.set(target, error instanceof Error ? error.message : String(error)),
+          (error: unknown) => this.#errors.set(target, messageOf(error)),
         )
         .finally(() => this.#running.delete(target));
     }

@@ -1,7 +1,7 @@
 import { globSync } from "node:fs";
 import { join } from "node:path";
 import type { NodeProblem } from "../../common/contract.ts";
-import { readText } from "../probes/system.ts";
+import { readText } from "../lib/files.ts";
 
 /**
  * Reads the problems that other programs, such as the initrd, have recorded in the files of a directory. Each line has

@@ -1,7 +1,8 @@
 import { createHash, randomBytes } from "node:crypto";
-import { chmodSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import type { CredentialRequest } from "../../common/contract.ts";
+import { readJson, replaceFile } from "../lib/files.ts";
 
 /**
  * What the node proves itself with, made by the node itself. `stage` is how far the head is known to have gone along:
@@ -29,15 +30,12 @@ export function saveCredential(file: string, token: string, { secret, stage }: C
   savePrivate(file, { boot: digestOf(token), secret, stage });
 }
 
-/** Replaces a file by this as JSON in one step; nobody but its owner may read it. Others may pass through its directory: the agent's socket lies there. */
+/** Saves a value as JSON that only the owner can read. Other users may enter the directory, because it contains the agent's socket. */
 export function savePrivate(file: string, value: object): void {
   const directory = dirname(file);
   mkdirSync(directory, { recursive: true, mode: 0o711 });
   chmodSync(directory, 0o711);
-  const next = `${file}.new`;
-  rmSync(next, { force: true });
-  writeFileSync(next, JSON.stringify(value), { mode: 0o600 });
-  renameSync(next, file);
+  replaceFile(file, JSON.stringify(value));
 }
 
 /** What goes to the head in its place. */
@@ -46,14 +44,9 @@ export function credentialRequest(credential: Credential): CredentialRequest {
 }
 
 function read(file: string, token: string): Credential | undefined {
-  try {
-    const kept = JSON.parse(readFileSync(file, "utf8")) as Record<string, unknown>;
-    const { boot, secret, stage } = kept;
-    if (boot !== digestOf(token) || typeof secret !== "string" || !stages.has(stage)) return undefined;
-    return { secret, stage: stage as Credential["stage"] };
-  } catch {
-    return undefined; // not there, or cut short: a new one is made
-  }
+  const { boot, secret, stage } = (readJson(file) ?? {}) as Record<string, unknown>;
+  if (boot !== digestOf(token) || typeof secret !== "string" || !stages.has(stage)) return undefined;
+  return { secret, stage: stage as Credential["stage"] };
 }
 
 function digestOf(text: string): string {

@@ -1,5 +1,6 @@
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
+import { messageOf } from "../../common/errors.ts";
 
 /** systemctl answers in milliseconds, on an emulated and overloaded node in seconds. systemd would wait for 90 s. */
 const limitMs = 15_000;
@@ -20,9 +21,7 @@ export async function machineStops(
     return readsAsStopping(await ask());
   } catch (error) {
     // To be found lost later is better than a wrong "down".
-    say(
-      `cannot query systemd for a shutdown in progress: ${error instanceof Error ? error.message : String(error)}`,
-    );
+    say(`cannot query systemd for a shutdown in progress: ${messageOf(error)}`);
     return false;
   }
 }

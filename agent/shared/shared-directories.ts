@@ -1,8 +1,9 @@
 import { posix } from "node:path";
+import { messageOf } from "../../common/errors.ts";
 import type { Member } from "../../common/membership.ts";
 import { isWithin } from "../../common/paths.ts";
+import { readText } from "../lib/files.ts";
 import type { Channel, Peers } from "../peers/channel.ts";
-import { readText } from "../probes/system.ts";
 import { bindHeadPath } from "./head-paths.ts";
 import {
   type ExportedDirectory,
@@ -152,7 +153,7 @@ export class SharedDirectories {
       try {
         if (location !== null) await bindHeadPath({ path, location }, this.#readTable());
       } catch (error) {
-        const line = `cannot provide the head's path ${path} for its jobs: ${error instanceof Error ? error.message : String(error)}`;
+        const line = `cannot provide the head's path ${path} for its jobs: ${messageOf(error)}`;
         if (!this.#logged.has(line)) this.#deps.say(line);
         this.#logged.add(line);
       }

@@ -1,5 +1,6 @@
 import { chmodSync, existsSync, mkdirSync, realpathSync } from "node:fs";
-import { diskSequence, readText } from "../probes/system.ts";
+import { readText } from "../lib/files.ts";
+import { diskSequence } from "../probes/system.ts";
 import { signatureAreas } from "./areas.ts";
 import { notBlank } from "./blank.ts";
 import { claimBytes, claimOffset, encodeClaim, madeOffset } from "./claim.ts";

@@ -1,6 +1,7 @@
-import { existsSync, readdirSync, realpathSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { basename, join } from "node:path";
-import { diskSequence, readText, System } from "../probes/system.ts";
+import { listOrEmpty, readText, realPath } from "../lib/files.ts";
+import { diskSequence, System } from "../probes/system.ts";
 import type { FoundClaim } from "./claim.ts";
 import { runProgram } from "./command.ts";
 import { claimInForce } from "./claim-in-force.ts";
@@ -38,7 +39,7 @@ export function observe(mark: string): Promise<Observed> {
 async function look(mark: string): Promise<Observed> {
   const disks = new System().disks();
   const partitions = disks.flatMap(({ name }) => partitionNames(name));
-  const arrays = list("/sys/block").filter((name) => /^md\d/.test(name) && isActive(name));
+  const arrays = listOrEmpty("/sys/block").filter((name) => /^md\d/.test(name) && isActive(name));
   const probed = await probeDevices([...partitions, ...arrays], runProgram);
   const { members, unread } = await examineMembers(partitions, probed, runProgram);
   const facts = {
@@ -150,7 +151,7 @@ function observePartition(disk: string, name: string, facts: Facts): ObservedPar
 function observeArray(name: string, facts: Facts): ObservedArray[] {
   const at = `/sys/block/${name}`;
   const read = (file: string): string | undefined => readText(join(at, file));
-  const members = list(join(at, "md"))
+  const members = listOrEmpty(join(at, "md"))
     .filter((entry) => entry.startsWith("dev-") && !/faulty/.test(read(`md/${entry}/state`) ?? "faulty"))
     .map((entry) => entry.slice("dev-".length).replaceAll("!", "/"))
     // md lists a removed disk as a member until it detects the removal.
@@ -201,7 +202,7 @@ function isBlank(name: string, bytes: number): boolean {
 function usesOf(disk: string, partitions: readonly string[], { mounts, swaps }: Facts): string[] {
   const names = [disk, ...partitions];
   const holders = names.flatMap((name) =>
-    list(name === disk ? `/sys/block/${disk}/holders` : `/sys/block/${disk}/${name}/holders`),
+    listOrEmpty(name === disk ? `/sys/block/${disk}/holders` : `/sys/block/${disk}/${name}/holders`),
   );
   return [
     ...mounts
@@ -217,11 +218,13 @@ function isActive(array: string): boolean {
 }
 
 function partitionNames(disk: string): string[] {
-  return list(`/sys/block/${disk}`).filter((name) => existsSync(`/sys/block/${disk}/${name}/partition`));
+  return listOrEmpty(`/sys/block/${disk}`).filter((name) =>
+    existsSync(`/sys/block/${disk}/${name}/partition`),
+  );
 }
 
 function linksTo(disk: string): string[] {
-  return list("/dev/disk/by-path").filter(
+  return listOrEmpty("/dev/disk/by-path").filter(
     (link) => basename(realPath(join("/dev/disk/by-path", link))) === disk,
   );
 }
@@ -229,20 +232,4 @@ function linksTo(disk: string): string[] {
 /** Resolves a device path or link to its kernel name, such as `sda`. */
 function kernelName(path: string): string {
   return basename(realPath(path));
-}
-
-function realPath(path: string): string {
-  try {
-    return realpathSync(path);
-  } catch {
-    return path;
-  }
-}
-
-function list(path: string): string[] {
-  try {
-    return readdirSync(path).sort();
-  } catch {
-    return [];
-  }
 }

@@ -1,4 +1,5 @@
 import type { StorageRefusal } from "../../common/contract.ts";
+import { messageOf } from "../../common/errors.ts";
 import { decide } from "./decide.ts";
 import type { Observed } from "./observed.ts";
 import type { Scene } from "./plan.ts";
@@ -82,7 +83,7 @@ async function attempt(
     await execute(step, observed);
     return true;
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = messageOf(error);
     say(`${text}: ${reason}`);
     failed.set(stepKey(step), { subject: stepSubject(step), reason: `could not ${text}: ${reason}` });
     return false;

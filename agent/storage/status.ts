@@ -1,7 +1,7 @@
-import { existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import type { ArrayReport, StorageReport } from "../../common/contract.ts";
-import { readText } from "../probes/system.ts";
+import { listOrEmpty, readJson, readText, replaceFile } from "../lib/files.ts";
 import { parseRaidDisks } from "./parse.ts";
 
 /** The status that a run saves for the agent: its final report, and the data that the agent needs to keep it up to date. */
@@ -17,18 +17,12 @@ export const statusFile = "/run/provision/storage.json";
 
 export function writeStatus(status: StorageStatus, file = statusFile): void {
   mkdirSync(dirname(file), { recursive: true });
-  writeFileSync(`${file}.new`, JSON.stringify(status), { mode: 0o600 });
-  renameSync(`${file}.new`, file);
+  replaceFile(file, JSON.stringify(status));
 }
 
 /** Reads the status of the last storage run. Returns undefined if no storage is configured or no run has finished. */
 export function readStatus(file = statusFile): StorageStatus | undefined {
-  const text = readText(file);
-  try {
-    return text === undefined ? undefined : (JSON.parse(text) as StorageStatus);
-  } catch {
-    return undefined;
-  }
+  return readJson(file) as StorageStatus | undefined;
 }
 
 /** Returns the report with the current state of each array. */
@@ -67,12 +61,8 @@ function arrayFiles(at: string): ArrayFiles {
 }
 
 function membersPresent(at: string): number {
-  try {
-    const members = readdirSync(at).filter((name) => name.startsWith("dev-"));
-    return members.filter((name) => existsSync(`/sys/class/block/${name.slice("dev-".length)}`)).length;
-  } catch {
-    return 0;
-  }
+  const members = listOrEmpty(at).filter((name) => name.startsWith("dev-"));
+  return members.filter((name) => existsSync(`/sys/class/block/${name.slice("dev-".length)}`)).length;
 }
 
 /** Derives the state of an array from its sysfs files (md.rst). */

@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { constants, existsSync, promises as fs, renameSync, rmdirSync, rmSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
+import { errnoOf, messageOf } from "../../common/errors.ts";
 import { failureText, type Run } from "../storage/command.ts";
 
 /** What a path is to become. `owner` is `USER` or `USER:GROUP`, by name or by number. */
@@ -149,13 +150,13 @@ async function unlessMissing<T>(result: Promise<T>): Promise<T | undefined> {
   try {
     return await result;
   } catch (error) {
-    if (["ENOENT", "ENOTDIR"].includes((error as NodeJS.ErrnoException).code ?? "")) return undefined;
+    if (["ENOENT", "ENOTDIR"].includes(errnoOf(error) ?? "")) return undefined;
     throw error;
   }
 }
 
 /** Describes an error without the paths in /proc that Node's messages would contain. */
 export function reasonOf(error: unknown): string {
-  const message = error instanceof Error ? error.message : String(error);
+  const message = messageOf(error);
   return /^E[A-Z]+: ([^,]+),/.exec(message)?.[1] ?? message;
 }

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { SecureContext } from "node:tls";
 import type { NodeProblem } from "../../common/contract.ts";
 import { type InstalledFiles, installedFile, type UpdatesReport } from "../../common/updates.ts";
-import { readText } from "../probes/system.ts";
+import { readText } from "../lib/files.ts";
 import type { Run } from "../storage/command.ts";
 import { downloadUpdate, secureContextOf } from "./download.ts";
 import { FileTree, reasonOf } from "./file-tree.ts";

@@ -6,7 +6,7 @@ import { execa } from "execa";
 import { replaceFile } from "../../server/os/files.ts";
 import { temporaryDirectory } from "../support/temporary.ts";
 
-for (const source of ["server/os/files.ts"]) {
+for (const source of ["server/os/files.ts", "agent/lib/files.ts"]) {
   test(`${source}: on a full disk, replaceFile keeps the old file and leaves no other`, async (t) => {
     const script = `
       import { replaceFile } from ${JSON.stringify(join(import.meta.dirname, "../..", source))};

@@ -86,7 +86,7 @@ const agentModules = [
 
 /**
  * What each module may import, besides itself and `common`. Server modules may also import `server/lib`, `server/os` and
- * `server/paths.ts`. Imports point inward, and protocol modules do not import one another.
+ * `server/paths.ts`, and agent modules `agent/lib`. Imports point inward, and protocol modules do not import one another.
  */
 const allowedImports: Readonly<Record<string, readonly string[]>> = {
   common: [],
@@ -162,6 +162,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "server/main.ts": server("config", "head"),
   "server/cli": ["server"],
 
+  "agent/lib": [],
   "agent/config.ts": [],
   "agent/probes": [],
   "agent/local": [],
@@ -293,7 +294,11 @@ test("every module has an import rule, and every rule has a module", () => {
 test("imports point inward", () => {
   const violations = sources.flatMap(({ file, imports }) => {
     const own = moduleOf(file);
-    const shared = file.startsWith("server/") ? server("lib", "os", "paths.ts") : [];
+    const shared = file.startsWith("server/")
+      ? server("lib", "os", "paths.ts")
+      : file.startsWith("agent/")
+        ? agent("lib")
+        : [];
     const allowed = [own, "common", ...shared, ...(allowedImports[own] ?? [])];
     return imports.filter((target) => !isIn(target, allowed)).map((target) => `${file} imports ${target}`);
   });
@@ -346,7 +351,7 @@ test("in folders of pure logic, only the listed files do I/O", () => {
     const allowed = ioFiles[folder]?.map((name) => `${folder}/${name}`);
     if (allowed === undefined || isIn(file, allowed)) return [];
     return [...packages, ...imports]
-      .filter((name) => ioPackages.test(name) || isIn(name, server("os")))
+      .filter((name) => ioPackages.test(name) || isIn(name, ["server/os", "agent/lib/files.ts"]))
       .map((name) => `${file} imports ${name}`);
   });
   assert.deepEqual(violations, []);
