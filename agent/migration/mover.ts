@@ -1,5 +1,6 @@
 import { architectureOfMember, canRun } from "../../common/architecture.ts";
 import type { Member } from "../../common/membership.ts";
+import { serial } from "../lib/serial.ts";
 import { type Estimate, estimateOf } from "../placement/estimate.ts";
 import { costOnTarget } from "./balance.ts";
 import { blockerOf } from "./blockers.ts";
@@ -57,7 +58,7 @@ export function candidates(context: Context): { id: number; member: Member; esti
 /** Moves jobs away from this node, one at a time. */
 export class Mover {
   readonly #context: Context;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #serially = serial();
   #pending = 0;
   /** The node on which each job's last move failed. It is asked last. */
   readonly #failedOn = new WeakMap<HostedJob, number>();
@@ -72,9 +73,7 @@ export class Mover {
 
   move(job: HostedJob, request: MoveRequest): Promise<MoveReport> {
     this.#pending += 1;
-    const report = this.#last.then(() => this.#move(job, request)).finally(() => (this.#pending -= 1));
-    this.#last = report.catch(() => undefined);
-    return report;
+    return this.#serially(() => this.#move(job, request).finally(() => (this.#pending -= 1)));
   }
 
   async #move(job: HostedJob, request: MoveRequest): Promise<MoveReport> {

@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../common/errors.ts";
 import type { Member } from "../../common/membership.ts";
+import { serial } from "../lib/serial.ts";
 import type { Channel } from "../peers/channel.ts";
 import { blockerOf } from "./blockers.ts";
 import type { Context } from "./context.ts";
@@ -59,7 +60,7 @@ export class OutgoingMove {
   #store: ImageStore | undefined;
   #transfer: PageTransfer | undefined;
   /** The local steps run one after another, so the job is not resumed while CRIU still works on it. */
-  #steps = Promise.resolve();
+  readonly #serially = serial();
   #listening = Promise.withResolvers<void>();
   #snapshot: Uint8Array = noBytes;
   #accepted = false;
@@ -177,7 +178,7 @@ export class OutgoingMove {
         this.#listening.resolve();
         return this.#channel?.destroy("the move has ended");
       case "resume":
-        this.#steps = this.#steps.then(() => job.resume());
+        void this.#serially(async () => job.resume());
         return;
       case "killOriginal": {
         const lost =
@@ -188,7 +189,7 @@ export class OutgoingMove {
   }
 
   #step(work: () => Promise<void>): void {
-    this.#steps = this.#steps.then(work).catch((error: unknown) => this.#fail(messageOf(error)));
+    void this.#serially(() => work().catch((error: unknown) => this.#fail(messageOf(error))));
   }
 
   /** Returns the channel and the images. Throws if the move has ended while a step was waiting. */
@@ -275,7 +276,7 @@ export class OutgoingMove {
 
   async #finish(outcome: Outcome): Promise<void> {
     const downtimeMs = Math.round(performance.now() - (this.#frozenAtMs ?? performance.now()));
-    await this.#steps;
+    await this.#serially(() => Promise.resolve());
     clearTimeout(this.#stall);
     this.#store?.close();
     this.#plan.job.move = undefined;

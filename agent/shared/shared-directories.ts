@@ -3,6 +3,7 @@ import { messageOf } from "../../common/errors.ts";
 import type { Member } from "../../common/membership.ts";
 import { isWithin } from "../../common/paths.ts";
 import { readText } from "../lib/files.ts";
+import { serial } from "../lib/serial.ts";
 import type { Channel, Peers } from "../peers/channel.ts";
 import { bindHeadPath } from "./head-paths.ts";
 import {
@@ -45,7 +46,7 @@ export class SharedDirectories {
   readonly #peerTables = new Map<number, PeerTable>();
   readonly #logged = new Set<string>();
   #own: { atMs: number; table: MountTable } | undefined;
-  #binding: Promise<void> = Promise.resolve();
+  readonly #serially = serial();
   /** The exports that the head has asked this node to provide under the head's paths. */
   #headPaths: MountTable = [];
 
@@ -133,7 +134,7 @@ export class SharedDirectories {
       channel.end();
     };
     if (exported.length === 0) send();
-    else this.#binding = this.#binding.then(() => this.#bindAll(exported, from)).then(send);
+    else void this.#serially(() => this.#bindAll(exported, from).then(send));
   }
 
   /** Only the head may cause a mount, since it controls the node anyway. It has to confirm what another member lists. */

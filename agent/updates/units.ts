@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { NodeProblem } from "../../common/contract.ts";
 import type { LiveFile } from "../../common/updates.ts";
+import { serial } from "../lib/serial.ts";
 import { isUnitInstalled } from "../probes/unit-files.ts";
 import { failureText, type Run } from "../storage/command.ts";
 import type { FileChange } from "./install.ts";
@@ -12,7 +13,7 @@ export class UnitActions {
   readonly #run: Run;
   readonly #say: (line: string) => void;
   readonly #failures = new Map<string, string>();
-  #queue: Promise<void> = Promise.resolve();
+  readonly #serially = serial();
 
   constructor(root: string, run: Run, say: (line: string) => void) {
     this.#root = root;
@@ -29,8 +30,7 @@ export class UnitActions {
 
   /** Resolves when the actions for these changes have run. Never rejects. */
   apply(changes: readonly FileChange[]): Promise<void> {
-    this.#queue = this.#queue.then(() => this.#apply(changes));
-    return this.#queue;
+    return this.#serially(() => this.#apply(changes));
   }
 
   async #apply(changes: readonly FileChange[]): Promise<void> {

@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import pLimit from "p-limit";
 import { type Accounts, noAccounts } from "../../common/accounts.ts";
 import type { Config } from "../config/config.ts";
 import { errnoOf, messageOf, orUndefined } from "../lib/errors.ts";
@@ -48,7 +49,7 @@ export class HeadAccounts {
   #selected = { accounts: noAccounts, json: "", day: 0 };
   #revision = 0;
   #timer: NodeJS.Timeout | undefined;
-  #saving: Promise<void> = Promise.resolve();
+  readonly #serially = pLimit(1);
 
   constructor({ accounts, cluster, stateDirectory }: Config, log: Log) {
     this.#rule = { ...cluster.users, extraUsers: accounts.extraUsers, extraGroups: accounts.extraGroups };
@@ -97,7 +98,7 @@ export class HeadAccounts {
     clearInterval(this.#timer);
     this.#stopping.abort();
     await this.#readings();
-    await this.#saving;
+    await this.#serially(() => undefined);
   }
 
   async #readings(): Promise<void> {
@@ -149,7 +150,7 @@ export class HeadAccounts {
     if (json === service.json) return;
     Object.assign(service, { accounts: result, json });
     this.#select();
-    this.#saving = this.#saving.then(() => this.#saveCache());
+    void this.#serially(() => this.#saveCache());
   }
 
   #setError(name: string, service: NssState, error: string | undefined): void {

@@ -1,3 +1,4 @@
+import pLimit from "p-limit";
 import { AppError, type ValidationError } from "../lib/errors.ts";
 import { filterInSteps, inSlices, mapInSteps } from "../lib/steps.ts";
 import type { Description } from "../model/description.ts";
@@ -42,7 +43,7 @@ export class Inventory {
   readonly isUp: InventoryDeps["isUp"];
   readonly #deps: InventoryDeps;
   readonly #listeners: (() => void)[] = [];
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #serially = pLimit(1);
   #number = 0;
 
   constructor(deps: InventoryDeps) {
@@ -141,9 +142,7 @@ export class Inventory {
 
   /** Runs a task after all earlier ones have finished. */
   exclusive<T>(task: (view: InventoryView) => Promise<T>): Promise<T> {
-    const result = this.#last.then(() => task(this.#deps.view()));
-    this.#last = result.catch(() => undefined);
-    return result;
+    return this.#serially(() => task(this.#deps.view()));
   }
 
   /**

@@ -1,5 +1,6 @@
 import { appendFile, mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
+import pLimit from "p-limit";
 import type { JournalEntry } from "../model/node-log.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { rotateLog } from "../os/files.ts";
@@ -40,7 +41,8 @@ export class JournalStore {
   readonly #nodes: () => readonly Node[];
   readonly #listeners = new Set<JournalListener>();
   readonly #writers = new Map<number, JournalWriter>();
-  #queue: Promise<unknown> = Promise.resolve();
+  /** One operation at a time also keeps a thousand booting nodes from filling one iteration of the event loop. */
+  readonly #serially = pLimit(1);
   #prunedFor: readonly Node[] | undefined;
   #prunedToBytes = Infinity;
 
@@ -58,7 +60,7 @@ export class JournalStore {
 
   /** Returns a writer that replaces the node's previous one. */
   openWriter(node: Node, boot: string): Promise<JournalWriter> {
-    return this.#exclusively(async () => {
+    return this.#serially(async () => {
       await mkdir(this.directory, { recursive: true, mode: 0o700 });
       let { sequence, cursor } = await this.#lastPosition(node, boot);
       // The file can end in the middle of a line.
@@ -81,7 +83,7 @@ export class JournalStore {
       const writer: JournalWriter = {
         cursor,
         append: (read) =>
-          this.#exclusively(async () => (this.#writers.get(node.id) === writer ? write(read()) : undefined)),
+          this.#serially(async () => (this.#writers.get(node.id) === writer ? write(read()) : undefined)),
       };
       this.#writers.set(node.id, writer);
       return writer;
@@ -128,9 +130,8 @@ export class JournalStore {
       const [, stem, unfinished] = journalFileName.exec(name) ?? [];
       if (stem === undefined) continue;
       const path = join(this.directory, name);
-      if (!stems.has(stem) || unfinished !== undefined)
-        await this.#exclusively(() => this.#remove(path, nodes));
-      else if (fileBytes < this.#prunedToBytes) await this.#exclusively(() => shrink(path, fileBytes));
+      if (!stems.has(stem) || unfinished !== undefined) await this.#serially(() => this.#remove(path, nodes));
+      else if (fileBytes < this.#prunedToBytes) await this.#serially(() => shrink(path, fileBytes));
     }
     this.#prunedFor = nodes;
     this.#prunedToBytes = fileBytes;
@@ -138,7 +139,7 @@ export class JournalStore {
 
   /** Resolves when the pending writes have finished. */
   async idle(): Promise<void> {
-    await this.#queue;
+    await this.#serially(() => undefined);
   }
 
   /** Skips the file if the inventory has changed again: it may belong to a new node. */
@@ -165,13 +166,6 @@ export class JournalStore {
     if (kept.length === 0) return;
     rotateLog(path, fileBytes, kept.length);
     await appendFile(path, kept, { mode: fileMode });
-  }
-
-  /** One operation at a time also keeps a thousand booting nodes from filling one iteration of the event loop. */
-  #exclusively<T>(operation: () => Promise<T>): Promise<T> {
-    const result = this.#queue.then(operation);
-    this.#queue = result.catch(() => undefined);
-    return result;
   }
 
   #pathOf(node: Node): string {

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import pLimit from "p-limit";
 import { accountsFile, nothingAdded } from "../../common/accounts.ts";
 import {
   type BootDigests,
@@ -50,7 +51,7 @@ export class LiveUpdates {
   readonly #nodes = new Map<number, Tracked>();
   readonly #pace = pacer();
   readonly #settled = new WeakMap<Promise<Wanted>, Wanted>();
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #serially = pLimit(1);
   readonly #prune = reconcile({
     inputs: () => [this.#deps.directory.revision()],
     run: () => {
@@ -168,9 +169,7 @@ export class LiveUpdates {
 
   /** Renders one node at a time and yields in between, so that a change to all nodes does not delay DHCP. */
   #queued<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#queue.then(this.#pace).then(work);
-    this.#queue = result.catch(() => undefined);
-    return result;
+    return this.#serially(() => this.#pace().then(work));
   }
 
   /** Returns digests of what a boot applies besides its overlay. */

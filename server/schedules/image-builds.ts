@@ -1,4 +1,5 @@
 import { execa } from "execa";
+import pLimit from "p-limit";
 import type { Config } from "../config/config.ts";
 import { findAll } from "../image/versions.ts";
 import { messageOf } from "../lib/errors.ts";
@@ -39,7 +40,7 @@ export function createImageSchedules(deps: ImageSchedulesDeps): {
   const begin = deps.schedule ?? scheduleCron;
   const end = new AbortController();
   let tasks: CronSchedule[] = [];
-  let last: Promise<void> = Promise.resolve();
+  const serially = pLimit(1);
   const rebuildFor = async (
     image: string,
     { tag, keep }: Config["images"][string],
@@ -65,13 +66,13 @@ export function createImageSchedules(deps: ImageSchedulesDeps): {
   return {
     start: async () => {
       tasks = Object.entries(config.images).map(([image, settings]) =>
-        begin(settings.schedule, () => (last = last.then(() => rebuild(image, settings)))),
+        begin(settings.schedule, () => serially(rebuild, image, settings)),
       );
     },
     stop: async () => {
       end.abort();
       for (const task of tasks) task.destroy();
-      await last;
+      await serially(() => undefined);
     },
   };
 }

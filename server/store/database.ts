@@ -2,6 +2,7 @@ import { chmodSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { DatabaseSync } from "node:sqlite";
 import { Kysely } from "kysely";
+import pLimit from "p-limit";
 import { systemClock } from "../lib/clock.ts";
 import { copyTo } from "./backups/copy.ts";
 import { type BackupOptions, writeBackup } from "./backups/write.ts";
@@ -73,12 +74,7 @@ async function prepare(raw: DatabaseSync, stateDirectory: string): Promise<Datab
   // The history has a size limit, so this check is fast. Nodes can boot without it, so damage is reported but is not fatal.
   checkTables(["history"]);
   const writer = new DurableWriter(raw, `${file}-wal`);
-  let copying: Promise<unknown> = Promise.resolve();
-  const afterOtherCopies = (copy: () => Promise<string>): Promise<string> => {
-    const copied = copying.then(copy);
-    copying = copied.catch(() => undefined);
-    return copied;
-  };
+  const afterOtherCopies = pLimit(1);
   return {
     db,
     file,
@@ -97,7 +93,7 @@ async function prepare(raw: DatabaseSync, stateDirectory: string): Promise<Datab
       return rows;
     },
     close: async () => {
-      await Promise.allSettled([writer.close(), copying]);
+      await Promise.allSettled([writer.close(), afterOtherCopies(() => undefined)]);
       await db.destroy();
     },
     backup: (nowMs, options) => afterOtherCopies(() => writeBackup(source, nowMs, options)),

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import pLimit from "p-limit";
 import { type JobRules, without } from "../model/job-rules.ts";
 
 export type JobRulesStore = {
@@ -15,7 +16,7 @@ export class JobRulesTable {
   readonly #store: JobRulesStore;
   #rules = new Map<number, JobRules>();
   #revision = 0;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #serially = pLimit(1);
 
   constructor(store: JobRulesStore) {
     this.#store = store;
@@ -43,7 +44,7 @@ export class JobRulesTable {
     change: (rules: JobRules) => JobRules,
     { dryRun = false }: { dryRun?: boolean } = {},
   ): Promise<ReadonlySet<number>> {
-    const turn = this.#last.then(async () => {
+    return this.#serially(async () => {
       const changed = nodeIds.flatMap((id) => {
         const before = this.of(id);
         const after = change(before);
@@ -59,7 +60,5 @@ export class JobRulesTable {
       }
       return new Set(changed.map(([id]) => id));
     });
-    this.#last = turn.catch(() => undefined);
-    return turn;
   }
 }

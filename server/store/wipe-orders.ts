@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import pLimit from "p-limit";
 import type { DiskIdentity, WipeOrder } from "../../common/contract.ts";
 import type { WipeState } from "../model/wipe-orders.ts";
 
@@ -18,7 +19,7 @@ export type WipeStore = {
 export class WipeOrders {
   readonly #store: WipeStore;
   #orders = new Map<number, WipeState>();
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #serially = pLimit(1);
 
   constructor(store: WipeStore) {
     this.#store = store;
@@ -39,12 +40,12 @@ export class WipeOrders {
     nodeId: number,
     { id, disks, nowMs }: { id: string; disks: readonly DiskIdentity[]; nowMs: number },
   ): Promise<void> {
-    return this.#inTurn(() => this.#set(nodeId, { id, disks, orderedAtMs: nowMs }));
+    return this.#serially(() => this.#set(nodeId, { id, disks, orderedAtMs: nowMs }));
   }
 
   /** @returns false if the node had no wipe request */
   cancel(nodeId: number): Promise<boolean> {
-    return this.#inTurn(async () => {
+    return this.#serially(async () => {
       if (!this.#orders.has(nodeId)) return false;
       await this.#store.removeOrder(nodeId);
       return this.#orders.delete(nodeId);
@@ -55,7 +56,7 @@ export class WipeOrders {
   carry(nodeId: number, token: string): Promise<WipeOrder | undefined> {
     // Fast path: almost no node has a wipe request.
     if (!this.#orders.has(nodeId)) return Promise.resolve(undefined);
-    return this.#inTurn(async () => {
+    return this.#serially(async () => {
       const order = this.#orders.get(nodeId);
       if (order === undefined) return undefined;
       const boot = createHash("sha256").update(token).digest("hex");
@@ -70,7 +71,7 @@ export class WipeOrders {
     nodeId: number,
     request: { id: string; nonce: string; token: string },
   ): Promise<WipeOrder | undefined> {
-    return this.#inTurn(async () => {
+    return this.#serially(async () => {
       const order = this.#orders.get(nodeId);
       const boot = createHash("sha256").update(request.token).digest("hex");
       if (order === undefined || order.id !== request.id || order.boot !== boot) return undefined;
@@ -83,11 +84,5 @@ export class WipeOrders {
   async #set(nodeId: number, order: WipeState): Promise<void> {
     await this.#store.saveOrder(nodeId, order);
     this.#orders.set(nodeId, order);
-  }
-
-  #inTurn<T>(change: () => Promise<T>): Promise<T> {
-    const turn = this.#last.then(change, change);
-    this.#last = turn.catch(() => undefined);
-    return turn;
   }
 }

@@ -1,3 +1,4 @@
+import pLimit from "p-limit";
 import type { InterfaceProblem } from "../config/interface-state.ts";
 import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
@@ -29,7 +30,7 @@ export function boundToInterface(
   let failure: string | undefined;
   let isFollowing = false;
   let retry: NodeJS.Timeout | undefined;
-  let pending = Promise.resolve();
+  const serially = pLimit(1);
 
   async function reopen(): Promise<void> {
     const version = currentVersion();
@@ -51,7 +52,7 @@ export function boundToInterface(
   }
 
   function follow(): void {
-    pending = pending.then(reopen);
+    void serially(reopen);
   }
 
   return {
@@ -67,7 +68,7 @@ export function boundToInterface(
     stop: async () => {
       isFollowing = false;
       link.removeEventListener("change", follow);
-      await pending;
+      await serially(() => undefined);
       clearTimeout(retry);
       await component.stop();
     },

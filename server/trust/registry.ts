@@ -1,4 +1,5 @@
 import { createHash, createPublicKey, generateKeyPairSync, type KeyObject, randomBytes } from "node:crypto";
+import pLimit from "p-limit";
 import { architectureOfMember, ownArchitecture } from "../../common/architecture.ts";
 import type {
   CertificateRequest,
@@ -64,14 +65,10 @@ export class Registry {
   readonly #certifying = new Map<number, Promise<unknown>>();
   #authority: Authority | undefined;
   #kept: KeptKeys = { keys: [], members: "" };
-  #rotating: Promise<unknown> = Promise.resolve();
+  readonly #serially = pLimit(1);
   readonly #known = reconcile({
     inputs: (_nowMs: number) => [...this.#deps.inputs(), this.#given],
-    run: (nowMs) => {
-      const turn = this.#rotating.catch(() => {}).then(() => this.#rotate(nowMs));
-      this.#rotating = turn;
-      return turn;
-    },
+    run: (nowMs) => this.#serially(() => this.#rotate(nowMs)),
   });
   /** Counts changes of the names, addresses and architectures that nodes run with, which the inventory does not show. */
   #given = 0;

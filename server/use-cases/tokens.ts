@@ -1,4 +1,5 @@
 import { hash, randomBytes } from "node:crypto";
+import pLimit from "p-limit";
 import { naturalOrder } from "../../common/natural-order.ts";
 import { type Clock, systemClock } from "../lib/clock.ts";
 import { AppError } from "../lib/errors.ts";
@@ -19,7 +20,7 @@ const lastUseStepMs = 600_000;
 export class TokenUseCases {
   readonly #store: UseCaseDeps["tokenStore"];
   readonly #clock: Clock;
-  #pending: Promise<unknown> = Promise.resolve();
+  readonly #serially = pLimit(1);
 
   constructor({ tokenStore }: Pick<UseCaseDeps, "tokenStore">, clock: Clock = systemClock) {
     this.#store = tokenStore;
@@ -29,7 +30,7 @@ export class TokenUseCases {
   /** Creates a token and returns its secret, which cannot be retrieved later. @throws AppError */
   add(request: AddTokenRequest, createdBy: string): Promise<NewTokenResponse> {
     const { name, role, lifetimeSeconds = defaultLifetimeSeconds, dryRun = false } = request;
-    return this.#exclusive(async () => {
+    return this.#serially(async () => {
       this.#validate(name, lifetimeSeconds);
       const secret = `prv_${randomBytes(32).toString("base64url")}`;
       const createdAtMs = this.#clock.nowMs();
@@ -51,7 +52,7 @@ export class TokenUseCases {
 
   /** Revokes a token. @throws AppError("not-found") */
   remove(name: string, dryRun = false): Promise<TokenResponse & { dryRun: boolean }> {
-    return this.#exclusive(async () => {
+    return this.#serially(async () => {
       const token = this.#named(name);
       if (token === undefined)
         throw new AppError("not-found", `there is no token ${name}`, { hint: "provision list-tokens" });
@@ -114,12 +115,6 @@ export class TokenUseCases {
   #response(stored: StoredToken): TokenResponse {
     const { digest: _, ...token } = stored;
     return { ...token, expired: token.expiresAtMs <= this.#clock.nowMs() };
-  }
-
-  #exclusive<T>(change: () => Promise<T>): Promise<T> {
-    const result = this.#pending.then(change);
-    this.#pending = result.catch(() => undefined);
-    return result;
   }
 }
 
