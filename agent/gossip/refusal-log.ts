@@ -1,3 +1,4 @@
+import { RepeatFilter } from "../../common/repeat-filter.ts";
 import type { Refusal } from "./gossip.ts";
 import { decodeTexts } from "./message.ts";
 
@@ -9,25 +10,16 @@ const texts: Readonly<Record<Refusal, string>> = {
   "earlier life": "addressed to this agent before it restarted",
 };
 
-const quietMs = 60_000;
-
 /** Rate-limits log lines about rejected messages to one per minute for each sender and reason. Suppressed lines are counted. */
 export class RefusalLog {
-  readonly #seen = new Map<string, { saidAtMs: number; more: number }>();
+  readonly #repeats = new RepeatFilter(60_000, 256);
 
   /** Returns the line to log, or undefined if it is suppressed. `sender` is a member's name or an address. */
   note(reason: Refusal, sender: string, nowMs: number): string | undefined {
     const key = `${reason} ${sender}`;
-    const seen = this.#seen.get(key);
-    if (seen !== undefined && nowMs - seen.saidAtMs < quietMs) {
-      seen.more += 1;
-      return undefined;
-    }
-    const more =
-      seen === undefined || seen.more === 0 ? "" : ` (and ${seen.more} more since the last log entry)`;
-    // Source addresses can be spoofed, so the map must have a size limit.
-    if (this.#seen.size > 256) this.#seen.clear();
-    this.#seen.set(key, { saidAtMs: nowMs, more: 0 });
+    if (this.#repeats.isRepeat(key, nowMs)) return undefined;
+    const repeats = this.#repeats.startInterval(key, nowMs);
+    const more = repeats === 0 ? "" : ` (and ${repeats} more since the last log entry)`;
     return `gossip: rejected a message from ${sender}: ${texts[reason]}${more}`;
   }
 }

@@ -2,11 +2,11 @@ import { connect, createServer, type Server, type TLSSocket } from "node:tls";
 import type { Socket } from "node:net";
 import { messageOf } from "../../common/errors.ts";
 import { type Member, peerPort } from "../../common/membership.ts";
+import { RepeatFilter } from "../../common/repeat-filter.ts";
 import { type Channel, type ChannelHandler, helloBytes, type Peers } from "./channel.ts";
 import { frameHeader, frameType } from "./frames.ts";
 import { checkIntervalMs } from "./keep-alive.ts";
 import { Link } from "./link.ts";
-import { Refusals } from "./refusals.ts";
 import { admission, type KnownMembers, readIdentity } from "./verify.ts";
 
 /** Version of the frames (frames.ts) as TLS negotiates it. */
@@ -41,7 +41,7 @@ export type MeshDeps = {
 export class Mesh implements Peers {
   readonly #deps: MeshDeps;
   readonly #port: number;
-  readonly #refusals: Refusals;
+  readonly #refusals = new RepeatFilter(3_600_000);
   readonly #handlers = new Map<string, ChannelHandler>();
   readonly #links = new Map<number, Set<Link>>();
   readonly #dials = new Map<number, Promise<Link>>();
@@ -55,7 +55,6 @@ export class Mesh implements Peers {
   constructor(deps: MeshDeps) {
     this.#deps = deps;
     this.#port = deps.port ?? peerPort;
-    this.#refusals = new Refusals(deps.say);
   }
 
   /** Listens as soon as this member has its certificate, at its address only. */
@@ -120,7 +119,7 @@ export class Mesh implements Peers {
       await secured(socket);
       const link = this.#admit(socket, true, member);
       if (typeof link === "string") {
-        this.#refusals.refuse(`${member.name} at ${member.address}`, link, nowMs());
+        this.#logRefusal(`${member.name} at ${member.address}`, link);
         throw new Error(link);
       }
       await link.welcomed;
@@ -128,8 +127,7 @@ export class Mesh implements Peers {
     } catch (error) {
       socket.destroy();
       const text = messageOf(error);
-      if (codeOf(error) in untrusted)
-        this.#refusals.refuse(`${member.name} at ${member.address}`, text, nowMs());
+      if (codeOf(error) in untrusted) this.#logRefusal(`${member.name} at ${member.address}`, text);
       throw new Error(`${member.name} cannot be reached: ${text}`, { cause: error });
     } finally {
       clearTimeout(limit);
@@ -171,7 +169,7 @@ export class Mesh implements Peers {
     const address = socket.remoteAddress ?? "an unknown address";
     const reason = socket.authorized ? this.#admit(socket, false) : unauthorizedText(socket);
     if (typeof reason !== "string") return;
-    this.#refusals.refuse(address, reason, nowMs());
+    this.#logRefusal(address, reason);
     socket.on("error", () => {});
     if (socket.authorized) {
       const why = Buffer.from(reason);
@@ -215,10 +213,9 @@ export class Mesh implements Peers {
         if (raw.remotePort === socket.remotePort) this.#unauthenticated.delete(raw);
     });
     server.on("tlsClientError", (error, socket) =>
-      this.#refusals.refuse(
+      this.#logRefusal(
         socket.remoteAddress ?? "an unknown address",
         `TLS handshake failed: ${codeOf(error)}`,
-        nowMs(),
       ),
     );
     server.on("error", (error) => {
@@ -247,6 +244,12 @@ export class Mesh implements Peers {
 
   #all(): Link[] {
     return [...this.#links.values()].flatMap((links) => [...links]);
+  }
+
+  /** Logs a rejected connection at most once an hour for each peer and reason. */
+  #logRefusal(peer: string, reason: string): void {
+    const line = `rejected a connection with ${peer}: ${reason}`;
+    if (this.#refusals.allows(line, this.#deps.nowMs())) this.#deps.say(line);
   }
 }
 

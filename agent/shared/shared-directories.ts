@@ -2,6 +2,7 @@ import { posix } from "node:path";
 import { messageOf } from "../../common/errors.ts";
 import type { Member } from "../../common/membership.ts";
 import { isWithin } from "../../common/paths.ts";
+import { RepeatFilter } from "../../common/repeat-filter.ts";
 import { readText } from "../lib/files.ts";
 import { serial } from "../lib/serial.ts";
 import type { Channel, Peers } from "../peers/channel.ts";
@@ -44,7 +45,7 @@ export class SharedDirectories {
   readonly #deps: SharedDirectoriesDeps;
   readonly #nowMs: () => number;
   readonly #peerTables = new Map<number, PeerTable>();
-  readonly #logged = new Set<string>();
+  readonly #repeats = new RepeatFilter(Infinity);
   #own: { atMs: number; table: MountTable } | undefined;
   readonly #serially = serial();
   /** The exports that the head has asked this node to provide under the head's paths. */
@@ -155,8 +156,7 @@ export class SharedDirectories {
         if (location !== null) await bindHeadPath({ path, location }, this.#readTable());
       } catch (error) {
         const line = `cannot provide the head's path ${path} for its jobs: ${messageOf(error)}`;
-        if (!this.#logged.has(line)) this.#deps.say(line);
-        this.#logged.add(line);
+        if (this.#repeats.allows(line, this.#nowMs())) this.#deps.say(line);
       }
     }
   }

@@ -1,3 +1,4 @@
+import { RepeatFilter } from "../../common/repeat-filter.ts";
 import type { Clock } from "./clock.ts";
 
 /** The logger interface, a subset of pino's. Put variable data in `fields` and a fixed text in `message`. */
@@ -18,15 +19,13 @@ export const silentLog: Log = {
 
 /** Returns a log that writes each error message at most once a minute, for work that is retried many times a second. */
 export function withoutRepeatedErrors(log: Log, clock: Clock): Log {
-  const loggedAtMs = new Map<string, number>();
+  const repeats = new RepeatFilter(60_000);
   return {
     debug: (fields, message) => log.debug(fields, message),
     info: (fields, message) => log.info(fields, message),
     warn: (fields, message) => log.warn(fields, message),
     error: (fields, message) => {
-      if (Math.abs(clock.nowMs() - (loggedAtMs.get(message) ?? -Infinity)) < 60_000) return;
-      loggedAtMs.set(message, clock.nowMs());
-      log.error(fields, message);
+      if (repeats.allows(message, clock.nowMs())) log.error(fields, message);
     },
   };
 }

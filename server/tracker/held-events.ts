@@ -1,3 +1,4 @@
+import { RepeatFilter } from "../../common/repeat-filter.ts";
 import type { BootEvent } from "../model/boot-event.ts";
 
 /** This is more than the firmware and the loader cause before the boot script is fetched. */
@@ -10,7 +11,7 @@ const warningIntervalMs = 60_000;
  */
 export class HeldEvents {
   readonly #events = new Map<number, BootEvent[]>();
-  readonly #warnedAtMs = new Map<number, number>();
+  readonly #warnings = new RepeatFilter(warningIntervalMs, 100_000);
 
   hold(nodeId: number, event: BootEvent): void {
     const events = this.#events.get(nodeId) ?? [];
@@ -27,9 +28,7 @@ export class HeldEvents {
   /** Discards the events of a node that has reported since. Returns an event that records this, at most once a minute. */
   discard(nodeId: number, nowMs: number): BootEvent | undefined {
     const offered = this.take(nodeId).find((event) => event.kind === "offered");
-    const warnedAtMs = this.#warnedAtMs.get(nodeId) ?? -Infinity;
-    if (offered === undefined || Math.abs(nowMs - warnedAtMs) < warningIntervalMs) return undefined;
-    this.#warnedAtMs.set(nodeId, nowMs);
+    if (offered === undefined || !this.#warnings.allows(nodeId, nowMs)) return undefined;
     const message = `${offered.mac} requested a network boot as this node while the node was still sending reports`;
     return { kind: "refused", mac: offered.mac, nodeId, atMs: nowMs, step: "offered", message };
   }

@@ -1,3 +1,4 @@
+import { RepeatFilter } from "../../common/repeat-filter.ts";
 import type { Clock } from "../lib/clock.ts";
 import type { Log } from "../lib/log.ts";
 import type { AccessRefusal, Record as RecordEvent, Subject } from "../model/boot-event.ts";
@@ -19,7 +20,8 @@ const logRate = { burst: 100, perSecond: 1 };
 /** Records refused requests in the timeline and the log, at a limited rate. */
 export class RefusalLog {
   readonly #deps: RefusalLogDeps;
-  readonly #nodes = new Map<number, { allowance: Allowance; recent: { message: string; atMs: number }[] }>();
+  readonly #allowances = new Map<number, Allowance>();
+  readonly #repeats = new RepeatFilter(repeatMs, 100_000);
   readonly #logLines = new Allowance(logRate);
 
   constructor(deps: RefusalLogDeps) {
@@ -31,11 +33,11 @@ export class RefusalLog {
     const { record, subjectOf, clock } = this.#deps;
     const atMs = clock.nowMs();
     const { address, message } = refusal;
-    const state = this.#nodes.get(node.id) ?? { allowance: new Allowance(nodeRate), recent: [] };
-    this.#nodes.set(node.id, state);
-    state.recent = state.recent.filter((each) => Math.abs(atMs - each.atMs) < repeatMs);
-    if (state.recent.some((each) => each.message === message) || !state.allowance.take(atMs)) return;
-    state.recent.push({ message, atMs });
+    const allowance = this.#allowances.get(node.id) ?? new Allowance(nodeRate);
+    this.#allowances.set(node.id, allowance);
+    const key = `${node.id} ${message}`;
+    if (this.#repeats.isRepeat(key, atMs) || !allowance.take(atMs)) return;
+    this.#repeats.startInterval(key, atMs);
     this.warn({ node: node.name, address }, `rejected a request: ${message}`);
     // A node that is identified by its UUID or switch port has no MAC before its first boot.
     const subject = subjectOf(node) ?? (mac === undefined ? undefined : { mac, nodeId: node.id });
