@@ -2,13 +2,14 @@ import { type RawBuilder, sql } from "kysely";
 import type { Hardware } from "../../common/contract.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import type { Mac } from "../lib/mac.ts";
-import { pacer } from "../lib/steps.ts";
+import { inBatches } from "../lib/steps.ts";
 import type { BootEvent } from "../model/boot-event.ts";
 import type { Boot, BootFacts, NodeState, RecordedEvent, TrackerBatch } from "../model/boot-record.ts";
 import type { RelayPort, Uuid } from "../model/machine-identity.ts";
 import type { DiscoveredMachine } from "../model/node.ts";
 import type { Phase } from "../model/phase.ts";
 import type { Database } from "./database.ts";
+import { pagesOf, rowsPerPage } from "./pages.ts";
 import { insertInto, onConflict, type SqlValue, upsertInto } from "./statements.ts";
 import type { Tables } from "./tables.ts";
 
@@ -54,9 +55,6 @@ const lastFirmware = ofLastEvent(
 );
 
 type StoredState = { state: NodeState; boot: Boot | undefined; facts: BootFacts };
-
-/** Number of rows read per query. */
-const rowsAtOnce = 5000;
 
 /** Stores the tracker's state: boots, events, node states, hardware and discovered machines. */
 export class BootStore {
@@ -111,11 +109,11 @@ export class BootStore {
   /** Returns the hardware that the nodes last reported, by node ID. */
   async hardwareOf(nodeIds: readonly number[]): Promise<Map<number, Hardware>> {
     const found = new Map<number, Hardware>();
-    for (let at = 0; at < nodeIds.length; at += rowsAtOnce) {
+    for (const ids of inBatches(nodeIds, rowsPerPage)) {
       const rows = await this.#database.db
         .selectFrom("node_hardware")
         .selectAll()
-        .where("node_id", "in", nodeIds.slice(at, at + rowsAtOnce))
+        .where("node_id", "in", ids)
         .execute();
       for (const row of rows) found.set(row.node_id, this.#database.parse(row.hardware) as Hardware);
     }
@@ -128,21 +126,16 @@ export class BootStore {
    */
   async #states(): Promise<StoredState[]> {
     const states: StoredState[] = [];
-    for (let last = 0; ;) {
-      const rows = await this.#database.db
-        .selectFrom("node_states")
-        .leftJoin("boots", "boots.id", "node_states.boot_id")
-        .selectAll("node_states")
-        .select(["boots.mac", "boots.started_at_ms", lastImage.as("image"), lastFirmware.as("firmware")])
-        .where("node_states.node_id", ">", last)
-        .orderBy("node_states.node_id")
-        .limit(rowsAtOnce)
-        .execute();
+    const query = this.#database.db
+      .selectFrom("node_states")
+      .leftJoin("boots", "boots.id", "node_states.boot_id")
+      .selectAll("node_states")
+      .select(["boots.mac", "boots.started_at_ms", lastImage.as("image"), lastFirmware.as("firmware")])
+      .orderBy("node_states.node_id");
+    for await (const rows of pagesOf("node_id", (last) => query.where("node_states.node_id", ">", last)))
       for (const row of rows)
         states.push({ state: stateFromRow(row), boot: bootOf(row, row.node_id), facts: factsFromRow(row) });
-      if (rows.length < rowsAtOnce) return states;
-      last = rows.at(-1)?.node_id ?? last;
-    }
+    return states;
   }
 
   async #discovered(): Promise<{ machine: DiscoveredMachine; boot: Boot | undefined }[]> {
@@ -197,15 +190,13 @@ export class BootStore {
     // SQLite limits the number of parameters, so a long list of nodes is applied to the rows instead.
     const scans = nodeIds !== undefined && nodeIds.length > eventsAtOnce;
     if (nodeIds !== undefined && !scans) query = query.where("node_id", "in", nodeIds);
-    const pageSize = scans ? eventsAtOnce : Math.min(limit, eventsAtOnce);
+    const size = scans ? eventsAtOnce : Math.min(limit, eventsAtOnce);
     const events: RecordedEvent[] = [];
-    const pause = pacer();
-    for (let before = end; events.length < limit; await pause()) {
-      const rows = await query.where("sequence", "<", before).limit(pageSize).execute();
+    const pages = pagesOf("sequence", (last) => query.where("sequence", "<", last), { start: end, size });
+    for await (const rows of pages) {
       for (const row of rows)
         if (wanted?.has(row.node_id) ?? true) events.push(eventFromRow(row, this.#database));
-      if (rows.length < pageSize) break;
-      before = rows.at(-1)?.sequence ?? 0;
+      if (events.length >= limit) break;
     }
     return events.slice(0, limit).toReversed();
   }

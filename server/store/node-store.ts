@@ -1,12 +1,14 @@
+import type { Selectable } from "kysely";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import type { Mac } from "../lib/mac.ts";
-import { mapInSlices, pacer } from "../lib/steps.ts";
+import { mapInSlices } from "../lib/steps.ts";
 import type { LoaderKind } from "../model/arch.ts";
 import type { HttpService } from "../model/http-service.ts";
 import type { ClientId, RelayPort, Uuid } from "../model/machine-identity.ts";
 import type { ClusterNode, DhcpOption, Group, SshHostKey } from "../model/node.ts";
 import type { Settings } from "../model/settings/settings.ts";
 import type { Database } from "./database.ts";
+import { pagesOf } from "./pages.ts";
 import { insertInto, onConflict, type SqlValue, type Write } from "./statements.ts";
 import type { Tables } from "./tables.ts";
 
@@ -42,6 +44,8 @@ const settingColumns = [
   "client_ids",
   "relay_port",
 ] as const;
+const loadedColumns = ["id", ...settingColumns, "machine_id", "ssh_public_key", "added_at_ms"] as const;
+type LoadedRow = Pick<Selectable<Tables["nodes"]>, (typeof loadedColumns)[number]>;
 
 const addNode = `${insertInto("nodes", [
   ...settingColumns,
@@ -67,9 +71,6 @@ const removeGroup = "delete from groups where name = ?";
 const saveService = `${insertInto("services", ["name", "value"])} ${onConflict("name", ["value"])}`;
 const removeService = "delete from services where name = ?";
 
-/** Number of rows read per query. Reading 100,000 rows at once would take more memory than the loaded nodes do. */
-const rowsAtOnce = 5000;
-
 /** Stores nodes, groups and services. Writes are on disk when their promise resolves. */
 export class NodeStore {
   readonly #database: Database;
@@ -81,12 +82,9 @@ export class NodeStore {
   async load(): Promise<{ nodes: ClusterNode[]; groups: Group[] }> {
     const nodes: ClusterNode[] = [];
     const shared = new SharedValues();
-    for (let last = 0; ;) {
-      const page = await this.#loadAfter(last, shared);
-      for (const node of page) nodes.push(node);
-      if (page.length < rowsAtOnce) break;
-      last = page.at(-1)?.id ?? last;
-    }
+    const query = this.#database.db.selectFrom("nodes").select(loadedColumns).orderBy("id");
+    for await (const rows of pagesOf("id", (last) => query.where("id", ">", last)))
+      nodes.push(...(await this.#nodesFrom(rows, shared)));
     const groups = await this.#database.db.selectFrom("groups").selectAll().execute();
     return { nodes, groups: groups.map(groupFromRow) };
   }
@@ -158,46 +156,34 @@ export class NodeStore {
   /** Returns the SSH host keys of all nodes, by node ID. */
   async sshHostKeys(): Promise<ReadonlyMap<number, SshHostKey>> {
     const keys = new Map<number, SshHostKey>();
-    const pause = pacer();
-    for (let last = 0; ; await pause()) {
-      const rows = await this.#database.db
-        .selectFrom("nodes")
-        .select(["id", "ssh_private_key", "ssh_public_key"])
-        .where("id", ">", last)
-        .orderBy("id")
-        .limit(rowsAtOnce)
-        .execute();
+    const query = this.#database.db
+      .selectFrom("nodes")
+      .select(["id", "ssh_private_key", "ssh_public_key"])
+      .orderBy("id");
+    for await (const rows of pagesOf("id", (last) => query.where("id", ">", last)))
       for (const row of rows)
         keys.set(row.id, { privateKey: row.ssh_private_key, publicKey: row.ssh_public_key });
-      if (rows.length < rowsAtOnce) return keys;
-      last = rows.at(-1)?.id ?? last;
-    }
+    return keys;
   }
 
-  async #loadAfter(last: number, shared: SharedValues): Promise<ClusterNode[]> {
+  /** Builds the nodes of a page of rows, which are in order of ID. */
+  async #nodesFrom(rows: readonly LoadedRow[], shared: SharedValues): Promise<ClusterNode[]> {
     const { db } = this.#database;
-    const rows = await db
-      .selectFrom("nodes")
-      .select(["id", ...settingColumns, "machine_id", "ssh_public_key", "added_at_ms"])
-      .where("id", ">", last)
-      .orderBy("id")
-      .limit(rowsAtOnce)
-      .execute();
-    const end = rows.at(-1)?.id ?? last;
+    const [first, last] = [rows[0]?.id ?? 0, rows.at(-1)?.id ?? 0];
     const [ports, memberships] = await Promise.all([
       db
         .selectFrom("node_ports")
         .select(["node_id", "mac as value"])
-        .where("node_id", ">", last)
-        .where("node_id", "<=", end)
+        .where("node_id", ">=", first)
+        .where("node_id", "<=", last)
         .orderBy("node_id")
         .orderBy("position")
         .execute(),
       db
         .selectFrom("node_groups")
         .select(["node_id", "group_name as value"])
-        .where("node_id", ">", last)
-        .where("node_id", "<=", end)
+        .where("node_id", ">=", first)
+        .where("node_id", "<=", last)
         .orderBy("node_id")
         .orderBy("position")
         .execute(),

@@ -1,11 +1,9 @@
 import type { Database } from "./database.ts";
+import { pagesOf } from "./pages.ts";
 import { onConflict } from "./statements.ts";
 
 /** Tables that have at most one JSON value for each node. */
 type Table = "node_storage" | "wipe_orders" | "member_keys" | "job_rules" | "node_addresses";
-
-/** Number of rows read per query. */
-const rowsAtOnce = 5000;
 
 /** Stores at most one JSON value per node. Writes are on disk when their promise resolves. */
 export class NodeValuesStore<T> {
@@ -46,17 +44,9 @@ export class NodeValuesStore<T> {
 
   async all(): Promise<Map<number, T>> {
     const found = new Map<number, T>();
-    for (let last = 0; ;) {
-      const rows = await this.#database.db
-        .selectFrom(this.#table)
-        .selectAll()
-        .where("node_id", ">", last)
-        .orderBy("node_id")
-        .limit(rowsAtOnce)
-        .execute();
+    const query = this.#database.db.selectFrom(this.#table).selectAll().orderBy("node_id");
+    for await (const rows of pagesOf("node_id", (last) => query.where("node_id", ">", last)))
       for (const row of rows) found.set(row.node_id, this.#database.parse(row.value) as T);
-      if (rows.length < rowsAtOnce) return found;
-      last = rows.at(-1)?.node_id ?? last;
-    }
+    return found;
   }
 }

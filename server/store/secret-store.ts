@@ -1,5 +1,6 @@
 import type { NodeSecret } from "../model/node-secret.ts";
 import type { Database } from "./database.ts";
+import { pagesOf } from "./pages.ts";
 import { insertInto, onConflict, type SqlValue } from "./statements.ts";
 import type { Tables } from "./tables.ts";
 
@@ -7,9 +8,6 @@ import type { Tables } from "./tables.ts";
 const secretColumns = ["boot_nonce", "spent_on", "credential_digest"] as const;
 const saveSecret = `insert into node_secrets (node_id, ${secretColumns.join(", ")}) select id, ?, ?, ? from nodes where id = ? ${onConflict("node_id", secretColumns)}`;
 const keepSetting = `${insertInto("settings", ["key", "value"])} on conflict (key) do nothing`;
-
-/** Number of rows read per query. Reading all rows at once would take more memory than the loaded secrets do. */
-const rowsAtOnce = 5000;
 
 /** Stores the state of boot tokens and the digests of credentials. */
 export class SecretStore {
@@ -21,18 +19,10 @@ export class SecretStore {
 
   async load(): Promise<NodeSecret[]> {
     const secrets: NodeSecret[] = [];
-    for (let last = 0; ;) {
-      const rows = await this.#database.db
-        .selectFrom("node_secrets")
-        .selectAll()
-        .where("node_id", ">", last)
-        .orderBy("node_id")
-        .limit(rowsAtOnce)
-        .execute();
-      for (const row of rows) secrets.push(secretFromRow(row));
-      if (rows.length < rowsAtOnce) return secrets;
-      last = rows.at(-1)?.node_id ?? last;
-    }
+    const query = this.#database.db.selectFrom("node_secrets").selectAll().orderBy("node_id");
+    for await (const rows of pagesOf("node_id", (last) => query.where("node_id", ">", last)))
+      secrets.push(...rows.map(secretFromRow));
+    return secrets;
   }
 
   /** Saves the secrets in one transaction. Nodes that no longer exist are skipped. */
