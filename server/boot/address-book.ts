@@ -1,3 +1,4 @@
+import { DelayedWriter } from "../lib/delayed-writer.ts";
 import { type Ipv4, isIpv4, type Subnet } from "../lib/ipv4.ts";
 import { type Ip, type Ipv6, ipv6ToBytes, isLinkLocal, parseIpv6, prefixOf } from "../lib/ipv6.ts";
 import { type Mac, macToBytes } from "../lib/mac.ts";
@@ -44,13 +45,16 @@ export class AddressBook {
   #seen = new Map<number, SeenAddresses>();
   /** The node that was last seen with each address. */
   readonly #holders = new Map<Ip, number>();
-  readonly #unsaved = new Set<number>();
-  #timer: NodeJS.Timeout | undefined;
-  #saving: Promise<void> = Promise.resolve();
+  readonly #writer: DelayedWriter<number>;
   #revision = 0;
 
   constructor(deps: AddressBookDeps) {
     this.#deps = deps;
+    this.#writer = new DelayedWriter({
+      delayMs: saveAfterMs,
+      write: (ids) => deps.store.saveAll(ids.map((id) => [id, this.#seen.get(id)])),
+      onFailure: deps.onUnsaved,
+    });
   }
 
   async load(): Promise<void> {
@@ -130,9 +134,8 @@ export class AddressBook {
   }
 
   /** Saves pending changes and stops the timer. */
-  async stop(): Promise<void> {
-    await this.#save();
-    clearTimeout(this.#timer);
+  stop(): Promise<void> {
+    return this.#writer.stop();
   }
 
   /** Returns the node's discovery record. A machine added while it waits in its loader has its pool address until the initrd starts. */
@@ -169,31 +172,7 @@ export class AddressBook {
     this.#seen.set(node.id, seen);
     const extra = ({ active }: SeenAddresses): string => active.filter((each) => each !== node.ip).join();
     if (extra(before) !== extra(seen)) this.#revision += 1;
-    this.#saveSoon(node.id);
-  }
-
-  #saveSoon(nodeId: number): void {
-    this.#unsaved.add(nodeId);
-    this.#timer ??= setTimeout(() => void this.#save(), saveAfterMs).unref();
-  }
-
-  #save(): Promise<void> {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
-    this.#saving = this.#saving.then(() => this.#write());
-    return this.#saving;
-  }
-
-  async #write(): Promise<void> {
-    const ids = [...this.#unsaved];
-    this.#unsaved.clear();
-    if (ids.length === 0) return;
-    try {
-      await this.#deps.store.saveAll(ids.map((id) => [id, this.#seen.get(id)]));
-    } catch (error) {
-      this.#deps.onUnsaved(error);
-      for (const id of ids) this.#saveSoon(id);
-    }
+    this.#writer.changed(node.id);
   }
 
   #isServed(address: Ipv4): boolean {

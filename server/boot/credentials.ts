@@ -1,4 +1,5 @@
 import { createHash, randomBytes } from "node:crypto";
+import { DelayedWriter } from "../lib/delayed-writer.ts";
 import type { NodeSecret } from "../model/node-secret.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { bootNumber, bootToken, equal, isGenuine, readToken, sequenceOf } from "./boot-number.ts";
@@ -26,18 +27,15 @@ const saveAfterMs = 200;
  */
 export class Credentials {
   readonly #store: SecretStore;
-  readonly #onUnsaved: (error: unknown) => void;
+  readonly #writer: DelayedWriter<number>;
   readonly #secrets = new Map<number, NodeSecret>();
-  readonly #unsaved = new Set<number>();
   readonly #spending = new Map<number, Promise<void>>();
   readonly #random = randomDigits();
   #headKey = new KeyedDigest("");
-  #timer: NodeJS.Timeout | undefined;
-  #writing: Promise<void> | undefined;
 
-  constructor(store: SecretStore, onUnsaved: (error: unknown) => void = () => undefined) {
+  constructor(store: SecretStore, onFailure: (error: unknown) => void = () => undefined) {
     this.#store = store;
-    this.#onUnsaved = onUnsaved;
+    this.#writer = new DelayedWriter({ delayMs: saveAfterMs, write: (ids) => this.#save(ids), onFailure });
   }
 
   async load(): Promise<void> {
@@ -117,52 +115,34 @@ export class Credentials {
   }
 
   /** Writes the unsaved boot IDs. If the write fails, it schedules a retry and still resolves. */
-  async flush(): Promise<void> {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
-    while (this.#writing !== undefined) await this.#writing;
-    const ids = [...this.#unsaved].filter((id) => !this.#spending.has(id));
-    const secrets = ids.flatMap((id) => this.#secrets.get(id) ?? []);
-    for (const id of ids) this.#unsaved.delete(id);
-    if (this.#unsaved.size > 0) this.#saveSoon();
-    if (secrets.length === 0) return;
-    this.#writing = this.#store
-      .save(secrets)
-      .catch((error: unknown) => {
-        this.#onUnsaved(error);
-        for (const { nodeId } of secrets) this.#unsaved.add(nodeId);
-        this.#saveSoon();
-      })
-      .finally(() => {
-        this.#writing = undefined;
-      });
-    await this.#writing;
+  flush(): Promise<void> {
+    return this.#writer.flush();
   }
 
   /** Makes a last attempt to write the unsaved boot IDs and stops the timer. */
-  async stop(): Promise<void> {
-    await this.flush();
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
+  stop(): Promise<void> {
+    return this.#writer.stop();
   }
 
   #setNewest(node: ClusterNode, bootNonce: string): void {
     const credentialDigest = this.#secrets.get(node.id)?.credentialDigest;
     const kept = credentialDigest === undefined ? {} : { credentialDigest };
     this.#secrets.set(node.id, { nodeId: node.id, bootNonce, ...kept });
-    this.#unsaved.add(node.id);
-    this.#saveSoon();
+    this.#writer.changed(node.id);
   }
 
-  #saveSoon(): void {
-    this.#timer ??= setTimeout(() => void this.flush(), saveAfterMs).unref();
+  /** Postpones the nodes whose token exchange is being written, so that the two writes cannot overtake each other. */
+  async #save(ids: readonly number[]): Promise<void> {
+    for (const id of ids) if (this.#spending.has(id)) this.#writer.changed(id);
+    const secrets = ids.filter((id) => !this.#spending.has(id)).flatMap((id) => this.#secrets.get(id) ?? []);
+    if (secrets.length > 0) await this.#store.save(secrets);
   }
 
   /** Marks the token as used in memory first, so that a concurrent exchange sees it. Reverts this if the write fails. */
   async #spend(before: NodeSecret, after: NodeSecret): Promise<void> {
     this.#secrets.set(after.nodeId, after);
     // A batch in progress may contain this node's old state, so it must finish first.
-    while (this.#writing !== undefined) await this.#writing;
+    await this.#writer.idle();
     try {
       await this.#store.save([after]);
     } catch (error) {

@@ -1,0 +1,57 @@
+import pLimit from "p-limit";
+
+export type DelayedWriterOptions<Key> = {
+  /** How long changes are collected, and how long the writer waits after a failure. */
+  delayMs: number;
+  /** Writes the current values of the keys. Calls never overlap. */
+  write: (keys: Key[]) => Promise<void>;
+  onFailure: (error: unknown) => void;
+};
+
+/** Collects the keys of changed values and writes them in one batch after a delay. It retries until the write succeeds. */
+export class DelayedWriter<Key> {
+  readonly #options: DelayedWriterOptions<Key>;
+  readonly #unsaved = new Set<Key>();
+  readonly #serially = pLimit(1);
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(options: DelayedWriterOptions<Key>) {
+    this.#options = options;
+  }
+
+  changed(key: Key): void {
+    this.#unsaved.add(key);
+    this.#timer ??= setTimeout(() => void this.flush(), this.#options.delayMs).unref();
+  }
+
+  /** Resolves once all earlier changes have been written, or the write has failed. */
+  flush(): Promise<void> {
+    this.#cancelTimer();
+    return this.#serially(async () => {
+      const keys = [...this.#unsaved];
+      this.#unsaved.clear();
+      try {
+        if (keys.length > 0) await this.#options.write(keys);
+      } catch (error) {
+        this.#options.onFailure(error);
+        for (const key of keys) this.changed(key);
+      }
+    });
+  }
+
+  /** Resolves when the writes that have been started are finished. */
+  idle(): Promise<void> {
+    return this.#serially(() => undefined);
+  }
+
+  /** Makes a last attempt to write, which is not retried. */
+  async stop(): Promise<void> {
+    await this.flush();
+    this.#cancelTimer();
+  }
+
+  #cancelTimer(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+  }
+}
