@@ -25,9 +25,6 @@ function openLibc() {
     // The offset is read and moved on; the file's own position stays.
     sendfile: { arguments: ["i32", "i32", "buffer", "u64"], return: "i64" },
     memfd_create: { arguments: ["buffer", "u32"], return: "i32" },
-    mmap: { arguments: ["u64", "u64", "i32", "i32", "i32", "i64"], return: "i64" },
-    munmap: { arguments: ["u64", "u64"], return: "i32" },
-    madvise: { arguments: ["u64", "u64", "i32"], return: "i32" },
     __errno_location: { arguments: [], return: "pointer" },
   }).functions;
 }

@@ -1,5 +1,5 @@
 import type { FileHandle } from "node:fs/promises";
-import { hugePageBytes, MemoryFile } from "../../net/memory-file.ts";
+import { MemoryFile } from "../../net/memory-file.ts";
 import { type Chunk, memoryChunk, readFully, sliceBytes } from "./open-file.ts";
 
 /** Where a file's bytes are kept while they are in memory. */
@@ -44,13 +44,11 @@ function bufferContent(sizeBytes: number): FileContent {
 function kernelContent(sizeBytes: number, file: MemoryFile): FileContent {
   return {
     fill: async (handle, onRead) => {
-      const between = Buffer.allocUnsafeSlow(hugePageBytes);
+      const between = Buffer.allocUnsafeSlow(readBytes);
       for (let at = 0; at < sizeBytes; onRead(at)) {
-        const length = Math.min(hugePageBytes, sizeBytes - at);
+        const length = Math.min(readBytes, sizeBytes - at);
         await readFully(handle, between, { offset: 0, length, position: at });
         await file.write(between.subarray(0, length), at);
-        // Must precede onRead: pages that a socket holds cannot be moved.
-        if (length === hugePageBytes) file.collapse(at);
         at += length;
       }
     },

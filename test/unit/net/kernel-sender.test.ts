@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { test, type TestContext } from "node:test";
 import { KernelSender } from "../../../server/net/kernel-sender.ts";
-import { hugePageBytes, MemoryFile } from "../../../server/net/memory-file.ts";
+import { MemoryFile } from "../../../server/net/memory-file.ts";
 import { seededBytes } from "../../support/seed.ts";
 
 const content = seededBytes(20_000_000);
@@ -26,13 +26,6 @@ async function scene(t: TestContext) {
   socket.on("error", () => undefined);
   return { file, client, socket, sender: new KernelSender() };
 }
-
-test("huge pages have the bytes of the small ones, and nothing stays mapped", async (t) => {
-  const { file } = await scene(t);
-  for (let at = 0; at + hugePageBytes <= content.length; at += hugePageBytes) file.collapse(at);
-  assert.ok(file.read(0, content.length + 1).equals(content));
-  assert.doesNotMatch(readFileSync("/proc/self/maps", "utf8"), /memfd:provision/);
-});
 
 test("memory that is a file: what was written is read, and it goes when it is closed", async () => {
   const descriptors = (): number => readdirSync("/proc/self/fd").length;
