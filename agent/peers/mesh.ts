@@ -100,7 +100,7 @@ export class Mesh implements Peers {
   }
 
   async #dial(memberId: number): Promise<Link> {
-    const { members, nowMs } = this.#deps;
+    const { members } = this.#deps;
     const { own } = members;
     const member = members.byId(memberId);
     if (member === undefined) throw new Error(`unknown cluster member ${memberId}`);
@@ -165,7 +165,6 @@ export class Mesh implements Peers {
   }
 
   #accept(socket: TLSSocket): void {
-    const { nowMs } = this.#deps;
     const address = socket.remoteAddress ?? "an unknown address";
     const reason = socket.authorized ? this.#admit(socket, false) : unauthorizedText(socket);
     if (typeof reason !== "string") return;
@@ -192,7 +191,7 @@ export class Mesh implements Peers {
   }
 
   #listen(address: string, own: ReturnType<typeof secrets>): void {
-    const { say, nowMs } = this.#deps;
+    const { say } = this.#deps;
     clearTimeout(this.#listenTimer);
     // Peers without a valid certificate complete the handshake, so that their rejection can be logged.
     const server = createServer({

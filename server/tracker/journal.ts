@@ -1,4 +1,5 @@
 import type { Hardware } from "../../common/contract.ts";
+import { DelayedWriter } from "../lib/delayed-writer.ts";
 import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import type { Mac } from "../lib/mac.ts";
@@ -13,6 +14,7 @@ export type JournalDeps = {
   log: Log;
 };
 
+const writeAfterMs = 100;
 /** The maximum rows of each kind in one commit. The head handles packets between commits. */
 const rowsOfCommit = 500;
 /** The maximum number of queued events while writes fail, for example because the disk is full. */
@@ -26,41 +28,56 @@ export class Journal {
   readonly #hardware = new Map<number, Hardware>();
   readonly #machines = new Set<Mac>();
   readonly #forgotten = new Set<Mac>();
-  #writing: Promise<void> | undefined;
+  /** The queues above hold what has changed, so the writer needs no keys. */
+  readonly #writer: DelayedWriter<void>;
 
   constructor(deps: JournalDeps) {
     this.#deps = deps;
+    this.#writer = new DelayedWriter({
+      delayMs: writeAfterMs,
+      write: () => this.#writeAll(),
+      onFailure: (error) =>
+        deps.log.error(
+          { error: messageOf(error), events: this.#events.length },
+          "cannot save boot events; retrying",
+        ),
+    });
   }
 
   event(event: WrittenEvent): void {
     if (this.#events.length < queueLimit) this.#events.push(event);
+    this.#writer.changed();
   }
 
   state(nodeId: number): void {
     this.#states.add(nodeId);
+    this.#writer.changed();
   }
 
   hardware(nodeId: number, hardware: Hardware): void {
     this.#hardware.set(nodeId, hardware);
+    this.#writer.changed();
   }
 
   machine(mac: Mac): void {
     this.#machines.add(mac);
     this.#forgotten.delete(mac);
+    this.#writer.changed();
   }
 
   forget(mac: Mac): void {
     this.#machines.delete(mac);
     this.#forgotten.add(mac);
+    this.#writer.changed();
   }
 
   /** Resolves once everything queued before the call has been written, or a write has failed. */
-  async flush(): Promise<void> {
-    while (this.#writing !== undefined) await this.#writing;
-    this.#writing = this.#writeAll().finally(() => {
-      this.#writing = undefined;
-    });
-    await this.#writing;
+  flush(): Promise<void> {
+    return this.#writer.flush();
+  }
+
+  stop(): Promise<void> {
+    return this.#writer.stop();
   }
 
   async #writeAll(): Promise<void> {
@@ -69,9 +86,7 @@ export class Journal {
         await this.#deps.save(batch);
       } catch (error) {
         this.#putBack(batch);
-        const fields = { error: messageOf(error), events: this.#events.length };
-        this.#deps.log.error(fields, "cannot save boot events; retrying");
-        return;
+        throw error;
       }
     }
   }

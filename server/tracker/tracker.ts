@@ -62,8 +62,7 @@ type TrackerDeps = {
   onOffered?: (event: BootEvent & { kind: "offered" }, node: ClusterNode | undefined) => void;
 };
 
-/** The intervals for writing queued changes and for checking for silent nodes. */
-const writeEveryMs = 100;
+/** The interval for checking for silent nodes. */
 const lookEveryMs = 500;
 /** The interval for storing the time of a node's heartbeat. It is long, because the stored time is used only for display. */
 const heartbeatWriteMs = 300_000;
@@ -89,7 +88,7 @@ export class Tracker {
   #sweptMs = 0;
   #bootId = 0;
   #sequence = 0;
-  #timers: NodeJS.Timeout[] = [];
+  #timer: NodeJS.Timeout | undefined;
   #hardwareRevision = 0;
 
   constructor(deps: TrackerDeps) {
@@ -124,16 +123,13 @@ export class Tracker {
   }
 
   start(): void {
-    this.#timers = [
-      setInterval(() => void this.flush(), writeEveryMs),
-      setInterval(() => this.#lookOn(), lookEveryMs),
-    ];
+    this.#timer = setInterval(() => this.#lookOn(), lookEveryMs);
   }
 
   async stop(): Promise<void> {
-    for (const timer of this.#timers) clearInterval(timer);
+    clearInterval(this.#timer);
     for (const [id, { phase }] of this.#nodes) if (phase === "up") this.#journal.state(id);
-    await this.flush();
+    await this.#journal.stop();
   }
 
   /** Records an event that one of the servers observed. */
