@@ -1,7 +1,7 @@
 import { type WriteStream, createWriteStream } from "node:fs";
 import path from "node:path";
 import { execa } from "execa";
-import { AppError, errnoOf } from "../lib/errors.ts";
+import { AppError, errnoOf, notInstalled } from "../lib/errors.ts";
 import { shellQuoted } from "../lib/shell-quote.ts";
 import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
 import { commonImageFiles } from "../paths.ts";
@@ -155,9 +155,7 @@ function failure(
   errno: string | undefined,
 ): AppError {
   const absent = lines.some((line) => /failed to execute mmdebstrap/.test(line)); // as unshare says it
-  if (errno === "ENOENT" || absent) {
-    return new AppError("environment", "mmdebstrap is not installed", { hint: "apt-get install mmdebstrap" });
-  }
+  if (errno === "ENOENT" || absent) return notInstalled("mmdebstrap");
   const words = lastWords(lines);
   const hint = failureHint(words) ?? failureHint(lines);
   return new AppError(

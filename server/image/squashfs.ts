@@ -1,6 +1,6 @@
 import { statSync } from "node:fs";
 import { execa } from "execa";
-import { AppError, errnoOf } from "../lib/errors.ts";
+import { AppError, errnoOf, notInstalled } from "../lib/errors.ts";
 import { lastWords } from "./failure.ts";
 
 export type SquashfsJob = {
@@ -45,11 +45,7 @@ export async function packSquashfs(job: SquashfsJob): Promise<number> {
     env: { LC_ALL: "C.UTF-8", ...(PATH === undefined ? {} : { PATH }) },
   });
   job.signal.throwIfAborted();
-  if (errnoOf(result.cause) === "ENOENT") {
-    throw new AppError("environment", "mksquashfs is not installed", {
-      hint: "apt-get install squashfs-tools",
-    });
-  }
+  if (errnoOf(result.cause) === "ENOENT") throw notInstalled("mksquashfs", "squashfs-tools");
   if (result.failed) {
     const words = lastWords(result.all.split("\n")).map((line) => `  ${line}`);
     throw new AppError(

@@ -10,7 +10,7 @@ import {
 } from "node:fs";
 import path from "node:path";
 import { execa } from "execa";
-import { AppError, errnoOf } from "../lib/errors.ts";
+import { AppError, errnoOf, notInstalled } from "../lib/errors.ts";
 import type { ImageArchitecture } from "../model/image-architecture.ts";
 import { lastWords } from "./failure.ts";
 import { needsConversion } from "./oci-layout.ts";
@@ -170,9 +170,7 @@ async function runProgram(
 ): Promise<void> {
   const result = await execa(name, args, { all: true, reject: false, stdin: "ignore", cancelSignal: signal });
   signal.throwIfAborted();
-  if (errnoOf(result.cause) === "ENOENT") {
-    throw new AppError("environment", `${name} is not installed`, { hint: `apt-get install ${packages}` });
-  }
+  if (errnoOf(result.cause) === "ENOENT") throw notInstalled(name, packages);
   if (!result.failed) return;
   const words = lastWords(result.all.split("\n")).map((line) => `  ${line}`);
   throw new AppError("invalid", [`${name} could not unpack the source:`, ...words].join("\n"));

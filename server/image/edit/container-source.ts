@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { execa } from "execa";
-import { AppError, errnoOf } from "../../lib/errors.ts";
+import { AppError, errnoOf, notInstalled } from "../../lib/errors.ts";
 import type { ContainerReference } from "./container-reference.ts";
 import { lastWords } from "../failure.ts";
 import { taggedDigest } from "../oci-layout.ts";
@@ -41,8 +41,7 @@ async function registryDigest(reference: string, signal: AbortSignal): Promise<s
     cancelSignal: signal,
   });
   signal.throwIfAborted();
-  if (errnoOf(result.cause) === "ENOENT")
-    throw new AppError("environment", "skopeo is not installed", { hint: "apt-get install skopeo" });
+  if (errnoOf(result.cause) === "ENOENT") throw notInstalled("skopeo");
   if (!result.failed) return `sha256:${createHash("sha256").update(result.stdout).digest("hex")}`;
   const reason = lastWords(Buffer.from(result.stderr).toString().split("\n")).map((line) => `  ${line}`);
   throw new AppError("environment", [`cannot read ${reference}:`, ...reason].join("\n"), {

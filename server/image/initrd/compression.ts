@@ -1,6 +1,6 @@
 import { gunzipSync, zstdDecompressSync } from "node:zlib";
 import { execaSync } from "execa";
-import { AppError, errnoOf, messageOf } from "../../lib/errors.ts";
+import { AppError, errnoOf, messageOf, notInstalled } from "../../lib/errors.ts";
 
 /** Returns the contents of a file that may be compressed with gzip, zstd or xz. `name` is used in error messages. */
 export function decompressed(bytes: Buffer, name: string): Buffer {
@@ -16,8 +16,7 @@ export function decompressed(bytes: Buffer, name: string): Buffer {
     });
     return Buffer.from(stdout);
   } catch (error) {
-    if (errnoOf(error) === "ENOENT")
-      throw new AppError("environment", "xz is not installed", { hint: "apt-get install xz-utils" });
+    if (errnoOf(error) === "ENOENT") throw notInstalled("xz", "xz-utils");
     throw new AppError("invalid", `cannot decompress ${name} in the image: ${messageOf(error)}`, {
       cause: error,
     });

@@ -3,7 +3,7 @@ import path from "node:path";
 import { constants, gzipSync, zstdCompressSync } from "node:zlib";
 import { execa } from "execa";
 import { type CpioEntry, newcArchive } from "../../lib/cpio.ts";
-import { AppError, errnoOf } from "../../lib/errors.ts";
+import { AppError, errnoOf, notInstalled } from "../../lib/errors.ts";
 import type { Log } from "../../lib/log.ts";
 import type { ImageArchitecture } from "../../model/image-architecture.ts";
 import { decompressed } from "./compression.ts";
@@ -157,8 +157,7 @@ async function kmod(program: string, args: readonly string[], signal: AbortSigna
     env: { PATH: "/usr/sbin:/usr/bin:/sbin:/bin" },
   });
   signal.throwIfAborted();
-  if (errnoOf(result.cause) === "ENOENT")
-    throw new AppError("environment", `${program} is not installed`, { hint: "apt-get install kmod" });
+  if (errnoOf(result.cause) === "ENOENT") throw notInstalled(program, "kmod");
   if (!result.failed) return result.stdout;
   throw new AppError("invalid", `${program} cannot read the image's kernel modules: ${result.stderr}`);
 }
