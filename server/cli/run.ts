@@ -102,7 +102,7 @@ export class Run<Options = object> {
     if (remote !== undefined) return ask(remote);
     return withHead(
       this.config(),
-      { signal: this.context.interrupt(), log: this.log(), author: this.#author() },
+      { signal: this.context.interrupt(), log: this.log(), author: this.author() },
       ask,
     );
   }
@@ -112,7 +112,7 @@ export class Run<Options = object> {
     if (this.remote() !== undefined) return this.#remoteHead();
     const { socket } = this.config();
     return (await headListens(socket))
-      ? new HeadClient(socket, this.context.interrupt(), this.#author())
+      ? new HeadClient(socket, this.context.interrupt(), this.author())
       : undefined;
   }
 
@@ -125,7 +125,8 @@ export class Run<Options = object> {
     });
   }
 
-  #author(): Author {
+  /** Returns the user and command that the history records. */
+  author(): Author {
     return { user: userOf(this.context.env), command: this.#command };
   }
 

@@ -174,7 +174,13 @@ function imageBuildComponent({ config, catalog, useCases }: Core, log: Log): Com
   const builds = Object.entries(config.images).map(([name, { schedule }]) => `${name} (${schedule})`);
   return {
     name: "image-builds",
-    ...createImageSchedules({ config, log, catalog, images: useCases.images, build: buildByCommand(config) }),
+    ...createImageSchedules({
+      config,
+      log,
+      catalog,
+      actions: useCases.actions,
+      build: buildByCommand(config),
+    }),
     status: () => ({ detail: builds.length === 0 ? "none scheduled" : builds.join(", ") }),
   };
 }

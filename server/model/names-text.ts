@@ -4,7 +4,7 @@ import { foldNames } from "../../common/fold-names.ts";
 const foldedAtOnce = 5000;
 
 /** Folds names into a range for a message. For a very long list, it shows the first names and the number of the others. */
-export function namesText(names: readonly string[]): string {
-  if (names.length <= foldedAtOnce) return foldNames(names);
-  return `${foldNames(names.slice(0, foldedAtOnce))} and ${names.length - foldedAtOnce} more`;
+export function namesText(names: readonly string[], most: number = foldedAtOnce): string {
+  if (names.length <= most) return foldNames(names);
+  return `${foldNames(names.slice(0, most))} and ${names.length - most} more`;
 }

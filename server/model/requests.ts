@@ -96,3 +96,9 @@ export const rollbackSchema = z.strictObject({
   dryRun,
 });
 export type RollbackRequest = z.output<typeof rollbackSchema>;
+
+export const actionReportSchema = z.strictObject({
+  summary: text.min(1).describe("What was done, in one line."),
+  error: optionalText.describe("Why the action failed."),
+});
+export type ActionReport = z.output<typeof actionReportSchema>;

@@ -8,7 +8,7 @@ import { hostArchitecture, type ImageArchitecture } from "../model/image-archite
 import type { ImageCatalog } from "../model/image.ts";
 import { provisionCommand } from "../paths.ts";
 import { type CronSchedule, scheduleCron } from "./cron.ts";
-import type { ImageUseCases } from "../use-cases/images.ts";
+import type { ActionUseCases } from "../use-cases/actions.ts";
 
 /** One build, to its end; rejects with what went wrong. Aborted: it is ended, and leaves nothing. */
 export type BuildImage = (
@@ -18,9 +18,12 @@ export type BuildImage = (
   architecture: ImageArchitecture,
 ) => Promise<void>;
 
+/** The name under which the history records scheduled work. */
+const scheduleUser = "schedule";
+
 export type ImageSchedulesDeps = {
   config: Pick<Config, "images">;
-  images: Pick<ImageUseCases, "collect">;
+  actions: Pick<ActionUseCases, "collectImages">;
   catalog: Pick<ImageCatalog, "find">;
   build: BuildImage;
   log: Log;
@@ -50,7 +53,10 @@ export function createImageSchedules(deps: ImageSchedulesDeps): {
     try {
       log.info({ image, tag, architecture }, "starting a scheduled image build");
       await deps.build(image, tag, end.signal, architecture);
-      await deps.images.collect({ name: image, keep });
+      await deps.actions.collectImages(
+        { name: image, keep },
+        { user: scheduleUser, command: "collect-images" },
+      );
     } catch (error) {
       if (end.signal.aborted) return;
       log.error(
@@ -105,6 +111,7 @@ export function buildByCommand({ file }: Pick<Config, "file">): BuildImage {
       file,
     ];
     const result = await execa("nice", ["-n", "19", ...words], {
+      env: { SUDO_USER: scheduleUser },
       reject: false,
       stdin: "ignore",
       all: true,

@@ -16,7 +16,13 @@ import { backupDirectory, databaseFile, leaseFile } from "./state-files.ts";
 export type Creation = "never" | "if-unused" | "explicitly";
 
 /** Tables whose content is only displayed. They are not checked at startup, because that is too slow with 100,000 nodes. */
-export const displayedTables: readonly string[] = ["boots", "boot_events", "node_hardware", "history"];
+export const displayedTables: readonly string[] = [
+  "boots",
+  "boot_events",
+  "node_hardware",
+  "history",
+  "actions",
+];
 
 /** @throws AppError if the database is missing or empty and may not be created. Changes nothing. */
 export function checkPresent(stateDirectory: string, creation: Creation): void {

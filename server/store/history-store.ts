@@ -1,11 +1,13 @@
+import { clipped } from "../lib/limits.ts";
 import { inBatches, inSlices, mapInSlices, pacer, type Steps } from "../lib/steps.ts";
 import type { HttpService } from "../model/http-service.ts";
-import type { HistoryEntryResponse } from "../model/responses/changes.ts";
+import type { ActionReport } from "../model/requests.ts";
+import type { ActionResponse, HistoryEntryResponse } from "../model/responses/changes.ts";
 import type { ClusterNode, Group, SshHostKey } from "../model/node.ts";
 import type { Database } from "./database.ts";
-import { insertInto, type Write } from "./statements.ts";
+import { insertInto, type SqlValue, type Write } from "./statements.ts";
 
-/** The user and command that change the inventory, as reported by the command itself. */
+/** The user and command behind a change or an action. */
 export type Author = { user: string; command: string };
 
 /** A node as it was before a change. The SSH keys of removed nodes are stored separately, in `removed_nodes`. */
@@ -57,7 +59,16 @@ const forgetLarge =
   "where total > ? order by number desc limit 1)";
 const forgetKeys = "delete from removed_nodes where change < (select min(number) from history)";
 
-/** Stores the history of the inventory. Each record is written in the same transaction as its change. */
+const addAction = `${insertInto("actions", ["at_ms", "user", "command", "summary", "error"])} returning sequence`;
+const updateAction = "update actions set summary = ?, error = ? where sequence = ?";
+const forgetActions = "delete from actions where sequence <= (select max(sequence) from actions) - ?";
+const actionsKept = 10_000;
+const actionTextLength = 1000;
+
+/**
+ * Stores the history. A change to the inventory is recorded in the same transaction as the change itself. Actions have their
+ * own table, so that they neither use up change numbers nor displace the changes that a rollback needs.
+ */
 export class HistoryStore {
   readonly #database: Database;
   readonly #limits: HistoryLimits;
@@ -118,6 +129,36 @@ export class HistoryStore {
     }));
   }
 
+  /** Records an action. Resolves with its sequence number when it is on disk. */
+  async addAction({ atMs, user, command, ...report }: Omit<ActionResponse, "sequence">): Promise<number> {
+    const [added] = await this.#database.write([
+      { sql: addAction, rows: [[atMs, user, command, ...reportValues(report)]] },
+      { sql: forgetActions, rows: [[actionsKept]] },
+    ]);
+    const [{ sequence }] = added as [{ sequence: number }];
+    return sequence;
+  }
+
+  async updateAction(sequence: number, report: ActionReport): Promise<void> {
+    await this.#database.write([{ sql: updateAction, rows: [[...reportValues(report), sequence]] }]);
+  }
+
+  /** Returns the newest actions with a sequence number below `before`, newest first. */
+  async actions(limit: number, before = Number.MAX_SAFE_INTEGER): Promise<ActionResponse[]> {
+    const rows = await this.#database.db
+      .selectFrom("actions")
+      .selectAll()
+      .where("sequence", "<", before)
+      .orderBy("sequence", "desc")
+      .limit(limit)
+      .execute();
+    return rows.map(({ at_ms, error, ...row }) => ({
+      ...row,
+      atMs: at_ms,
+      ...(error === null ? {} : { error }),
+    }));
+  }
+
   /** Returns the number of the oldest state that can be restored, which is the state before the oldest retained change. */
   async oldestState(): Promise<number> {
     const { db } = this.#database;
@@ -166,6 +207,10 @@ export class HistoryStore {
       .executeTakeFirst();
     return row === undefined ? undefined : { privateKey: row.ssh_private_key, publicKey: row.ssh_public_key };
   }
+}
+
+function reportValues({ summary, error }: ActionReport): SqlValue[] {
+  return [clipped(summary, actionTextLength), error === undefined ? null : clipped(error, actionTextLength)];
 }
 
 /** Returns JSON with one batch of nodes per line, so that it can be written and parsed in steps. */

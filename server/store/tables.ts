@@ -97,6 +97,14 @@ export type Tables = {
     /** JSON: Before */
     before: string;
   };
+  actions: {
+    sequence: number;
+    at_ms: number;
+    user: string;
+    command: string;
+    summary: string;
+    error: string | null;
+  };
   /** `change` is the number of the change that removed the node. */
   removed_nodes: { machine_id: string; ssh_private_key: string; ssh_public_key: string; change: number };
   api_tokens: {

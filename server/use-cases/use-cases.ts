@@ -1,3 +1,4 @@
+import { ActionUseCases } from "./actions.ts";
 import { BackupUseCases } from "./backups.ts";
 import { ClusterUseCases } from "./cluster.ts";
 import { ConsoleUseCases } from "./consoles.ts";
@@ -30,6 +31,7 @@ import { TokenUseCases } from "./tokens.ts";
 
 /** Every use case of the head. They take and return typed values and know nothing of flags, HTTP or terminals. */
 export type UseCases = {
+  actions: ActionUseCases;
   nodes: NodeUseCases;
   groups: GroupUseCases;
   frontend: HttpServiceUseCases;
@@ -65,7 +67,12 @@ export function createUseCases(deps: UseCaseDeps): UseCases {
   const power = new PowerUseCases(deps, powerTargets);
   const status = new StatusUseCases(deps, leases);
   const tokens = new TokenUseCases(deps);
+  const images = new ImageUseCases(deps);
+  const jobRules = new JobRuleUseCases(deps);
+  const slurm = new SlurmUseCases(deps);
+  const diskWipes = new DiskWipeUseCases(deps);
   return {
+    actions: new ActionUseCases({ history: deps.history, jobRules, power, diskWipes, slurm, images }),
     nodes: new NodeUseCases(deps),
     groups: new GroupUseCases(deps),
     frontend: new HttpServiceUseCases(deps),
@@ -77,12 +84,12 @@ export function createUseCases(deps: UseCaseDeps): UseCases {
     runningJobs: new RunningJobUseCases(deps),
     logins: new LoginUseCases(status, tokens),
     render: new RenderUseCases(deps),
-    images: new ImageUseCases(deps),
-    jobRules: new JobRuleUseCases(deps),
+    images,
+    jobRules,
     power,
     consoles: new ConsoleUseCases(deps, powerTargets),
-    slurm: new SlurmUseCases(deps),
-    diskWipes: new DiskWipeUseCases(deps),
+    slurm,
+    diskWipes,
     leases,
     discovery: new DiscoveryUseCases(deps),
     events: new EventUseCases(deps),

@@ -6,6 +6,7 @@ import { execa } from "execa";
 import { command } from "../support/boot-lab.ts";
 import { jobUser, killMigratables } from "../support/migration-job.ts";
 import { createMigrationRack, type MigrationRack } from "../support/migration-rack.ts";
+import { serveHead } from "../support/served-head.ts";
 import { until } from "../support/until.ts";
 
 /** Migratable jobs on real agents whose CRIU is missing or fails. migration.full.test.ts has the moves. */
@@ -119,6 +120,19 @@ describe("a migratable job", { timeout: 180_000 }, () => {
     );
     for (const job of [there, elsewhere]) job.child.stdin.end();
     assert.deepEqual([await there.ended, await elsewhere.ended], [0, 0]);
+  });
+
+  it("appears in the head's history when provision migrate is asked to move it", async (t) => {
+    const { core } = await serveHead(t);
+    const job = await rack.start("-n", "n002", "cat");
+    const options = { env: rack.cluster.command(1, "mexec").env, reject: false };
+    for (const argv of [["n003", "--dry-run"], ["n009"], ["n002"], ["n003", "--json"]])
+      await execa(command, ["migrate", job.id, ...argv, "--config", core.config.file], options);
+    const [failed, stayed, ...others] = await core.useCases.actions.list(10);
+    assert.deepEqual([stayed?.summary, stayed?.error, others], [`migrate ${job.id} to n002`, undefined, []]);
+    assert.match(failed?.error ?? "", /vdso/);
+    job.child.stdin.end();
+    assert.equal(await job.ended, 0);
   });
 
   it("is moved and signalled only by its user or root, and only to a node that takes it", async (t) => {

@@ -1,9 +1,14 @@
 import { z } from "zod";
 import { clusterFile } from "../../use-cases/cluster.ts";
 import { beforeFilter } from "../request-schemas.ts";
-import { applySchema, planRequestSchema, rollbackSchema } from "../../model/requests.ts";
+import { actionReportSchema, applySchema, planRequestSchema, rollbackSchema } from "../../model/requests.ts";
 import { defaultPageItems, jsonRoute, pageLimit, type RouteTable } from "../route.ts";
-import { clusterSchema, historyEntrySchema, planSchema } from "../../model/responses/changes.ts";
+import {
+  actionSchema,
+  clusterSchema,
+  historyEntrySchema,
+  planSchema,
+} from "../../model/responses/changes.ts";
 import { cursorPage, cursorPageSchema } from "../cursor-page.ts";
 
 export const clusterRoutes = {
@@ -46,5 +51,21 @@ export const clusterRoutes = {
     response: cursorPageSchema(historyEntrySchema),
     handler: async ({ limit = defaultPageItems, before }, { cluster, caller }) =>
       cursorPage(await cluster.history(limit + 1, { before, caller }), limit, ({ number }) => number),
+  }),
+  "GET /api/v1/history/actions": jsonRoute({
+    summary: "List actions on nodes and images and who requested them, newest first",
+    role: "viewer",
+    request: z.strictObject({ limit: pageLimit, before: beforeFilter }),
+    response: cursorPageSchema(actionSchema),
+    handler: async ({ limit = defaultPageItems, before }, { actions }) =>
+      cursorPage(await actions.list(limit + 1, before), limit, ({ sequence }) => sequence),
+  }),
+  "POST /api/v1/history/actions": jsonRoute({
+    summary: "Record an action that a command has run on the head by itself, such as an image build",
+    role: "admin",
+    localOnly: true,
+    request: actionReportSchema,
+    response: z.strictObject({}),
+    handler: (report, { actions, author }) => actions.record(report, author).then(() => ({})),
   }),
 } satisfies RouteTable;

@@ -17,13 +17,14 @@ export const jobRoutes = {
     role: "operator",
     request: jobRulesRequestSchema,
     response: changeSchema,
-    handler: (request, { jobRules, author }) => jobRules.change(request, author.user),
+    handler: (request, { actions, author }) => actions.changeJobRules(request, author),
   }),
   "POST /api/v1/nodes/:name/wipe-disks": jsonRoute({
     summary: "Request or cancel wiping a node's disks at its next boot",
     role: "admin",
     request: wipeRequestSchema.omit({ node: true }).extend(nameSchema.shape),
     response: wipeDisksSchema,
-    handler: ({ name, ...fields }, { diskWipes }) => diskWipes.request({ node: name, ...fields }),
+    handler: ({ name, ...fields }, { actions, author }) =>
+      actions.wipeDisks({ node: name, ...fields }, author),
   }),
 } satisfies RouteTable;

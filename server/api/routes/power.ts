@@ -20,7 +20,7 @@ export const powerRoutes = {
     role: "operator",
     request: powerRequestSchema,
     response: powerSchema,
-    handler: (request, { power, author }) => power.change(request, author.user),
+    handler: (request, { actions, author }) => actions.changePower(request, author),
   }),
   "POST /api/v1/power/certificates": jsonRoute({
     summary: "Accept the current certificates of the nodes' Redfish services, and return the power states",

@@ -14,13 +14,13 @@ export const slurmRoutes = {
     role: "admin",
     request: enableSlurmSchema,
     response: slurmChangeSchema,
-    handler: (request, { slurm, author }) => slurm.enable(request, author),
+    handler: (request, { actions, author }) => actions.enableSlurm(request, author),
   }),
   "POST /api/v1/slurm/disable": jsonRoute({
     summary: "Remove a range of nodes from Slurm, or remove Slurm",
     role: "admin",
     request: disableSlurmSchema,
     response: slurmChangeSchema,
-    handler: (request, { slurm, author }) => slurm.disable(request, author),
+    handler: (request, { actions, author }) => actions.disableSlurm(request, author),
   }),
 } satisfies RouteTable;

@@ -189,7 +189,8 @@ export const unversionedRoutes = {
     request: wipeRequestSchema,
     response: wipeDisksSchema,
     // Released clients expect the flag as the place of an unknown disk.
-    handler: (request, { diskWipes }) => renameFields({ disks: "--disk" }, () => diskWipes.request(request)),
+    handler: (request, { actions, author }) =>
+      renameFields({ disks: "--disk" }, () => actions.wipeDisks(request, author)),
   }),
 
   // Boots

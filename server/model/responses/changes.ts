@@ -75,3 +75,13 @@ export type HistoryEntryResponse = z.output<typeof historyEntrySchema>;
 
 export const historySchema = z.strictObject({ changes: list(historyEntrySchema) });
 export type HistoryResponse = z.output<typeof historySchema>;
+
+export const actionSchema = named("Action", "An action on nodes or images, such as a drain or a build.", {
+  sequence: number.describe("Increases with each action. It is unrelated to the numbers of changes."),
+  atMs: number.describe("When the action was recorded."),
+  user: text.describe("The user or token that requested the action."),
+  command: historyEntrySchema.shape.command,
+  summary: text.describe("What was done or attempted, in one line."),
+  error: optionalText.describe("Why the action failed, or on which nodes. Absent if it succeeded."),
+});
+export type ActionResponse = z.output<typeof actionSchema>;

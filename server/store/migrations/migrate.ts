@@ -20,6 +20,7 @@ import { leasesApart } from "./0011-leases-apart.ts";
 import * as nodeAddresses from "./0012-node-addresses.ts";
 import * as apiTokens from "./0013-api-tokens.ts";
 import * as services from "./0014-services.ts";
+import * as actions from "./0015-actions.ts";
 
 function migrationsOf(stateDirectory: string): Record<string, Migration> {
   return {
@@ -37,6 +38,7 @@ function migrationsOf(stateDirectory: string): Record<string, Migration> {
     "0012-node-addresses": nodeAddresses,
     "0013-api-tokens": apiTokens,
     "0014-services": services,
+    "0015-actions": actions,
   };
 }
 

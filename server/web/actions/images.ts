@@ -6,8 +6,11 @@ export const imageActions: Readonly<Record<string, Action>> = {
     route: "POST /api/v1/images/promote",
     verb: "Promote",
     subject: "reference",
-    run: async (values, { useCases, dryRun }) => {
-      const { lines } = useCases.images.promote({ reference: values("reference"), dryRun });
+    run: async (values, { useCases, author, dryRun }) => {
+      const { lines } = await useCases.actions.promoteImage(
+        { reference: values("reference"), dryRun },
+        author,
+      );
       return { lines, failed: [], notes: ["Nodes load this version at their next boot."] };
     },
   },
@@ -16,13 +19,10 @@ export const imageActions: Readonly<Record<string, Action>> = {
     verb: "Roll back",
     subject: "name",
     carries: ["architecture"],
-    run: async (values, { useCases, dryRun }) => {
+    run: async (values, { useCases, author, dryRun }) => {
       const architecture = parseArchitecture(values("architecture"));
-      const { lines } = useCases.images.rollback({
-        name: values("name"),
-        ...(architecture && { architecture }),
-        dryRun,
-      });
+      const request = { name: values("name"), ...(architecture && { architecture }), dryRun };
+      const { lines } = await useCases.actions.rollbackImage(request, author);
       return { lines, failed: [], notes: ["Nodes load this version at their next boot."] };
     },
   },
@@ -31,8 +31,11 @@ export const imageActions: Readonly<Record<string, Action>> = {
     verb: "Remove",
     subject: "reference",
     isDestructive: true,
-    run: async (values, { useCases, dryRun }) => {
-      const { lines } = await useCases.images.remove({ reference: values("reference"), dryRun });
+    run: async (values, { useCases, author, dryRun }) => {
+      const { lines } = await useCases.actions.removeImage(
+        { reference: values("reference"), dryRun },
+        author,
+      );
       return { lines: lines.map((line) => `${line}: removed`), failed: [] };
     },
   },

@@ -9,9 +9,9 @@ function jobRule(verb: string, change: (now: boolean) => JobRulesChange, more: P
     verb,
     subject: "range",
     run: (values, { useCases, author, dryRun }) =>
-      useCases.jobRules.change(
+      useCases.actions.changeJobRules(
         { range: values("range"), change: change(values("now") !== ""), dryRun },
-        author.user,
+        author,
       ),
     ...more,
   };
@@ -35,7 +35,7 @@ function power(verb: string, action: PowerChange): Action {
     options: action === "off" ? [] : [{ name: "networkBoot", label: "Make the next boot a network boot" }],
     run: async (values, { useCases, author, dryRun }) => {
       const request = { range: values("range"), action, networkBoot: values("networkBoot") !== "", dryRun };
-      const { nodes } = await useCases.power.change(request, author.user);
+      const { nodes } = await useCases.actions.changePower(request, author);
       return {
         lines: nodes.flatMap((node) =>
           node.changed ? `${node.name}: ${dryRun ? plannedFor(node) : done}` : [],

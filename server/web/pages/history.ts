@@ -10,7 +10,9 @@ export const historyPage: Page = {
   section: "History",
   isSlow: true,
   view: async ({ useCases, values, caller }) => {
-    const before = /^\d{1,9}$/.test(values("before")) ? Number(values("before")) : undefined;
+    const [before, actionsBefore] = [values("before"), values("actionsBefore")].map((text) =>
+      /^\d{1,9}$/.test(text) ? Number(text) : undefined,
+    );
     const entries = await useCases.cluster.history(pageSize + 1, { before, caller });
     const changes = entries.slice(0, pageSize).map(({ lines, ...entry }) => ({
       ...entry,
@@ -20,7 +22,12 @@ export const historyPage: Page = {
     }));
     const older = entries.length > pageSize ? changes.at(-1)?.number : undefined;
     const hasNewer = before !== undefined;
-    const data = { changes, older, hasNewer, isPaged: hasNewer || older !== undefined };
+    const found = await useCases.actions.list(pageSize + 1, actionsBefore);
+    const items = found.slice(0, pageSize);
+    const next = found.length > pageSize ? items.at(-1)?.sequence : undefined;
+    const isLater = actionsBefore !== undefined;
+    const actions = { items, older: next, hasNewer: isLater, isPaged: isLater || next !== undefined };
+    const data = { changes, older, hasNewer, isPaged: hasNewer || older !== undefined, actions };
     return { template: "history", title: "History", data };
   },
 };

@@ -180,7 +180,10 @@ describe("provision rollback and history", () => {
       summary: "added n1",
       lines: ["n1: added"],
     };
-    const head = await fakeHead(t, { "GET /api/history": { changes: [change] } });
+    const head = await fakeHead(t, {
+      "GET /api/history": { changes: [change] },
+      "GET /api/v1/history/actions": { items: [] },
+    });
     const list = await provision(["history", "--config", head.config]);
     assert.match(
       list.stdout,

@@ -193,3 +193,20 @@ test("bmc.recordConsole logs a console that nobody is attached to", async (t) =>
   await until("the log", () => core.useCases.consoles.log("n2").includes("console of n2"));
   assert.equal(core.useCases.consoles.status().detail, "1 open");
 });
+
+test("the history has one entry for each power command, with the nodes that failed", async (t) => {
+  const { provision, run, core } = await rack(t);
+  await run("add-node", "n[4-5]");
+  await provision("power", "on", "n[1-3]", "--dry-run");
+  await provision("power", "on", "n[1-5]", "--parallel", "1");
+  await provision("power", "on", "n1");
+  await provision("power", "off", "n1");
+  await provision("power", "on", "n1");
+  const [again, off, on, ...others] = await core.useCases.actions.list(10);
+  assert.deepEqual(
+    [again?.summary, off?.summary, on?.summary, others],
+    ["power on n1", "power off n1", "power on n[1-5]", []],
+  );
+  assert.equal(off?.error, undefined);
+  assert.match(on?.error ?? "", /^n4: .*BMC.*; also failed on n5$/);
+});

@@ -20,8 +20,9 @@ function scheduled(
   const log: Log = { ...silentLog, error: (fields) => void told.push(`error ${JSON.stringify(fields)}`) };
   const schedules = createImageSchedules({
     config: { images: { "debian-13": nightly, tiny: { ...nightly, schedule: "0 4 * * *" } } },
-    images: {
-      collect: async ({ name, keep }) => {
+    actions: {
+      collectImages: async ({ name, keep }, { user }) => {
+        assert.equal(user, "schedule");
         told.push(`collect ${name} ${keep}`);
         return { dryRun: false, lines: [], changed: [], freedBytes: 0 };
       },

@@ -7,6 +7,7 @@ import { Kysely, sql } from "kysely";
 import { Migrator } from "kysely/migration";
 import { databaseFile } from "../../../server/store/state-files.ts";
 import { LeaseLog } from "../../../server/store/leases/lease-log.ts";
+import { HistoryStore } from "../../../server/store/history-store.ts";
 import * as init from "../../../server/store/migrations/0001-init.ts";
 import * as largeClusters from "../../../server/store/migrations/0002-large-clusters.ts";
 import * as hardwareApart from "../../../server/store/migrations/0003-hardware-apart.ts";
@@ -81,6 +82,18 @@ test("an older database is backed up, gets the new columns and keeps its data", 
   assert.equal(second.directory.group("gpu")?.loader, "grub");
   assert.equal(second.directory.byName("n1")?.loader, "ipxe");
   assert.deepEqual(backupsIn(state), [backup], "nothing was to be changed any more");
+});
+
+test("an older database starts with no actions, and keeps those that are recorded later", async (t) => {
+  const state = temporaryDirectory(t);
+  await writeFormer(state);
+  const action = { atMs: 5, user: "anna", command: "drain", summary: "drain n1" };
+  const first = await openInventory(state);
+  await new HistoryStore(first.database).addAction(action);
+  await first.database.close();
+  const second = await openInventory(state);
+  t.after(() => second.database.close());
+  assert.deepEqual(await new HistoryStore(second.database).actions(10), [{ ...action, sequence: 1 }]);
 });
 
 test("the backup made before a migration can itself be migrated", async (t) => {

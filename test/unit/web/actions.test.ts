@@ -121,6 +121,26 @@ test("a change in the history can be undone", async (t) => {
   assert.ok(core.directory.byName("n2"));
 });
 
+test("the history page shows an applied action with its user, and its text as text", async (t) => {
+  const { logIn, core } = await serveDashboard(t);
+  const operator = await logIn("operator");
+  const plan = await operator.post("/actions/drain/open", { range: "n[1-2]" });
+  assert.match((await operator.get("/history")).text, /No actions yet/);
+  await operator.post("/actions/drain/apply", hiddenFields(plan));
+  assert.match((await operator.get("/history")).text, /<b>drain n\[1-2\]<\/b>[^]*anna · dashboard drain/);
+
+  for (let count = 0; count < 25; count += 1)
+    await core.useCases.actions.record(
+      { summary: "<script>", error: "<img>" },
+      { user: "<i>", command: "api" },
+    );
+  const { text } = await operator.get("/history");
+  assert.match(text, /&lt;script&gt;.*failed.*&lt;img&gt;[^]*&lt;i&gt;/);
+  assert.doesNotMatch(text, /dashboard drain/);
+  const [, older = ""] = /href="(\/history\?actionsBefore=\d+)/.exec(text) ?? [];
+  assert.match((await operator.get(older)).text, /dashboard drain/);
+});
+
 test("each architecture of an image has its own rollback", async (t) => {
   const { logIn, core } = await serveDashboard(t);
   const { imageStore } = core.config;

@@ -1,18 +1,22 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { escapeControls } from "../../../../common/escape-controls.ts";
-import type { HistoryEntryResponse } from "../../../model/responses/changes.ts";
+import { AppError } from "../../../lib/errors.ts";
+import type { ActionResponse, HistoryEntryResponse } from "../../../model/responses/changes.ts";
+import type { HeadClient } from "../../client.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { formatTime } from "../../../../common/time.ts";
 import type { CliContext } from "../../run.ts";
-import { renderTable } from "../../output/table.ts";
+import { type Column, renderTable } from "../../output/table.ts";
 
 const text: CommandText = {
-  summary: "list changes to the inventory",
-  description: `Lists changes to the inventory, newest first, with the time, user, command and a summary. The history holds the last 1000 changes, up to 64 MiB. provision rollback restores the state after any of them.`,
+  summary: "list changes to the inventory, and actions on nodes and images",
+  description: `Lists changes to the inventory, newest first, with the time, user, command and a summary. The history holds the last 1000 changes, up to 64 MiB. provision rollback restores the state after any of them.
+
+A second table lists actions, such as drains, reboots, power requests and image builds, and whether they failed. They have no number and cannot be rolled back.`,
   examples: [
-    ["provision history", "list the last 20 changes"],
+    ["provision history", "list the last 20 changes and actions"],
     ["provision history 42", "show the details of change 42"],
-    ["provision history --limit 1000 --json", "print the whole history as JSON"],
+    ["provision history --limit 1000 --json", "print the last 1000 of each as JSON"],
   ],
 };
 
@@ -20,22 +24,58 @@ const text: CommandText = {
 export function addHistory(program: Command, context: CliContext): void {
   const command = define(program, "history", text)
     .argument("[number]", "show the details of this change")
-    .option("--limit <changes>", "maximum number of changes to list (default: 20)", atLeastOne);
+    .option(
+      "--limit <changes>",
+      "maximum number of changes, and of actions, to list (default: 20)",
+      atLeastOne,
+    );
   act<{ limit?: number }>(command, text, "reads", context, async (run, number?: string) => {
+    const { terminal } = run;
     const limit = number === undefined ? (run.options.limit ?? 20) : 100_000;
-    const { changes } = await run.head((head) => head.call("GET /api/history", { limit }));
-    const some =
-      number === undefined ? changes : changes.filter((change) => String(change.number) === number);
-    if (run.options.json === true) run.json({ changes: some });
-    else if (some.length === 0)
-      run.terminal.err(
+    const found = await run.head(async (head) => {
+      const { changes } = await head.call("GET /api/history", { limit });
+      return number === undefined
+        ? { changes, actions: await newestActions(head, limit) }
+        : { changes: changes.filter((change) => String(change.number) === number) };
+    });
+    const { changes, actions = [] } = found;
+    if (run.options.json === true) run.json(found);
+    else if (changes.length + actions.length === 0)
+      terminal.err(
         number === undefined ? "no changes recorded yet" : `change ${number} is not in the history`,
       );
-    else if (number === undefined) run.terminal.out(renderTable(columns, some, run.terminal));
-    else for (const change of some) for (const line of detail(change)) run.terminal.out(line);
-    return number !== undefined && some.length === 0 ? 1 : 0;
+    else if (number === undefined) {
+      const tables = [
+        ...(changes.length === 0 ? [] : [renderTable(columns, changes, terminal)]),
+        ...(actions.length === 0 ? [] : [renderTable(actionColumns, actions, terminal)]),
+      ];
+      terminal.out(tables.join("\n\n"));
+    } else for (const line of changes.flatMap(detail)) terminal.out(line);
+    return number !== undefined && changes.length === 0 ? 1 : 0;
   });
 }
+
+async function newestActions(head: HeadClient, limit: number): Promise<readonly ActionResponse[]> {
+  try {
+    return (await head.call("GET /api/v1/history/actions", { limit: Math.min(limit, 1000) })).items;
+  } catch (error) {
+    // The head of an earlier release records no actions.
+    if (error instanceof AppError && error.reason?.code === "unknown-route") return [];
+    throw error;
+  }
+}
+
+const actionColumns: readonly Column<ActionResponse>[] = [
+  { title: "RESULT", value: ({ error }) => (error === undefined ? "ok" : "failed") },
+  { title: "TIME", value: ({ atMs }) => formatTime(atMs) },
+  { title: "USER", value: ({ user }) => user },
+  { title: "COMMAND", value: ({ command }) => command },
+  {
+    title: "ACTION",
+    value: ({ summary, error }) => (error === undefined ? summary : `${summary} (${error})`),
+    least: 20,
+  },
+];
 
 const columns = [
   {

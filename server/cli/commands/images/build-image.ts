@@ -16,6 +16,7 @@ import {
   flagSettings,
   type NodeImageSettings,
 } from "./node-image-flags.ts";
+import { recordedImage } from "../../local-action.ts";
 import { createProgressReport } from "../../output/progress.ts";
 import type { Run, CliContext } from "../../run.ts";
 
@@ -87,7 +88,9 @@ export function addBuildImage(program: Command, context: CliContext): void {
       force: run.options.force === true,
     };
     const result =
-      run.options.dryRun === true ? await plan(request, settings) : await build(run, request, settings);
+      run.options.dryRun === true
+        ? await plan(request, settings)
+        : await recordedImage(run, { ...settings, verb: "build", name }, () => build(run, request, settings));
     if (run.options.json === true) run.json(result);
     else run.terminal.out(describe(name, settings.tag, result, run.options.dryRun === true));
   });
@@ -120,7 +123,11 @@ function requestOf({ options }: Run<Options>, name: string): BuildRequest {
 
 type Settings = NodeImageSettings & { siteDirectory: string; force: boolean };
 
-async function build(run: Run<Options>, request: BuildRequest, settings: Settings): Promise<Outcome> {
+async function build(
+  run: Run<Options>,
+  request: BuildRequest,
+  settings: Settings,
+): Promise<BuildResult & Outcome> {
   const { buildRequested } = await import("../../../image/build-recipe.ts");
   const report = createProgressReport(run.terminal, systemClock);
   const timer = setInterval(report.tick, 1000);

@@ -5,6 +5,7 @@ import { AppError } from "../../../lib/errors.ts";
 import { isImageName } from "../../../model/image-reference.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { addNodeImageFlags, type NodeImageFlags, nodeImageSettings } from "./node-image-flags.ts";
+import { recordedImage } from "../../local-action.ts";
 import { createProgressReport } from "../../output/progress.ts";
 import type { CliContext } from "../../run.ts";
 
@@ -70,15 +71,17 @@ export function addImportImage(program: Command, context: CliContext): void {
       const signal = run.context.interrupt();
       const log = run.log();
       const notes: string[] = [];
-      const version = await importImage({
-        ...settings,
-        name,
-        source,
-        onProgress: report.update,
-        onNote: (note) => notes.push(note),
-        signal,
-        log,
-      });
+      const { version } = await recordedImage(run, { ...settings, verb: "import", name }, async () => ({
+        version: await importImage({
+          ...settings,
+          name,
+          source,
+          onProgress: report.update,
+          onNote: (note) => notes.push(note),
+          signal,
+          log,
+        }),
+      }));
       report.end();
       if (run.options.json === true) run.json({ version, notes });
       else {

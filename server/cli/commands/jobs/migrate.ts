@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import { AppError } from "../../../lib/errors.ts";
 import { commandDirectory } from "../../../paths.ts";
 import { act, type CommandText, define } from "../../define.ts";
+import { recordAction } from "../../local-action.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
@@ -24,6 +25,7 @@ mps --all lists the job IDs. Only root can move the jobs of other users. On a no
 
 /** The exit status of mexec when it cannot reach the agent. */
 const noAgent = 255;
+const usageStatus = 2;
 
 /** `provision migrate`: runs `mexec --migrate`, so that the agent learns from the kernel which user is asking. */
 export function addMigrate(program: Command, context: CliContext): void {
@@ -50,11 +52,15 @@ export function addMigrate(program: Command, context: CliContext): void {
         hint: "provision status",
       });
     }
-    if (stdout !== "") {
-      if (json === true) run.json(JSON.parse(stdout));
-      else run.terminal.out(stdout);
-    }
+    const result = json === true && stdout !== "" ? (JSON.parse(stdout) as { error?: string }) : undefined;
+    if (result !== undefined) run.json(result);
+    else if (stdout !== "") run.terminal.out(stdout);
     if (stderr !== "") run.terminal.err(`provision: ${stderr}`);
+    if (exitCode !== usageStatus) {
+      const summary = `migrate ${job}${node === undefined ? "" : ` to ${node}`}`;
+      const error = result?.error ?? (stderr || "interrupted");
+      await recordAction(run, exitCode === 0 ? { summary } : { summary, error });
+    }
     return exitCode;
   });
 }

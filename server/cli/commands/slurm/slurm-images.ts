@@ -9,6 +9,7 @@ import { currentTag, parseReference } from "../../../model/image-reference.ts";
 import type { SlurmImage } from "../../../model/responses/slurm.ts";
 import { imageDefinitions } from "../../../paths.ts";
 import { slurmPackagesAmong } from "../../../slurm/installation.ts";
+import { recordedImage } from "../../local-action.ts";
 import { createProgressReport } from "../../output/progress.ts";
 import type { Run } from "../../run.ts";
 import { siteDefinitionsOf } from "../images/image-store.ts";
@@ -105,16 +106,18 @@ export async function runBuilds(run: Run, builds: readonly ImageBuild[]): Promis
     const report = createProgressReport(run.terminal, systemClock);
     const timer = setInterval(report.tick, 1000);
     try {
-      await buildRequested(request, {
-        ...flagSettings(run),
-        architecture,
-        siteDirectory: siteDefinitionsOf(run),
-        tag,
-        force: false,
-        onProgress: report.update,
-        signal: run.context.interrupt(),
-        log: run.log(),
-      });
+      const settings = { ...flagSettings(run), tag };
+      await recordedImage(run, { ...settings, verb: "build", name: request.name }, () =>
+        buildRequested(request, {
+          ...settings,
+          architecture,
+          siteDirectory: siteDefinitionsOf(run),
+          force: false,
+          onProgress: report.update,
+          signal: run.context.interrupt(),
+          log: run.log(),
+        }),
+      );
     } finally {
       clearInterval(timer);
       report.end();
