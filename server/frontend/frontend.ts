@@ -1,4 +1,6 @@
+import pLimit from "p-limit";
 import { messageOf, type ValidationError } from "../lib/errors.ts";
+import { reconcile } from "../lib/reconcile.ts";
 import type { Directory } from "../model/directory.ts";
 import type { HttpService } from "../model/http-service.ts";
 import type { ServiceResponse } from "../model/responses/services.ts";
@@ -12,19 +14,12 @@ import { nodeIdOfServer, serverName } from "./haproxy-config.ts";
 import { LoadLink } from "./load-link.ts";
 import type { ServerStatus } from "./runtime-api.ts";
 import { describeService, openConnections, sumByNode } from "./service-state.ts";
-import { type Observation, Supervisor, type SupervisorDeps } from "./supervisor.ts";
+import { Haproxy, type HaproxyDeps, type Observation } from "./haproxy.ts";
 
-export type FrontendDeps = SupervisorDeps & {
+export type FrontendDeps = HaproxyDeps & {
   directory: Directory & { revision: () => number };
   jobRules: { of: (nodeId: number) => JobRules };
   addressOf: (node: ClusterNode) => string;
-};
-
-/** The nodes of each service and the IDs of all of them, at one revision of the inventory. */
-type Selection = {
-  revision: number;
-  nodes: ReadonlyMap<string, readonly ClusterNode[]>;
-  ids: ReadonlySet<number>;
 };
 
 /** Interval between rounds: the period of gossip, or longer when there are many servers to read. */
@@ -34,11 +29,10 @@ const round = { leastMs: 250, perServerMs: 2 };
 export class Frontend {
   readonly loadLink = new LoadLink();
   readonly #deps: FrontendDeps;
-  readonly #supervisor: Supervisor;
+  readonly #haproxy: Haproxy;
+  readonly #exclusive = pLimit(1);
   #isStarted = false;
   #timer: NodeJS.Timeout | undefined;
-  #last: Promise<unknown> = Promise.resolve();
-  #selection: Selection | undefined;
   #usage: ReadonlyMap<number, NodeUsage> = new Map();
   #observed: Observation | undefined;
   /** By node ID. Undefined until HAProxy has been read. */
@@ -46,9 +40,21 @@ export class Frontend {
   /** Why the last round failed. */
   #failure: string | undefined;
 
+  /** Returns the nodes of each service, and the IDs of all of them. */
+  readonly #select = reconcile({
+    inputs: () => [this.#deps.directory.revision()],
+    run: () => {
+      const { directory } = this.#deps;
+      const nodes = new Map(
+        directory.services().map((each) => [each.name, existingNodesOfRange(each.nodes, directory)]),
+      );
+      return { nodes, ids: new Set([...nodes.values()].flat().map(({ id }) => id)) };
+    },
+  });
+
   constructor(deps: FrontendDeps) {
     this.#deps = deps;
-    this.#supervisor = new Supervisor(deps);
+    this.#haproxy = new Haproxy(deps);
   }
 
   /** Does not wait for HAProxy: its problems must not delay booting. */
@@ -63,8 +69,9 @@ export class Frontend {
     this.#isStarted = false;
     await this.#exclusive(async () => {
       clearTimeout(this.#timer);
+      await this.#haproxy.supervisor.leave();
       this.#usage = new Map();
-      const observed = await this.#supervisor.observe();
+      const observed = await this.#haproxy.observe();
       if (observed !== undefined) await this.#steer(observed);
     }).catch(() => undefined);
   }
@@ -78,7 +85,7 @@ export class Frontend {
       if (failure !== undefined && failure !== this.#failure)
         this.#deps.log.warn({ error: failure }, "cannot update the HTTP front end; retrying");
       this.#failure = failure;
-      if (this.#deps.directory.services().length === 0 && this.#supervisor.pid === undefined) return;
+      if (this.#deps.directory.services().length === 0 && this.#haproxy.pid === undefined) return;
       const waitMs = Math.max(round.leastMs, round.perServerMs * (this.#observed?.servers.length ?? 0));
       this.#timer = setTimeout(() => void this.sync(), waitMs);
     });
@@ -86,12 +93,12 @@ export class Frontend {
 
   /** Checks what services need on the head: HAProxy, ports and certificates. Error paths start with `service` and the name. */
   async check(services: readonly HttpService[]): Promise<ValidationError[]> {
-    return services.length === 0 ? [] : this.#exclusive(() => this.#supervisor.check(services));
+    return services.length === 0 ? [] : this.#exclusive(() => this.#haproxy.check(services));
   }
 
   /** Returns every service with its backends, as of the last round. Without a running head, HAProxy is read now. */
   async list(): Promise<ServiceResponse[]> {
-    if (!this.#isStarted) this.#observed = await this.#supervisor.observe().catch(() => undefined);
+    if (!this.#isStarted) this.#observed = await this.#haproxy.observe().catch(() => undefined);
     return this.#describe();
   }
 
@@ -108,7 +115,7 @@ export class Frontend {
 
   status(): Pick<ComponentStatus, "state" | "detail" | "counters"> {
     const services = this.#describe();
-    const { pid, restarts } = this.#supervisor;
+    const { pid, supervisor } = this.#haproxy;
     const summaries = services.map(({ name, listen, problem, backends }) => {
       const up = backends.filter(({ state }) => state === "up" || state === "busy").length;
       return `${name} on ${listen}: ${problem ?? `${up} of ${backends.length} backends up`}`;
@@ -118,18 +125,12 @@ export class Frontend {
     return {
       state: pid === undefined ? absent : isHealthy ? "running" : "degraded",
       detail: summaries.join("; "),
-      counters: { restarts },
+      counters: { restarts: supervisor.status().restarts },
     };
   }
 
-  #exclusive<T>(task: () => Promise<T>): Promise<T> {
-    const result = this.#last.then(task);
-    this.#last = result.catch(() => undefined);
-    return result;
-  }
-
   async #round(): Promise<void> {
-    const observed = await this.#supervisor.supervise(this.#deps.directory.services(), (service, running) =>
+    const observed = await this.#haproxy.update(this.#deps.directory.services(), (service, running) =>
       serverEntries(this.#backendsOf(service, running)),
     );
     this.#logHealthChanges(observed?.servers ?? []);
@@ -155,7 +156,7 @@ export class Frontend {
 
   /** Adds, removes and weighs servers. */
   async #steer(observed: Observation): Promise<void> {
-    const { api, listeners } = this.#supervisor;
+    const { api, listeners } = this.#haproxy;
     const byService = Map.groupBy(observed.servers, ({ service }) => service);
     const plans = listeners.map((listener) => {
       const running = byService.get(listener.name) ?? [];
@@ -197,23 +198,12 @@ export class Frontend {
     return weighBackends(backends);
   }
 
-  #select(): Selection {
-    const { directory } = this.#deps;
-    const revision = directory.revision();
-    if (this.#selection?.revision === revision) return this.#selection;
-    const nodes = new Map(
-      directory.services().map((each) => [each.name, existingNodesOfRange(each.nodes, directory)]),
-    );
-    this.#selection = { revision, nodes, ids: new Set([...nodes.values()].flat().map(({ id }) => id)) };
-    return this.#selection;
-  }
-
   #describe(): ServiceResponse[] {
     const observed = this.#observed;
     return this.#deps.directory.services().map((service) =>
       describeService(service, this.#backendsOf(service.name, observed?.servers ?? []), {
         observed,
-        problem: this.#failure ?? this.#supervisor.problems.get(service.name),
+        problem: this.#failure ?? this.#haproxy.problemOf(service.name),
       }),
     );
   }

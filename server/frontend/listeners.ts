@@ -1,10 +1,11 @@
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { messageOf, type ValidationError } from "../lib/errors.ts";
 import { endpointsOverlap, type HttpService, parseListen } from "../model/http-service.ts";
+import { readOrEmpty, replaceFile } from "../os/files.ts";
 import { readCertificate } from "./certificate.ts";
 import { type Listener, renderConfig } from "./haproxy-config.ts";
 import { checkConfig } from "./haproxy-process.ts";
@@ -105,9 +106,7 @@ export class Listeners {
 
   #write(name: string, text: string): void {
     const file = join(this.#directory, name);
-    if (existsSync(file) && readFileSync(file, "utf8") === text) return;
-    writeFileSync(`${file}.new`, text, { mode: 0o600, flush: true });
-    renameSync(`${file}.new`, file);
+    if (readOrEmpty(file) !== text) replaceFile(file, text, { mode: 0o600 });
   }
 }
 

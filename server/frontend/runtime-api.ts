@@ -7,8 +7,6 @@ import { type LoadedConfig, parseDescription, serviceOfProxy } from "./haproxy-c
 
 export const masterSocket = "master.sock";
 
-const responseTimeoutMs = 10_000;
-
 /** `oldWorkers` finish the connections that they had before a reload. */
 export type Processes = { worker: number | undefined; oldWorkers: readonly number[]; failedReloads: number };
 
@@ -28,13 +26,22 @@ export type ServerStatus = {
 
 export class RuntimeApi {
   readonly #directory: string;
+  readonly #timeoutMs: number;
 
-  constructor(directory: string) {
+  constructor(directory: string, timeoutMs = 10_000) {
     this.#directory = directory;
+    this.#timeoutMs = timeoutMs;
   }
 
   async processes(): Promise<Processes> {
     return parseProcesses(await this.#send("show proc"));
+  }
+
+  /** Like `processes`. @throws if there is no current worker */
+  async workers(): Promise<Processes & { worker: number }> {
+    const { worker, ...rest } = await this.processes();
+    if (worker === undefined) throw new Error("it has no worker process");
+    return { worker, ...rest };
   }
 
   async loadedConfig(worker: number): Promise<LoadedConfig> {
@@ -62,7 +69,7 @@ export class RuntimeApi {
     // The path of a socket is limited to 107 bytes, which the state directory alone may exceed.
     await using directory = await open(this.#directory);
     const socket = connect(`/proc/self/fd/${directory.fd}/${masterSocket}`);
-    socket.setTimeout(responseTimeoutMs, () => socket.destroy(new Error("timed out")));
+    socket.setTimeout(this.#timeoutMs, () => socket.destroy(new Error("timed out")));
     socket.end(`${line}\n`);
     return (await text(socket)).trim();
   }

@@ -3,7 +3,7 @@ import type { BackendResponse, ServiceResponse } from "../model/responses/servic
 import { describeBackend, type WeightedBackend } from "./backends.ts";
 import { nodeIdOfServer } from "./haproxy-config.ts";
 import type { ServerStatus } from "./runtime-api.ts";
-import type { Observation } from "./supervisor.ts";
+import type { Observation } from "./haproxy.ts";
 
 /** Adds up a figure over the servers of each node, by node ID. */
 export function sumByNode(

@@ -30,7 +30,7 @@ import { bootsLocally } from "../model/settings/local-boot.ts";
 import type { DeviceAddress } from "../net/device-socket.ts";
 import { createNfsServer, type NfsServer } from "../nfs/server.ts";
 import { overlayArchive } from "../nodeconfig/overlay.ts";
-import { HeadAgent } from "../head-agent/head-agent.ts";
+import { agentProgram, agentSocket } from "../head-agent/head-agent.ts";
 import { buildByCommand, createImageSchedules } from "../schedules/image-builds.ts";
 import { logsComponent } from "./logs.ts";
 import { dnsComponent, natComponent, ntpComponent } from "./network-servers.ts";
@@ -51,6 +51,7 @@ import {
   reachedByInterface,
   watchingRivals,
 } from "../system/interface-binding.ts";
+import { supervisedComponent } from "../system/supervised-component.ts";
 import { fileInMemory } from "../tftp/served-file.ts";
 import { createTftpServer } from "../tftp/server.ts";
 import { shareOpens } from "../tftp/shared-open.ts";
@@ -83,7 +84,6 @@ export async function createHead(
     config,
     nodes: core.nfsNodes,
     log,
-    clock,
     reachable: () => link.usable(),
     searchPath,
   });
@@ -448,7 +448,7 @@ function agentComponent(
   searchPath: string,
   log: Log,
 ): Component {
-  const agent = new HeadAgent({
+  const program = agentProgram({
     config,
     registry,
     programs,
@@ -458,12 +458,9 @@ function agentComponent(
     clock,
     log,
   });
-  return {
-    name: "agent",
-    start: () => agent.start(),
-    stop: () => agent.stop(),
-    status: () => agent.status(),
-  };
+  const component = supervisedComponent("agent", program, agentSocket(config), log);
+  // The first start compiles mexec, and the head does not wait for that.
+  return { ...component, start: async () => void component.start() };
 }
 
 function overlayArchiver({ overlay }: Core): (node: ClusterNode, token: string) => Promise<Rope> {

@@ -5,7 +5,7 @@ import type { Credentials } from "../boot/credentials.ts";
 import type { Log } from "../lib/log.ts";
 import { JournalReceiver } from "../logs/receiver.ts";
 import type { Component } from "../system/components.ts";
-import { optionalPart } from "../system/optional-part.ts";
+import { optionalComponent } from "../system/optional-component.ts";
 import type { UseCaseDeps } from "../use-cases/deps.ts";
 
 type Deps = Pick<UseCaseDeps, "config" | "directory" | "journals"> & {
@@ -43,7 +43,7 @@ export function logsComponent(
     await journals.prune();
     await receiver.start();
   };
-  return optionalPart(
+  return optionalComponent(
     { name: "logs", start, check: () => journals.prune(), stop: () => receiver.stop(), status },
     log,
   );

@@ -1,9 +1,8 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Config } from "../config/config.ts";
 import { type HostSources, LiveHosts } from "../dns/hosts.ts";
 import { DnsServer } from "../dns/server.ts";
 import { systemResolvers } from "../dns/system-resolvers.ts";
-import { AppError, messageOf } from "../lib/errors.ts";
+import { messageOf } from "../lib/errors.ts";
 import { formatSubnet, isIpv4, type Subnet, subnetContains } from "../lib/ipv4.ts";
 import { type Ip, isLinkLocal, parseIpv6, prefixOf } from "../lib/ipv6.ts";
 import type { Log } from "../lib/log.ts";
@@ -11,11 +10,12 @@ import { subnetsText } from "../model/network.ts";
 import { NatGateway } from "../nat/gateway.ts";
 import { readTable, removeNat } from "../nat/kernel.ts";
 import { natTable } from "../nat/ruleset.ts";
-import { type Chrony, startChrony } from "../ntp/chrony.ts";
-import { ntpPort, servesTime } from "../ntp/probe.ts";
+import { chronyProgram } from "../ntp/chrony.ts";
+import { ntpPort } from "../ntp/probe.ts";
 import type { Component } from "../system/components.ts";
-import { optionalPart } from "../system/optional-part.ts";
+import { optionalComponent } from "../system/optional-component.ts";
 import { findServerProgram, requireServerProgram } from "../system/server-programs.ts";
+import { supervisedComponent } from "../system/supervised-component.ts";
 import { headName } from "../overlay/node-files.ts";
 
 // DNS, NAT and NTP as components of the head.
@@ -61,7 +61,10 @@ export function dnsComponent(config: Config, sources: Omit<HostSources, "head">,
       ...(isFailing && servers !== "" ? { state: "degraded" } : {}),
     };
   };
-  return optionalPart({ name: "dns", start: () => server.start(), stop: () => server.stop(), status }, log);
+  return optionalComponent(
+    { name: "dns", start: () => server.start(), stop: () => server.stop(), status },
+    log,
+  );
 }
 
 function servedSubnets({ networks, boot }: Config): Subnet[] {
@@ -84,7 +87,7 @@ export function natComponent(config: Config, searchPath: string, log: Log): Comp
   if (!config.networkServices.nat)
     return { name: "nat", start: () => removeLeftoverNat(device, searchPath, log), stop: async () => {} };
   let gateway: NatGateway | undefined;
-  return optionalPart(
+  return optionalComponent(
     {
       name: "nat",
       start: async () => {
@@ -117,31 +120,7 @@ async function removeLeftoverNat(device: string, searchPath: string, log: Log): 
   );
 }
 
-const chronyStartMs = 20_000;
-
 export function ntpComponent(config: Config, searchPath: string, log: Log): Component {
-  const { address } = config;
-  let chrony: Chrony | undefined;
-  let exit: string | undefined;
-  const check = async (): Promise<void> => {
-    if (exit !== undefined) throw new AppError("environment", exit);
-  };
-  const start = async (): Promise<void> => {
-    const program = requireServerProgram("ntp", searchPath);
-    exit = undefined;
-    chrony = startChrony({ program, address, clients: servedSubnets(config).map(formatSubnet) });
-    void chrony.ended.then((reason) => (exit = reason));
-    // chronyd keeps running if it cannot open its port.
-    const deadline = performance.now() + chronyStartMs;
-    while (!(await servesTime(address, 500))) {
-      await check();
-      if (performance.now() > deadline)
-        throw new AppError("environment", `chronyd does not respond on ${address}:${ntpPort}`, {
-          hint: "check whether another program uses this UDP port",
-        });
-      await sleep(50);
-    }
-  };
-  const status: Component["status"] = () => ({ detail: `chronyd at ${address}:${ntpPort}` });
-  return optionalPart({ name: "ntp", start, check, stop: async () => chrony?.stop(), status }, log);
+  const program = chronyProgram(config.address, servedSubnets(config).map(formatSubnet), searchPath);
+  return supervisedComponent("ntp", program, `chronyd at ${config.address}:${ntpPort}`, log);
 }

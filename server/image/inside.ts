@@ -2,6 +2,7 @@ import { constants, cpSync, copyFileSync, existsSync, mkdirSync } from "node:fs"
 import path from "node:path";
 import { execa, type Options } from "execa";
 import { shellQuoted } from "../lib/shell-quote.ts";
+import type { Command } from "../os/processes.ts";
 import { insideImageScript } from "../paths.ts";
 import { architectureOfTree, emulationPrefix } from "./emulation.ts";
 
@@ -62,6 +63,12 @@ export type InsideRun = {
 
 /** Runs a command inside a tree, seeing nothing of this machine and with few rights (images/inside.sh). */
 export function runInside<Given extends Options>(run: InsideRun, options: Given) {
+  const { file, args, env } = insideCommand(run);
+  return execa(file, args, { ...options, reject: false as const, extendEnv: false as const, env });
+}
+
+/** Returns the command that `runInside` runs, and its whole environment. */
+export function insideCommand(run: InsideRun): Command & { env: Record<string, string> } {
   const { root, shared, command, network, terminal, service } = run;
   const namespaces = ["--mount", "--pid", "--ipc", "--uts", ...(network ? [] : ["--net"])];
   const words = [
@@ -83,10 +90,9 @@ export function runInside<Given extends Options>(run: InsideRun, options: Given)
   const [file = "", ...args] = terminal
     ? ["script", "--quiet", "--return", "--command", line, "/dev/null"]
     : words;
-  return execa(file, args, {
-    ...options,
-    reject: false as const,
-    extendEnv: false as const,
+  return {
+    file,
+    args,
     env: {
       ...run.environment,
       PATH: run.path ?? "/usr/sbin:/usr/bin:/sbin:/bin",
@@ -102,5 +108,5 @@ export function runInside<Given extends Options>(run: InsideRun, options: Given)
               .join("\n"),
           }),
     },
-  });
+  };
 }

@@ -1,4 +1,4 @@
-import type { Command } from "./process-table.ts";
+import type { Command } from "../os/processes.ts";
 
 /**
  * One of the two NFS servers. Both are a process that is watched and started again; for the kernel's server, whose

@@ -1,7 +1,8 @@
 import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
+import type { SupervisorStatus } from "../os/supervisor.ts";
+import { pause } from "../os/timers.ts";
 import type { NfsBackend } from "./backend.ts";
-import type { Sleep, SupervisorStatus } from "./supervisor.ts";
 
 const checkIntervalMs = 100;
 /** Lets changes accumulate, so that a boot storm causes few reloads. */
@@ -11,7 +12,6 @@ const retryMs = 5000;
 type ClientUpdatesDeps = {
   backend: Pick<NfsBackend, "update">;
   status: () => SupervisorStatus;
-  sleep: Sleep;
   log: Log;
 };
 
@@ -35,7 +35,7 @@ export class ClientUpdates {
     await this.#loop;
   }
 
-  async #run({ backend, status, sleep, log }: ClientUpdatesDeps): Promise<void> {
+  async #run({ backend, status, log }: ClientUpdatesDeps): Promise<void> {
     const { signal } = this.#stopping;
     while (!signal.aborted) {
       const { state, pid } = status();
@@ -43,11 +43,11 @@ export class ClientUpdates {
         // A Ganesha that is still starting would be killed by the reload signal.
         const updated = state === "running" && pid !== undefined && (await backend.update(pid));
         this.#problem = undefined;
-        await sleep(updated ? afterUpdateMs : checkIntervalMs, signal);
+        await pause(updated ? afterUpdateMs : checkIntervalMs, signal);
       } catch (error) {
         this.#problem = `cannot update the list of NFS clients: ${messageOf(error)}`;
         log.error({ error: messageOf(error) }, "cannot update the list of NFS clients; retrying");
-        await sleep(retryMs, signal);
+        await pause(retryMs, signal);
       }
     }
   }

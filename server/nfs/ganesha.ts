@@ -1,9 +1,10 @@
 import { createHash } from "node:crypto";
-import { mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import net from "node:net";
 import path from "node:path";
 import { AppError, errnoOf } from "../lib/errors.ts";
 import { ownerOfPort } from "../net/port-owner.ts";
+import { replaceFile } from "../os/files.ts";
 import type { NfsBackend } from "./backend.ts";
 import type { NfsClients } from "./clients.ts";
 import type { NfsExports } from "./exports.ts";
@@ -33,10 +34,8 @@ export function ganeshaBackend(options: {
   const render = (subnets: NfsClients["subnets"]): string =>
     ganeshaConfig(exports, subnets, files.recovery, options.release);
   let applied: NfsClients | undefined;
-  const writeConfig = ({ subnets }: NfsClients): void => {
-    writeFileSync(`${files.config}.new`, render(subnets), { mode: 0o600 });
-    renameSync(`${files.config}.new`, files.config);
-  };
+  const writeConfig = ({ subnets }: NfsClients): void =>
+    replaceFile(files.config, render(subnets), { mode: 0o600 });
   return {
     name: "ganesha",
     command: { file: program, args: ["-F", "-f", files.config, "-L", files.log, "-p", files.pid] },

@@ -1,8 +1,9 @@
 import { createHash, randomBytes } from "node:crypto";
-import { copyFileSync, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { execa } from "execa";
 import { AppError, messageOf } from "../lib/errors.ts";
+import { replaceFile, replaceWithAsync } from "../os/files.ts";
 import { prebuiltHandleSigner, templateDirectory } from "../paths.ts";
 import type { NfsExports } from "./exports.ts";
 
@@ -58,15 +59,10 @@ export async function prepareHandleSigning(
   const library = path.join(directory, name);
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   if (!existsSync(library)) {
-    if (prebuiltHandleSigner === undefined) await compileHandleSigner(`${library}.new`);
-    else copyFileSync(prebuiltHandleSigner, `${library}.new`);
-    renameSync(`${library}.new`, library);
+    if (prebuiltHandleSigner === undefined) await replaceWithAsync(library, compileHandleSigner);
+    else replaceFile(library, readFileSync(prebuiltHandleSigner));
   }
-  if (!hasHandleKey(directory)) {
-    const key = path.join(directory, keyName);
-    writeFileSync(`${key}.new`, randomBytes(16), { mode: 0o600, flush: true });
-    renameSync(`${key}.new`, key);
-  }
+  if (!hasHandleKey(directory)) replaceFile(path.join(directory, keyName), randomBytes(16), { mode: 0o600 });
   return {
     LD_PRELOAD: `./${name}`,
     PROVISION_HANDLE_KEY: keyName,

@@ -1,6 +1,7 @@
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import path from "node:path";
-import type { Command } from "./process-table.ts";
+import { replaceFile } from "../os/files.ts";
+import type { Command } from "../os/processes.ts";
 
 /** One line of exports(5). */
 export type ExportEntry = { path: string; client: string; options: string };
@@ -25,11 +26,7 @@ export function writeExportsFile(file: string, entries: readonly ExportEntry[]):
     return;
   }
   mkdirSync(path.dirname(file), { recursive: true });
-  writeFileSync(
-    `${file}.new`,
-    entries.map((entry) => `${entry.path} ${entry.client}(${entry.options})\n`).join(""),
-  );
-  renameSync(`${file}.new`, file);
+  replaceFile(file, entries.map((entry) => `${entry.path} ${entry.client}(${entry.options})\n`).join(""));
 }
 
 /** Returns the entries whose client and path are not among `others`. */

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { formatSubnet, type Subnet } from "../lib/ipv4.ts";
 import { type ExportedDirectory, type NfsExports, nobodyId } from "./exports.ts";
 import type { ExportEntry } from "./kernel-exports.ts";
-import type { Command } from "./process-table.ts";
+import type { Command } from "../os/processes.ts";
 
 /** The commands that start and stop the kernel's NFS server (rpc.nfsd(8), rpc.mountd(8)). */
 export type KernelPlan = {

@@ -1,7 +1,10 @@
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
+import pLimit from "p-limit";
 import { AppError } from "../lib/errors.ts";
+import { readOrEmpty } from "../os/files.ts";
+import type { Command } from "../os/processes.ts";
 import type { NfsBackend, Run } from "./backend.ts";
 import type { NfsClients } from "./clients.ts";
 import type { NfsExports } from "./exports.ts";
@@ -15,7 +18,6 @@ import {
 } from "./kernel-exports.ts";
 import { controlDirectory, exportEntries, kernelPlan, threadsFor } from "./kernel-plan.ts";
 import { isOwnFileSystem } from "./mounts.ts";
-import type { Command } from "./process-table.ts";
 
 /**
  * `exportfs -r` and a restart of the system's NFS service drop every export that is not listed in a file. Without this
@@ -76,7 +78,6 @@ export function kernelBackend(options: {
       await must({ file: "rpc.nfsd", args: [String(threads)] });
   };
   let applied: NfsClients | undefined;
-  let applying: Promise<void> = Promise.resolve();
   let flushesAtMs: number[] = [];
   const flushIfDue = async (): Promise<void> => {
     if (elapsedMs() < (flushesAtMs[0] ?? Infinity)) return;
@@ -91,8 +92,9 @@ export function kernelBackend(options: {
     applied = current;
     flushesAtMs = flushDelaysMs.map((delayMs) => elapsedMs() + delayMs);
   };
-  // One at a time: the supervisor's repair can coincide with an update.
-  const apply = (): Promise<void> => (applying = applying.then(applyNow, applyNow));
+  // A repair can coincide with an update.
+  const oneAtATime = pLimit(1);
+  const apply = (): Promise<void> => oneAtATime(applyNow);
   return {
     name: "kernel",
     command: plan.mountd,
@@ -168,12 +170,4 @@ function isOurs(marker: string): boolean {
 
 function bootId(): string {
   return readOrEmpty("/proc/sys/kernel/random/boot_id").trim();
-}
-
-function readOrEmpty(file: string): string {
-  try {
-    return readFileSync(file, "utf8");
-  } catch {
-    return "";
-  }
 }

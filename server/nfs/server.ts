@@ -1,14 +1,13 @@
 import { chmodSync, existsSync, mkdirSync, realpathSync, rmSync, statSync } from "node:fs";
 import path from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import { execa } from "execa";
 import type { Config } from "../config/config.ts";
 import { exportObstacle } from "../config/export-directory.ts";
-import type { Clock } from "../lib/clock.ts";
 import { AppError, messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
-import type { BackendName, NfsBackend, Run } from "./backend.ts";
-import { type ChildHost, createChildHost } from "./child.ts";
+import { readRecord } from "../os/child.ts";
+import { Supervisor, type SupervisorStatus } from "../os/supervisor.ts";
+import type { BackendName, Run } from "./backend.ts";
 import { chooseBackend } from "./choice.ts";
 import { ClientUpdates } from "./client-updates.ts";
 import { type ClientConfig, type NfsNodes, trackClients } from "./clients.ts";
@@ -18,8 +17,8 @@ import { hasHandleKey, prepareHandleSigning, signsHandles } from "./handle-signi
 import { exportsFile, kernelBackend } from "./kernel.ts";
 import { isOwnFileSystem } from "./mounts.ts";
 import { type ProbeResult, createProbe } from "./probe.ts";
+import { nfsProgram, recordFile } from "./program.ts";
 import { findServers, withSystemDirectories } from "./servers-found.ts";
-import { type Sleep, Supervisor, type SupervisorStatus } from "./supervisor.ts";
 
 export type NfsStatus = SupervisorStatus & {
   /** Absent before the start has chosen one. */
@@ -32,13 +31,13 @@ export type NfsStatus = SupervisorStatus & {
 export type NfsServer = {
   exports: NfsExports;
   /**
-   * Takes over the server that a head before has left running, or starts one. Throws where there is none to start, or
-   * its port is taken; a server that dies later is started again for as long as the head lives.
+   * Adopts the server that a previous head has left running, or starts one. Throws if none is installed or its port is in
+   * use. A server that exits later is restarted.
    */
   start: () => Promise<void>;
-  /** Ends the server, too: nodes wait for their roots until it is back. */
+  /** Stops the server. Nodes wait for their roots until it is back. */
   stop: () => Promise<void>;
-  /** In place of `stop` when the head could not start: ends only a server that was not there before it. */
+  /** Replaces `stop` if the head could not start. If a previous head had a server, nodes may use it, so it keeps running. */
   leave: () => Promise<void>;
   status: () => NfsStatus;
   /** Asks the server itself for each export. */
@@ -49,7 +48,6 @@ export type NfsServerOptions = {
   config: ExportConfig & ClientConfig & Pick<Config, "nfs">;
   nodes: NfsNodes;
   log: Log;
-  clock: Clock;
   /** Resolves when the head has its address. Health checks pause until then: a restart would not help. */
   reachable?: () => Promise<void>;
   /** PATH, where the servers' programs are looked for. */
@@ -60,7 +58,7 @@ export type NfsServerOptions = {
 
 /** Creates the head's NFS component. Throws if the configured directories cannot be exported. */
 export function createNfsServer(options: NfsServerOptions): NfsServer {
-  const { config, nodes, log, clock, exportsFile: listed = exportsFile } = options;
+  const { config, nodes, log, exportsFile: listed = exportsFile } = options;
   const { exports, problem: omitted } = availableExports(config);
   const searchPath = withSystemDirectories(options.searchPath);
   const direct = createProbe(exports);
@@ -73,16 +71,16 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
   const directory = path.join(config.stateDirectory, "nfs");
   const clients = trackClients(config, nodes);
   const kernel = kernelBackend({ exports, clients, directory, run, exportsFile: listed });
-  const children = createChildHost({ record: path.join(directory, "child.json"), searchPath });
   let running: { supervisor: Supervisor; backend: BackendName } | undefined;
   let updates: ClientUpdates | undefined;
   return {
     exports,
     start: async () => {
       const { backend: wanted } = config.nfs;
+      const wasKernel = readRecord(recordFile(directory))?.command.file === kernel.command.file;
       if (wanted === "none") {
         // The administrator now manages the exports. Remove the exports file that a previous head may have left behind.
-        if (children.left() === "kernel") rmSync(listed, { force: true });
+        if (wasKernel) rmSync(listed, { force: true });
         return;
       }
       if (omitted !== undefined) log.error({ problem: omitted }, "some directories are not exported");
@@ -103,13 +101,22 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
           env,
         });
       }
-      await endOther(children, kernel, backend.name);
+      // The kernel server's exports file survives even a power cut, and the machine's own NFS service would export it.
+      if (wasKernel && backend !== kernel) await kernel.release();
       const paths = exports.directories.map((each) => each.path);
-      const supervisor = new Supervisor({ backend, paths, children, probe, clock, sleep, log });
+      const supervisor = new Supervisor(
+        nfsProgram({ backend, paths, probe, directory, searchPath, log }),
+        log,
+      );
       running = { supervisor, backend: backend.name };
-      await supervisor.start();
+      try {
+        await supervisor.apply();
+      } catch (error) {
+        await supervisor.stop();
+        throw error;
+      }
       if (backend === kernel) rmSync(ganeshaConfigFile(directory), { force: true });
-      updates = new ClientUpdates({ backend, status: () => supervisor.status(), sleep, log });
+      updates = new ClientUpdates({ backend, status: () => supervisor.status(), log });
     },
     stop: async () => {
       await updates?.stop();
@@ -117,7 +124,8 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
     },
     leave: async () => {
       await updates?.stop();
-      await running?.supervisor.leave();
+      const supervisor = running?.supervisor;
+      await (supervisor?.hasInherited === true ? supervisor.leave() : supervisor?.stop());
     },
     status: () => {
       const status = running?.supervisor.status() ?? notStarted(config.nfs.backend);
@@ -176,19 +184,7 @@ function notStarted(wanted: Config["nfs"]["backend"]): SupervisorStatus {
     : { state: "stopped", restarts: 0 };
 }
 
-/**
- * The configuration may have changed to another server while no head ran. What is left of the kernel's outlives a
- * power cut, too: a file by which the machine's own NFS service goes on to export what we had.
- */
-async function endOther(children: ChildHost, kernel: NfsBackend, wanted: BackendName): Promise<void> {
-  const left = children.left();
-  if (left === undefined || left === wanted) return;
-  await children.find()?.child.end();
-  if (left === kernel.name) await kernel.release();
-  children.forget();
-}
-
-/** Makes what is missing. What is there keeps its owner and mode: they are the administrator's. */
+/** Creates the missing directories. Existing ones keep the owner and mode that the administrator gave them. */
 function prepareDirectories(exports: NfsExports): void {
   for (const { path: directory, access } of exports.directories) {
     // A writable directory is like /tmp: every user may create files, and delete only their own.
@@ -230,11 +226,3 @@ function runIn(searchPath: string): Run {
     };
   };
 }
-
-const sleep: Sleep = async (ms, signal) => {
-  try {
-    await delay(ms, undefined, { signal });
-  } catch {
-    // Aborted. The caller checks the signal itself.
-  }
-};

@@ -1,5 +1,5 @@
-import { accessSync, constants, existsSync, globSync, readFileSync, readlinkSync } from "node:fs";
-import path from "node:path";
+import { existsSync, globSync, readFileSync, readlinkSync } from "node:fs";
+import { findProgram } from "../os/processes.ts";
 import type { Run } from "./backend.ts";
 import type { ServersFound } from "./choice.ts";
 
@@ -40,13 +40,6 @@ export function withSystemDirectories(searchPath: string): string {
   return [...new Set([...directories, "/usr/local/sbin", "/usr/sbin", "/sbin"])].join(":");
 }
 
-function findProgram(name: string, searchPath: string): string | undefined {
-  return searchPath
-    .split(":")
-    .map((directory) => path.join(directory, name))
-    .find(isExecutable);
-}
-
 async function hasModule(run: Run): Promise<boolean> {
   if (/\bnfsd$/m.test(readFileSync("/proc/filesystems", "utf8"))) return true;
   try {
@@ -63,14 +56,5 @@ function isNamespaced(): boolean {
     );
   } catch {
     return false; // not root: the start will fail on that and say so
-  }
-}
-
-function isExecutable(file: string): boolean {
-  try {
-    accessSync(file, constants.X_OK);
-    return true;
-  } catch {
-    return false;
   }
 }

@@ -1,9 +1,10 @@
 import { once } from "node:events";
-import { createWriteStream, existsSync, readFileSync, statSync } from "node:fs";
+import { createWriteStream, existsSync, readdirSync, statSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
 import { AppError, messageOf } from "../lib/errors.ts";
+import { readOrEmpty } from "./files.ts";
 
 /** Identifies a process by PID and start time, because PIDs are reused. */
 export type ProcessIdentity = {
@@ -11,6 +12,8 @@ export type ProcessIdentity = {
   /** Field 22 of /proc/PID/stat: clock ticks since the machine started. */
   startTicks: number;
 };
+
+export type Command = { file: string; args: readonly string[] };
 
 /** Parses /proc/PID/stat. The command name may contain spaces and parentheses (proc(5)). */
 export function parseProcessStat(text: string): { state: string; startTicks: number } | undefined {
@@ -22,18 +25,29 @@ export function parseProcessStat(text: string): { state: string; startTicks: num
 
 /** Returns the identity of a process, or undefined if it does not exist or is a zombie. */
 export function identify(pid: number): ProcessIdentity | undefined {
-  try {
-    const stat = parseProcessStat(readFileSync(`/proc/${pid}/stat`, "utf8"));
-    return stat === undefined || stat.state === "Z" || stat.state === "X"
-      ? undefined
-      : { pid, startTicks: stat.startTicks };
-  } catch {
-    return undefined; // it has ended
-  }
+  const stat = parseProcessStat(readOrEmpty(`/proc/${pid}/stat`));
+  const isAlive = stat !== undefined && stat.state !== "Z" && stat.state !== "X";
+  return isAlive ? { pid, startTicks: stat.startTicks } : undefined;
 }
 
 export function isRunning(process: ProcessIdentity | undefined): boolean {
   return process !== undefined && identify(process.pid)?.startTicks === process.startTicks;
+}
+
+/** Returns true if a process runs this command. It may have more arguments at the front, as HAProxy has after a reload. */
+export function runsCommand(pid: number, { file, args }: Command): boolean {
+  const [program = "", ...actual] = readOrEmpty(`/proc/${pid}/cmdline`).split("\0").slice(0, -1);
+  const added = actual.length - args.length;
+  return (
+    path.basename(program) === path.basename(file) &&
+    args.every((arg, index) => actual[added + index] === arg)
+  );
+}
+
+/** Returns the running processes of a command. */
+export function processesOf(command: Command): ProcessIdentity[] {
+  const pids = readdirSync("/proc").map(Number).filter(Number.isInteger);
+  return pids.filter((pid) => runsCommand(pid, command)).flatMap((pid) => identify(pid) ?? []);
 }
 
 /** Sends a signal unless the PID has been reused. Returns false if the process has exited. */
@@ -66,6 +80,17 @@ export async function endProcesses(processes: readonly ProcessIdentity[], patien
   const stubborn = await waitForEnd(processes, patienceMs);
   for (const target of stubborn) signalProcess(target, "SIGKILL");
   await waitForEnd(stubborn, 5000);
+}
+
+/** Ends the leader of a process group, and kills the members that remain, because they could keep its ports. */
+export async function endGroup(leader: ProcessIdentity, patienceMs: number): Promise<void> {
+  if (!isRunning(leader)) return;
+  await endProcesses([leader], patienceMs);
+  try {
+    process.kill(-leader.pid, "SIGKILL");
+  } catch {
+    // No member is left.
+  }
 }
 
 /**
@@ -119,11 +144,14 @@ export function findProgram(name: string, searchPath: string): string | undefine
     .find((file) => existsSync(file) && statSync(file).isFile());
 }
 
+/** Like `findProgram`. @throws AppError("environment") that names the missing package */
+export function requireProgram(name: string, debianPackage: string, searchPath: string): string {
+  const file = findProgram(name, searchPath);
+  if (file !== undefined) return file;
+  throw new AppError("environment", `${name} is not installed`, { hint: `apt-get install ${debianPackage}` });
+}
+
 /** Returns the last lines of a text file, or an empty string if it cannot be read. */
 export function lastLines(file: string, count: number): string {
-  try {
-    return readFileSync(file, "utf8").trimEnd().split("\n").slice(-count).join("\n");
-  } catch {
-    return "";
-  }
+  return readOrEmpty(file).trimEnd().split("\n").slice(-count).join("\n");
 }

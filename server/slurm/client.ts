@@ -6,7 +6,7 @@ import { AppError } from "../lib/errors.ts";
 import { shellQuoted } from "../lib/shell-quote.ts";
 import { architectureNames } from "../model/image-architecture.ts";
 import type { ImageVersion } from "../model/image.ts";
-import { makeDirectory, replaceFile } from "./files.ts";
+import { makeDirectory, replaceReadable } from "./files.ts";
 import type { SlurmLayout } from "./layout.ts";
 
 // Slurm's commands run on the head from the controller's image, with that image's dynamic loader and libraries. They need no
@@ -47,7 +47,7 @@ function clientConf(layout: SlurmLayout, image: SlurmImageRoot, conf: string): s
 export function writeClient(layout: SlurmLayout, image: SlurmImageRoot, conf: string): void {
   makeDirectory(layout.runtime, 0o755);
   const confFile = join(layout.runtime, "slurm.conf");
-  replaceFile(confFile, clientConf(layout, image, conf));
+  replaceReadable(confFile, clientConf(layout, image, conf));
   const { words } = loaderCommand(image);
   // The loader has this option since glibc 2.33. Without it, messages start with the program's full path.
   const name = readFileSync(words[0] ?? "").includes("--argv0") ? ' --argv0 "$command"' : "";
@@ -58,7 +58,7 @@ command=$1
 shift
 exec ${loader} ${shellQuoted(join(image.root, "usr/bin"))}/"$command" "$@"
 `;
-  replaceFile(layout.client, script);
+  replaceReadable(layout.client, script);
 }
 
 /** Returns a function that runs commands through the script of `writeClient`. */
@@ -87,7 +87,7 @@ export async function syntaxError(
 ): Promise<string | undefined> {
   makeDirectory(layout.state, 0o700);
   const file = join(layout.state, "candidate.conf");
-  replaceFile(file, clientConf(layout, image, conf));
+  replaceReadable(file, clientConf(layout, image, conf));
   const [loader = "", ...options] = loaderCommand(image).words;
   // This subcommand reads the configuration, but does not contact the controller.
   const result = await execa(

@@ -8,8 +8,8 @@ import type { ClusterNode } from "../model/node.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
 import type { SlurmSetup } from "../model/slurm.ts";
 import type { Contribution, FileSource } from "../nodeconfig/file-sources.ts";
+import { readIfExists } from "../os/files.ts";
 import { SlurmDrains } from "./drains.ts";
-import { textOrEmpty } from "./files.ts";
 import { type SlurmLayout, slurmLayout } from "./layout.ts";
 import { slurmNodeFiles } from "./node-files.ts";
 import { slurmConf, type SlurmNode } from "./slurm-conf.ts";
@@ -57,9 +57,9 @@ export class SlurmCluster {
     return this.#setupRevision;
   }
 
-  /** Increases when the members or their settings may have changed. */
-  get membersRevision(): number {
-    return this.#setupRevision + this.#deps.directory.revision();
+  /** Returns the revisions that the members and their settings depend on. */
+  memberInputs(): readonly number[] {
+    return [this.#setupRevision, this.#deps.directory.revision()];
   }
 
   /** The slurm.conf in effect. */
@@ -112,7 +112,7 @@ export class SlurmCluster {
   /** Renders slurm.conf for `members`. The site's part defaults to the last valid one. */
   async render(
     members: readonly ClusterNode[],
-    site = textOrEmpty(this.layout.validSiteConf),
+    site = readIfExists(this.layout.validSiteConf) ?? "",
   ): Promise<string> {
     const { directory, hardwareOf } = this.#deps;
     const hardware = await hardwareOf(members.map(({ id }) => id));

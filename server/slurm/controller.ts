@@ -1,18 +1,23 @@
+import { hash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Accounts, mergeAccounts, nothingAdded } from "../../common/accounts.ts";
 import { resolveInside } from "../image/foreign-tree.ts";
-import { runInside } from "../image/inside.ts";
+import { insideCommand } from "../image/inside.ts";
 import type { Log } from "../lib/log.ts";
-import { makeDirectory, replaceFile } from "./files.ts";
+import { replaceFile } from "../os/files.ts";
+import type { Program } from "../os/program.ts";
+import { type RunSlurm, type SlurmImageRoot, writeClient } from "./client.ts";
+import { makeDirectory, replaceReadable } from "./files.ts";
 import type { SlurmLayout } from "./layout.ts";
 import { controllerState } from "./slurm-conf.ts";
 
 /** Everything that the controller reads only when it starts. */
 export type ControllerInput = {
-  root: string;
+  image: SlurmImageRoot;
   conf: string;
-  mungeKey: Uint8Array;
+  /** In base64. */
+  mungeKey: string;
   head: { name: string; address: string };
   nodes: readonly { name: string; ip: string }[];
 };
@@ -28,26 +33,32 @@ controller=$!
 { cat <&3; kill $controller; } >/dev/null 2>&1 &
 wait $controller`;
 
-const stopTimeoutMs = 30_000;
+type ControllerDeps = {
+  layout: SlurmLayout;
+  run: RunSlurm;
+  onStart: () => void;
+  searchPath: string;
+  log: Log;
+};
 
-/** One run of munged and slurmctld from a node image, in a sandbox that has the head's network. */
-export class Controller {
-  /** Set when the processes have exited: the last error that they logged. */
-  failure: string | undefined;
-  readonly #closeInput: () => void;
-  readonly #kill: () => void;
-  readonly #exited: Promise<void>;
-
-  /** Call `writeAccounts` first. */
-  constructor(
-    layout: SlurmLayout,
-    input: ControllerInput,
-    { searchPath, log }: { searchPath: string; log: Log },
-  ) {
-    writeSettings(layout, input);
-    const child = runInside(
-      {
-        root: input.root,
+/**
+ * Declares munged and slurmctld for the supervisor. They run from a node image, in a sandbox that has the head's network.
+ * Call `writeAccounts` first. Slurm reads its list of nodes only at the start, and jobs continue during a restart.
+ */
+export function controllerProgram({
+  layout,
+  run,
+  onStart,
+  searchPath,
+  log,
+}: ControllerDeps): Program<ControllerInput> {
+  return {
+    name: "slurmctld",
+    command: (input) => {
+      writeClient(layout, input.image, input.conf);
+      writeSettings(layout, input);
+      const sandboxed = insideCommand({
+        root: input.image.root,
         shared: layout.runtime,
         command: ["/bin/sh", "-c", startScript],
         network: true,
@@ -58,31 +69,15 @@ export class Controller {
           hostname: input.head.name,
           mounts: { "/etc": layout.etc, [controllerState]: layout.queue, "/run/munge": layout.sockets },
         },
-      },
-      { all: true, buffer: false, stdin: "pipe", detached: true },
-    );
-    this.#closeInput = () => void child.stdin.end();
-    this.#kill = () => void child.kill("SIGKILL");
-    const follow = async (): Promise<void> => {
-      let lastError: string | undefined;
-      let lastLine: string | undefined;
-      for await (const line of child.iterable({ from: "all" })) {
-        lastLine = line;
-        if (/\b(?:error|fatal):/i.test(line)) lastError = line;
-        log.info({ program: "slurmctld" }, line);
-      }
-      const { shortMessage } = await child;
-      this.failure = lastError ?? lastLine ?? shortMessage ?? "no output";
-    };
-    this.#exited = follow();
-  }
-
-  async stop(): Promise<void> {
-    if (this.failure === undefined) this.#closeInput();
-    const timer = setTimeout(this.#kill, stopTimeoutMs);
-    await this.#exited;
-    clearTimeout(timer);
-  }
+      });
+      const onLine = (line: string): void => log.info({ program: "slurmctld" }, line);
+      return { ...sandboxed, extendEnv: false, exitsAtEndOfInput: true, onStart, onLine };
+    },
+    // A controller with a long queue can be slow to start and to respond, and a restart would not help it.
+    checkStart: () => run("scontrol", "ping"),
+    limits: { startMs: Infinity, stopMs: 30_000 },
+    digest: ({ image, conf, mungeKey }) => hash("sha256", JSON.stringify([image.root, conf, mungeKey])),
+  };
 }
 
 /** Gives the controller the accounts that a node with the image has. A running controller sees the change. */
@@ -96,7 +91,7 @@ export function writeAccounts(layout: SlurmLayout, root: string, accounts: Accou
   makeDirectory(layout.state, 0o700);
   makeDirectory(layout.etc, 0o755);
   for (const name of ["passwd", "group"] as const)
-    replaceFile(join(layout.etc, name), Buffer.from(merged[name], "latin1"));
+    replaceReadable(join(layout.etc, name), Buffer.from(merged[name], "latin1"));
 }
 
 function writeSettings(layout: SlurmLayout, { conf, mungeKey, head, nodes }: ControllerInput): void {
@@ -105,11 +100,11 @@ function writeSettings(layout: SlurmLayout, { conf, mungeKey, head, nodes }: Con
   makeDirectory(layout.sockets, 0o755);
   makeDirectory(join(etc, "munge"), 0o700);
   makeDirectory(join(etc, "slurm"), 0o755);
-  replaceFile(join(etc, "munge/munge.key"), mungeKey, 0o600);
-  replaceFile(join(etc, "slurm/slurm.conf"), conf);
+  replaceFile(join(etc, "munge/munge.key"), Buffer.from(mungeKey, "base64"), { mode: 0o600 });
+  replaceReadable(join(etc, "slurm/slurm.conf"), conf);
   // slurmctld listens on the address that its host name resolves to, and looks up the address of each request.
   const hosts = [{ name: head.name, ip: head.address }, ...nodes].map(({ name, ip }) => `${ip} ${name}\n`);
-  replaceFile(join(etc, "hosts"), `127.0.0.1 localhost\n${hosts.join("")}`);
-  replaceFile(join(etc, "nsswitch.conf"), "passwd: files\ngroup: files\nhosts: files dns\n");
-  if (existsSync("/etc/localtime")) replaceFile(join(etc, "localtime"), readFileSync("/etc/localtime"));
+  replaceReadable(join(etc, "hosts"), `127.0.0.1 localhost\n${hosts.join("")}`);
+  replaceReadable(join(etc, "nsswitch.conf"), "passwd: files\ngroup: files\nhosts: files dns\n");
+  if (existsSync("/etc/localtime")) replaceReadable(join(etc, "localtime"), readFileSync("/etc/localtime"));
 }

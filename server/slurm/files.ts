@@ -1,5 +1,5 @@
-import { chmodSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
-import { errnoOf } from "../lib/errors.ts";
+import { chmodSync, mkdirSync } from "node:fs";
+import { replaceFile } from "../os/files.ts";
 
 /** Creates a directory with exactly this mode, whatever the umask is. */
 export function makeDirectory(directory: string, mode: number): void {
@@ -7,20 +7,7 @@ export function makeDirectory(directory: string, mode: number): void {
   chmodSync(directory, mode);
 }
 
-/** Replaces a file atomically. */
-export function replaceFile(file: string, content: string | Uint8Array, mode = 0o644): void {
-  const draft = `${file}.new`;
-  writeFileSync(draft, content, { mode });
-  chmodSync(draft, mode);
-  renameSync(draft, file);
-}
-
-/** Returns the text of a file, or an empty string if it does not exist. */
-export function textOrEmpty(file: string): string {
-  try {
-    return readFileSync(file, "utf8");
-  } catch (error) {
-    if (errnoOf(error) === "ENOENT") return "";
-    throw error;
-  }
+/** Replaces a file that all users can read, whatever the umask is. */
+export function replaceReadable(file: string, content: string | Uint8Array): void {
+  replaceFile(file, content, { mode: 0o644 });
 }

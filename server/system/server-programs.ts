@@ -1,5 +1,4 @@
-import { AppError } from "../lib/errors.ts";
-import { findProgram } from "../os/processes.ts";
+import { findProgram, requireProgram } from "../os/processes.ts";
 
 /** The programs that the head's optional network servers run. */
 export const serverPrograms = {
@@ -15,10 +14,6 @@ export function findServerProgram(server: Server, searchPath: string): string | 
 
 /** @throws AppError("environment") that names the missing package */
 export function requireServerProgram(server: Server, searchPath: string): string {
-  const path = findServerProgram(server, searchPath);
-  if (path !== undefined) return path;
   const { program, debianPackage } = serverPrograms[server];
-  throw new AppError("environment", `${program} is not installed`, {
-    hint: `apt-get install ${debianPackage}`,
-  });
+  return requireProgram(program, debianPackage, searchPath);
 }

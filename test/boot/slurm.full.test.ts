@@ -1,5 +1,13 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readdirSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readlinkSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { JobStatusResponse } from "../../server/model/responses/jobs.ts";
@@ -7,6 +15,7 @@ import type { SlurmStatusResponse } from "../../server/model/responses/slurm.ts"
 import { bootLab, eventually, expectSuccess } from "../support/boot-lab.ts";
 import { readFromHead } from "../support/head-socket.ts";
 import { privateStore } from "../support/private-store.ts";
+import { testSupervision } from "../support/supervisor-contract.ts";
 
 const { lab, on, json, provision, paths, waitForPhase } = bootLab(`slurm-${process.pid}`);
 const images = await privateStore("debian-13");
@@ -71,6 +80,10 @@ test("nodes that are added after enable join Slurm with their hardware", long, a
   });
   await statesAre(bothIdle);
 });
+
+test("the real slurmctld passes the tests of a supervised program", long, (t) =>
+  testSupervision(t, "slurm", realpathSync(join(images.store, "debian-13/current/rootfs"))),
+);
 
 test("a user runs srun on two nodes and a batch job from the home directory", long, async () => {
   assert.deepEqual((await onHead("srun", "-N2", "hostname")).split("\n").toSorted(), ["n001", "n002"]);

@@ -227,7 +227,7 @@ test(
       assert.equal(await responders(), "n1 n2 n3");
       await rack.head.start({ groups: true });
       await rack.waitForStates(allUp);
-      await until("the head logs it", () => rack.head.said().includes("adopted the running HAProxy"));
+      await until("the head logs it", () => rack.head.said().includes("adopted HAProxy"));
     }
     await rack.run("drain", "n2");
     assert.equal(await responders(), "n1 n3");

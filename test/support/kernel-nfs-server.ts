@@ -1,5 +1,4 @@
 import path from "node:path";
-import { systemClock } from "../../server/lib/clock.ts";
 import { parseIpv4, parseSubnet } from "../../server/lib/ipv4.ts";
 import { silentLog } from "../../server/lib/log.ts";
 import type { HeadExport } from "../../server/model/mounts.ts";
@@ -44,7 +43,6 @@ export function kernelNfsServer(
     },
     nodes,
     log: silentLog,
-    clock: systemClock,
     searchPath: process.env["PATH"] ?? "/usr/sbin:/usr/bin:/sbin:/bin",
   });
   const served = async (): Promise<boolean> => (await server.checkExports()).every(({ ok }) => ok);

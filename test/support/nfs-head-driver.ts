@@ -1,5 +1,4 @@
 import { createInterface } from "node:readline";
-import { systemClock } from "../../server/lib/clock.ts";
 import { AppError, messageOf } from "../../server/lib/errors.ts";
 import { silentLog } from "../../server/lib/log.ts";
 import { type NfsServerOptions, createNfsServer } from "../../server/nfs/server.ts";
@@ -23,7 +22,6 @@ const server = createNfsServer({
   config,
   nodes,
   log: silentLog,
-  clock: systemClock,
   searchPath: process.env["PATH"] ?? "",
 });
 

@@ -111,7 +111,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "server/ntp": [],
   "server/logs": server("model", "net"),
   "server/nfs": server("config", "net"),
-  "server/frontend": server("model", "config", "net", "system", "nfs/restart-policy.ts"),
+  "server/frontend": server("model", "config", "net"),
   "server/boot": server("model", "template"),
   "server/image": server("model", "system/cross-compiler.ts"),
   "server/nodeconfig": server("model", "template", "system/cross-compiler.ts"),
@@ -132,7 +132,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "server/power": server("model", "config", "system"),
 
   "server/head-agent": [
-    ...server("model", "config", "frontend/load-link.ts", "trust/registry.ts", "nfs/restart-policy.ts"),
+    ...server("config", "frontend/load-link.ts", "trust/registry.ts"),
     "agent/membership/head-role.ts",
   ],
 

@@ -4,17 +4,19 @@ import { join } from "node:path";
 import { test } from "node:test";
 import pino from "pino";
 import { LoadLink } from "../../../server/frontend/load-link.ts";
-import { HeadAgent } from "../../../server/head-agent/head-agent.ts";
+import { agentProgram } from "../../../server/head-agent/head-agent.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
+import { supervisedComponent } from "../../../server/system/supervised-component.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 
-test("without a C compiler the head has no agent, says what to do, and stops as ever", async (t) => {
+test("without a C compiler, the agent's status and the log show what to do", async (t) => {
   const directory = temporaryDirectory(t);
   const logged: string[] = [];
   const nothing = new Uint8Array();
   const fault = "cannot compile mexec: cc: not found; run scripts/setup, which installs the compiler";
   const never = (): never => assert.fail("nobody is certified");
-  const agent = new HeadAgent({
+  const log = pino({}, { write: (line: string) => void logged.push(line) });
+  const program = agentProgram({
     loadLink: new LoadLink(),
     config: { address: "10.0.1.254" as Ipv4, socket: join(directory, "api.sock"), stateDirectory: directory },
     registry: { certify: never, membership: never, version: never },
@@ -29,14 +31,14 @@ test("without a C compiler the head has no agent, says what to do, and stops as 
     }),
     searchPath: "",
     clock: { nowMs: () => 1 },
-    log: pino({}, { write: (line: string) => void logged.push(line) }),
+    log,
   });
+  const agent = supervisedComponent("agent", program, "", log);
   await agent.start();
-  await new Promise(setImmediate);
-  assert.deepEqual(agent.status(), { state: "failed", detail: fault, counters: { restarts: 0 } });
+  assert.deepEqual(agent.status?.(), { state: "failed", detail: fault, counters: { restarts: 0 } });
   assert.match(logged.join(""), /cannot start the head's agent/);
   assert.match(logged.join(""), /run scripts\/setup/);
   assert.equal(existsSync(join(directory, "native")), false);
   await agent.stop();
-  assert.equal(agent.status().state, "stopped");
+  assert.equal(agent.status?.().state, "stopped");
 });

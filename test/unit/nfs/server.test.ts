@@ -2,10 +2,8 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { systemClock } from "../../../server/lib/clock.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
 import { silentLog } from "../../../server/lib/log.ts";
-import { createChildHost } from "../../../server/nfs/child.ts";
 import { createNfsServer } from "../../../server/nfs/server.ts";
 import { FakeNodes } from "../../support/nfs-nodes.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
@@ -32,7 +30,6 @@ test("a head without an NFS server takes away the exports that its kernel's serv
     },
     nodes: new FakeNodes(),
     log: silentLog,
-    clock: systemClock,
     searchPath: directory,
     exportsFile,
   });
@@ -41,18 +38,13 @@ test("a head without an NFS server takes away the exports that its kernel's serv
   assert.ok(existsSync(exportsFile), "another head's on this machine, as a simulation is beside one");
 
   mkdirSync(path.join(stateDirectory, "nfs"), { recursive: true });
-  const children = createChildHost({
-    record: path.join(stateDirectory, "nfs/child.json"),
-    searchPath: "/usr/bin:/bin",
-  });
-  const child = await children.start({
-    name: "kernel",
-    command: { file: "sleep", args: ["1000"] },
+  const record = {
+    backend: "kernel",
     digest: "",
-    logFile: path.join(directory, "log"),
-  });
-  process.kill(child.pid, "SIGKILL");
-  await child.ended;
+    command: { file: "rpc.mountd", args: ["-F"] },
+    process: { pid: 1, startTicks: -1 },
+  };
+  writeFileSync(path.join(stateDirectory, "nfs/child.json"), JSON.stringify(record));
   await server.start();
   assert.equal(existsSync(exportsFile), false);
   assert.equal(existsSync(asked), false);

@@ -1,17 +1,21 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { AppError, messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
+import { pause } from "../os/timers.ts";
 import type { Component } from "./components.ts";
 
-export type OptionalPart = Component & {
+export type OptionalComponent = Component & {
   /** Called about once a second while the component runs. If it throws, the component is restarted. */
   check?: () => Promise<void>;
 };
 
 const defaultTimes = { checkMs: 1000, retryMs: 5000 };
 
-/** Wraps a component that nodes can boot without. A failure shows in its status and is retried; the head keeps running. */
-export function optionalPart(part: OptionalPart, log: Log, { checkMs, retryMs } = defaultTimes): Component {
+/** Wraps an in-process component that nodes can boot without. A failure shows in its status and is retried. */
+export function optionalComponent(
+  part: OptionalComponent,
+  log: Log,
+  { checkMs, retryMs } = defaultTimes,
+): Component {
   let failure: string | undefined;
   let stopping = new AbortController();
   let supervision = Promise.resolve();
@@ -31,7 +35,7 @@ export function optionalPart(part: OptionalPart, log: Log, { checkMs, retryMs } 
 
   async function supervise(signal: AbortSignal): Promise<void> {
     for (;;) {
-      await sleep(failure === undefined ? checkMs : retryMs, undefined, { signal }).catch(() => undefined);
+      await pause(failure === undefined ? checkMs : retryMs, signal);
       if (signal.aborted) return;
       await attempt(failure === undefined ? part.check : part.start);
     }

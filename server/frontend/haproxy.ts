@@ -3,8 +3,8 @@ import type { Config } from "../config/config.ts";
 import { messageOf, type ValidationError } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import type { HttpService } from "../model/http-service.ts";
-import { decideRestart } from "../nfs/restart-policy.ts";
-import { findProgram, isRunning, type ProcessIdentity } from "../os/processes.ts";
+import { findProgram } from "../os/processes.ts";
+import { Supervisor } from "../os/supervisor.ts";
 import {
   configDigest,
   type Listener,
@@ -14,9 +14,10 @@ import {
 } from "./haproxy-config.ts";
 import {
   findHaproxy,
+  type HaproxyConfig,
+  haproxyProgram,
   missingHaproxy,
-  reloadHaproxy,
-  startHaproxy,
+  requireHaproxy,
   stopHaproxy,
   workerAccount,
 } from "./haproxy-process.ts";
@@ -24,7 +25,7 @@ import type { HeadPorts } from "./ports.ts";
 import { Listeners } from "./listeners.ts";
 import { RuntimeApi, type ServerStatus } from "./runtime-api.ts";
 
-export type SupervisorDeps = {
+export type HaproxyDeps = {
   config: HeadPorts & Pick<Config, "stateDirectory">;
   searchPath: string;
   log: Log;
@@ -32,7 +33,7 @@ export type SupervisorDeps = {
 
 /** The state of a running HAProxy. `oldServers` are those of workers from before a reload. */
 export type Observation = {
-  master: ProcessIdentity;
+  master: number;
   worker: number;
   config: LoadedConfig;
   servers: readonly ServerStatus[];
@@ -42,34 +43,37 @@ export type Observation = {
 /** Interval at which certificates are read again and services with a problem are retried. */
 const reviewMs = 5000;
 
-/** An HAProxy that does not respond for this long is restarted. */
-const hangLimitMs = 60_000;
+type ServersOf = (service: string, running: readonly ServerStatus[]) => readonly ServerEntry[];
 
-/** Exits remembered; more than the restart policy counts. */
-const longestHistory = 20;
-
-/** Keeps an HAProxy running with the listeners of the services. Its methods must not run concurrently. */
-export class Supervisor {
+/** Gives HAProxy the listeners of the services, and reads its state. Its methods must not run concurrently. */
+export class Haproxy {
   readonly api: RuntimeApi;
-  /** What the running HAProxy has loaded. Empty while that is unknown. */
+  readonly supervisor: Supervisor<HaproxyConfig>;
+  /** The listeners that HAProxy has loaded. Empty while they are unknown. */
   listeners: readonly Listener[] = [];
-  /** By service. */
-  problems: ReadonlyMap<string, string> = new Map();
-  restarts = 0;
-  readonly #deps: SupervisorDeps;
+  readonly #deps: HaproxyDeps;
   readonly #directory: string;
   readonly #listeners: Listeners;
-  #running: { master: ProcessIdentity; sinceMs: number } | undefined;
+  /** By service. */
+  #problems: ReadonlyMap<string, string> = new Map();
   #loaded: { worker: number; config: LoadedConfig } | undefined;
-  #respondedAtMs = 0;
   #reviewed: { services: readonly HttpService[]; untilMs: number } | undefined;
-  #ranMs: number[] = [];
 
-  constructor(deps: SupervisorDeps) {
+  constructor(deps: HaproxyDeps) {
     this.#deps = deps;
     this.#directory = join(deps.config.stateDirectory, "frontend");
     this.api = new RuntimeApi(this.#directory);
+    this.supervisor = new Supervisor(haproxyProgram(this.#directory, this.api, deps.searchPath), deps.log);
     this.#listeners = new Listeners(this.#directory, deps.config);
+  }
+
+  /** The PID of the master process, even if no head has adopted it yet. */
+  get pid(): number | undefined {
+    return this.supervisor.status().pid ?? findHaproxy(this.#directory)?.pid;
+  }
+
+  problemOf(service: string): string | undefined {
+    return this.supervisor.status().message ?? this.#problems.get(service);
   }
 
   /** Returns why these services could not be served now. Error paths start with `service` and the name. */
@@ -93,10 +97,9 @@ export class Supervisor {
 
   /** Returns the state of HAProxy, or undefined if it does not run. Changes nothing. @throws if it does not respond */
   async observe(): Promise<Observation | undefined> {
-    const master = isRunning(this.#running?.master) ? this.#running?.master : findHaproxy(this.#directory);
+    const master = this.pid;
     if (master === undefined) return undefined;
-    const { worker, oldWorkers } = await this.api.processes();
-    if (worker === undefined) throw new Error("it has no worker process");
+    const { worker, oldWorkers } = await this.api.workers();
     if (this.#loaded?.worker !== worker)
       this.#loaded = { worker, config: await this.api.loadedConfig(worker) };
     const servers = await this.api.servers(worker);
@@ -110,25 +113,27 @@ export class Supervisor {
    * @returns its state afterwards
    * @throws if it does not respond
    */
-  async supervise(
-    services: readonly HttpService[],
-    serversOf: (service: string, running: readonly ServerStatus[]) => readonly ServerEntry[],
-  ): Promise<Observation | undefined> {
-    const observed = await this.#watch(services);
+  async update(services: readonly HttpService[], serversOf: ServersOf): Promise<Observation | undefined> {
+    const observed = await this.observe().catch((error: unknown) => {
+      // The supervisor replaces a hung process of a previous head, but it needs a configuration to do so.
+      if (this.supervisor.status().state === "stopped")
+        this.#load(this.#listeners.lastGood(), (name) => serversOf(name, [])).catch(() => undefined);
+      throw new Error(`HAProxy does not respond: ${messageOf(error)}`, { cause: error });
+    });
     if (services.length === 0 && (observed?.config.ports.length ?? 0) === 0) return this.#retire(observed);
     if (this.#reviewed?.services === services && performance.now() < this.#reviewed.untilMs) return observed;
     let problems = new Map<string, string>();
     try {
-      const program = findProgram("haproxy", this.#deps.searchPath);
-      if (program === undefined) throw new Error(missingHaproxy);
+      const program = requireHaproxy(this.#deps.searchPath);
       const resolved = await this.#listeners.resolve(services, {
         program,
         heldPorts: observed?.config.ports ?? [],
       });
+      // The ports of a process that has started meanwhile were mistaken for those of another program.
+      if (this.supervisor.status().state === "starting" || this.pid !== observed?.master) return observed;
       problems = resolved.problems;
-      await this.#load(program, resolved.listeners, observed, (name) =>
-        serversOf(name, observed?.servers ?? []),
-      );
+      if (observed === undefined && resolved.listeners.length === 0) await this.supervisor.stop();
+      else await this.#load(resolved.listeners, (name) => serversOf(name, observed?.servers ?? []));
     } catch (error) {
       if (observed !== undefined) this.listeners = this.#listeners.lastGood();
       for (const { name } of services) problems.set(name, problems.get(name) ?? messageOf(error));
@@ -138,88 +143,35 @@ export class Supervisor {
     return this.observe();
   }
 
-  /** Observes HAProxy, and handles one that has exited, hangs or was started by an earlier head. */
-  async #watch(services: readonly HttpService[]): Promise<Observation | undefined> {
-    const { log } = this.#deps;
-    if (this.#running !== undefined && !isRunning(this.#running.master)) {
-      this.#ranMs = [...this.#ranMs, performance.now() - this.#running.sinceMs].slice(-longestHistory);
-      const { afterMs } = decideRestart(this.#ranMs);
-      log.warn({ afterMs, log: join(this.#directory, "haproxy.log") }, "HAProxy exited; restarting it");
-      this.#reviewed = { services, untilMs: performance.now() + afterMs };
-      this.problems = new Map(services.map(({ name }) => [name, "HAProxy exited and will be restarted"]));
-      this.restarts += 1;
-      this.#forget();
-    }
-    if (this.#running === undefined && this.#track())
-      log.info({ pid: this.pid }, "adopted the running HAProxy");
-    try {
-      const observed = await this.observe();
-      this.#respondedAtMs = performance.now();
-      return observed;
-    } catch (error) {
-      if (performance.now() - this.#respondedAtMs > hangLimitMs) await stopHaproxy(this.#directory);
-      throw new Error(`HAProxy does not respond: ${messageOf(error)}`, { cause: error });
-    }
-  }
-
-  get pid(): number | undefined {
-    return this.#running?.master.pid;
-  }
-
-  #track(): boolean {
-    const master = findHaproxy(this.#directory);
-    if (master === undefined) return false;
-    this.#respondedAtMs = performance.now();
-    this.#running = { master, sinceMs: this.#respondedAtMs };
-    return true;
-  }
-
-  #forget(): void {
-    this.#running = undefined;
-    this.#loaded = undefined;
-    this.listeners = [];
-  }
-
   async #load(
-    program: string,
     listeners: readonly Listener[],
-    observed: Observation | undefined,
     serversOf: (service: string) => readonly ServerEntry[],
   ): Promise<void> {
-    if (observed === undefined && listeners.length === 0) return;
     const account = workerAccount();
-    const digest = configDigest(listeners, account);
-    if (observed?.config.digest !== digest) {
-      const config = { digest, text: renderConfig(listeners, serversOf, account) };
-      const installation = { program, directory: this.#directory, api: this.api };
-      if (observed === undefined) {
-        await startHaproxy(installation, config);
-        this.#track();
-      } else await reloadHaproxy(installation, observed.master, config);
-      this.#deps.log.info(
-        { services: listeners.map(({ name }) => name) },
-        "HAProxy has loaded a new configuration",
-      );
-    }
+    const render = (): string => renderConfig(listeners, serversOf, account);
+    await this.supervisor.apply({ digest: configDigest(listeners, account), render });
     this.listeners = listeners;
-    this.#listeners.loaded(listeners);
+    if (this.supervisor.status().state === "running") this.#listeners.loaded(listeners);
   }
 
   /** Stops an HAProxy without listeners once its last connection has ended. */
   async #retire(observed: Observation | undefined): Promise<Observation | undefined> {
     if (observed !== undefined && (await this.api.processes()).oldWorkers.length > 0) return observed;
+    await this.supervisor.stop();
+    // The supervisor does not know a process that a previous head left without listeners.
     await stopHaproxy(this.#directory);
-    this.#forget();
-    this.problems = new Map();
+    this.#loaded = undefined;
+    this.listeners = [];
+    this.#problems = new Map();
     this.#listeners.loaded([]);
     return undefined;
   }
 
   #setProblems(problems: ReadonlyMap<string, string>): void {
     for (const [service, problem] of problems) {
-      if (this.problems.get(service) !== problem)
+      if (this.#problems.get(service) !== problem)
         this.#deps.log.error({ service, problem }, "cannot serve an HTTP service as described");
     }
-    this.problems = problems;
+    this.#problems = problems;
   }
 }

@@ -1,0 +1,57 @@
+import path from "node:path";
+import { messageOf } from "../lib/errors.ts";
+import type { Log } from "../lib/log.ts";
+import type { Program } from "../os/program.ts";
+import type { NfsBackend } from "./backend.ts";
+import type { Probe } from "./probe.ts";
+
+export type NfsProgramDeps = {
+  backend: NfsBackend;
+  /** The directories that must be served. */
+  paths: readonly string[];
+  probe: Probe;
+  directory: string;
+  searchPath: string;
+  log: Log;
+};
+
+export function recordFile(directory: string): string {
+  return path.join(directory, "child.json");
+}
+
+/** Declares the NFS server for the supervisor. Nodes have their roots on it, so it outlives a head that is killed. */
+export function nfsProgram(deps: NfsProgramDeps): Program {
+  const { backend, probe, directory, searchPath } = deps;
+  return {
+    name: "the NFS server",
+    command: async () => {
+      await backend.prepare();
+      return { ...backend.command, ...backend.context, env: { ...backend.context?.env, PATH: searchPath } };
+    },
+    checkHealth: async () => {
+      const result = await probe.alive();
+      if (!result.ok) throw new Error(result.message);
+    },
+    maintain: () => restoreExports(deps),
+    digest: () => backend.digest,
+    outlivesHead: { record: recordFile(directory), logFile: backend.logFile },
+    release: backend.release,
+  };
+}
+
+/** Restores the exports if one is unavailable. Returns the problem that remains. */
+async function restoreExports({ backend, paths, probe, log }: NfsProgramDeps): Promise<string | undefined> {
+  const firstProblem = async (): Promise<string | undefined> => {
+    for (const each of paths) {
+      const result = await probe.serves(each);
+      if (!result.ok) return `export ${each} is unavailable: ${result.message}`;
+    }
+    return undefined;
+  };
+  const problem = await firstProblem();
+  if (problem === undefined) return undefined;
+  log.warn({ problem }, "an NFS export is unavailable; trying to restore it");
+  return backend
+    .repair()
+    .then(firstProblem, (error: unknown) => `${problem}; restoring the export failed: ${messageOf(error)}`);
+}

@@ -1,0 +1,153 @@
+import { once } from "node:events";
+import { createReadStream, createWriteStream, mkdirSync, rmSync, statSync } from "node:fs";
+import { dirname } from "node:path";
+import { createInterface } from "node:readline";
+import { text } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
+import { execa } from "execa";
+import { z } from "zod";
+import { AppError } from "../lib/errors.ts";
+import { readJson, replaceFile, rotateLog } from "./files.ts";
+import {
+  endGroup,
+  identify,
+  isRunning,
+  type ProcessIdentity,
+  processesOf,
+  runsCommand,
+} from "./processes.ts";
+import type { Launch, Survival } from "./program.ts";
+
+/** A process of a supervised program. It leads its own session, so that a terminal's Ctrl-C reaches only the head. */
+export type Child = {
+  process: ProcessIdentity;
+  /** Never rejects. `output` is empty if a signal killed the process, because it then explains nothing. */
+  exited: Promise<{ status: string; output: string }>;
+  /** Asks the process to stop, and kills it after `patienceMs`. Resolves when it is gone. */
+  end: (patienceMs: number) => Promise<void>;
+};
+
+/** The supervisor's access to processes, which its tests replace. */
+export const children = { startAttached, startSurvivor, findSurvivor, forgetSurvivor };
+
+const maxLogBytes = 8 * 1024 * 1024;
+const keptOutputBytes = 8192;
+const pollMs = 200;
+
+/** Runs "$@" and terminates it when standard input closes, which it also does when the head is killed. */
+const whileInputIsOpen = 'exec 3<&0; (read -r _ <&3; kill $$) >/dev/null 2>&1 & exec "$@" </dev/null 3<&-';
+
+const common = { detached: true, cleanup: false, reject: false, buffer: false } as const;
+
+const recordSchema = z.object({
+  digest: z.string(),
+  command: z.object({ file: z.string(), args: z.array(z.string()).readonly() }),
+  /** Absent while the process is being started. */
+  process: z.object({ pid: z.int().positive(), startTicks: z.int() }).optional(),
+});
+
+type ChildRecord = z.infer<typeof recordSchema>;
+
+type Result = { exitCode?: number; signal?: string; shortMessage: string | undefined };
+
+/** Starts a process that ends with the head. @throws AppError("environment") if it cannot be started */
+async function startAttached(launch: Launch): Promise<Child> {
+  const { file, args, exitsAtEndOfInput = false, onStart, onLine, ...context } = launch;
+  const running = exitsAtEndOfInput
+    ? execa(file, args, { ...common, ...context })
+    : execa("/bin/sh", ["-c", whileInputIsOpen, "sh", file, ...args], { ...common, ...context });
+  let output = "";
+  for (const stream of ["stdout", "stderr"] as const) {
+    createInterface({ input: running[stream] }).on("line", (line) => {
+      output = `${output}${line}\n`.slice(-keptOutputBytes);
+      onLine?.(line, stream);
+    });
+  }
+  running.stdin.on("error", () => undefined); // The exit is reported instead.
+  const exited = running.then((result) => exitOf(result, output));
+  const process = await identifyStarted(file, running.pid, exited);
+  const life = new AbortController();
+  void exited.then(() => life.abort());
+  onStart?.({ pid: process.pid, input: running.stdin, exited: life.signal });
+  const end = async (patienceMs: number): Promise<void> => {
+    running.stdin.end();
+    const timer = setTimeout(() => running.kill("SIGKILL"), patienceMs);
+    await exited;
+    clearTimeout(timer);
+  };
+  return { process, exited, end };
+}
+
+/** Starts and records a process that outlives the head. @throws AppError("environment") if it cannot be started */
+async function startSurvivor(launch: Launch, { record, logFile }: Survival, digest: string): Promise<Child> {
+  const { file, args, ...context } = launch;
+  const write = (content: ChildRecord): void => replaceFile(record, JSON.stringify(content), { mode: 0o600 });
+  for (const each of [record, logFile]) mkdirSync(dirname(each), { recursive: true, mode: 0o700 });
+  // A head that is killed right after the start would otherwise leave a process that the next head cannot find.
+  write({ digest, command: { file, args } });
+  rotateLog(logFile, maxLogBytes);
+  const newOutput = followLog(logFile);
+  // Execa passes a file stream as its descriptor, so the output does not go through the head.
+  const log = createWriteStream(logFile, { flags: "a", mode: 0o600 });
+  await once(log, "open");
+  const running = execa(file, args, { ...common, ...context, stdio: ["ignore", log, log] });
+  log.close();
+  running.nodeChildProcess.unref();
+  const exited = running.then(async (result) => exitOf(result, await newOutput()));
+  const process = await identifyStarted(file, running.pid, exited);
+  write({ digest, command: { file, args }, process });
+  return { process, exited, end: (patienceMs) => endGroup(process, patienceMs) };
+}
+
+/** Returns the process that a previous head has left running, and the digest that it was started with. */
+function findSurvivor(survival: Survival): { child: Child; digest: string | undefined } | undefined {
+  const record = readRecord(survival.record);
+  const process = survival.findUnrecorded?.() ?? (record && recordedProcess(record));
+  if (process === undefined) return undefined;
+  // Only the parent of a process is notified of its exit.
+  const poll = async (): Child["exited"] => {
+    while (isRunning(process)) await sleep(pollMs, undefined, { ref: false });
+    return { status: "exit status unknown because a previous head process started it", output: "" };
+  };
+  const child: Child = { process, exited: poll(), end: (patienceMs) => endGroup(process, patienceMs) };
+  return { child, digest: record?.digest };
+}
+
+function forgetSurvivor({ record }: Survival): void {
+  rmSync(record, { force: true });
+}
+
+/** Returns the record of a program that no head has stopped. Its process may be gone, as after a power cut. */
+export function readRecord(record: string): ChildRecord | undefined {
+  return recordSchema.safeParse(readJson(record)).data;
+}
+
+function recordedProcess({ command, process }: ChildRecord): ProcessIdentity | undefined {
+  if (process === undefined) return processesOf(command)[0];
+  // After a reboot, another process can have the same PID and start time.
+  return isRunning(process) && runsCommand(process.pid, command) ? process : undefined;
+}
+
+/** Returns a function that reads the end of what is appended to a log from now on. */
+export function followLog(file: string): () => Promise<string> {
+  const size = (): number => statSync(file, { throwIfNoEntry: false })?.size ?? 0;
+  const offset = size();
+  const read = async (): Promise<string> =>
+    text(createReadStream(file, { start: Math.max(offset, size() - keptOutputBytes) }));
+  return () => read().catch(() => "");
+}
+
+async function identifyStarted(
+  file: string,
+  pid: number | undefined,
+  exited: Child["exited"],
+): Promise<ProcessIdentity> {
+  if (pid === undefined) throw new AppError("environment", `cannot start ${file}: ${(await exited).status}`);
+  // A process that has already exited gets an identity that matches no other.
+  return identify(pid) ?? { pid, startTicks: -1 };
+}
+
+function exitOf({ exitCode, signal, shortMessage }: Result, output: string): Awaited<Child["exited"]> {
+  if (exitCode !== undefined) return { status: `exit status ${exitCode}`, output };
+  return { status: signal === undefined ? String(shortMessage) : `killed by ${signal}`, output: "" };
+}

@@ -1,0 +1,36 @@
+import { execFileSync } from "node:child_process";
+import { cpSync, existsSync, mkdirSync, realpathSync, symlinkSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+
+/** Like the real one, it stays in the foreground, listens on Slurm's port, and exits if the configuration has an unknown key. */
+const slurmctld = `#!/bin/sh
+if grep -q ^NoSuchKey= /etc/slurm/slurm.conf; then
+  echo "slurmctld: fatal: Unable to process configuration file" >&2
+  exit 1
+fi
+exec httpd -f -p 6817
+`;
+
+/** Creates a tree in which BusyBox stands in for Slurm, because an image with Slurm takes minutes to build. Returns `root`. */
+export function slurmStandIn(root: string): string {
+  if (existsSync(root)) return root;
+  const busybox = "/bin/busybox";
+  const libraries = execFileSync("ldd", [busybox], { encoding: "utf8" }).match(/\/\S+/g) ?? [];
+  for (const file of [busybox, ...libraries]) cpSync(realpathSync(file), join(root, file));
+  for (const applet of ["sh", "cat", "ln", "grep", "httpd"])
+    symlinkSync("busybox", join(root, "bin", applet));
+  const loader = libraries.find((file) => file.includes("/ld-")) ?? "";
+  cpSync(realpathSync(loader), join(root, "usr/lib", loader.split("/").at(-1) ?? ""));
+  const files = {
+    "usr/sbin/munged": "#!/bin/sh\n",
+    "usr/sbin/slurmctld": slurmctld,
+    "usr/lib/slurm/auth_munge.so": "",
+    "etc/passwd": "root:x:0:0::/:/bin/sh\n",
+  };
+  for (const [name, content] of Object.entries(files)) {
+    mkdirSync(dirname(join(root, name)), { recursive: true });
+    writeFileSync(join(root, name), content, { mode: 0o755 });
+  }
+  for (const name of ["proc", "sys", "dev", "run", "tmp"]) mkdirSync(join(root, name));
+  return root;
+}
