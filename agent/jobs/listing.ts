@@ -1,6 +1,7 @@
 import { escapeControls } from "../../common/escape-controls.ts";
 import { foldNames } from "../../common/fold-names.ts";
 import type { Member } from "../../common/membership.ts";
+import { parseJson } from "../../common/parse-json.ts";
 import { formatClockDuration } from "../../common/time.ts";
 import { isMigratableId, type JobRecord } from "./job-record.ts";
 import { frame } from "../local/frames.ts";
@@ -147,12 +148,8 @@ function textOf(value: unknown): string {
 /** A member's answer; undefined where it is none, as of one of another release. */
 function recordsOf(answer: string | undefined): JobRecord[] | undefined {
   if (answer === undefined) return undefined;
-  try {
-    const value: unknown = JSON.parse(answer);
-    return Array.isArray(value) && value.every(isRecord) ? value : undefined;
-  } catch {
-    return undefined;
-  }
+  const value = parseJson(answer);
+  return Array.isArray(value) && value.every(isRecord) ? value : undefined;
 }
 
 function isRecord(value: unknown): value is JobRecord {

@@ -1,15 +1,12 @@
 import { readFileSync, statSync } from "node:fs";
+import { readText } from "../lib/files.ts";
 import type { HeldPlace } from "./host.ts";
 
-/** When a process began, in ticks since boot (proc(5), stat): with its number it is one process and no other. Undefined: there is none. */
+/** Returns the start time of a process in ticks since boot (proc(5)), which distinguishes it from others with its PID. */
 function startOf(pid: number): string | undefined {
-  try {
-    const text = readFileSync(`/proc/${pid}/stat`, "utf8");
-    // The name before may have anything in it.
-    return text.slice(text.lastIndexOf(")") + 2).split(" ")[19];
-  } catch {
-    return undefined;
-  }
+  const text = readText(`/proc/${pid}/stat`);
+  // The command name before these fields can contain spaces and parentheses.
+  return text?.slice(text.lastIndexOf(")") + 2).split(" ")[19];
 }
 
 /** What a process and all that it has started have taken, in KiB, without files (proc(5), status). */

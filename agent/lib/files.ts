@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync, realpathSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { orUndefined } from "../../common/errors.ts";
+import { parseJson } from "../../common/parse-json.ts";
 
 /** Replaces a file atomically with one that only its owner can read. It does not flush, because the agent's files are in RAM. */
 export function replaceFile(file: string, content: string): void {
@@ -23,7 +24,7 @@ export function readText(file: string): string | undefined {
 
 /** Returns the value in a JSON file, or undefined if the file is missing, unreadable or damaged. */
 export function readJson(file: string): unknown {
-  return orUndefined((): unknown => JSON.parse(readFileSync(file, "utf8")));
+  return parseJson(readText(file) ?? "");
 }
 
 /** Returns the sorted names in a directory, or none if it cannot be read. */

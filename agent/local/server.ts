@@ -1,4 +1,5 @@
 import { messageOf } from "../../common/errors.ts";
+import { parseJson } from "../../common/parse-json.ts";
 import { frame } from "./frames.ts";
 import { type LocalConnection, Native } from "./native.ts";
 
@@ -112,10 +113,6 @@ export async function answer(
 }
 
 function parse(payload: Buffer): LocalRequest | undefined {
-  try {
-    const value: unknown = JSON.parse(payload.toString());
-    return typeof value === "object" && value !== null ? (value as LocalRequest) : undefined;
-  } catch {
-    return undefined;
-  }
+  const value = parseJson(payload.toString());
+  return typeof value === "object" && value !== null ? (value as LocalRequest) : undefined;
 }

@@ -1,6 +1,7 @@
 import { constants, readFileSync, writeFileSync } from "node:fs";
 import { open, stat } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
+import { readText } from "../lib/files.ts";
 import type { JobResources, OpenResource, SocketKind } from "./blockers.ts";
 import type { FileIdentity } from "./file-identities.ts";
 import { backgroundReader, type ProcReader } from "./proc-reader.ts";
@@ -42,22 +43,12 @@ export class JobGroup {
 
   /** CPU time of the group, which includes that of earlier jobs in it. */
   cpuSeconds(): number {
-    try {
-      return Number(/^usage_usec (\d+)/m.exec(readFileSync(`${this.path}/cpu.stat`, "utf8"))?.[1]) / 1e6;
-    } catch {
-      return 0;
-    }
+    return Number(/^usage_usec (\d+)/m.exec(readText(`${this.path}/cpu.stat`) ?? "")?.[1] ?? 0) / 1e6;
   }
 
   /** Time in which a process of the group waited for a CPU. 0 if the kernel does not count it. */
   waitedSeconds(): number {
-    try {
-      return (
-        Number(/^some .* total=(\d+)/m.exec(readFileSync(`${this.path}/cpu.pressure`, "utf8"))?.[1]) / 1e6
-      );
-    } catch {
-      return 0;
-    }
+    return Number(/^some .* total=(\d+)/m.exec(readText(`${this.path}/cpu.pressure`) ?? "")?.[1] ?? 0) / 1e6;
   }
 
   /** The memory that a move has to copy. */

@@ -2,6 +2,7 @@ import http from "node:http";
 import { connect } from "node:net";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
+import { parseJson } from "../../common/parse-json.ts";
 import { type Method, parseRouteKey } from "../api/route-key.ts";
 import type { EventRouteKey, JsonRouteKey, RequestArguments, RouteResponse } from "../api/routes.ts";
 import { AppError, errnoOf, type ErrorCode, exitStatusOf } from "../lib/errors.ts";
@@ -197,12 +198,8 @@ function problemOf(response: http.IncomingMessage, body: string): AppError {
 }
 
 function parseObject(body: string): object | undefined {
-  try {
-    const value: unknown = JSON.parse(body);
-    return typeof value === "object" && value !== null ? value : undefined;
-  } catch {
-    return undefined;
-  }
+  const value = parseJson(body);
+  return typeof value === "object" && value !== null ? value : undefined;
 }
 
 /** The `data:` lines of server-sent events (WHATWG HTML, section 9.2); ours carry one line each. */

@@ -1,11 +1,11 @@
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { messageOf, type ValidationError } from "../lib/errors.ts";
 import { endpointsOverlap, type HttpService, parseListen } from "../model/http-service.ts";
-import { readOrEmpty, replaceFile } from "../os/files.ts";
+import { readJson, readOrEmpty, replaceFile } from "../os/files.ts";
 import { readCertificate } from "./certificate.ts";
 import { type Listener, renderConfig } from "./haproxy-config.ts";
 import { checkConfig } from "./haproxy-process.ts";
@@ -97,11 +97,8 @@ export class Listeners {
 
   /** Returns the listeners that HAProxy last loaded. */
   lastGood(): Listener[] {
-    try {
-      return [...(JSON.parse(readFileSync(join(this.#directory, lastGoodFile), "utf8")) as Listener[])];
-    } catch {
-      return []; // nothing was loaded yet
-    }
+    const listeners = readJson(join(this.#directory, lastGoodFile));
+    return Array.isArray(listeners) ? (listeners as Listener[]) : [];
   }
 
   #write(name: string, text: string): void {

@@ -1,6 +1,7 @@
 import { appendFileSync, readFileSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
 import path from "node:path";
 import { z } from "zod";
+import { parseJson } from "../../common/parse-json.ts";
 import { AppError, errnoOf, messageOf, orUndefined } from "../lib/errors.ts";
 import { newerFormatError } from "../lib/newer-format.ts";
 import { type ImageArchitecture, parseArchitecture } from "../model/image-architecture.ts";
@@ -145,7 +146,7 @@ function historyLines(store: string, name: string): (TagMove | undefined)[] {
     .split("\n")
     .filter((line) => line !== "")
     .map((line) => {
-      const value = orUndefined((): unknown => JSON.parse(line));
+      const value = parseJson(line);
       const newer = newerFormatOf(value);
       if (newer !== undefined) throw newerFormatError(file, `format ${newer}`);
       return moveSchema.safeParse(value).data;

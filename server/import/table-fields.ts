@@ -1,3 +1,4 @@
+import { parseJson } from "../../common/parse-json.ts";
 import { readOptionText } from "../dhcp/option-text.ts";
 import { plainValue, readIpv4, readMac } from "../lib/read-address.ts";
 import { loaderKinds, parseLoaderKind } from "../model/arch.ts";
@@ -43,7 +44,7 @@ export function readSharedValues(owner: Owner, values: RowValues, place: Place, 
     else owner.options.set(read.option.code, read.option);
   }
   if (settings !== undefined) {
-    const read = readSettings(parseJsonCell(settings));
+    const read = readSettings(parseJson(settings));
     if ("settings" in read) owner.settings = read.settings;
     else
       reject(
@@ -88,7 +89,7 @@ export function readIdentity(machine: Machine, values: RowValues, draft: Draft):
     else reject("machine ID", "is not 32 hexadecimal digits");
   }
   if (hostKey !== undefined) {
-    machine.sshHostKey = sshHostKeySchema.safeParse(parseJsonCell(hostKey)).data;
+    machine.sshHostKey = sshHostKeySchema.safeParse(parseJson(hostKey)).data;
     if (machine.sshHostKey === undefined)
       reject("SSH host key", "is not a key pair as provision export writes it");
   }
@@ -126,12 +127,4 @@ function readAddresses(machine: Machine, cell: string, draft: Draft): void {
   const parts = text.split(/[\s,;|]+/).filter((part) => part !== "");
   const isList = readIpv4(text).value === undefined && readIpv4(parts[0] ?? "").value !== undefined;
   for (const part of isList ? parts : [text]) draft.addAddress(machine, part, machine.place);
-}
-
-function parseJsonCell(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

@@ -1,8 +1,8 @@
-import { readFileSync } from "node:fs";
 import { z } from "zod";
-import { AppError, orUndefined } from "../lib/errors.ts";
+import { parseJson } from "../../common/parse-json.ts";
+import { AppError } from "../lib/errors.ts";
 import { parseIpv4 } from "../lib/ipv4.ts";
-import { readJson, replaceFile } from "../os/files.ts";
+import { readJson, readOrEmpty, replaceFile } from "../os/files.ts";
 import { hardwareFields } from "./hardware.ts";
 import { type LabPaths, nameFlag } from "./paths.ts";
 
@@ -65,12 +65,7 @@ function wrong(context: z.RefinementCtx, expected: string): never {
 
 /** Undefined when the text is no state of a lab: `lab up` was killed while it wrote the first one. */
 export function parseState(text: string): LabState | undefined {
-  try {
-    const result = state.safeParse(JSON.parse(text));
-    return result.success ? result.data : undefined;
-  } catch {
-    return undefined;
-  }
+  return state.safeParse(parseJson(text)).data;
 }
 
 /** Of a lab that any version of Provision has made. Undefined when nothing can be read. */
@@ -80,7 +75,7 @@ export function readProcesses(file: string): LabProcesses | undefined {
 
 /** Undefined when there is none, or none that can be read. */
 export function readState(file: string): LabState | undefined {
-  return orUndefined(() => parseState(readFileSync(file, "utf8")));
+  return parseState(readOrEmpty(file));
 }
 
 /** @throws AppError("not-found") when no such lab is up */

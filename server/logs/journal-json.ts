@@ -1,3 +1,4 @@
+import { parseJson } from "../../common/parse-json.ts";
 import { clipped } from "../lib/limits.ts";
 import type { JournalEntry } from "../model/node-log.ts";
 
@@ -12,7 +13,7 @@ const maxTimeMs = 253_402_300_799_999;
 
 /** Parses one line of `journalctl --output=json`. Returns undefined if it is not a journal entry. */
 export function parseJournalLine(line: string): ReceivedEntry | undefined {
-  const fields = parseObject(line);
+  const fields = Object(parseJson(line)) as Readonly<Record<string, unknown>>;
   const field = (name: string): string | undefined => textOf(fields[name]);
   const atMs = Math.floor((wholeNumber(field("__REALTIME_TIMESTAMP")) ?? Number.NaN) / 1000);
   if (!(atMs <= maxTimeMs)) return undefined;
@@ -29,14 +30,6 @@ export function parseJournalLine(line: string): ReceivedEntry | undefined {
     message: clipped(field("MESSAGE") ?? "", maxMessageLength),
     ...(/^[\w=;]{1,256}$/.test(cursor) ? { cursor } : {}),
   };
-}
-
-function parseObject(line: string): Readonly<Record<string, unknown>> {
-  try {
-    return Object(JSON.parse(line)) as Record<string, unknown>;
-  } catch {
-    return {};
-  }
 }
 
 /** A value with control characters or invalid UTF-8 is a list of bytes, and a repeated field is a list of values. */

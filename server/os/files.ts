@@ -15,6 +15,7 @@ import {
 } from "node:fs";
 import { open, rename } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { parseJson } from "../../common/parse-json.ts";
 import { errnoOf, orUndefined } from "../lib/errors.ts";
 
 export type Owner = { uid: number; gid: number };
@@ -132,7 +133,7 @@ export function readIfExists(file: string): string | undefined {
 
 /** Returns the value in a JSON file, or undefined if the file is missing, unreadable or damaged. */
 export function readJson(file: string): unknown {
-  return orUndefined((): unknown => JSON.parse(readFileSync(file, "utf8")));
+  return parseJson(readOrEmpty(file));
 }
 
 /** Returns the names in a directory, or none if it cannot be read for any reason. */

@@ -1,3 +1,4 @@
+import { orUndefined } from "../../lib/errors.ts";
 import { type Shape, settingsShape } from "./shape.ts";
 
 /**
@@ -68,11 +69,7 @@ function splitOnce(text: string): [string, string | undefined] {
 }
 
 function unquoted(text: string): string | undefined {
-  try {
-    return String(JSON.parse(text));
-  } catch {
-    return undefined;
-  }
+  return orUndefined(() => String(JSON.parse(text)));
 }
 
 function isSamePath(left: readonly string[], right: readonly string[]): boolean {

@@ -1,3 +1,4 @@
+import { parseJson } from "../../../common/parse-json.ts";
 import { contentText, type FileContent } from "./file-content.ts";
 import type { Shape } from "./shape.ts";
 
@@ -90,12 +91,7 @@ function wordsOf(text: string): string[] {
 
 /** Parses a JSON array or object. Returns undefined for any other text. */
 function jsonOf(text: string): unknown {
-  if (!/^\s*[[{]/.test(text)) return undefined;
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+  return /^\s*[[{]/.test(text) ? parseJson(text) : undefined;
 }
 
 function readRoute(text: string): object | string {
