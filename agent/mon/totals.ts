@@ -1,3 +1,4 @@
+import { sum } from "../../common/sum.ts";
 import { loadOf, type NodeSample, type Sample } from "./sample.ts";
 
 /** The cluster in a few figures. Loads are of nodes that are up. */
@@ -77,10 +78,6 @@ function balanceOf(loads: readonly number[]): Totals["balance"] {
  */
 export function staleAfterMs({ medianAgeMs }: Totals): number {
   return Math.min(10_000, Math.max(2000, 4 * medianAgeMs));
-}
-
-function sum(values: readonly number[]): number {
-  return values.reduce((total, value) => total + value, 0);
 }
 
 function mean(values: readonly number[]): number {

@@ -1,3 +1,4 @@
+import { sum } from "../../common/sum.ts";
 import type { NodeUsage } from "./batch-load.ts";
 
 /** A healthy backend that is not drained. */
@@ -69,8 +70,4 @@ function chooseExcluded(
     capacity = remaining;
   }
   return excluded;
-}
-
-function sum(values: readonly number[]): number {
-  return values.reduce((total, value) => total + value, 0);
 }

@@ -4,6 +4,7 @@ import { execa } from "execa";
 import { AppError, errnoOf, notInstalled } from "../lib/errors.ts";
 import { shellQuoted } from "../lib/shell-quote.ts";
 import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
+import { signalGroup } from "../os/processes.ts";
 import { commonImageFiles } from "../paths.ts";
 import { type ImageDefinition, customizeScript } from "./definition.ts";
 import { emulationPrefix } from "./emulation.ts";
@@ -58,8 +59,8 @@ export async function runMmdebstrap(run: MmdebstrapRun): Promise<void> {
   });
   let killTimer: NodeJS.Timeout | undefined;
   const stop = (): void => {
-    endGroup(child.pid, "SIGTERM");
-    killTimer = setTimeout(() => endGroup(child.pid, "SIGKILL"), endTimeoutMs);
+    signalGroup(child.pid, "SIGTERM");
+    killTimer = setTimeout(() => signalGroup(child.pid, "SIGKILL"), endTimeoutMs);
   };
   run.signal.addEventListener("abort", stop, { once: true });
   if (run.signal.aborted) stop();
@@ -165,15 +166,6 @@ function failure(
     ),
     { hint: [...(hint === undefined ? [] : [hint]), `see the full output in ${run.logFile}`].join("; ") },
   );
-}
-
-function endGroup(pid: number | undefined, signal: "SIGTERM" | "SIGKILL"): void {
-  if (pid === undefined) return;
-  try {
-    process.kill(-pid, signal);
-  } catch {
-    // It has ended already.
-  }
 }
 
 function closed(log: WriteStream): Promise<void> {

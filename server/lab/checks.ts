@@ -1,4 +1,5 @@
 import { existsSync, readFileSync } from "node:fs";
+import { sum } from "../../common/sum.ts";
 import { AppError, type ValidationError } from "../lib/errors.ts";
 import { hostArchitecture, type ImageArchitecture, imageArchitectures } from "../model/image-architecture.ts";
 import { imageNameOf } from "../model/image-reference.ts";
@@ -52,10 +53,6 @@ const qemuMiB = 100;
 /** What machines of so much memory take of this one's, with the head. */
 export function neededMiB(machines: readonly number[]): number {
   return headMiB + sum(machines) + machines.length * (codeBufferMiB + qemuMiB);
-}
-
-function sum(numbers: readonly number[]): number {
-  return numbers.reduce((total, number) => total + number, 0);
 }
 
 const programs: readonly { name: string; debianPackage: string }[] = [

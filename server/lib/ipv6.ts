@@ -31,12 +31,6 @@ export function ipv6FromBytes(bytes: Uint8Array): Ipv6 {
   return formatGroups(groups);
 }
 
-/** Reads `fd77::/64`; undefined unless it is the lowest address of a network of 64 bits. */
-export function parseIpv6Prefix(text: string): Ipv6Prefix | undefined {
-  const base = text.endsWith("/64") ? parseIpv6(text.slice(0, -3)) : undefined;
-  return base === undefined || ipv6ToBytes(base).subarray(8).some(Boolean) ? undefined : { base, bits: 64 };
-}
-
 /** The network of 64 bits that an address is in. */
 export function prefixOf(ip: Ipv6): Ipv6Prefix {
   const bytes = ipv6ToBytes(ip);

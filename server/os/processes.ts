@@ -3,7 +3,7 @@ import { createWriteStream, existsSync, readdirSync, statSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
-import { AppError, messageOf } from "../lib/errors.ts";
+import { AppError, messageOf, notInstalled, orUndefined } from "../lib/errors.ts";
 import { readOrEmpty } from "./files.ts";
 
 /** Identifies a process by PID and start time, because PIDs are reused. */
@@ -86,11 +86,12 @@ export async function endProcesses(processes: readonly ProcessIdentity[], patien
 export async function endGroup(leader: ProcessIdentity, patienceMs: number): Promise<void> {
   if (!isRunning(leader)) return;
   await endProcesses([leader], patienceMs);
-  try {
-    process.kill(-leader.pid, "SIGKILL");
-  } catch {
-    // No member is left.
-  }
+  signalGroup(leader.pid, "SIGKILL");
+}
+
+/** Sends a signal to a process group. Does nothing if its leader did not start, or if no member is left. */
+export function signalGroup(leaderPid: number | undefined, signal: NodeJS.Signals): void {
+  if (leaderPid !== undefined) orUndefined(() => process.kill(-leaderPid, signal));
 }
 
 /**
@@ -148,7 +149,7 @@ export function findProgram(name: string, searchPath: string): string | undefine
 export function requireProgram(name: string, debianPackage: string, searchPath: string): string {
   const file = findProgram(name, searchPath);
   if (file !== undefined) return file;
-  throw new AppError("environment", `${name} is not installed`, { hint: `apt-get install ${debianPackage}` });
+  throw notInstalled(name, debianPackage);
 }
 
 /** Returns the last lines of a text file, or an empty string if it cannot be read. */

@@ -399,6 +399,25 @@ test("only server/paths.ts locates installed files", () => {
   );
 });
 
+test("the shared mechanisms that CONTRIBUTING.md lists are not written again", () => {
+  const copies = [
+    { pattern: /\brename(?:Sync)?\(`[^`]*\.new`/, use: "replaceFile" },
+    { pattern: /\brename(?:Sync)?\([^\n]*\.1`/, use: "rotateLog", home: "server/os/files.ts" },
+    {
+      pattern: /([\w.#]+) = \1\s*\.then\(|= \w+\.catch\(\(\) => undefined\);/,
+      use: "pLimit(1) or serial()",
+      home: "agent/lib/serial.ts",
+    },
+    { pattern: /instanceof Error \? \w+\.message : String\(/, use: "messageOf", home: "common/errors.ts" },
+  ];
+  const violations = sources.flatMap(({ file, code }) =>
+    copies
+      .filter(({ pattern, home }) => file !== home && pattern.test(code))
+      .map(({ use }) => `${file}: use ${use}`),
+  );
+  assert.deepEqual(violations, []);
+});
+
 test("there are no barrel files, catch-all files or deeply nested folders", () => {
   const violations = sources.flatMap(({ file, code }) => [
     ...(/^export \* from/m.test(code) ? [`${file} is a barrel`] : []),

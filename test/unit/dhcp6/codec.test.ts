@@ -13,7 +13,7 @@ import { messageTypes, type Option6, type Packet6 } from "../../../server/dhcp6/
 import { throughRelays } from "../../../server/dhcp6/relay.ts";
 import { decodeSolicitation, encodeAdvertisement } from "../../../server/dhcp6/router-discovery.ts";
 import { DecodeError } from "../../../server/lib/errors.ts";
-import { type Ipv6, ipv6FromBytes, parseIpv6Prefix } from "../../../server/lib/ipv6.ts";
+import { type Ipv6, ipv6FromBytes, prefixOf } from "../../../server/lib/ipv6.ts";
 import type { Mac } from "../../../server/lib/mac.ts";
 import { message6, solicit } from "./scene.ts";
 
@@ -123,7 +123,7 @@ test("more relays than the RFC allows are refused", () => {
 test("an advertisement as RFC 4861 draws it", () => {
   const bytes = encodeAdvertisement({
     mac: "52:54:00:12:34:56" as Mac,
-    prefix: parseIpv6Prefix("fd77::/64"),
+    prefix: prefixOf("fd77::" as Ipv6),
   });
   assert.equal(
     Buffer.from(bytes).toString("hex"),

@@ -4,7 +4,7 @@ import { fc } from "../../support/fast-check.ts";
 import { addressFor } from "../../../server/dhcp6/addresses.ts";
 import { answerSolicitation } from "../../../server/dhcp6/router-discovery.ts";
 import { type Message6, optionCodes } from "../../../server/dhcp6/packet.ts";
-import { ipv6ToBytes, type Ipv6, parseIpv6Prefix, prefixOf } from "../../../server/lib/ipv6.ts";
+import { type Ipv6, ipv6ToBytes, prefixOf } from "../../../server/lib/ipv6.ts";
 import { macFromBytes, type Mac } from "../../../server/lib/mac.ts";
 import { directoryOf, nodeOf } from "../../support/dhcp-scene.ts";
 import {
@@ -141,8 +141,7 @@ test("a second association of one port gets none", () => {
 });
 
 test("no two ports ever have one address, and each has the network's", () => {
-  const prefix = parseIpv6Prefix("fd77::/64");
-  assert.ok(prefix);
+  const prefix = prefixOf("fd77::" as Ipv6);
   const mac = fc
     .uint8Array({ minLength: 6, maxLength: 6 })
     .map((bytes) => macFromBytes(bytes.with(0, (bytes[0] ?? 0) & 0xfe).with(5, 7)) ?? clientMac);
@@ -168,7 +167,7 @@ test("who looks for a router: everybody on a wire of ours; else our own nodes, a
   const base = { directory: directoryOf([node]), mac: "02:00:00:00:00:01" as Mac };
   const link = "fe80::5054:ff:fe12:3456" as Ipv6;
   const stranger = "fe80::5054:ff:fe99:9999" as Ipv6;
-  const prefix = parseIpv6Prefix("fd77::/64");
+  const prefix = prefixOf("fd77::" as Ipv6);
   assert.equal(answerSolicitation("::" as Ipv6, undefined, { ...base, prefix })?.to, "ff02::1");
   assert.equal(answerSolicitation(stranger, undefined, { ...base, prefix })?.to, stranger);
   assert.equal(answerSolicitation(link, undefined, { ...base, prefix: undefined })?.to, link);

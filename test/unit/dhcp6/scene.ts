@@ -10,7 +10,7 @@ import {
   type Packet6,
 } from "../../../server/dhcp6/packet.ts";
 import type { Site6, View6 } from "../../../server/dhcp6/site.ts";
-import { type Ipv6, parseIpv6Prefix } from "../../../server/lib/ipv6.ts";
+import { type Ipv6, prefixOf } from "../../../server/lib/ipv6.ts";
 import { hyphenated, macToBytes, type Mac } from "../../../server/lib/mac.ts";
 import type { ClusterNode } from "../../../server/model/node.ts";
 import { UuidSightings } from "../../../server/model/uuid-sightings.ts";
@@ -71,7 +71,7 @@ export class Scene6 {
     this.view = {
       site: {
         duid: headDuid,
-        prefix: parseIpv6Prefix("fd77::/64") ?? { base: "::" as Ipv6, bits: 64 },
+        prefix: prefixOf("fd77::" as Ipv6),
         leaseSeconds: 3600,
         domain: "rack.test",
         dns: [],

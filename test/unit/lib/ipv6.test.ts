@@ -2,14 +2,7 @@ import assert from "node:assert/strict";
 import { isIPv6 } from "node:net";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
-import {
-  ipv6FromBytes,
-  ipv6ToBytes,
-  isLinkLocal,
-  parseIpv6,
-  parseIpv6Prefix,
-  prefixOf,
-} from "../../../server/lib/ipv6.ts";
+import { ipv6FromBytes, ipv6ToBytes, isLinkLocal, parseIpv6, prefixOf } from "../../../server/lib/ipv6.ts";
 
 test("addresses are written as RFC 5952 says", () => {
   const written: Record<string, string | undefined> = {
@@ -57,9 +50,6 @@ test("what is read is what Node takes for an address, but for zones and the empt
 });
 
 test("a prefix is the lowest address of 64 bits", () => {
-  assert.deepEqual(parseIpv6Prefix("fd77:0:0:1::/64"), { base: "fd77:0:0:1::", bits: 64 });
-  for (const text of ["fd77::1/64", "fd77::/63", "fd77::", "10.0.1.0/24"])
-    assert.equal(parseIpv6Prefix(text), undefined, text);
   const ip = parseIpv6("fd77::aaaa:1");
   assert.ok(ip);
   assert.equal(prefixOf(ip).base, "fd77::");

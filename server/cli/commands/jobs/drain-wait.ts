@@ -2,6 +2,7 @@ import { type Command, InvalidArgumentError } from "commander";
 import { foldNames } from "../../../../common/fold-names.ts";
 import { slurmJobsText } from "../../../model/job-rules.ts";
 import type { JobStatusResponse } from "../../../model/responses/jobs.ts";
+import { pause } from "../../../os/timers.ts";
 import type { HeadClient } from "../../client.ts";
 import type { Run } from "../../run.ts";
 
@@ -70,20 +71,6 @@ export async function followJobStatus(
       else terminal.progress.show(line.slice(0, terminal.progress.width));
     }
     shown = line;
-    await pause(Math.min(lookEveryMs, endMs - Date.now()), signal);
+    await pause(Math.max(0, Math.min(lookEveryMs, endMs - Date.now())), signal);
   }
-}
-
-/** Until then or the abort of the signal, whichever comes first. */
-function pause(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) return resolve();
-    const over = (): void => {
-      clearTimeout(timer);
-      signal.removeEventListener("abort", over);
-      resolve();
-    };
-    const timer = setTimeout(over, Math.max(0, ms));
-    signal.addEventListener("abort", over);
-  });
 }
