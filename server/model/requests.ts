@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { imageArchitectures } from "./image-architecture.ts";
+import { priorityNames } from "./node-log.ts";
 import { powerChanges } from "./power.ts";
 
 // These schemas check only the shape of a request. The use cases validate the values and report all errors together.
@@ -85,7 +86,6 @@ const confirmed = {
 };
 
 export const applySchema = planRequestSchema.extend(confirmed);
-export type ApplyRequest = z.output<typeof applySchema>;
 
 export const rollbackSchema = z.strictObject({
   to: z
@@ -96,6 +96,19 @@ export const rollbackSchema = z.strictObject({
   dryRun,
 });
 export type RollbackRequest = z.output<typeof rollbackSchema>;
+
+export const logFilterSchema = z.strictObject({
+  range: z.string().min(1).describe("A node, or a range of nodes."),
+  unit: z.string().optional().describe("Only the entries of this systemd unit. `ssh` means `ssh.service`."),
+  priority: z.enum(priorityNames).optional().describe("Only entries of this level or a more severe one."),
+});
+export type LogFilter = z.output<typeof logFilterSchema>;
+
+export const logQuerySchema = logFilterSchema.extend({
+  limit: z.int().min(0).max(100_000).optional().describe("The maximum number of entries. Default: 100."),
+  boot: z.int().max(0).optional().describe("Only one boot: 0 is the latest, -1 the one before it."),
+});
+export type LogQuery = z.output<typeof logQuerySchema> & { limit: number };
 
 export const actionReportSchema = z.strictObject({
   summary: text.min(1).describe("What was done, in one line."),

@@ -1,5 +1,6 @@
 import { AppError } from "../lib/errors.ts";
-import { type JournalEntry, type LogFilter, type LogQuery, priorityNames } from "../model/node-log.ts";
+import { type JournalEntry, priorityNames } from "../model/node-log.ts";
+import type { LogFilter, LogQuery } from "../model/requests.ts";
 import type { LogEntryResponse } from "../model/responses/logs.ts";
 import { nodesOfRange } from "../model/node-lookup.ts";
 import type { ClusterNode } from "../model/node.ts";

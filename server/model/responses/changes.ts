@@ -47,7 +47,6 @@ export const changeResultSchema = named("ChangeResult", "The result of a change 
 export type ChangeResult = z.output<typeof changeResultSchema>;
 
 export const clusterSchema = z.strictObject({ text: text.describe("The inventory as a cluster file.") });
-export type ClusterResponse = z.output<typeof clusterSchema>;
 
 export const planSchema = named("Plan", "The changes that lead to a cluster file or an earlier state.", {
   hash: text.describe("Identifies this plan. Pass it as `plan` to apply exactly these changes."),
@@ -74,7 +73,6 @@ export const historyEntrySchema = named("HistoryEntry", "A change to the invento
 export type HistoryEntryResponse = z.output<typeof historyEntrySchema>;
 
 export const historySchema = z.strictObject({ changes: list(historyEntrySchema) });
-export type HistoryResponse = z.output<typeof historySchema>;
 
 export const actionSchema = named("Action", "An action on nodes or images, such as a drain or a build.", {
   sequence: number.describe("Increases with each action. It is unrelated to the numbers of changes."),

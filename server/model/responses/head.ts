@@ -71,7 +71,6 @@ export const checkSchema = z.strictObject({
   ),
   problems: storedProblems.exactOptional().describe("Data that is damaged, unwritable or too new."),
 });
-export type CheckResponse = z.output<typeof checkSchema>;
 
 export const snapshotSchema = z.strictObject({
   file: text.describe("The path on the head of a copy of the database, which includes secrets."),

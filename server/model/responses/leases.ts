@@ -31,4 +31,3 @@ export const discoveredMachineSchema = named("DiscoveredMachine", "An unknown ma
 export type DiscoveredMachineResponse = z.output<typeof discoveredMachineSchema>;
 
 export const discoveredSchema = z.strictObject({ machines: list(discoveredMachineSchema) });
-export type DiscoveredResponse = z.output<typeof discoveredSchema>;

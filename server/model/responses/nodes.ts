@@ -122,4 +122,3 @@ export const groupSchema = named("Group", "A group, with the values that its mem
 export type GroupResponse = z.output<typeof groupSchema>;
 
 export const groupsSchema = z.strictObject({ groups: list(groupSchema) });
-export type GroupsResponse = z.output<typeof groupsSchema>;
