@@ -1,7 +1,6 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { AppError, messageOf } from "../lib/errors.ts";
-import { runRecorded } from "../model/action.ts";
 import type { ActionReport } from "../model/requests.ts";
 import { databaseFile } from "../store/state-files.ts";
 import { withHead } from "./head.ts";
@@ -25,18 +24,4 @@ export async function recordAction(run: Run, report: ActionReport, store?: strin
     if (error instanceof AppError && error.code === "forbidden") return;
     run.terminal.err(`provision: warning: cannot record this action in the history: ${messageOf(error)}`);
   }
-}
-
-/** Runs `work`, which adds a version to the image store, and records that version or the failure. */
-export function recordedImage<Result extends { version: { name: string; version: string } | undefined }>(
-  run: Run,
-  { verb, name, tag, store }: { verb: string; name: string; tag: string; store: string },
-  work: () => Promise<Result>,
-): Promise<Result> {
-  return runRecorded(
-    `${verb} ${name}`,
-    work,
-    ({ version }) => version && { summary: `${verb} ${version.name}@${version.version} and tag it ${tag}` },
-    (report) => recordAction(run, report, store),
-  );
 }

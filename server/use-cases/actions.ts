@@ -1,5 +1,5 @@
 import { systemClock } from "../lib/clock.ts";
-import { runRecorded } from "../model/action.ts";
+import { AppError, type ErrorCode, messageOf } from "../lib/errors.ts";
 import { namesText } from "../model/names-text.ts";
 import type * as requests from "../model/requests.ts";
 import type { ActionReport } from "../model/requests.ts";
@@ -29,6 +29,9 @@ type NodeResult = { name: string; error?: string };
 
 /** The power requests of one user that share an entry. `sequence` resolves when that entry exists. */
 type Series = { key: string; nodes: Map<string, NodeResult>; lastAtMs: number; sequence?: Promise<number> };
+
+/** These errors mean that a use case has refused the request before it changed anything. */
+const refusals: ReadonlySet<ErrorCode> = new Set(["invalid", "not-found", "conflict", "forbidden"]);
 
 /** A series ends after a pause that is longer than the time limit of a BMC. */
 const seriesPauseMs = 120_000;
@@ -117,6 +120,7 @@ export class ActionUseCases {
     return this.#run("remove unused image versions", request, author, work, imageReport("remove"));
   }
 
+  /** Runs `work`. `describe` returns undefined for a result that changed nothing. If `work` fails, `attempt` is recorded. */
   async #run<Result>(
     attempt: string,
     { dryRun }: { dryRun?: boolean },
@@ -125,9 +129,18 @@ export class ActionUseCases {
     describe: (result: Result) => ActionReport | undefined = () => ({ summary: attempt }),
   ): Promise<Result> {
     if (dryRun === true) return await work();
-    return await runRecorded(attempt, work, describe, (report) =>
-      this.record(report, author).catch(keepResult),
-    );
+    let report: ActionReport | undefined;
+    try {
+      const result = await work();
+      report = describe(result);
+      return result;
+    } catch (error) {
+      if (!(error instanceof AppError && refusals.has(error.code)))
+        report = { summary: attempt, error: messageOf(error) };
+      throw error;
+    } finally {
+      if (report !== undefined) await this.record(report, author).catch(keepResult);
+    }
   }
 
   async #addToSeries(verb: string, nodes: readonly NodeResult[], author: Author): Promise<void> {

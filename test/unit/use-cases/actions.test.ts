@@ -3,10 +3,11 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { userInfo } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { recordedImage } from "../../../server/cli/local-action.ts";
+import { createVersion } from "../../../server/cli/commands/images/new-version.ts";
 import { Run } from "../../../server/cli/run.ts";
 import type { Core } from "../../../server/head/core.ts";
 import { AppError } from "../../../server/lib/errors.ts";
+import type { ImageVersion } from "../../../server/model/image.ts";
 import type { ActionResponse } from "../../../server/model/responses/changes.ts";
 import { ActionUseCases } from "../../../server/use-cases/actions.ts";
 import { writeImageVersions } from "../../support/image-versions.ts";
@@ -138,18 +139,21 @@ test("a build is recorded with the sudo user when no head runs, also if Ctrl-C c
   };
   const run = new Run(context, { config }, "build-image");
   const image = { verb: "build", name: "work", tag: "canary", store: join(directory, "images") };
-  const build = async () => ({ version: { name: "work", version: "20260101-aaaaaaaa" } });
-  await recordedImage(run, image, build);
+  const build = async () => ({ version: { name: "work", version: "20260101-aaaaaaaa" } as ImageVersion });
+  await createVersion(run, image, build);
   assert.ok(!existsSync(run.config().stateDirectory), "recording creates no cluster");
 
   await provisionInProcess(["add-node", "n1", "--config", config]);
-  await recordedImage(run, image, build);
-  await recordedImage(run, { ...image, store: "/another/store" }, build);
+  await createVersion(run, image, build);
+  await createVersion(run, { ...image, store: "/another/store" }, build);
   const interrupted = new AppError("unavailable", "interrupted \u001B[2J\noutput of the build");
-  await assert.rejects(
-    recordedImage(run, image, () => Promise.reject(interrupted)),
-    interrupted,
-  );
+  const refused = createVersion(run, image, () => Promise.reject(new Error("another build is running")));
+  await assert.rejects(refused);
+  const cancelled = createVersion(run, image, async ({ onProgress }) => {
+    onProgress({ phase: "installing", percent: 5 });
+    throw interrupted;
+  });
+  await assert.rejects(cancelled, interrupted);
   assert.deepEqual(
     (await actionsOf(config)).map(({ user, command, summary, error }) => [user, command, summary, error]),
     [
@@ -158,10 +162,10 @@ test("a build is recorded with the sudo user when no head runs, also if Ctrl-C c
     ],
   );
   assert.ok(!(await provisionInProcess(["history", "--config", config])).stdout.includes("\u001B"));
-  assert.equal(printed, "");
+  assert.doesNotMatch(printed, /warning/);
 
   writeFileSync(join(run.config().stateDirectory, "provision.db"), "damaged");
-  await recordedImage(run, image, build);
+  await createVersion(run, image, build);
   assert.match(printed, /warning: cannot record this action/);
 });
 

@@ -5,7 +5,6 @@ import type { BuildResult } from "../../../image/build.ts";
 import { baseError, resolveBase } from "../../../image/edit/container-reference.ts";
 import type { BuildRequest } from "../../../image/recipe.ts";
 import { isPackageName, packageFileFormat } from "../../../image/edit/package-names.ts";
-import { systemClock } from "../../../lib/clock.ts";
 import { AppError } from "../../../lib/errors.ts";
 import { act, collectList, type CommandText, define } from "../../define.ts";
 import { formatDuration } from "../../../../common/time.ts";
@@ -16,8 +15,7 @@ import {
   flagSettings,
   type NodeImageSettings,
 } from "./node-image-flags.ts";
-import { recordedImage } from "../../local-action.ts";
-import { createProgressReport } from "../../output/progress.ts";
+import { createVersion } from "./new-version.ts";
 import type { Run, CliContext } from "../../run.ts";
 
 const text: CommandText = {
@@ -88,9 +86,7 @@ export function addBuildImage(program: Command, context: CliContext): void {
       force: run.options.force === true,
     };
     const result =
-      run.options.dryRun === true
-        ? await plan(request, settings)
-        : await recordedImage(run, { ...settings, verb: "build", name }, () => build(run, request, settings));
+      run.options.dryRun === true ? await plan(request, settings) : await build(run, request, settings);
     if (run.options.json === true) run.json(result);
     else run.terminal.out(describe(name, settings.tag, result, run.options.dryRun === true));
   });
@@ -123,28 +119,16 @@ function requestOf({ options }: Run<Options>, name: string): BuildRequest {
 
 type Settings = NodeImageSettings & { siteDirectory: string; force: boolean };
 
-async function build(
-  run: Run<Options>,
-  request: BuildRequest,
-  settings: Settings,
-): Promise<BuildResult & Outcome> {
+async function build(run: Run<Options>, request: BuildRequest, settings: Settings): Promise<Outcome> {
   const { buildRequested } = await import("../../../image/build-recipe.ts");
-  const report = createProgressReport(run.terminal, systemClock);
-  const timer = setInterval(report.tick, 1000);
   const startedAtMs = Date.now();
   const notes: string[] = [];
   try {
-    const result = await buildRequested(request, {
-      ...settings,
-      onProgress: report.update,
-      onNote: (note) => notes.push(note),
-      signal: run.context.interrupt(),
-      log: run.log(),
-    });
+    const result = await createVersion(run, { ...settings, verb: "build", name: request.name }, (controls) =>
+      buildRequested(request, { ...settings, ...controls, onNote: (note) => notes.push(note) }),
+    );
     return { ...result, durationMs: Date.now() - startedAtMs };
   } finally {
-    clearInterval(timer);
-    report.end();
     for (const note of notes) run.terminal.err(`provision: note: ${note}`);
   }
 }

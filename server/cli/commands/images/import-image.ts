@@ -1,12 +1,10 @@
 import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
-import { systemClock } from "../../../lib/clock.ts";
 import { AppError } from "../../../lib/errors.ts";
 import { isImageName } from "../../../model/image-reference.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { addNodeImageFlags, type NodeImageFlags, nodeImageSettings } from "./node-image-flags.ts";
-import { recordedImage } from "../../local-action.ts";
-import { createProgressReport } from "../../output/progress.ts";
+import { createVersion } from "./new-version.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
@@ -65,33 +63,16 @@ export function addImportImage(program: Command, context: CliContext): void {
       return;
     }
     const { importImage } = await import("../../../image/import.ts");
-    const report = createProgressReport(run.terminal, systemClock);
-    const timer = setInterval(report.tick, 1000);
-    try {
-      const signal = run.context.interrupt();
-      const log = run.log();
-      const notes: string[] = [];
-      const { version } = await recordedImage(run, { ...settings, verb: "import", name }, async () => ({
-        version: await importImage({
-          ...settings,
-          name,
-          source,
-          onProgress: report.update,
-          onNote: (note) => notes.push(note),
-          signal,
-          log,
-        }),
-      }));
-      report.end();
-      if (run.options.json === true) run.json({ version, notes });
-      else {
-        const { name: image, version: made, bytes } = version;
-        run.terminal.out(`imported ${image}@${made} (${formatBytes(bytes)}) and tagged it ${settings.tag}`);
-        for (const note of notes) run.terminal.err(`provision: note: ${note}`);
-      }
-    } finally {
-      clearInterval(timer);
-      report.end();
+    const notes: string[] = [];
+    const onNote = (note: string) => notes.push(note);
+    const { version } = await createVersion(run, { ...settings, verb: "import", name }, async (controls) => ({
+      version: await importImage({ ...settings, ...controls, name, source, onNote }),
+    }));
+    if (run.options.json === true) run.json({ version, notes });
+    else {
+      const { name: image, version: made, bytes } = version;
+      run.terminal.out(`imported ${image}@${made} (${formatBytes(bytes)}) and tagged it ${settings.tag}`);
+      for (const note of notes) run.terminal.err(`provision: note: ${note}`);
     }
   });
 }

@@ -4,7 +4,7 @@ import { AppError } from "../../../lib/errors.ts";
 import { imageNameOf } from "../../../model/image-reference.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { addNodeImageFlags, type NodeImageFlags, nodeImageSettings } from "./node-image-flags.ts";
-import { recordedImage } from "../../local-action.ts";
+import { createVersion } from "./new-version.ts";
 import { usageError } from "../../output/problem.ts";
 import type { CliContext } from "../../run.ts";
 
@@ -67,19 +67,20 @@ export function addShellImage(program: Command, context: CliContext): void {
       throw usageError("", "cannot ask whether to save the changes: not running in a terminal", "--yes");
     }
     const { shellImage } = await import("../../../image/edit/shell.ts");
-    const { version } = await recordedImage(run, { ...settings, verb: "edit", name: full }, async () => ({
-      version: await shellImage({
-        ...settings,
-        image,
-        terminal: terminal.interactive,
-        output: json && !terminal.interactive ? "stderr" : "stdout",
-        onProgress: ({ phase }) => terminal.err(`provision: ${phase}`),
-        signal: run.context.interrupt(),
-        log: run.log(),
-        confirm: async () =>
-          yes || (await ask(imageNameOf(reference), settings.tag, run.context.interrupt())),
-      }),
-    }));
+    const options = {
+      ...settings,
+      image,
+      terminal: terminal.interactive,
+      output: json && !terminal.interactive ? ("stderr" as const) : ("stdout" as const),
+      confirm: async () => yes || (await ask(imageNameOf(reference), settings.tag, run.context.interrupt())),
+    };
+    const { version } = await createVersion(
+      run,
+      { ...settings, verb: "edit", name: full },
+      async (controls) => ({ version: await shellImage({ ...options, ...controls }) }),
+      // A line that is redrawn would disturb the shell.
+      { update: ({ phase }) => terminal.err(`provision: ${phase}`), tick: () => {}, end: () => {} },
+    );
     if (json) run.json({ version: version ?? null });
     else if (version === undefined) terminal.out("changes discarded");
     else

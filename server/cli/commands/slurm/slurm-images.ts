@@ -2,15 +2,13 @@ import { buildRequested } from "../../../image/build-recipe.ts";
 import { findDefinition } from "../../../image/find-definition.ts";
 import type { BuildRequest } from "../../../image/recipe.ts";
 import { createImageCatalog, manifestOf } from "../../../image/versions.ts";
-import { systemClock } from "../../../lib/clock.ts";
 import { AppError } from "../../../lib/errors.ts";
 import { hostArchitecture, type ImageArchitecture } from "../../../model/image-architecture.ts";
 import { currentTag, parseReference } from "../../../model/image-reference.ts";
 import type { SlurmImage } from "../../../model/responses/slurm.ts";
 import { imageDefinitions } from "../../../paths.ts";
 import { slurmPackagesAmong } from "../../../slurm/installation.ts";
-import { recordedImage } from "../../local-action.ts";
-import { createProgressReport } from "../../output/progress.ts";
+import { createVersion } from "../images/new-version.ts";
 import type { Run } from "../../run.ts";
 import { siteDefinitionsOf } from "../images/image-store.ts";
 import { flagSettings } from "../images/node-image-flags.ts";
@@ -103,24 +101,9 @@ export async function runBuilds(run: Run, builds: readonly ImageBuild[]): Promis
     const { tag, architecture, request } = build;
     if (!json) run.terminal.out(describe(build, dryRun));
     if (dryRun) continue;
-    const report = createProgressReport(run.terminal, systemClock);
-    const timer = setInterval(report.tick, 1000);
-    try {
-      const settings = { ...flagSettings(run), tag };
-      await recordedImage(run, { ...settings, verb: "build", name: request.name }, () =>
-        buildRequested(request, {
-          ...settings,
-          architecture,
-          siteDirectory: siteDefinitionsOf(run),
-          force: false,
-          onProgress: report.update,
-          signal: run.context.interrupt(),
-          log: run.log(),
-        }),
-      );
-    } finally {
-      clearInterval(timer);
-      report.end();
-    }
+    const settings = { ...flagSettings(run), architecture, tag, siteDirectory: siteDefinitionsOf(run) };
+    await createVersion(run, { ...settings, verb: "build", name: request.name }, (controls) =>
+      buildRequested(request, { ...settings, ...controls, force: false }),
+    );
   }
 }

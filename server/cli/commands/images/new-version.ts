@@ -1,0 +1,48 @@
+import { systemClock } from "../../../lib/clock.ts";
+import { messageOf } from "../../../lib/errors.ts";
+import type { Log } from "../../../lib/log.ts";
+import type { ImageVersion } from "../../../model/image.ts";
+import { recordAction } from "../../local-action.ts";
+import { createProgressReport } from "../../output/progress.ts";
+import type { Run } from "../../run.ts";
+
+type Report = ReturnType<typeof createProgressReport>;
+
+type Controls = { onProgress: Report["update"]; signal: AbortSignal; log: Log };
+
+/**
+ * Runs `work`, which adds a version to an image store, shows its progress, and records the outcome in the history. An error
+ * before the first progress report means that the request was refused, so it is not recorded.
+ */
+export async function createVersion<Result extends { version: ImageVersion | undefined }>(
+  run: Run,
+  { verb, name, tag, store }: { verb: string; name: string; tag: string; store: string },
+  work: (controls: Controls) => Promise<Result>,
+  report: Report = createProgressReport(run.terminal, systemClock),
+): Promise<Result> {
+  let hasStarted = false;
+  const onProgress: Controls["onProgress"] = (progress) => {
+    hasStarted = true;
+    report.update(progress);
+  };
+  const timer = setInterval(report.tick, 1000);
+  const result = await work({ onProgress, signal: run.context.interrupt(), log: run.log() })
+    .finally(() => {
+      clearInterval(timer);
+      report.end();
+    })
+    .catch(async (error: unknown) => {
+      // Further lines can quote the output of a build, which viewers must not see.
+      const reason = messageOf(error).replace(/:?\n.*/s, "");
+      if (hasStarted) await recordAction(run, { summary: `${verb} ${name}`, error: reason }, store);
+      throw error;
+    });
+  const { version } = result;
+  if (version !== undefined)
+    await recordAction(
+      run,
+      { summary: `${verb} ${version.name}@${version.version} and tag it ${tag}` },
+      store,
+    );
+  return result;
+}
