@@ -1,62 +1,41 @@
-import { basename, dirname } from "node:path";
 import { storedErrors } from "../api/flag-adapter.ts";
 import { createApiListener } from "../api/listener.ts";
 import { createNetworkApp } from "../api/network-app.ts";
 import { createApi } from "../api/server.ts";
-import { openConfined, openLoader } from "../boot/confined-file.ts";
 import { makeGrubImages } from "../boot/grub-image.ts";
-import { builtLoaders, loaderDirectories } from "../boot/loader-directories.ts";
-import { tftpContact } from "../boot/tftp-contact.ts";
-import { createTftpFiles } from "../boot/tftp-files.ts";
+import { builtLoaders } from "../boot/loader-directories.ts";
 import type { Config } from "../config/config.ts";
 import { checkMachine } from "../config/machine.ts";
-import { type Core, openCore } from "./core.ts";
-import { createProxyServer } from "../dhcp/proxy-server.ts";
-import { createDhcpServer, type DhcpServer } from "../dhcp/server.ts";
-import { createDhcp6Server, type Dhcp6ServerOptions } from "../dhcp6/server.ts";
-import { UpdateChannel } from "../http/agent/update-channel.ts";
-import { noteHttpContacts } from "../http/contacts.ts";
-import { defaultNodeFacingLimits, nodeFacing } from "../http/node-app.ts";
-import { createDeviceHttpServer, createSocketHttpServer } from "../http/server.ts";
+import type { DhcpServer } from "../dhcp/server.ts";
+import { agentProgram, agentSocket } from "../head-agent/head-agent.ts";
+import { createSocketHttpServer } from "../http/server.ts";
 import { systemClock as clock } from "../lib/clock.ts";
 import { messageOf, toErrorDetail } from "../lib/errors.ts";
-import { type Ip, prefixOf } from "../lib/ipv6.ts";
 import type { Log } from "../lib/log.ts";
-import type { Rope } from "../lib/rope.ts";
-import { nodeOfIdentity } from "../model/boot-identity.ts";
 import type { HeadFault } from "../model/head-fault.ts";
-import type { ClusterNode } from "../model/node.ts";
-import { bootsLocally } from "../model/settings/local-boot.ts";
-import type { DeviceAddress } from "../net/device-socket.ts";
+import type { NfsNodes } from "../nfs/clients.ts";
 import { createNfsServer, type NfsServer } from "../nfs/server.ts";
-import { overlayArchive } from "../nodeconfig/overlay.ts";
-import { agentProgram, agentSocket } from "../head-agent/head-agent.ts";
+import { headName } from "../overlay/node-files.ts";
+import { backupComponent, databaseComponent } from "../schedules/database.ts";
 import { buildByCommand, createImageSchedules } from "../schedules/image-builds.ts";
+import { type Lifecycle, type Component, Components } from "../system/components.ts";
+import { boundToInterface, interfaceFaults, reachedByInterface } from "../system/interface-binding.ts";
+import { InterfaceMonitor } from "../system/interface-monitor.ts";
+import { supervisedComponent } from "../system/supervised-component.ts";
+import { createDashboard } from "../web/dashboard.ts";
+import {
+  createAddressServer,
+  dhcp6Component,
+  dhcpComponent,
+  endpoint,
+  httpComponent,
+  proxyDhcpComponent,
+  tftpComponent,
+} from "./boot-servers.ts";
+import { type Core, openCore } from "./core.ts";
 import { logsComponent } from "./logs.ts";
 import { dnsComponent, natComponent, ntpComponent } from "./network-servers.ts";
-import { headName } from "../overlay/node-files.ts";
 import { slurmComponent } from "./slurm.ts";
-import { backupComponent, databaseComponent } from "../schedules/database.ts";
-import {
-  flatCounters,
-  type Lifecycle,
-  type Component,
-  Components,
-  sumCounters,
-} from "../system/components.ts";
-import { InterfaceMonitor } from "../system/interface-monitor.ts";
-import {
-  boundToInterface,
-  interfaceFaults,
-  reachedByInterface,
-  watchingRivals,
-} from "../system/interface-binding.ts";
-import { supervisedComponent } from "../system/supervised-component.ts";
-import { fileInMemory } from "../tftp/served-file.ts";
-import { createTftpServer } from "../tftp/server.ts";
-import { shareOpens } from "../tftp/shared-open.ts";
-import type { Fetch } from "../tftp/transfers.ts";
-import { createDashboard } from "../web/dashboard.ts";
 
 /** Maximum number of invalid inventory values that are logged at the start. */
 const maxLoggedErrors = 20;
@@ -80,27 +59,28 @@ export async function createHead(
   const link = new InterfaceMonitor(config, log);
   if (interfaceTimeoutMs === 0) checkMachine(config, link.network);
   const core = await openCore(config, { log, purpose: "serve", searchPath });
+  const { accounts, database, directory, frontend, leaseLog, tracker, useCases } = core;
   const nfs = createNfsServer({
     config,
-    nodes: core.nfsNodes,
+    nodes: nfsNodes(core),
     log,
     reachable: () => link.usable(),
     searchPath,
   });
   const dhcp = config.dhcp.mode === "proxy" ? undefined : createAddressServer(core, log);
-  const networkApp = createNetworkApp(core.useCases, log, { pages: createDashboard(core.useCases, log) });
+  const networkApp = createNetworkApp(useCases, log, { pages: createDashboard(useCases, log) });
   const listener = createApiListener(config.api, networkApp, log, apiDescriptor);
   const slurm = slurmComponent(core, searchPath, log);
   // In start order. The API is first, so that `status` works during the start. The tracker starts with HTTP, which
   // receives the heartbeats. DHCP is the last server, so that a client with an address finds the others running.
-  const parts = new Components(
+  const components = new Components(
     [
-      { name: "api", ...createSocketHttpServer(config.socket, createApi(core.useCases, log)) },
-      databaseComponent(core, log),
-      backupComponent(core, log),
+      { name: "api", ...createSocketHttpServer(config.socket, createApi(useCases, log)) },
+      databaseComponent({ database, leaseLog, backups: useCases.backups }, log),
+      backupComponent(useCases.backups, log),
       imageBuildComponent(core, log),
-      ...accountComponents(core),
-      consolesComponent(core),
+      ...(accounts === undefined ? [] : [componentOf("accounts", accounts)]),
+      componentOf("consoles", useCases.consoles),
       {
         name: "interface",
         start: async () => {
@@ -109,16 +89,16 @@ export async function createHead(
         },
         stop: async () => link.stop(),
       },
-      { name: "metrics", start: () => core.useCases.metrics.start(), stop: async () => {} },
+      { name: "metrics", start: () => useCases.metrics.start(), stop: async () => {} },
       ...(config.api.enabled
-        ? [{ name: "rack", start: core.useCases.rack.start, stop: core.useCases.rack.stop } as const]
+        ? [{ name: "rack", start: useCases.rack.start, stop: useCases.rack.stop } as const]
         : []),
       { name: "listener", start: listener.start, stop: listener.stop },
       reachedByInterface(nfsComponent(config, nfs), link),
-      frontendComponent(core),
+      { ...componentOf("frontend", frontend), isShown: () => directory.services().length > 0 },
       slurm.component,
       { name: "loaders", start: () => makeGrubImages(builtLoaders(config), log), stop: async () => {} },
-      { name: "tracker", start: async () => core.tracker.start(), stop: () => core.tracker.stop() },
+      { name: "tracker", start: async () => tracker.start(), stop: () => tracker.stop() },
       natComponent(config, searchPath, log),
       ...[
         ...serverComponents(core, dhcp, searchPath, log),
@@ -136,32 +116,33 @@ export async function createHead(
     startedAtMs: clock.nowMs(),
     leases: () => dhcp?.leases() ?? [],
     listener: listener.status,
-    hasStarted: () => parts.hasStarted,
-    faults: () => [...interfaceFaults(link), ...nfsFaults(nfs), ...socketFaults(parts, link)],
+    hasStarted: () => components.hasStarted,
+    faults: () => [...interfaceFaults(link), ...nfsFaults(nfs), ...socketFaults(components, link)],
     slurm: slurm.supervisor,
-    parts: () => parts.statuses(),
+    parts: () => components.statuses(),
   });
   return {
     start: async () => {
-      await parts.start(core);
-      void logInvalidInventory(core, log);
+      await components.start(core.close);
+      void logInvalidInventory(useCases, log);
     },
     stop: async () => {
-      await parts.stop();
+      await components.stop();
       await core.close();
     },
   };
 }
 
-/** Returns the optional services that are switched on and listen on the interface. */
+/** Returns the optional servers that are switched on and listen on the interface. */
 function serverComponents(
   core: Core,
   dhcp: DhcpServer | undefined,
   searchPath: string,
   log: Log,
 ): Component[] {
-  const { config, directory, inventoryRevision: revision } = core;
+  const { config, directory } = core;
   const { dns, ntp, logs } = config.networkServices;
+  const { revision } = directory;
   const hosts = { directory, revision, leases: () => dhcp?.names(), nowMs: () => clock.nowMs() };
   return [
     ...(logs ? [logsComponent(core, log)] : []),
@@ -185,34 +166,30 @@ function imageBuildComponent({ config, catalog, useCases }: Core, log: Log): Com
   };
 }
 
-function accountComponents({ accounts }: Core): Component[] {
-  if (accounts === undefined) return [];
-  return [
-    {
-      name: "accounts",
-      start: () => accounts.start(),
-      stop: () => accounts.stop(),
-      status: () => accounts.status(),
-    },
-  ];
-}
-
-function consolesComponent({ useCases: { consoles } }: Core): Component {
+/** Returns an object with its own lifecycle and status as a component. */
+function componentOf(
+  name: Component["name"],
+  object: {
+    start: () => Promise<void> | void;
+    stop: () => Promise<void>;
+    status: NonNullable<Component["status"]>;
+  },
+): Component {
   return {
-    name: "consoles",
-    start: () => consoles.start(),
-    stop: () => consoles.stop(),
-    status: () => consoles.status(),
+    name,
+    start: async () => object.start(),
+    stop: () => object.stop(),
+    status: () => object.status(),
   };
 }
 
-function frontendComponent({ frontend, directory }: Core): Component {
+function nfsNodes({ directory, addresses, tracker }: Core): NfsNodes {
   return {
-    name: "frontend",
-    start: async () => frontend.start(),
-    stop: () => frontend.stop(),
-    status: () => frontend.status(),
-    isShown: () => directory.services().length > 0,
+    inputs: () => [directory.revision(), addresses.revision()],
+    addresses: () => addresses.systemAddresses(),
+    count: directory.count,
+    anyRunning: () =>
+      directory.nodes().some((node) => ["starting", "root", "up"].includes(tracker.stateOf(node).phase)),
   };
 }
 
@@ -242,10 +219,10 @@ function nfsFaults(nfs: NfsServer): HeadFault[] {
   ];
 }
 
-/** Returns the boot services that have failed although the interface is in order. */
-function socketFaults(parts: Components, link: InterfaceMonitor): HeadFault[] {
+/** Returns the boot servers that have failed although the interface is in order. */
+function socketFaults(components: Components, link: InterfaceMonitor): HeadFault[] {
   if (link.problem !== undefined && link.problem.kind !== "warning") return [];
-  return parts
+  return components
     .statuses()
     .filter(({ name, state }) => state === "failed" && ["dhcp", "proxy-dhcp", "tftp", "http"].includes(name))
     .map(({ name, detail }) => ({
@@ -255,203 +232,15 @@ function socketFaults(parts: Components, link: InterfaceMonitor): HeadFault[] {
     }));
 }
 
-function httpComponent(core: Core, log: Log): Component {
-  const { config, tracker } = core;
-  const {
-    interface: device,
-    address,
-    ipv6,
-    ports: { http: port },
-  } = config;
-  const app = nodeFacing(
-    {
-      ...core,
-      nodeReports: core.useCases.nodeReports,
-      clock,
-      log,
-      record: tracker.record,
-      loaderPlaces: (file) => loaderDirectories(config, core.catalog, file),
-      overlay: overlayArchiver(core),
-    },
-    { ...defaultNodeFacingLimits, cacheBytes: config.boot.cacheMebibytes * 1024 * 1024 },
-  );
-  const listeners: DeviceAddress[] = ["lo", device].map((each) => ({ device: each, address, port }));
-  if (ipv6 !== undefined) listeners.push({ device, address: ipv6.address, port });
-  const updates = new UpdateChannel(core);
-  const http = createDeviceHttpServer(listeners, app.listener, (server) => {
-    app.watch(server);
-    updates.watch(server);
-    noteHttpContacts(server, tracker.contacts.note, clock);
-  });
-  return {
-    name: "http",
-    start: http.start,
-    stop: () => {
-      updates.close();
-      return http.stop();
-    },
-    status: () => ({
-      detail: endpoint(config, port),
-      counters: { ...app.counters(), ...updates.counters() },
-    }),
-  };
-}
-
-/** One TFTP server for each address family. */
-function tftpComponent(core: Core, log: Log): Component {
-  const { config, bootScripts, directory, tracker, credentials, catalog } = core;
-  const directories = (path: string): string[] =>
-    [...loaderDirectories(config, catalog, path), config.raspberryPiDirectory ?? []].flat();
-  const files = createTftpFiles({
-    bootScripts,
-    directory,
-    clock,
-    record: tracker.record,
-    credentials,
-    access: core.access,
-    addresses: core.addresses,
-    catalog,
-    firmwareOf: (machine) => {
-      const node = nodeOfIdentity(machine, directory);
-      return node === undefined
-        ? tracker.machineAt(machine.mac)?.firmware
-        : tracker.firmwareOf(node, machine.mac);
-    },
-    openLoader: shareOpens((path) => openLoader(directories(path), path), clock),
-    openImageFile: shareOpens((path) => openConfined(dirname(path), basename(path)), clock),
-    fromBytes: fileInMemory,
-    overlay: overlayArchiver(core),
-  });
-  const addresses = [config.address, config.ipv6?.address ?? []].flat();
-  const note = (fetch: Fetch): void => tracker.contacts.note(tftpContact(fetch, clock.nowMs()));
-  const servers = addresses.map((address) =>
-    createTftpServer({
-      device: config.interface,
-      address,
-      port: config.ports.tftp,
-      singlePort: config.tftp.singlePort,
-      open: files.open,
-      onRejected: note,
-      onFetched: (fetch) => {
-        const { path, peer, bytes, durationMs, outcome } = fetch;
-        note(fetch);
-        if (outcome === "done") files.fetched(path, peer, bytes, durationMs);
-      },
-      log,
-      clock: { nowMs: () => performance.now() },
-    }),
-  );
-  return {
-    name: "tftp",
-    reads: ["mtu"],
-    start: async () => {
-      for (const server of servers) await server.start();
-    },
-    stop: async () => void (await Promise.all(servers.map((server) => server.stop()))),
-    status: () => ({
-      detail: addresses.map((address) => endpoint(config, config.ports.tftp, address)).join(", "),
-      counters: sumCounters(servers.map((server) => flatCounters(server.counters()))),
-    }),
-  };
-}
-
-function dhcp6Component(core: Core, mac: Dhcp6ServerOptions["mac"], log: Log): Component {
-  const { config, directory, tracker } = core;
-  const { interface: device, ipv6 } = config;
-  const server = createDhcp6Server({
-    device,
-    mac,
-    site: ipv6Site(core),
-    directory,
-    record: tracker.record,
-    note: tracker.contacts.note,
-    log,
-    clock,
-  });
-  const detail =
-    ipv6 === undefined
-      ? `IPv6 is not configured; answering router solicitations on ${device} with "no router"`
-      : endpoint(config, 547, ipv6.address);
-  return {
-    name: "dhcp6",
-    reads: ["mac"],
-    ...server,
-    status: () => ({ detail, counters: server.counters() }),
-  };
-}
-
-function ipv6Site({ config, loaderFor, urls6: urls }: Core): Dhcp6ServerOptions["site"] {
-  const { ipv6, networks, domain, unknownMachines } = config;
-  if (ipv6 === undefined || urls === undefined) return undefined;
-  const { address, dns } = ipv6;
-  // As long as the addresses of the interface's own IPv4 network.
-  const [{ leaseSeconds }] = networks;
-  return { prefix: prefixOf(address), leaseSeconds, domain, dns, unknownMachines, loaderFor, urls };
-}
-
-function proxyDhcpComponent({ config, loaderFor, urls, directory, tracker }: Core, log: Log): Component {
-  const {
-    ports,
-    dhcp: { mode },
-  } = config;
-  const server = createProxyServer({
-    config: { ...config, loaderFor, bootsLocally: (node) => bootsLocally(node, directory), mode },
-    urls,
-    directory,
-    record: tracker.record,
-    note: tracker.contacts.note,
-    log,
-    clock,
-  });
-  const detail =
-    endpoint(config, ports.bootServer) +
-    (mode === "proxy" ? `, and port ${ports.dhcp} (boot information only, no addresses)` : "");
-  const component: Component = {
-    name: "proxy-dhcp",
-    ...server,
-    status: () => ({ detail, counters: server.counters() }),
-  };
-  return mode === "proxy"
-    ? watchingRivals(component, { device: config.interface, port: ports.dhcp }, log)
-    : component;
-}
-
-/** Creates the DHCP server that assigns addresses. There is none in proxy mode. */
-function createAddressServer(
-  { config, loaderFor, urls, directory, tracker, leaseLog }: Core,
-  log: Log,
-): DhcpServer {
-  return createDhcpServer({
-    config: { ...config, loaderFor, bootsLocally: (node) => bootsLocally(node, directory) },
-    store: leaseLog,
-    urls,
-    directory,
-    record: tracker.record,
-    note: tracker.contacts.note,
-    log,
-    clock,
-  });
-}
-
-function dhcpComponent(config: Config, server: DhcpServer, log: Log): Component {
-  const component: Component = {
-    name: "dhcp",
-    reads: ["mac"],
-    ...server,
-    status: () => ({ detail: endpoint(config, config.ports.dhcp), counters: server.counters() }),
-  };
-  return watchingRivals(component, { device: config.interface, port: config.ports.dhcp }, log);
-}
-
 function agentComponent(
-  { config, registry, programs, frontend }: Core,
+  { config, registry, nodeFiles, frontend }: Core,
   searchPath: string,
   log: Log,
 ): Component {
   const program = agentProgram({
     config,
     registry,
-    programs,
+    programs: nodeFiles.programs,
     loadLink: frontend.loadLink,
     name: headName(),
     searchPath,
@@ -463,17 +252,8 @@ function agentComponent(
   return { ...component, start: async () => void component.start() };
 }
 
-function overlayArchiver({ overlay }: Core): (node: ClusterNode, token: string) => Promise<Rope> {
-  return async (node, token) => overlayArchive(await overlay(node, token));
-}
-
-/** Formats where a server listens: `10.0.0.1:69 on eth1`. */
-function endpoint(config: Config, port: number, address: Ip = config.address): string {
-  return `${address.includes(":") ? `[${address}]` : address}:${port} on ${config.interface}`;
-}
-
 /** Logs inventory values that the current configuration has made invalid. The head serves regardless. */
-async function logInvalidInventory({ useCases }: Core, log: Log): Promise<void> {
+async function logInvalidInventory(useCases: Core["useCases"], log: Log): Promise<void> {
   try {
     const faults = storedErrors(await useCases.cluster.check());
     for (const { place, message } of faults.slice(0, maxLoggedErrors).map(toErrorDetail)) {

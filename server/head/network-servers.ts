@@ -12,11 +12,11 @@ import { readTable, removeNat } from "../nat/kernel.ts";
 import { natTable } from "../nat/ruleset.ts";
 import { chronyProgram } from "../ntp/chrony.ts";
 import { ntpPort } from "../ntp/probe.ts";
+import { headName } from "../overlay/node-files.ts";
 import type { Component } from "../system/components.ts";
 import { optionalComponent } from "../system/optional-component.ts";
 import { findServerProgram, requireServerProgram } from "../system/server-programs.ts";
 import { supervisedComponent } from "../system/supervised-component.ts";
-import { headName } from "../overlay/node-files.ts";
 
 // DNS, NAT and NTP as components of the head.
 

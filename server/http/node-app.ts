@@ -35,13 +35,13 @@ export type NodeFacing = {
 };
 
 /** Creates the HTTP application for the nodes' network: boot files and the agent routes. */
-export function nodeFacing(parts: NodeFacingDeps, limits: NodeFacingLimits): NodeFacing {
+export function nodeFacing(deps: NodeFacingDeps, limits: NodeFacingLimits): NodeFacing {
   const gate = new ConnectionGate(limits.connections);
-  const files = new FileCache(limits, () => parts.clock.nowMs());
+  const files = new FileCache(limits, () => deps.clock.nowMs());
   const transfers = new Transfers(limits);
   const isExcess = ({ socket }: IncomingMessage): boolean => gate.isExcess(socket);
-  const boot = bootHandler({ ...parts, files, scripts: new ScriptBatch(), transfers, isExcess });
-  const others = nodeApp(parts, isExcess);
+  const boot = bootHandler({ ...deps, files, scripts: new ScriptBatch(), transfers, isExcess });
+  const others = nodeApp(deps, isExcess);
   return {
     listener: (request, response) => {
       if (!boot(request, response)) others(request, response);
@@ -56,7 +56,7 @@ export function nodeFacing(parts: NodeFacingDeps, limits: NodeFacingLimits): Nod
       const { active, cut, broken, kernelBytes } = transfers.counters();
       const cache = { "cache.hits": hits, "cache.misses": misses, "cache.bytes": bytes };
       return {
-        ...parts.bootScripts.counters(),
+        ...deps.bootScripts.counters(),
         ...gate.counters(),
         transfers: active,
         cut,
@@ -69,7 +69,7 @@ export function nodeFacing(parts: NodeFacingDeps, limits: NodeFacingLimits): Nod
   };
 }
 
-function nodeApp(parts: NodeRouteDeps, isExcess: (request: IncomingMessage) => boolean): Express {
+function nodeApp(deps: NodeRouteDeps, isExcess: (request: IncomingMessage) => boolean): Express {
   const app = express();
   app.disable("x-powered-by");
   app.use((request, response, next) => {
@@ -80,10 +80,10 @@ function nodeApp(parts: NodeRouteDeps, isExcess: (request: IncomingMessage) => b
     response.set({ "retry-after": "5", connection: "close" });
     throw new AppError("unavailable", "too many connections; retry in 5 seconds");
   });
-  app.use(nodeRoutes(parts));
+  app.use(nodeRoutes(deps));
   app.use((request) => {
     throw new AppError("not-found", `${request.path} not found`);
   });
-  app.use(problemHandler(parts.log));
+  app.use(problemHandler(deps.log));
   return app;
 }

@@ -5,7 +5,7 @@ import type { BackupUseCases } from "../use-cases/backups.ts";
 import { type CronSchedule, scheduleCron } from "./cron.ts";
 import type { UseCaseDeps } from "../use-cases/deps.ts";
 
-type Deps = Pick<UseCaseDeps, "database" | "leaseLog"> & { useCases: { backups: BackupUseCases } };
+type Deps = Pick<UseCaseDeps, "database" | "leaseLog"> & { backups: BackupUseCases };
 
 /** Interval at which the head checks its files. */
 const checkEveryMs = 1000;
@@ -17,10 +17,10 @@ const firstBackupMs = 60_000;
 const retryMs = 15 * 60_000;
 
 /**
- * Watches the database and the lease log, which the core opens before the parts start. If the database file is lost, its
+ * Watches the database and the lease log, which the core opens before the components start. If the database file is lost, its
  * content can still be read through the open descriptor, and is saved as a backup.
  */
-export function databaseComponent({ database, leaseLog, useCases }: Deps, log: Log): Component {
+export function databaseComponent({ database, leaseLog, backups }: Deps, log: Log): Component {
   let timer: NodeJS.Timeout | undefined;
   let logged: string | undefined;
   let rescue: Promise<void> | undefined;
@@ -28,7 +28,7 @@ export function databaseComponent({ database, leaseLog, useCases }: Deps, log: L
   const problem = (): AppError | undefined => database.health.problem() ?? leaseLog.problem();
   const save = async (): Promise<void> => {
     try {
-      const { file } = await useCases.backups.create("automatic");
+      const { file } = await backups.create("automatic");
       rescued = `; its content was saved to ${file}`;
       log.warn({ file }, "saved the content of the lost database as a backup");
     } catch (error) {
@@ -60,7 +60,7 @@ export function databaseComponent({ database, leaseLog, useCases }: Deps, log: L
 }
 
 /** Backs up the database once after the start and then every night. */
-export function backupComponent({ useCases: { backups } }: Deps, log: Log): Component {
+export function backupComponent(backups: BackupUseCases, log: Log): Component {
   let nightly: CronSchedule | undefined;
   let timer: NodeJS.Timeout | undefined;
   const backUp = async (): Promise<void> => {

@@ -36,7 +36,7 @@ export class Components {
   }
 
   /** Starts all components, or none. @throws the error of the component that failed, prefixed with its name */
-  async start(core: { close: () => Promise<void> }): Promise<void> {
+  async start(closeCore: () => Promise<void>): Promise<void> {
     const started: Component[] = [];
     for (const { name } of this.#components) this.#states.set(name, "starting");
     for (const component of this.#components) {
@@ -46,7 +46,7 @@ export class Components {
         this.#states.set(component.name, "running");
       } catch (error) {
         await this.#stop(started, (each) => each.leave?.() ?? each.stop());
-        await core.close();
+        await closeCore();
         throw error instanceof AppError ? named(component.name, error) : error;
       }
     }

@@ -138,7 +138,16 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
 
   "server/use-cases": [...server(...belowUseCases), ...agent("local/job-list.ts")],
   "server/schedules": server("model", "config", "system", "store", "image", "use-cases"),
-  "server/http": server("model", "net", "store", "boot", "tracker", "trust", "overlay", "use-cases"),
+  "server/http": server(
+    "model",
+    "net",
+    "store",
+    "boot",
+    "tracker",
+    "trust",
+    "overlay/live-updates.ts",
+    "use-cases",
+  ),
   "server/api": server(
     "model",
     "config",

@@ -14,11 +14,16 @@ import {
 } from "./node-metrics.ts";
 import { serviceFamilies } from "./service-metrics.ts";
 
+export type MetricsDeps = Pick<
+  UseCaseDeps,
+  "config" | "directory" | "tracker" | "storage" | "jobRules" | "frontend" | "slurm" | "running"
+>;
+
 /** Nodes whose series are rendered between two pauses for the event loop. */
 const nodesAtOnce = 200;
 
 /** Subscribes to boot events, and returns a function that renders all metrics. */
-export function startCollector(deps: UseCaseDeps): () => Promise<string> {
+export function startCollector(deps: MetricsDeps): () => Promise<string> {
   const boots = new BootMetrics(deps);
   deps.tracker.subscribe((event) => boots.observe(event));
   return async () => {

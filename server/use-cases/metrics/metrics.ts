@@ -1,12 +1,12 @@
-import type { UseCaseDeps } from "../deps.ts";
+import type { MetricsDeps } from "./collector.ts";
 
 /** Provides the Prometheus metrics. Counters start at zero when the head starts. */
 export class MetricsUseCases {
-  readonly #deps: UseCaseDeps;
+  readonly #deps: MetricsDeps;
   #render: Promise<() => Promise<string>> | undefined;
   #scrape: Promise<string> | undefined;
 
-  constructor(deps: UseCaseDeps) {
+  constructor(deps: MetricsDeps) {
     this.#deps = deps;
   }
 

@@ -127,7 +127,8 @@ for (const suffix of ["", "-wal"]) {
     await head.withCore(async (core) => {
       const author = { user: "test", command: "test" };
       await core.useCases.nodes.add({ range: "n2" }, author);
-      const part = databaseComponent(core, silentLog);
+      const { database, leaseLog, useCases } = core;
+      const part = databaseComponent({ database, leaseLog, backups: useCases.backups }, silentLog);
       rmSync(head.database + suffix);
       assert.equal(part.status?.().state, "degraded");
       await assert.rejects(core.useCases.nodes.add({ range: "n3" }, author), /deleted while it was in use/);

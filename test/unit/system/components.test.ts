@@ -22,7 +22,7 @@ test("a part that cannot start is stopped with those before it, but for what nod
     silentLog,
   );
   const core = { close: async () => void log.push("close") };
-  await assert.rejects(parts.start(core), /tftp: port 69 is taken/);
+  await assert.rejects(parts.start(core.close), /tftp: port 69 is taken/);
   assert.deepEqual(log, [
     "start tracker",
     "start nfs",

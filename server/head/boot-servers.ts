@@ -1,0 +1,233 @@
+import { basename, dirname } from "node:path";
+import { openConfined, openLoader } from "../boot/confined-file.ts";
+import { loaderDirectories } from "../boot/loader-directories.ts";
+import { tftpContact } from "../boot/tftp-contact.ts";
+import { createTftpFiles } from "../boot/tftp-files.ts";
+import type { Config } from "../config/config.ts";
+import { createProxyServer } from "../dhcp/proxy-server.ts";
+import { createDhcpServer, type DhcpServer } from "../dhcp/server.ts";
+import { createDhcp6Server, type Dhcp6ServerOptions } from "../dhcp6/server.ts";
+import { UpdateChannel } from "../http/agent/update-channel.ts";
+import { noteHttpContacts } from "../http/contacts.ts";
+import { defaultNodeFacingLimits, nodeFacing } from "../http/node-app.ts";
+import { createDeviceHttpServer } from "../http/server.ts";
+import { systemClock as clock } from "../lib/clock.ts";
+import { type Ip, prefixOf } from "../lib/ipv6.ts";
+import type { Log } from "../lib/log.ts";
+import type { Rope } from "../lib/rope.ts";
+import { nodeOfIdentity } from "../model/boot-identity.ts";
+import type { ClusterNode } from "../model/node.ts";
+import { bootsLocally } from "../model/settings/local-boot.ts";
+import type { DeviceAddress } from "../net/device-socket.ts";
+import { overlayArchive } from "../nodeconfig/overlay.ts";
+import { flatCounters, type Component, sumCounters } from "../system/components.ts";
+import { watchingRivals } from "../system/interface-binding.ts";
+import { fileInMemory } from "../tftp/served-file.ts";
+import { createTftpServer } from "../tftp/server.ts";
+import { shareOpens } from "../tftp/shared-open.ts";
+import type { Fetch } from "../tftp/transfers.ts";
+import type { Core } from "./core.ts";
+
+// The servers that a node boots from, as components of the head.
+
+export function httpComponent(core: Core, log: Log): Component {
+  const { config, directory, catalog, tracker, bootScripts, liveUpdates, overlay } = core;
+  const { credentials, access, addresses, refusals, registry } = core;
+  const { interface: device, address, ipv6, ports } = config;
+  const port = ports.http;
+  const app = nodeFacing(
+    {
+      directory,
+      catalog,
+      bootScripts,
+      credentials,
+      access,
+      addresses,
+      refusals,
+      registry,
+      nodeReports: core.useCases.nodeReports,
+      clock,
+      log,
+      record: tracker.record,
+      loaderPlaces: (file) => loaderDirectories(config, catalog, file),
+      overlay: overlayArchiver(overlay),
+    },
+    { ...defaultNodeFacingLimits, cacheBytes: config.boot.cacheMebibytes * 1024 * 1024 },
+  );
+  const listeners: DeviceAddress[] = ["lo", device].map((each) => ({ device: each, address, port }));
+  if (ipv6 !== undefined) listeners.push({ device, address: ipv6.address, port });
+  const updates = new UpdateChannel({ directory, credentials, registry, refusals, liveUpdates });
+  const http = createDeviceHttpServer(listeners, app.listener, (server) => {
+    app.watch(server);
+    updates.watch(server);
+    noteHttpContacts(server, tracker.contacts.note, clock);
+  });
+  return {
+    name: "http",
+    start: http.start,
+    stop: () => {
+      updates.close();
+      return http.stop();
+    },
+    status: () => ({
+      detail: endpoint(config, port),
+      counters: { ...app.counters(), ...updates.counters() },
+    }),
+  };
+}
+
+/** Runs one TFTP server for each address family. */
+export function tftpComponent(core: Core, log: Log): Component {
+  const { config, bootScripts, directory, tracker, credentials, catalog, overlay } = core;
+  const directories = (path: string): string[] =>
+    [...loaderDirectories(config, catalog, path), config.raspberryPiDirectory ?? []].flat();
+  const files = createTftpFiles({
+    bootScripts,
+    directory,
+    clock,
+    record: tracker.record,
+    credentials,
+    access: core.access,
+    addresses: core.addresses,
+    catalog,
+    firmwareOf: (machine) => {
+      const node = nodeOfIdentity(machine, directory);
+      return node === undefined
+        ? tracker.machineAt(machine.mac)?.firmware
+        : tracker.firmwareOf(node, machine.mac);
+    },
+    openLoader: shareOpens((path) => openLoader(directories(path), path), clock),
+    openImageFile: shareOpens((path) => openConfined(dirname(path), basename(path)), clock),
+    fromBytes: fileInMemory,
+    overlay: overlayArchiver(overlay),
+  });
+  const addresses = [config.address, config.ipv6?.address ?? []].flat();
+  const note = (fetch: Fetch): void => tracker.contacts.note(tftpContact(fetch, clock.nowMs()));
+  const servers = addresses.map((address) =>
+    createTftpServer({
+      device: config.interface,
+      address,
+      port: config.ports.tftp,
+      singlePort: config.tftp.singlePort,
+      open: files.open,
+      onRejected: note,
+      onFetched: (fetch) => {
+        const { path, peer, bytes, durationMs, outcome } = fetch;
+        note(fetch);
+        if (outcome === "done") files.fetched(path, peer, bytes, durationMs);
+      },
+      log,
+      clock: { nowMs: () => performance.now() },
+    }),
+  );
+  return {
+    name: "tftp",
+    reads: ["mtu"],
+    start: async () => {
+      for (const server of servers) await server.start();
+    },
+    stop: async () => void (await Promise.all(servers.map((server) => server.stop()))),
+    status: () => ({
+      detail: addresses.map((address) => endpoint(config, config.ports.tftp, address)).join(", "),
+      counters: sumCounters(servers.map((server) => flatCounters(server.counters()))),
+    }),
+  };
+}
+
+export function dhcp6Component(core: Core, mac: Dhcp6ServerOptions["mac"], log: Log): Component {
+  const { config, directory, tracker } = core;
+  const { interface: device, ipv6 } = config;
+  const server = createDhcp6Server({
+    device,
+    mac,
+    site: ipv6Site(core),
+    directory,
+    record: tracker.record,
+    note: tracker.contacts.note,
+    log,
+    clock,
+  });
+  const detail =
+    ipv6 === undefined
+      ? `IPv6 is not configured; answering router solicitations on ${device} with "no router"`
+      : endpoint(config, 547, ipv6.address);
+  return {
+    name: "dhcp6",
+    reads: ["mac"],
+    ...server,
+    status: () => ({ detail, counters: server.counters() }),
+  };
+}
+
+function ipv6Site({ config, loaderFor, urls6: urls }: Core): Dhcp6ServerOptions["site"] {
+  const { ipv6, networks, domain, unknownMachines } = config;
+  if (ipv6 === undefined || urls === undefined) return undefined;
+  const { address, dns } = ipv6;
+  // Addresses are valid for as long as those of the interface's own IPv4 network.
+  const [{ leaseSeconds }] = networks;
+  return { prefix: prefixOf(address), leaseSeconds, domain, dns, unknownMachines, loaderFor, urls };
+}
+
+export function proxyDhcpComponent(
+  { config, loaderFor, urls, directory, tracker }: Core,
+  log: Log,
+): Component {
+  const { ports } = config;
+  const { mode } = config.dhcp;
+  const server = createProxyServer({
+    config: { ...config, loaderFor, bootsLocally: (node) => bootsLocally(node, directory), mode },
+    urls,
+    directory,
+    record: tracker.record,
+    note: tracker.contacts.note,
+    log,
+    clock,
+  });
+  const detail =
+    endpoint(config, ports.bootServer) +
+    (mode === "proxy" ? `, and port ${ports.dhcp} (boot information only, no addresses)` : "");
+  const component: Component = {
+    name: "proxy-dhcp",
+    ...server,
+    status: () => ({ detail, counters: server.counters() }),
+  };
+  return mode === "proxy"
+    ? watchingRivals(component, { device: config.interface, port: ports.dhcp }, log)
+    : component;
+}
+
+/** Creates the DHCP server that assigns addresses. There is none in proxy mode. */
+export function createAddressServer(
+  { config, loaderFor, urls, directory, tracker, leaseLog }: Core,
+  log: Log,
+): DhcpServer {
+  return createDhcpServer({
+    config: { ...config, loaderFor, bootsLocally: (node) => bootsLocally(node, directory) },
+    store: leaseLog,
+    urls,
+    directory,
+    record: tracker.record,
+    note: tracker.contacts.note,
+    log,
+    clock,
+  });
+}
+
+export function dhcpComponent(config: Config, server: DhcpServer, log: Log): Component {
+  const component: Component = {
+    name: "dhcp",
+    reads: ["mac"],
+    ...server,
+    status: () => ({ detail: endpoint(config, config.ports.dhcp), counters: server.counters() }),
+  };
+  return watchingRivals(component, { device: config.interface, port: config.ports.dhcp }, log);
+}
+
+function overlayArchiver(overlay: Core["overlay"]): (node: ClusterNode, token: string) => Promise<Rope> {
+  return async (node, token) => overlayArchive(await overlay(node, token));
+}
+
+/** Formats where a server listens: `10.0.0.1:69 on eth1`. */
+export function endpoint(config: Config, port: number, address: Ip = config.address): string {
+  return `${address.includes(":") ? `[${address}]` : address}:${port} on ${config.interface}`;
+}
