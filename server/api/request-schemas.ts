@@ -48,7 +48,7 @@ export const clusterQuerySchema = z.object({ secrets: queryFlag });
 export const subjectPathSchema = z.object({ subject: z.string() });
 export const namePathSchema = z.object({ name: z.string() });
 
-// Bodies. These schemas check only the shape; the services validate the values and report all errors together.
+// Bodies. These schemas check only the shape; the use cases validate the values and report all errors together.
 
 const text = z.string().max(100_000);
 const texts = z.array(text).max(10_000);

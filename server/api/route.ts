@@ -7,7 +7,7 @@ import type { UseCases } from "../use-cases/use-cases.ts";
 import type { Author } from "../store/history-store.ts";
 import type { RouteKey } from "./route-key.ts";
 
-/** The services, and what is known about the request besides its fields. */
+/** The use cases, and what is known about the request besides its fields. */
 export type RouteContext = UseCases & {
   caller: Caller;
   /** What the history records for this request. */

@@ -22,8 +22,6 @@ type LeaseNames = {
 export type HostSources = {
   head: { name: string; addresses: readonly Ip[] };
   directory: Directory;
-  /** Changes with every change of the inventory. */
-  revision: () => number;
   /** Returns undefined in proxy mode. */
   leases: () => LeaseNames | undefined;
   nowMs: () => number;
@@ -89,7 +87,7 @@ export class LiveHosts implements Hosts {
   }
 
   #refreshIndex(): void {
-    const revision = this.#sources.revision();
+    const revision = this.#sources.directory.revision();
     if (revision === this.#indexedRevision || this.#isIndexing) return;
     const nodes = this.#sources.directory.nodes();
     const steps = this.#index(nodes, revision);

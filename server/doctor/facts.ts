@@ -35,28 +35,25 @@ export async function readHeadFacts(
   };
 }
 
-export type Port = { service: string; port: number; transport: "udp" | "tcp"; address: Ipv4 };
+export type Port = { server: string; port: number; transport: "udp" | "tcp"; address: Ipv4 };
 
 function portsOf({ ports, address, dhcp }: Config): readonly Port[] {
   const any = "0.0.0.0" as Ipv4;
   return [
     {
-      service: dhcp.mode === "proxy" ? "proxy-dhcp" : "dhcp",
+      server: dhcp.mode === "proxy" ? "proxy-dhcp" : "dhcp",
       port: ports.dhcp,
       transport: "udp",
       address: any,
     },
-    { service: "proxy-dhcp", port: ports.bootServer, transport: "udp", address: any },
-    { service: "tftp", port: ports.tftp, transport: "udp", address },
-    { service: "http", port: ports.http, transport: "tcp", address },
-    { service: "nfs", port: ports.nfs, transport: "tcp", address },
+    { server: "proxy-dhcp", port: ports.bootServer, transport: "udp", address: any },
+    { server: "tftp", port: ports.tftp, transport: "udp", address },
+    { server: "http", port: ports.http, transport: "tcp", address },
+    { server: "nfs", port: ports.nfs, transport: "tcp", address },
   ];
 }
 
-export async function tryPort(
-  config: Config,
-  { service, port, transport, address }: Port,
-): Promise<PortFact> {
+export async function tryPort(config: Config, { server, port, transport, address }: Port): Promise<PortFact> {
   const place = { device: config.interface, address, port };
   try {
     if (transport === "tcp") closeSync(deviceTcpListener(place).fd);
@@ -66,10 +63,10 @@ export async function tryPort(
         socket.close(resolve);
       });
     }
-    return { service, port };
+    return { server, port };
   } catch (error) {
     const problem = error instanceof AppError ? error : new AppError("environment", messageOf(error));
-    return { service, port, problem };
+    return { server, port, problem };
   }
 }
 

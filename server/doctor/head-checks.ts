@@ -12,7 +12,7 @@ import { exportChecks, nfsAccessChecks } from "./nfs-checks.ts";
 import type { DhcpSearch } from "./other-servers.ts";
 
 /** A TCP or UDP port that the head listens on. `problem` is set if it could not be bound. */
-export type PortFact = { service: string; port: number; problem?: AppError };
+export type PortFact = { server: string; port: number; problem?: AppError };
 
 /** Facts about the machine that depend on the configuration. */
 export type HeadFacts = {
@@ -167,7 +167,7 @@ function nfsCheck(facts: HeadFacts): Check {
 
 function portChecks(config: Config, { ports, nfs, store, dhcpListeners = [] }: HeadFacts): readonly Check[] {
   const head = "status" in store && hasProcess(store.status) ? store.status : undefined;
-  return ports.map(({ service, port, problem }) => {
+  return ports.map(({ server, port, problem }) => {
     const name = `port ${port}`;
     const listeners = port === config.ports.dhcp ? dhcpListeners : [];
     const rival = rivalAmong(listeners, { device: config.interface, port }, head?.pid);
@@ -175,12 +175,12 @@ function portChecks(config: Config, { ports, nfs, store, dhcpListeners = [] }: H
       const fix = `configure that server to ignore ${config.interface}`;
       return (rival.isCertain ? fail : warn)(name, rival.message, fix);
     }
-    if (problem === undefined) return ok(name, `available for ${service}`);
-    const part = head?.parts.find((candidate) => candidate.name === service);
-    // A service keeps its port while the interface is down.
-    if (part?.state === "running" || problem.message.endsWith(`(process ${head?.pid})`))
-      return ok(name, `in use by the head for ${service}`);
-    if (service === "nfs" && "backend" in nfs && nfs.hasPort === true) {
+    if (problem === undefined) return ok(name, `available for ${server}`);
+    const component = head?.parts.find((candidate) => candidate.name === server);
+    // A server keeps its port while the interface is down.
+    if (component?.state === "running" || problem.message.endsWith(`(process ${head?.pid})`))
+      return ok(name, `in use by the head for ${server}`);
+    if (server === "nfs" && "backend" in nfs && nfs.hasPort === true) {
       return ok(name, "in use by the head's NFS server");
     }
     if (problem.message.startsWith("not allowed")) {

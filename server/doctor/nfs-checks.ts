@@ -3,8 +3,8 @@ import { exportObstacle } from "../config/export-directory.ts";
 import type { ComponentStatus } from "../model/responses/head.ts";
 import { type Check, fail, ok, warn } from "./check.ts";
 
-/** Warns if NFS gives access to more than the nodes need. `part` is the NFS server's status, if the head is running. */
-export function nfsAccessChecks({ nfs, file }: Config, part: ComponentStatus | undefined): Check[] {
+/** Warns if NFS gives access to more than the nodes need. `component` is the NFS server's status, if the head is running. */
+export function nfsAccessChecks({ nfs, file }: Config, component: ComponentStatus | undefined): Check[] {
   const checks: Check[] = [];
   if (nfs.backend !== "none" && nfs.clients === "subnet") {
     checks.push(
@@ -15,7 +15,7 @@ export function nfsAccessChecks({ nfs, file }: Config, part: ComponentStatus | u
       ),
     );
   }
-  if (part?.counters?.["unconfined"] === 1) {
+  if (component?.counters?.["unconfined"] === 1) {
     checks.push(
       warn(
         "nfs confinement",

@@ -7,16 +7,16 @@ import { findServerProgram } from "../system/server-programs.ts";
 import { type Check, fail, ok, warn } from "./check.ts";
 import { type ServerName, serverNames, startObstacle } from "./server-obstacles.ts";
 
-/** Checks DNS, NAT, NTP and node logs. `parts` is the status of the running head, and empty if none is running. */
+/** Checks DNS, NAT, NTP and node logs. `components` is the status of the running head, and empty if none is running. */
 export function serverChecks(
   config: Config,
-  parts: readonly ComponentStatus[],
+  components: readonly ComponentStatus[],
   searchPath: string,
 ): Promise<Check[]> {
   const check = async (name: ServerName): Promise<Check | undefined> => {
-    const part = parts.find((each) => each.name === name);
+    const component = components.find((each) => each.name === name);
     const isOn = config.networkServices[name];
-    if (parts.length > 0 && isOn !== (part !== undefined))
+    if (components.length > 0 && isOn !== (component !== undefined))
       return warn(
         name,
         `networkServices.${name} has changed since the head started`,
@@ -24,13 +24,13 @@ export function serverChecks(
       );
     if (!isOn) return ok(name, `off (networkServices.${name})`);
     // The check of the running head reports the reason.
-    if (part !== undefined && part.state !== "running") return undefined;
-    const obstacle = part === undefined ? await startObstacle(name, config, searchPath) : undefined;
+    if (component !== undefined && component.state !== "running") return undefined;
+    const obstacle = component === undefined ? await startObstacle(name, config, searchPath) : undefined;
     if (obstacle !== undefined)
       return fail(name, obstacle.message, `${obstacle.fix}; or set networkServices.${name} to false`);
     const warning =
       name === "dns" ? dnsWarning(config) : name === "nat" ? await natWarning(config, searchPath) : undefined;
-    return warning ?? ok(name, part?.detail ?? "ready to start");
+    return warning ?? ok(name, component?.detail ?? "ready to start");
   };
   return Promise.all(serverNames.map(check)).then((checks) => checks.filter((each) => each !== undefined));
 }

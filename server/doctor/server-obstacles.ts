@@ -10,26 +10,26 @@ export type ServerName = (typeof serverNames)[number];
 
 export type Obstacle = { message: string; fix: string };
 
-/** Returns the missing program or the occupied port that keeps a service from starting. Binds its ports briefly. */
+/** Returns the missing program or the occupied port that keeps a server from starting. Binds its ports briefly. */
 export async function startObstacle(
-  service: ServerName,
+  server: ServerName,
   config: Config,
   searchPath: string,
 ): Promise<Obstacle | undefined> {
-  if ((service === "nat" || service === "ntp") && findServerProgram(service, searchPath) === undefined) {
-    const { program, debianPackage } = serverPrograms[service];
+  if ((server === "nat" || server === "ntp") && findServerProgram(server, searchPath) === undefined) {
+    const { program, debianPackage } = serverPrograms[server];
     return { message: `${program} is not installed`, fix: `apt-get install ${debianPackage}` };
   }
-  for (const { port, transport } of portsOf(service, config)) {
-    const { problem } = await tryPort(config, { service, port, transport, address: config.address });
+  for (const { port, transport } of portsOf(server, config)) {
+    const { problem } = await tryPort(config, { server, port, transport, address: config.address });
     if (problem?.message.includes("already in use") === true)
       return { message: problem.message, fix: `stop that program, or keep it off ${config.address}` };
   }
   return undefined;
 }
 
-function portsOf(service: ServerName, { ports }: Config): Pick<Port, "port" | "transport">[] {
-  switch (service) {
+function portsOf(server: ServerName, { ports }: Config): Pick<Port, "port" | "transport">[] {
+  switch (server) {
     case "dns":
       return (["udp", "tcp"] as const).map((transport) => ({ port: 53, transport }));
     case "ntp":
@@ -41,22 +41,22 @@ function portsOf(service: ServerName, { ports }: Config): Pick<Port, "port" | "t
   }
 }
 
-/** Returns why a new configuration must leave a service off: it could not start, or it could disturb the site. */
+/** Returns why a new configuration must leave a server off: it could not start, or it could disturb the site. */
 export async function reasonToStayOff(
-  service: ServerName,
+  server: ServerName,
   config: Config,
   searchPath: string,
 ): Promise<string | undefined> {
   const [{ router, dns }] = config.networks;
-  if (service !== "logs" && config.dhcp.mode === "proxy")
+  if (server !== "logs" && config.dhcp.mode === "proxy")
     return "the network of another DHCP server has its own";
-  if (service === "logs" && [config.ports.http, config.ports.nfs].includes(config.ports.logs))
+  if (server === "logs" && [config.ports.http, config.ports.nfs].includes(config.ports.logs))
     return `another service of the head uses its port, ${config.ports.logs}`;
-  if (service === "dns" && dns.length > 0) return "the nodes have other DNS servers";
-  if (service === "nat" && router !== undefined) return "the nodes have a router";
-  if (service === "nat" && (await hasDefaultRoute(config.interface)))
+  if (server === "dns" && dns.length > 0) return "the nodes have other DNS servers";
+  if (server === "nat" && router !== undefined) return "the nodes have a router";
+  if (server === "nat" && (await hasDefaultRoute(config.interface)))
     return `${config.interface} has the head's default route, so its network already has a router`;
-  const obstacle = await startObstacle(service, config, searchPath);
+  const obstacle = await startObstacle(server, config, searchPath);
   return obstacle === undefined ? undefined : `${obstacle.message} (try: ${obstacle.fix})`;
 }
 

@@ -17,7 +17,7 @@ import { describeService, openConnections, sumByNode } from "./service-state.ts"
 import { Haproxy, type HaproxyDeps, type Observation } from "./haproxy.ts";
 
 export type FrontendDeps = HaproxyDeps & {
-  directory: Directory & { revision: () => number };
+  directory: Directory;
   jobRules: { of: (nodeId: number) => JobRules };
   addressOf: (node: ClusterNode) => string;
 };

@@ -6,36 +6,29 @@ import { makeGrubImages } from "../boot/grub-image.ts";
 import { builtLoaders } from "../boot/loader-directories.ts";
 import type { Config } from "../config/config.ts";
 import { checkMachine } from "../config/machine.ts";
-import type { DhcpServer } from "../dhcp/server.ts";
-import { agentProgram, agentSocket } from "../head-agent/head-agent.ts";
 import { createSocketHttpServer } from "../http/server.ts";
 import { systemClock as clock } from "../lib/clock.ts";
 import { messageOf, toErrorDetail } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import type { HeadFault } from "../model/head-fault.ts";
-import type { NfsNodes } from "../nfs/clients.ts";
-import { createNfsServer, type NfsServer } from "../nfs/server.ts";
-import { headName } from "../overlay/node-files.ts";
+import { createNfsServer } from "../nfs/server.ts";
 import { backupComponent, databaseComponent } from "../schedules/database.ts";
 import { buildByCommand, createImageSchedules } from "../schedules/image-builds.ts";
 import { type Lifecycle, type Component, Components } from "../system/components.ts";
 import { boundToInterface, interfaceFaults, reachedByInterface } from "../system/interface-binding.ts";
 import { InterfaceMonitor } from "../system/interface-monitor.ts";
-import { supervisedComponent } from "../system/supervised-component.ts";
 import { createDashboard } from "../web/dashboard.ts";
 import {
   createAddressServer,
   dhcp6Component,
   dhcpComponent,
-  endpoint,
   httpComponent,
   proxyDhcpComponent,
   tftpComponent,
 } from "./boot-servers.ts";
 import { type Core, openCore } from "./core.ts";
-import { logsComponent } from "./logs.ts";
-import { dnsComponent, natComponent, ntpComponent } from "./network-servers.ts";
-import { slurmComponent } from "./slurm.ts";
+import { natComponent, serverComponents } from "./network-servers.ts";
+import { agentComponent, nfsComponent, nfsFaults, nfsNodes, slurmComponent } from "./programs.ts";
 
 /** Maximum number of invalid inventory values that are logged at the start. */
 const maxLoggedErrors = 20;
@@ -90,9 +83,7 @@ export async function createHead(
         stop: async () => link.stop(),
       },
       { name: "metrics", start: () => useCases.metrics.start(), stop: async () => {} },
-      ...(config.api.enabled
-        ? [{ name: "rack", start: useCases.rack.start, stop: useCases.rack.stop } as const]
-        : []),
+      ...(config.api.enabled ? [{ name: "rack", start: useCases.rack.start, stop: useCases.rack.stop }] : []),
       { name: "listener", start: listener.start, stop: listener.stop },
       reachedByInterface(nfsComponent(config, nfs), link),
       { ...componentOf("frontend", frontend), isShown: () => directory.services().length > 0 },
@@ -119,7 +110,7 @@ export async function createHead(
     hasStarted: () => components.hasStarted,
     faults: () => [...interfaceFaults(link), ...nfsFaults(nfs), ...socketFaults(components, link)],
     slurm: slurm.supervisor,
-    parts: () => components.statuses(),
+    components: () => components.statuses(),
   });
   return {
     start: async () => {
@@ -133,42 +124,19 @@ export async function createHead(
   };
 }
 
-/** Returns the optional servers that are switched on and listen on the interface. */
-function serverComponents(
-  core: Core,
-  dhcp: DhcpServer | undefined,
-  searchPath: string,
-  log: Log,
-): Component[] {
-  const { config, directory } = core;
-  const { dns, ntp, logs } = config.networkServices;
-  const { revision } = directory;
-  const hosts = { directory, revision, leases: () => dhcp?.names(), nowMs: () => clock.nowMs() };
-  return [
-    ...(logs ? [logsComponent(core, log)] : []),
-    ...(ntp ? [ntpComponent(config, searchPath, log)] : []),
-    ...(dns ? [dnsComponent(config, hosts, log)] : []),
-  ];
-}
-
 function imageBuildComponent({ config, catalog, useCases }: Core, log: Log): Component {
   const builds = Object.entries(config.images).map(([name, { schedule }]) => `${name} (${schedule})`);
+  const { actions } = useCases;
   return {
     name: "image-builds",
-    ...createImageSchedules({
-      config,
-      log,
-      catalog,
-      actions: useCases.actions,
-      build: buildByCommand(config),
-    }),
+    ...createImageSchedules({ config, log, catalog, actions, build: buildByCommand(config) }),
     status: () => ({ detail: builds.length === 0 ? "none scheduled" : builds.join(", ") }),
   };
 }
 
 /** Returns an object with its own lifecycle and status as a component. */
 function componentOf(
-  name: Component["name"],
+  name: string,
   object: {
     start: () => Promise<void> | void;
     stop: () => Promise<void>;
@@ -183,42 +151,6 @@ function componentOf(
   };
 }
 
-function nfsNodes({ directory, addresses, tracker }: Core): NfsNodes {
-  return {
-    inputs: () => [directory.revision(), addresses.revision()],
-    addresses: () => addresses.systemAddresses(),
-    count: directory.count,
-    anyRunning: () =>
-      directory.nodes().some((node) => ["starting", "root", "up"].includes(tracker.stateOf(node).phase)),
-  };
-}
-
-function nfsComponent(config: Config, nfs: NfsServer): Component {
-  return {
-    name: "nfs",
-    ...nfs,
-    status: () => {
-      const { state, restarts, backend, message, unconfined } = nfs.status();
-      const server = `${backend ?? "no server"} at ${endpoint(config, config.ports.nfs)}`;
-      const restarted = restarts === 0 ? "" : `, restarted ${restarts} time${restarts === 1 ? "" : "s"}`;
-      const detail = `${server}${restarted}${message === undefined ? "" : `: ${message}`}`;
-      return { state, detail, counters: { restarts, ...(unconfined ? { unconfined: 1 } : {}) } };
-    },
-  };
-}
-
-function nfsFaults(nfs: NfsServer): HeadFault[] {
-  const { state, message } = nfs.status();
-  if (state === "running") return [];
-  return [
-    {
-      stops: "root",
-      message: `NFS is unavailable (state: ${state})${message === undefined ? "" : `: ${message}`}`,
-      fix: "provision status",
-    },
-  ];
-}
-
 /** Returns the boot servers that have failed although the interface is in order. */
 function socketFaults(components: Components, link: InterfaceMonitor): HeadFault[] {
   if (link.problem !== undefined && link.problem.kind !== "warning") return [];
@@ -230,26 +162,6 @@ function socketFaults(components: Components, link: InterfaceMonitor): HeadFault
       message: `the head's ${name} service has failed: ${detail}`,
       fix: "provision doctor",
     }));
-}
-
-function agentComponent(
-  { config, registry, nodeFiles, frontend }: Core,
-  searchPath: string,
-  log: Log,
-): Component {
-  const program = agentProgram({
-    config,
-    registry,
-    programs: nodeFiles.programs,
-    loadLink: frontend.loadLink,
-    name: headName(),
-    searchPath,
-    clock,
-    log,
-  });
-  const component = supervisedComponent("agent", program, agentSocket(config), log);
-  // The first start compiles mexec, and the head does not wait for that.
-  return { ...component, start: async () => void component.start() };
 }
 
 /** Logs inventory values that the current configuration has made invalid. The head serves regardless. */

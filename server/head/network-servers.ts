@@ -1,11 +1,16 @@
+import { formatBytes } from "../../common/sizes.ts";
+import { equal } from "../boot/boot-number.ts";
 import type { Config } from "../config/config.ts";
-import { type HostSources, LiveHosts } from "../dns/hosts.ts";
+import type { DhcpServer } from "../dhcp/server.ts";
+import { LiveHosts } from "../dns/hosts.ts";
 import { DnsServer } from "../dns/server.ts";
 import { systemResolvers } from "../dns/system-resolvers.ts";
+import { systemClock as clock } from "../lib/clock.ts";
 import { messageOf } from "../lib/errors.ts";
 import { formatSubnet, isIpv4, type Subnet, subnetContains } from "../lib/ipv4.ts";
 import { type Ip, isLinkLocal, parseIpv6, prefixOf } from "../lib/ipv6.ts";
 import type { Log } from "../lib/log.ts";
+import { JournalReceiver } from "../logs/receiver.ts";
 import { subnetsText } from "../model/network.ts";
 import { NatGateway } from "../nat/gateway.ts";
 import { readTable, removeNat } from "../nat/kernel.ts";
@@ -17,19 +22,35 @@ import type { Component } from "../system/components.ts";
 import { optionalComponent } from "../system/optional-component.ts";
 import { findServerProgram, requireServerProgram } from "../system/server-programs.ts";
 import { supervisedComponent } from "../system/supervised-component.ts";
+import type { Core } from "./core.ts";
 
-// DNS, NAT and NTP as components of the head.
+// DNS, NAT, NTP and the log receiver as components of the head.
 
 const dnsPort = 53;
 
 /** Single queries also fail when a remote domain is broken. */
 const failuresUntilDegraded = 5;
 
-export function dnsComponent(config: Config, sources: Omit<HostSources, "head">, log: Log): Component {
+/** Returns the optional servers that are switched on and listen on the interface. */
+export function serverComponents(
+  core: Core,
+  dhcp: DhcpServer | undefined,
+  searchPath: string,
+  log: Log,
+): Component[] {
+  const { dns, ntp, logs } = core.config.networkServices;
+  return [
+    ...(logs ? [logsComponent(core, log)] : []),
+    ...(ntp ? [ntpComponent(core.config, searchPath, log)] : []),
+    ...(dns ? [dnsComponent(core, dhcp, log)] : []),
+  ];
+}
+
+function dnsComponent({ config, directory }: Core, dhcp: DhcpServer | undefined, log: Log): Component {
   const { interface: device, address, domain, ipv6, networks } = config;
   const head = { name: headName(), addresses: [address, ipv6?.address ?? []].flat() };
   const { dnsForwarders } = config.networkServices;
-  const firstSerial = Math.floor(sources.nowMs() / 1000);
+  const firstSerial = Math.floor(clock.nowMs() / 1000);
   const server = new DnsServer({
     // The head's own queries can arrive on the loopback interface.
     listeners: [...new Set([device, "lo"])].flatMap((each) =>
@@ -41,8 +62,8 @@ export function dnsComponent(config: Config, sources: Omit<HostSources, "head">,
       subnets: config.dhcp.mode === "proxy" ? [] : networks.map(({ subnet }) => subnet),
       prefix: ipv6 === undefined ? undefined : prefixOf(ipv6.address),
       headName: head.name,
-      hosts: new LiveHosts({ ...sources, head }),
-      serial: () => firstSerial + sources.revision(),
+      hosts: new LiveHosts({ head, directory, leases: () => dhcp?.names(), nowMs: () => clock.nowMs() }),
+      serial: () => firstSerial + directory.revision(),
     },
     isServed: servedClients(config),
     forwarding: {
@@ -120,7 +141,40 @@ async function removeLeftoverNat(device: string, searchPath: string, log: Log): 
   );
 }
 
-export function ntpComponent(config: Config, searchPath: string, log: Log): Component {
+function ntpComponent(config: Config, searchPath: string, log: Log): Component {
   const program = chronyProgram(config.address, servedSubnets(config).map(formatSubnet), searchPath);
   return supervisedComponent("ntp", program, `chronyd at ${config.address}:${ntpPort}`, log);
+}
+
+/** Receives the nodes' journals. */
+function logsComponent({ config, directory, journals, credentials, access }: Core, log: Log): Component {
+  const { interface: device, address, ports } = config;
+  const receiver = new JournalReceiver({
+    listener: { device, address, port: ports.logs },
+    store: journals,
+    authenticate: (nodeId, token, client) => {
+      const node = directory.byId(nodeId);
+      if (node === undefined || !equal(token, credentials.logToken(node))) return undefined;
+      return access.isNode(node, { address: client }) ? node : undefined;
+    },
+    exists: ({ id, machineId }) => directory.byId(id)?.machineId === machineId,
+    log,
+  });
+  const status: Component["status"] = () => {
+    const { writeError, connectedNodes } = receiver;
+    const counters = receiver.counters();
+    if (writeError !== undefined)
+      return { state: "degraded", detail: `cannot write to ${journals.directory}: ${writeError}`, counters };
+    const senders = `${connectedNodes} node${connectedNodes === 1 ? "" : "s"} connected`;
+    const space = `up to ${formatBytes(journals.bytesPerNode)} each`;
+    return { detail: `${address}:${ports.logs} on ${device}; ${senders}, ${space}`, counters };
+  };
+  const start = async (): Promise<void> => {
+    await journals.prune();
+    await receiver.start();
+  };
+  return optionalComponent(
+    { name: "logs", start, check: () => journals.prune(), stop: () => receiver.stop(), status },
+    log,
+  );
 }

@@ -10,12 +10,12 @@ export const linkDirectory = "/usr/local/bin";
 
 export const bashCompletionDirectory = "/etc/bash_completion.d";
 
-export const serviceName = "provision.service";
+export const unitName = "provision.service";
 
 /** The unit of a checkout or an npm package. It takes precedence over the Debian package's. */
-export const localUnit = `/etc/systemd/system/${serviceName}`;
+export const localUnit = `/etc/systemd/system/${unitName}`;
 
-export const packagedUnit = `/usr/lib/systemd/system/${serviceName}`;
+export const packagedUnit = `/usr/lib/systemd/system/${unitName}`;
 
 /** The command in the Debian package, and in the source of the unit. */
 export const packagedCommand = "/usr/bin/provision";

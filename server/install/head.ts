@@ -71,7 +71,7 @@ export async function installHead(session: Session, source: Source): Promise<voi
   await reloadUnits(session);
 }
 
-/** Disables the service and undoes the changes of all features. Stop the service first. */
+/** Disables the unit and undoes the changes of all features. Stop the unit first. */
 export async function uninstallHead(session: Session, { purge }: { purge: boolean }): Promise<void> {
   const { root, manifest } = session;
   adoptUnrecordedFiles(session);

@@ -3,11 +3,11 @@ import { dirname } from "node:path";
 import { execa } from "execa";
 import { AppError } from "../lib/errors.ts";
 import { readState, removeFile, writeState } from "./files.ts";
-import { localUnit, packagedUnit, serviceName } from "./head-layout.ts";
+import { localUnit, packagedUnit, unitName } from "./head-layout.ts";
 import type { Session } from "./session.ts";
 
 /** The link that `systemctl enable` creates. */
-const enableLink = `${dirname(localUnit)}/multi-user.target.wants/${serviceName}`;
+const enableLink = `${dirname(localUnit)}/multi-user.target.wants/${unitName}`;
 
 /** Returns true if the session changes a system on which systemd is running. */
 function hasSystemd({ root }: Session): boolean {
@@ -16,20 +16,19 @@ function hasSystemd({ root }: Session): boolean {
 
 export async function isUnitActive(session: Session): Promise<boolean> {
   if (!hasSystemd(session)) return false;
-  const { stdout } = await execa("systemctl", ["is-active", serviceName], { reject: false });
+  const { stdout } = await execa("systemctl", ["is-active", unitName], { reject: false });
   return ["active", "activating", "deactivating"].includes(stdout);
 }
 
 /** Stops the head, and an NFS server that a crashed head has left. */
 export async function stopUnit(session: Session): Promise<void> {
   if (await isUnitActive(session)) {
-    if (!session.dryRun) await systemctl("stop", serviceName);
-    session.report({ action: "stop", type: "service", name: serviceName });
+    if (!session.dryRun) await systemctl("stop", unitName);
+    session.report({ action: "stop", type: "service", name: unitName });
   }
   if (!hasSystemd(session) || session.dryRun) return;
   // Both fail if there is nothing to do.
-  for (const verb of ["kill", "reset-failed"])
-    await execa("systemctl", [verb, serviceName], { reject: false });
+  for (const verb of ["kill", "reset-failed"]) await execa("systemctl", [verb, unitName], { reject: false });
 }
 
 export function disableUnit(session: Session): void {
@@ -40,7 +39,7 @@ export function disableUnit(session: Session): void {
   session.report({ action: "remove", type: "link", name: enableLink });
 }
 
-/** Keeps the service enabled when the Debian package's unit has taken the place of the local one. */
+/** Keeps the unit enabled when the Debian package's unit has taken the place of the local one. */
 export function enablePackagedUnit(session: Session): void {
   const { root } = session;
   const link = readState(root.locate(enableLink));

@@ -18,7 +18,7 @@ export type ContributedFile = {
 export type Contribution = {
   files: readonly ContributedFile[];
   /** systemd units that start at boot. A running node starts them after installing the files, and stops them when they are withdrawn. */
-  services?: readonly string[];
+  units?: readonly string[];
 };
 
 /**
@@ -63,12 +63,12 @@ export function contributedFiles(
   return { files, keep, errors };
 }
 
-function overlayFilesOf(source: string, { files, services = [] }: Contribution): OverlayFile[] {
+function overlayFilesOf(source: string, { files, units = [] }: Contribution): OverlayFile[] {
   return [
     ...files.map(({ content, secret = false, mode = secret ? 0o600 : 0o644, ...rest }): OverlayFile => {
       const bytes = typeof content === "string" ? Buffer.from(content) : content;
       return { ...rest, place: "root", content: bytes, mode, secret, source };
     }),
-    ...services.map((unit): OverlayFile => ({ ...enablingLink(unit), starts: unit, source })),
+    ...units.map((unit): OverlayFile => ({ ...enablingLink(unit), starts: unit, source })),
   ];
 }

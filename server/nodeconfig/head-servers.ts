@@ -3,7 +3,7 @@ import type { ImageSystem } from "../model/image-system.ts";
 import type { Templates } from "../template/engine.ts";
 import { type OverlayFile, publicFile, symbolicLink } from "./overlay-file.ts";
 
-/** How a node reaches the head's network services. A service that is off is absent. */
+/** How a node reaches the head's network servers. A server that is off is absent. */
 export type HeadServers = {
   ntpServers?: readonly Ipv4[];
   logs?: { address: Ipv4; port: number; nodeId: number; token: string };
@@ -11,7 +11,7 @@ export type HeadServers = {
 
 const logUnit = "provision-logs.service";
 
-/** Returns the files that make a node with systemd use the head's NTP and log services. */
+/** Returns the files that make a node with systemd use the head's NTP and log servers. */
 export function headServerFiles(
   templates: Templates,
   { ntpServers, logs }: HeadServers,

@@ -146,8 +146,8 @@ export function overlayFiles(
   const own = [...contributed, ...ownFiles(input.settings, view, input.ownTemplates)].map(
     ({ live: _live, ...file }): OverlayFile => (bootOnly.has(file.path) ? file : { ...file, live: true }),
   );
-  // Later entries win: custom files override generated ones, and a masked service overrides both.
-  const all = [...made, ...own, ...serviceLinks(services)];
+  // Later entries win: custom files override generated ones, and a masked unit overrides both.
+  const all = [...made, ...own, ...unitLinks(services)];
   const files = [...new Map(all.map((file) => [`${file.place} ${file.path}`, file])).values()];
   return [...files, ...ownersList(files)];
 }
@@ -162,7 +162,7 @@ function withRendererOfImage({ settings, image }: OverlayInput): OverlayInput["s
  * Off is what systemctl(1) calls masked: nothing starts it. What is on is wanted by the system as a whole; where the image has it masked, the
  * initrd takes that away.
  */
-function serviceLinks(services: Readonly<Record<string, "on" | "off">>): OverlayFile[] {
+function unitLinks(services: Readonly<Record<string, "on" | "off">>): OverlayFile[] {
   return Object.entries(services).map(([unit, state]) =>
     state === "off" ? symbolicLink(`/etc/systemd/system/${unit}`, "/dev/null") : enablingLink(unit),
   );

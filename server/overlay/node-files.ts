@@ -265,7 +265,7 @@ export class NodeFiles {
     directory: Directory,
     { storage, logToken = "", ...own }: OverlayIdentity,
   ): OverlayInput {
-    const { address, domain, accounts, networkServices: services, ports } = this.#config;
+    const { address, domain, accounts, networkServices: servers, ports } = this.#config;
     const settings = effectiveSettings(node, directory);
     const ntpServers = ntpServersOf(node, this.#config, directory);
     // Only systemd-networkd passes on the servers in the boot NIC's lease, and only to systemd-timesyncd.
@@ -288,8 +288,8 @@ export class NodeFiles {
       exports: this.#config.exports,
       ...resolverOf(node, this.#config, directory),
       headServers: {
-        ...(services.ntp || needsNtpServers ? { ntpServers } : {}),
-        ...(services.logs ? { logs: { address, port: ports.logs, nodeId: node.id, token: logToken } } : {}),
+        ...(servers.ntp || needsNtpServers ? { ntpServers } : {}),
+        ...(servers.logs ? { logs: { address, port: ports.logs, nodeId: node.id, token: logToken } } : {}),
       },
       ...(this.#own === undefined ? {} : { ownTemplates: this.#own }),
     };

@@ -35,7 +35,6 @@ export class SlurmCluster {
   readonly #deps: SlurmClusterDeps;
   #setup: SlurmSetup | undefined;
   #published: { conf: string; files: Contribution } | undefined;
-  #setupRevision = 0;
 
   constructor(deps: SlurmClusterDeps) {
     this.#deps = deps;
@@ -52,14 +51,9 @@ export class SlurmCluster {
     return this.#setup;
   }
 
-  /** Increases when `setup` changes. */
-  get setupRevision(): number {
-    return this.#setupRevision;
-  }
-
-  /** Returns the revisions that the members and their settings depend on. */
-  memberInputs(): readonly number[] {
-    return [this.#setupRevision, this.#deps.directory.revision()];
+  /** Returns the inputs that the members and their settings depend on. */
+  memberInputs(): readonly unknown[] {
+    return [this.#setup, this.#deps.directory.revision()];
   }
 
   /** The slurm.conf in effect. */
@@ -72,7 +66,6 @@ export class SlurmCluster {
     if (setup?.mungeKey !== this.#setup?.mungeKey) this.#published = undefined;
     this.#setup = setup;
     this.confError = undefined;
-    this.#setupRevision += 1;
   }
 
   isMember(node: ClusterNode): boolean {

@@ -35,7 +35,7 @@ Restart=on-failure
 RestartSec=5
 `;
 
-/** Returns the files and services of a Slurm node. */
+/** Returns the files and units of a Slurm node. */
 export function slurmNodeFiles(conf: Uint8Array, mungeKey: Uint8Array): Contribution {
   return {
     files: [
@@ -46,6 +46,6 @@ export function slurmNodeFiles(conf: Uint8Array, mungeKey: Uint8Array): Contribu
       { path: "/etc/systemd/system/munge.service.d/provision.conf", content: partOfUnit },
       { path: "/etc/systemd/system/slurmd.service.d/provision.conf", content: slurmdDropIn },
     ],
-    services: [unit],
+    units: [unit],
   };
 }

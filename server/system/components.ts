@@ -6,20 +6,16 @@ import type { InterfaceProperty } from "./interface-monitor.ts";
 /** `stop` also releases whatever a failed `start` left open. */
 export type Lifecycle = { start: () => Promise<void>; stop: () => Promise<void> };
 
-const unseen = ["api", "listener", "metrics", "rack", "interface", "tracker", "loaders"] as const;
-
-type Unseen = (typeof unseen)[number];
-
 /** A long-running component of the head. */
 export type Component = Lifecycle & {
-  name: ComponentStatus["name"] | Unseen;
+  name: string;
   /** For `boundToInterface`: the component is also restarted when one of these properties changes. */
   reads?: readonly InterfaceProperty[];
-  /** In place of `stop` when a later component could not start: what a head before had running for nodes goes on. */
+  /** Replaces `stop` when a later component cannot start, so that what the previous head left running for the nodes continues. */
   leave?: () => Promise<void>;
-  /** What `status` says of it besides its state; absent: it is not shown. `state`, where it knows better than whether it was started. */
+  /** Returns the line in `provision status`; without it the component is not shown. `state` overrides the default, `running`. */
   status?: () => Pick<ComponentStatus, "detail"> & Partial<Pick<ComponentStatus, "counters" | "state">>;
-  /** Absent: it is always shown. */
+  /** Hides the status while it returns false. */
   isShown?: () => boolean;
 };
 
@@ -65,7 +61,7 @@ export class Components {
   /** Returns the status of each visible component in reverse start order, which lists the boot protocols first. */
   statuses(): ComponentStatus[] {
     return this.#components.toReversed().flatMap(({ name, status, isShown }) => {
-      if (status === undefined || isShown?.() === false || isUnseen(name)) return [];
+      if (status === undefined || isShown?.() === false) return [];
       const state = this.#states.get(name) ?? "stopped";
       // A component knows its own state only after it has started.
       return [{ name, state, counters: {}, ...status(), ...(state === "running" ? {} : { state }) }];
@@ -88,10 +84,6 @@ export class Components {
       this.#states.set(component.name, "stopped");
     }
   }
-}
-
-function isUnseen(name: Component["name"]): name is Unseen {
-  return unseen.some((each) => each === name);
 }
 
 function named(name: string, error: AppError): AppError {

@@ -12,7 +12,7 @@ const defaultTimes = { checkMs: 1000, retryMs: 5000 };
 
 /** Wraps an in-process component that nodes can boot without. A failure shows in its status and is retried. */
 export function optionalComponent(
-  part: OptionalComponent,
+  component: OptionalComponent,
   log: Log,
   { checkMs, retryMs } = defaultTimes,
 ): Component {
@@ -27,9 +27,10 @@ export function optionalComponent(
     } catch (error) {
       const hint = error instanceof AppError && error.hint !== undefined ? ` (try: ${error.hint})` : "";
       const reason = messageOf(error) + hint;
-      if (reason !== failure) log.error({ part: part.name, error: reason }, "a service has failed; retrying");
+      if (reason !== failure)
+        log.error({ part: component.name, error: reason }, "a service has failed; retrying");
       failure = reason;
-      await part.stop().catch(() => undefined);
+      await component.stop().catch(() => undefined);
     }
   }
 
@@ -37,26 +38,26 @@ export function optionalComponent(
     for (;;) {
       await pause(failure === undefined ? checkMs : retryMs, signal);
       if (signal.aborted) return;
-      await attempt(failure === undefined ? part.check : part.start);
+      await attempt(failure === undefined ? component.check : component.start);
     }
   }
 
   return {
-    ...part,
+    ...component,
     start: async () => {
       stopping = new AbortController();
       const { signal } = stopping;
-      supervision = attempt(part.start);
+      supervision = attempt(component.start);
       await supervision;
       supervision = supervise(signal);
     },
     stop: async () => {
       stopping.abort();
       await supervision;
-      await part.stop();
+      await component.stop();
     },
     status: () => {
-      const status = part.status?.() ?? { detail: "" };
+      const status = component.status?.() ?? { detail: "" };
       return failure === undefined ? status : { ...status, state: "failed", detail: failure };
     },
   };

@@ -4,12 +4,7 @@ import { Supervisor } from "../os/supervisor.ts";
 import type { Component } from "./components.ts";
 
 /** Returns a component that runs a program. Its status shows `detail` or the program's problem, which never stops the head. */
-export function supervisedComponent(
-  name: Component["name"],
-  program: Program,
-  detail: string,
-  log: Log,
-): Component {
+export function supervisedComponent(name: string, program: Program, detail: string, log: Log): Component {
   const supervisor = new Supervisor(program, log);
   return {
     name,

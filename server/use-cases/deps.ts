@@ -38,7 +38,7 @@ export type RunningHead = {
   /** Returns the state of the TCP listener of the REST API and the dashboard, if it is enabled. */
   listener?: () => ListenerStatus | undefined;
   slurm?: SlurmSupervisor;
-  parts: () => readonly ComponentStatus[];
+  components: () => readonly ComponentStatus[];
   leases: () => readonly Lease[];
   /** Returns the problems of the head's servers that would stop a boot. */
   faults: () => readonly HeadFault[];

@@ -141,7 +141,7 @@ export class RackUseCases {
     }
     // For the next snapshot. A failure, such as an unreadable image store, leaves the earlier results in place.
     this.#updates.advance().catch(() => undefined);
-    return { atMs, revision, nodes, parts: running()?.parts() ?? [] };
+    return { atMs, revision, nodes, parts: running()?.components() ?? [] };
   }
 
   /** Reads a node's hardware from the database once per boot, after its first report. */

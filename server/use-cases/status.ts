@@ -58,7 +58,7 @@ export class StatusUseCases {
         wire,
         ...(pools.length === 0 ? {} : { pool: pools.map(formatIpv4Range).join(", ") }),
       })),
-      parts: running?.parts() ?? [],
+      parts: running?.components() ?? [],
       nodes,
       degraded,
       loaders: loadersInForce(deps),

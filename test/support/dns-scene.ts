@@ -40,7 +40,6 @@ export function dnsScene(): DnsScene {
   const hosts = new LiveHosts({
     head: { name: "pc1", addresses: ["10.0.1.1" as Ipv4, ipv6] },
     directory,
-    revision: directory.revision,
     leases: () => leases.names,
     nowMs: () => clock.nowMs,
   });

@@ -98,7 +98,7 @@ export async function fillMetrics(core: Core): Promise<void> {
   core.setRunning({
     hasStarted: () => true,
     startedAtMs: startMs,
-    parts: () =>
+    components: () =>
       Object.entries(parts).map(([name, counters]) => ({
         name: name as "nfs",
         state: name === "nfs" ? "backing-off" : "running",

@@ -5,26 +5,7 @@ import { flag, list, named, number, optionalFlag, optionalText, rows, text, text
 const counters = z.record(text, number).readonly();
 
 const component = z.strictObject({
-  name: z.enum([
-    "dhcp",
-    "proxy-dhcp",
-    "dhcp6",
-    "tftp",
-    "http",
-    "nfs",
-    "frontend",
-    "dns",
-    "nat",
-    "ntp",
-    "logs",
-    "agent",
-    "database",
-    "accounts",
-    "slurm",
-    "schedules",
-    "consoles",
-    "image-builds",
-  ]),
+  name: text.describe("The name of the component, such as `dhcp`, `nfs` or `database`."),
   state: z.enum(["running", "degraded", "starting", "backing-off", "failed", "stopped"]),
   detail: text,
   counters,

@@ -32,7 +32,7 @@ export function startCollector(deps: MetricsDeps): () => Promise<string> {
       nodes.length <= limits.metricNodes ? nodes : nodes.filter(needsAttention).slice(0, limits.metricNodes);
     return [
       await renderFamilies(headFamilies, deps),
-      await renderFamilies(componentFamilies, deps.running()?.parts() ?? []),
+      await renderFamilies(componentFamilies, deps.running()?.components() ?? []),
       await renderFamilies(serviceFamilies, await deps.frontend.list()),
       await boots.render(),
       await renderFamilies(totalFamilies, nodes),

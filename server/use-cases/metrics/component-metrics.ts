@@ -3,14 +3,14 @@ import type { Family, Labels, Sample } from "./family.ts";
 
 // Gives the counters of `provision status` their Prometheus names.
 
-type Parts = readonly ComponentStatus[];
+type Statuses = readonly ComponentStatus[];
 
 /** Returns a sample for each counter of the matching components whose name matches. Named groups become labels. */
-function counters(parts: Parts, component: RegExp, counter: RegExp): Sample[] {
-  return parts.flatMap((part) => {
-    const owner = component.exec(part.name);
+function counters(statuses: Statuses, component: RegExp, counter: RegExp): Sample[] {
+  return statuses.flatMap((status) => {
+    const owner = component.exec(status.name);
     if (owner === null) return [];
-    return Object.entries(part.counters).flatMap(([name, value]): Sample[] => {
+    return Object.entries(status.counters).flatMap(([name, value]): Sample[] => {
       const match = counter.exec(name);
       return match === null ? [] : [[value, { ...owner.groups, ...match.groups }]];
     });
@@ -18,12 +18,12 @@ function counters(parts: Parts, component: RegExp, counter: RegExp): Sample[] {
 }
 
 function family(
-  name: Family<Parts>["name"],
+  name: Family<Statuses>["name"],
   help: string,
   component: RegExp,
   counter: RegExp,
-): Family<Parts> {
-  return { name, help, samples: (parts) => counters(parts, component, counter) };
+): Family<Statuses> {
+  return { name, help, samples: (statuses) => counters(statuses, component, counter) };
 }
 
 const dhcp = /^(?<server>dhcp|proxy-dhcp|dhcp6)$/;
@@ -39,31 +39,32 @@ const initialDecisions: readonly Labels[] = [
   })),
 ];
 
-function dhcpDecisions(parts: Parts): Sample[] {
-  const hasServer = parts.some(({ name }) => name === "dhcp");
+function dhcpDecisions(statuses: Statuses): Sample[] {
+  const hasServer = statuses.some(({ name }) => name === "dhcp");
   return [
     ...(hasServer ? initialDecisions : []).map((labels): Sample => [0, { server: "dhcp", ...labels }]),
-    ...counters(parts, dhcp, /^sent\.(?<decision>.+)/).map(([value, labels]): Sample => [
+    ...counters(statuses, dhcp, /^sent\.(?<decision>.+)/).map(([value, labels]): Sample => [
       value,
       { ...labels, decision: labels?.["decision"]?.toLowerCase() ?? "", reason: "" },
     ]),
-    ...counters(parts, dhcp, /^dropped\.(?<reason>.+)/).map(([value, labels]): Sample => [
+    ...counters(statuses, dhcp, /^dropped\.(?<reason>.+)/).map(([value, labels]): Sample => [
       value,
       { ...labels, decision: "drop" },
     ]),
   ];
 }
 
-export const componentFamilies: readonly Family<Parts>[] = [
+export const componentFamilies: readonly Family<Statuses>[] = [
   {
     name: "provision_component_up",
     help: "1 if a server, supervised program or task of the head is running without problems, otherwise 0.",
-    samples: (parts) => parts.map(({ name, state }) => [Number(state === "running"), { component: name }]),
+    samples: (statuses) =>
+      statuses.map(({ name, state }) => [Number(state === "running"), { component: name }]),
   },
   {
     name: "provision_component_state",
     help: "1 for the current state of the component.",
-    samples: (parts) => parts.map(({ name, state }) => [1, { component: name, state }]),
+    samples: (statuses) => statuses.map(({ name, state }) => [1, { component: name, state }]),
   },
   family(
     "provision_component_restarts_total",

@@ -18,7 +18,7 @@ const maxItems = 8;
 /** More nodes than this are counted instead of named. */
 const maxNamed = 40;
 
-/** Returns what needs an administrator: the head's services first, then nodes, grouped by their issue. */
+/** Returns what needs an administrator: the head's components first, then nodes, grouped by their issue. */
 export function attention({ nodes, parts }: RackSnapshot): { items: Item[]; count: number; more: number } {
   const byIssue = new Map<string, RackNode[]>();
   for (const node of nodes) {
@@ -31,16 +31,16 @@ export function attention({ nodes, parts }: RackSnapshot): { items: Item[]; coun
   const issues = [...byIssue]
     .map(([issue, members]) => ({ issue, members, rank: rankOf(members) }))
     .sort((a, b) => a.rank - b.rank || b.members.length - a.members.length);
-  const services = parts
+  const components = parts
     .filter(({ state }) => state !== "running" && state !== "starting")
     .map(componentItem);
   const shown = issues.slice(0, maxItems);
   return {
     items: [
-      ...services,
+      ...components,
       ...shown.map(({ issue, members, rank }) => nodeItem(issue, members, severities[rank] ?? "reminder")),
     ],
-    count: services.length + issues.length,
+    count: components.length + issues.length,
     more: issues.length - shown.length,
   };
 }

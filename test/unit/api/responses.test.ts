@@ -90,7 +90,7 @@ async function recordActivity({ directory, tracker, storage: watch, ...core }: C
   core.setRunning({
     hasStarted: () => true,
     startedAtMs: atMs,
-    parts: () => [{ name: "dhcp", state: "running", detail: "10.9.0.1:67", counters: { offers: 2 } }],
+    components: () => [{ name: "dhcp", state: "running", detail: "10.9.0.1:67", counters: { offers: 2 } }],
     leases: () => [
       {
         ip,

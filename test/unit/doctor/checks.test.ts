@@ -68,8 +68,8 @@ const sound: HeadFacts = {
   fileExists: () => true,
   freeBytes: () => 100 * 1024 ** 3,
   ports: [
-    { service: "dhcp", port: 67 },
-    { service: "nfs", port: 2049 },
+    { server: "dhcp", port: 67 },
+    { server: "nfs", port: 2049 },
   ],
   store: { status, images: [image], faults: [] },
 };
@@ -188,14 +188,14 @@ describe("doctor on a head", () => {
     const problem = new AppError("environment", "port 67 is taken by dnsmasq (process 12)", {
       hint: "stop it",
     });
-    const check = find(head({ ports: [{ service: "dhcp", port: 67, problem }] }), "port 67");
+    const check = find(head({ ports: [{ server: "dhcp", port: 67, problem }] }), "port 67");
     assert.deepEqual(check, { name: "port 67", state: "fail", detail: problem.message, fix: "stop it" });
   });
   it("a port that our own head holds", () => {
     const problem = new AppError("environment", "port 67 is taken by node (process 4711)");
     const part = { name: "dhcp", state: "running", detail: "", counters: {} } as const;
     const store = { status: { ...status, running: true, parts: [part] }, images: [image], faults: [] };
-    const checks = head({ ports: [{ service: "dhcp", port: 67, problem }], store });
+    const checks = head({ ports: [{ server: "dhcp", port: 67, problem }], store });
     assert.deepEqual(find(checks, "port 67"), {
       name: "port 67",
       state: "ok",
@@ -205,14 +205,14 @@ describe("doctor on a head", () => {
   });
   it("the port of an NFS server that runs already, and is the one to use or is not", () => {
     const problem = new AppError("environment", "port 2049 is taken");
-    const ports = [{ service: "nfs", port: 2049, problem }];
+    const ports = [{ server: "nfs", port: 2049, problem }];
     const state = (nfs: HeadFacts["nfs"]): string => find(head({ ports, nfs }), "port 2049").state;
     assert.equal(state({ backend: "kernel", hasPort: true }), "ok");
     assert.equal(state({ backend: "ganesha", hasPort: false }), "fail");
   });
   it("a port that we may not even try", () => {
     const problem = new AppError("environment", "not allowed to open 0.0.0.0:67 on eth1: EPERM");
-    assert.equal(find(head({ ports: [{ service: "dhcp", port: 67, problem }] }), "port 67").state, "warn");
+    assert.equal(find(head({ ports: [{ server: "dhcp", port: 67, problem }] }), "port 67").state, "warn");
   });
   it("little space, or none that is known", () => {
     const little = find(head({ freeBytes: () => 1024 ** 3 }), "image store space");

@@ -26,8 +26,8 @@ describe("what doctor finds out", () => {
     context.after(() => server.close());
     const { port } = server.address() as net.AddressInfo;
     const facts = await readHeadFacts(configWith({ http: port }), { nfs: { backend: "ganesha" }, store });
-    const problems = facts.ports.map(({ service, problem }) => [
-      service,
+    const problems = facts.ports.map(({ server, problem }) => [
+      server,
       problem?.message.replace(/by \S+/, "by it"),
     ]);
     assert.deepEqual(problems, [

@@ -36,7 +36,7 @@ async function rack(t: TestContext) {
   const running = {
     startedAtMs: 0,
     hasStarted: () => true,
-    parts: () => [],
+    components: () => [],
     leases: () => [],
     faults: () => [],
   };

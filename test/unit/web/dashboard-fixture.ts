@@ -43,7 +43,7 @@ export async function serveDashboard(t: TestContext, extra = ""): Promise<Served
   const running = {
     startedAtMs: 0,
     hasStarted: () => true,
-    parts: () => [],
+    components: () => [],
     leases: () => [],
     faults: () => [],
   };

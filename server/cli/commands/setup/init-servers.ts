@@ -3,11 +3,11 @@ import { type ServerName, serverNames, reasonToStayOff } from "../../../doctor/s
 
 export type ServerChoice = {
   switches: Record<ServerName, boolean>;
-  /** Lines that list the services that are on, and give the reason for each that is off. */
+  /** Lines that list the servers that are on, and give the reason for each that is off. */
   summary: string[];
 };
 
-/** Turns on each network service that is not in `without` and cannot clash with this machine or its network. */
+/** Turns on each network server that is not in `without` and cannot clash with this machine or its network. */
 export async function chooseServers(
   config: Config,
   without: readonly string[],

@@ -146,7 +146,7 @@ test("a feature's files and services arrive, outlast its failure, and leave with
   const replace = contribute(scene, () => undefined);
   const node = await scene.boot();
   const content = Uint8Array.from([0, 255, 10, 128]);
-  replace(() => ({ files: [{ path: "/etc/app/key", content, secret: true }], services: ["app.service"] }));
+  replace(() => ({ files: [{ path: "/etc/app/key", content, secret: true }], units: ["app.service"] }));
   await node.sync();
   assert.deepEqual(readFileSync(join(node.root, "etc/app/key")), Buffer.from(content));
   assert.deepEqual(node.commands.splice(0), ["systemctl start --no-block -- app.service"]);

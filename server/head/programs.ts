@@ -1,0 +1,101 @@
+import type { Config } from "../config/config.ts";
+import { agentProgram, agentSocket } from "../head-agent/head-agent.ts";
+import { systemClock as clock } from "../lib/clock.ts";
+import type { Log } from "../lib/log.ts";
+import type { HeadFault } from "../model/head-fault.ts";
+import type { NfsNodes } from "../nfs/clients.ts";
+import type { NfsServer } from "../nfs/server.ts";
+import { headName } from "../overlay/node-files.ts";
+import { SlurmSupervisor } from "../slurm/supervisor.ts";
+import type { Component } from "../system/components.ts";
+import { supervisedComponent } from "../system/supervised-component.ts";
+import { endpoint } from "./boot-servers.ts";
+import type { Core } from "./core.ts";
+
+// NFS, Slurm and the head's agent as components of the head.
+
+export function nfsNodes({ directory, addresses, tracker }: Core): NfsNodes {
+  return {
+    inputs: () => [directory.revision(), addresses.revision()],
+    addresses: () => addresses.systemAddresses(),
+    count: directory.count,
+    anyRunning: () =>
+      directory.nodes().some((node) => ["starting", "root", "up"].includes(tracker.stateOf(node).phase)),
+  };
+}
+
+export function nfsComponent(config: Config, nfs: NfsServer): Component {
+  return {
+    name: "nfs",
+    ...nfs,
+    status: () => {
+      const { state, restarts, backend, message, unconfined } = nfs.status();
+      const server = `${backend ?? "no server"} at ${endpoint(config, config.ports.nfs)}`;
+      const restarted = restarts === 0 ? "" : `, restarted ${restarts} time${restarts === 1 ? "" : "s"}`;
+      const detail = `${server}${restarted}${message === undefined ? "" : `: ${message}`}`;
+      return { state, detail, counters: { restarts, ...(unconfined ? { unconfined: 1 } : {}) } };
+    },
+  };
+}
+
+export function nfsFaults(nfs: NfsServer): HeadFault[] {
+  const { state, message } = nfs.status();
+  if (state === "running") return [];
+  return [
+    {
+      stops: "root",
+      message: `NFS is unavailable (state: ${state})${message === undefined ? "" : `: ${message}`}`,
+      fix: "provision status",
+    },
+  ];
+}
+
+export function agentComponent(
+  { config, registry, nodeFiles, frontend }: Core,
+  searchPath: string,
+  log: Log,
+): Component {
+  const program = agentProgram({
+    config,
+    registry,
+    programs: nodeFiles.programs,
+    loadLink: frontend.loadLink,
+    name: headName(),
+    searchPath,
+    clock,
+    log,
+  });
+  const component = supervisedComponent("agent", program, agentSocket(config), log);
+  // The first start compiles mexec, and the head does not wait for that.
+  return { ...component, start: async () => void component.start() };
+}
+
+/** Returns the component of the head that runs Slurm's controller, and its supervisor. */
+export function slurmComponent(
+  { slurm, catalog, jobRules, tracker, accounts }: Core,
+  searchPath: string,
+  log: Log,
+): { component: Component; supervisor: SlurmSupervisor } {
+  const supervisor = new SlurmSupervisor({
+    cluster: slurm,
+    catalog,
+    hardwareRevision: () => tracker.hardwareRevision(),
+    accounts: () => accounts?.current(),
+    rulesOf: jobRules.of,
+    isUp: (node) => tracker.stateOf(node).phase === "up",
+    searchPath,
+    log,
+  });
+  const component: Component = {
+    name: "slurm",
+    start: async () => supervisor.start(),
+    stop: () => supervisor.stop(),
+    status: () => {
+      if (slurm.setup === undefined) return { detail: "disabled" };
+      const { running, detail } = supervisor.status();
+      if (!running) return { state: "degraded", detail };
+      return slurm.confError === undefined ? { detail } : { state: "degraded", detail: slurm.confError };
+    },
+  };
+  return { component, supervisor };
+}
