@@ -1,8 +1,8 @@
 import type { Command } from "../os/processes.ts";
 
 /**
- * One of the two NFS servers. Both are a process that is watched and started again; for the kernel's server, whose
- * threads are nobody's child, that process is rpc.mountd, without which the kernel asks in vain who may mount what.
+ * One of the two NFS servers. The kernel's server has no process of its own, so its command is rpc.mountd, which the kernel
+ * needs to decide who may mount an export.
  */
 export type NfsBackend = {
   name: BackendName;
@@ -11,19 +11,19 @@ export type NfsBackend = {
   context?: { cwd: string; env: Readonly<Record<string, string>> };
   /** Hash of the server's configuration without its clients. A running server with a different digest is restarted. */
   digest: string;
-  /** Where to read why it died. */
+  /** Receives the server's output. */
   logFile: string;
-  /** Makes everything ready for the command; before every start of it. */
+  /** Runs before every start of the command. */
   prepare: () => Promise<void>;
-  /** Puts back what has gone missing while the process lives: exports that someone took away. */
+  /** Restores exports that were removed while the server runs. */
   repair: () => Promise<void>;
   /** Applies the current clients without interrupting any. Returns false if they were unchanged. */
   update: (pid: number) => Promise<boolean>;
-  /** Takes away what outlives the process. */
+  /** Removes what remains after the process has ended. */
   release: () => Promise<void>;
 };
 
 export type BackendName = "ganesha" | "kernel";
 
-/** Runs a short command to its end. Injected: the kernel's commands cannot run everywhere tests do. */
+/** Runs a short command. Tests replace it, because the kernel's commands cannot run on every machine. */
 export type Run = (command: Command) => Promise<{ exitCode: number; output: string }>;

@@ -237,8 +237,9 @@ export class Supervisor<Configuration = void> {
     intervalMs: (failures: number) => number,
     signal: AbortSignal,
   ): Promise<string | undefined> {
+    if (check === undefined) return undefined;
     const deadlineMs = this.#machine.nowMs() + limitMs;
-    for (let count = 1; check !== undefined && !signal.aborted; count += 1) {
+    for (let count = 1; !signal.aborted; count += 1) {
       const result = Promise.try(check).then(() => undefined, messageOf);
       const failure = await unlessAborted(result, signal);
       if (failure === undefined) break;
