@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { AppError, messageOf } from "../lib/errors.ts";
 import { exceedsLimit, limits } from "../lib/limits.ts";
+import { reconcile } from "../lib/reconcile.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { ConsoleOutput } from "../model/responses/power.ts";
 import { appendConsoleLog, readConsoleLog } from "../power/console-log.ts";
@@ -25,7 +26,11 @@ export class ConsoleUseCases {
   /** By node ID. */
   readonly #connections = new Map<number, Connection>();
   #timer: NodeJS.Timeout | undefined;
-  #recorded: { revision: number; found: readonly ClusterNode[] } | undefined;
+  readonly #recordedNodes = reconcile({
+    inputs: () => [this.#deps.directory.revision()],
+    run: () =>
+      this.#deps.directory.nodes().filter((node) => this.#targets.bmcOf(node).recordConsole === true),
+  });
 
   constructor(deps: Deps, targets: PowerTargets) {
     this.#deps = deps;
@@ -90,16 +95,6 @@ export class ConsoleUseCases {
     }
     const room = Math.min(limits.powerConnections, limits.consoles - this.#connections.size);
     for (const node of [...recorded.values()].slice(0, Math.max(0, room))) this.#connect(node, false);
-  }
-
-  #recordedNodes(): readonly ClusterNode[] {
-    const { directory } = this.#deps;
-    const revision = directory.revision();
-    if (this.#recorded?.revision !== revision) {
-      const found = directory.nodes().filter((node) => this.#targets.bmcOf(node).recordConsole === true);
-      this.#recorded = { revision, found };
-    }
-    return this.#recorded.found;
   }
 
   #connect(node: ClusterNode, force: boolean): Connection {

@@ -7,7 +7,6 @@ import { formatError } from "../../../server/lib/errors.ts";
 import type { ClusterNode } from "../../../server/model/node.ts";
 import { headName } from "../../../server/overlay/node-files.ts";
 import { NodeStore } from "../../../server/store/node-store.ts";
-import type { LiveDirectory } from "../../../server/inventory/live-directory.ts";
 import { type ServedHead, serveHead } from "../../support/served-head.ts";
 
 const mac = ["--mac", "02:aa:00:00:00:01"];
@@ -21,7 +20,7 @@ async function store({ core }: ServedHead, name: string, values: Partial<Cluster
   const before = core.directory.byName(name) as ClusterNode;
   const after = { ...before, ...values };
   await new NodeStore(core.database).apply({ updated: [{ before, after }] });
-  (core.directory as LiveDirectory).apply([after]);
+  core.directory.apply([after]);
 }
 
 test("a quoted kernel argument is written in each loader's syntax", async (t) => {
