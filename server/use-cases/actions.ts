@@ -169,7 +169,7 @@ function keepResult(): void {}
 function jobRuleVerb(change: requests.JobRulesChange): string {
   if (change.kind === "limit") return `limit remote jobs to ${change.limit ?? "any number"} on`;
   if (change.kind === "cancel-reboot") return "cancel the reboot of";
-  return "now" in change && change.now ? `stop the jobs of and ${change.kind}` : change.kind;
+  return "now" in change && change.now ? `immediately ${change.kind}` : change.kind;
 }
 
 /** Describes an action on nodes, with the first of their errors. Returns undefined if there are no nodes. */
