@@ -7,6 +7,7 @@ import type { Log } from "../lib/log.ts";
 import type { Caller } from "../model/access.ts";
 import type { UseCases } from "../use-cases/use-cases.ts";
 import { tokenCaller } from "./authentication.ts";
+import type { AdapterRoutes } from "./route.ts";
 import { createApi } from "./server.ts";
 
 /** Requests per minute. */
@@ -15,6 +16,7 @@ export type RequestRates = { perToken: number; unauthenticated: number };
 export type NetworkAppOptions = {
   /** Serves every path outside `/api` and `/metrics`, and does its own authentication. */
   pages?: RequestListener;
+  adapter?: AdapterRoutes;
   rates?: RequestRates;
 };
 
@@ -27,10 +29,10 @@ const defaultRates: RequestRates = {
 export function createNetworkApp(
   useCases: UseCases,
   log: Log,
-  { pages, rates = defaultRates }: NetworkAppOptions = {},
+  { pages, adapter, rates = defaultRates }: NetworkAppOptions = {},
 ): RequestListener {
   const identify = (request: Request): Caller => tokenCaller(request, useCases.tokens);
-  const api = createApi(useCases, log, {
+  const api = createApi(useCases, log, adapter, {
     kind: "tcp",
     identify,
     guard: guard(identify, rates),

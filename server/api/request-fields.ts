@@ -1,22 +1,19 @@
 import type { Request } from "express";
 import { z } from "zod";
-import { checked } from "../http/checked.ts";
 import { AppError, limitErrors, type ValidationError } from "../lib/errors.ts";
 import type { ParsedRouteKey } from "./route-key.ts";
 
 const noFields = z.strictObject({});
 
-/** Returns the validated fields of a request, from its path, query and body. @throws AppError("invalid") */
-export function requestFields(key: ParsedRouteKey, schema: z.ZodType | undefined, request: Request): unknown {
-  if (key.isVersioned) return versionedFields(key, schema ?? noFields, request);
-  if (schema === undefined) return undefined;
-  const { query, params } = request;
-  const fields: unknown = key.fieldsIn === "query" ? query : request.body;
-  return checked(schema, Object.keys(params).length === 0 ? fields : { ...(fields as object), ...params });
-}
-
-/** Nothing is ignored: a `dryRun` in the wrong place must not lead to a real change. */
-function versionedFields({ method, fieldsIn }: ParsedRouteKey, schema: z.ZodType, request: Request): unknown {
+/**
+ * Returns the validated fields of a request, from its path, query and body. Nothing is ignored: a `dryRun` in the wrong
+ * place must not lead to a real change. @throws AppError("invalid")
+ */
+export function requestFields(
+  { method, fieldsIn }: ParsedRouteKey,
+  request: Request,
+  schema: z.ZodType = noFields,
+): unknown {
   const { query, params } = request;
   const body = bodyOf(request);
   const [given, misplaced] = fieldsIn === "query" ? [query, body] : [body, query];

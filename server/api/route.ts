@@ -1,7 +1,7 @@
+import type { Request as HttpRequest } from "express";
 import { z } from "zod";
-import { type LazyList, lazyList } from "../lib/lazy-list.ts";
+import type { LazyList } from "../lib/lazy-list.ts";
 import { limits } from "../lib/limits.ts";
-import { pacer } from "../lib/steps.ts";
 import type { Caller, Role } from "../model/access.ts";
 import type { UseCases } from "../use-cases/use-cases.ts";
 import type { Author } from "../store/history-store.ts";
@@ -47,16 +47,13 @@ export type Page<Item> = { items: readonly Item[]; total: number; nextOffset?: n
 
 type Items<Item> = LazyList<Item> | readonly Item[];
 
-type PageRequest = { limit?: number; offset?: number };
+type PageRequest = { limit?: number; offset?: number; all?: boolean };
 
-type JsonRoute<Request, Response> = Definition<Request, Response, Response> & { kind: "json" };
+type JsonRoute<Request, Response, Result = Response> = Definition<Request, Response, Result> & {
+  kind: "json";
+};
 
 type TextRoute<Request> = Definition<Request, string, string> & { kind: "text"; contentType: string };
-
-type ListRoute<Request, Response, Item> = Definition<Request, Response, LazyList<Item>> & {
-  kind: "list";
-  field: string;
-};
 
 type EventDefinition<Request, Item> = Definition<Request, Item, Feed<NoInfer<Item>>> & {
   /** Makes the stream resumable: yields the stored items after `Last-Event-ID`. The ID of an item is its `sequence`. */
@@ -65,13 +62,14 @@ type EventDefinition<Request, Item> = Definition<Request, Item, Feed<NoInfer<Ite
 
 type EventRoute<Request, Item> = EventDefinition<Request, Item> & { kind: "events" };
 
-export type Route =
-  | JsonRoute<unknown, unknown>
-  | TextRoute<unknown>
-  | ListRoute<unknown, unknown, unknown>
-  | EventRoute<unknown, unknown>;
+export type Route = JsonRoute<unknown, unknown> | TextRoute<unknown> | EventRoute<unknown, unknown>;
 
 export type RouteTable = { [Key in RouteKey]?: Route };
+
+/** A route outside the table. It reads its fields from the request by its own rules. */
+export type AdapterRoute = Route & { readFields?: (request: HttpRequest) => unknown };
+
+export type AdapterRoutes = Readonly<Record<string, AdapterRoute>>;
 
 /** Defines a route that responds with one JSON value. */
 export function jsonRoute<Response, Request = undefined>(
@@ -97,10 +95,7 @@ export const pageLimit = z
   .exactOptional()
   .describe(`The maximum number of items to return. Default: ${defaultPageItems}.`);
 
-/** Items computed between two pauses for the event loop. */
-const itemsAtOnce = 50;
-
-/** Defines a route that responds with one page of a list. It adds the parameters `limit` and `offset` to `filter`. */
+/** Defines a route that responds with one page of a list. It adds the parameters `limit`, `offset` and `all` to `filter`. */
 export function pageRoute<Item, Filter extends object = object>({
   item,
   filter,
@@ -110,13 +105,15 @@ export function pageRoute<Item, Filter extends object = object>({
   filter?: z.ZodType<Filter> & Pick<z.ZodObject, "shape">;
   item: z.ZodType<Item>;
   items: (filter: Filter, context: RouteContext) => Items<NoInfer<Item>> | Promise<Items<NoInfer<Item>>>;
-}): JsonRoute<Filter & PageRequest, Page<Item>> {
+}): JsonRoute<Filter & PageRequest, Page<Item>, object> {
   const request: z.ZodType = z.strictObject({
     ...filter?.shape,
     limit: pageLimit,
     offset: z.int().min(0).exactOptional().describe("The number of items to skip."),
+    all: z.boolean().exactOptional().describe("Ignore `limit`, and return the whole list in one response."),
   });
-  return jsonRoute({
+  return {
+    kind: "json",
     ...access,
     request: request as z.ZodType<Filter & PageRequest>,
     response: z.strictObject({
@@ -124,37 +121,18 @@ export function pageRoute<Item, Filter extends object = object>({
       total: z.int(),
       nextOffset: z.int().exactOptional().describe("The offset of the next page. Absent on the last page."),
     }),
-    handler: async (fields, context) => {
-      const found = await items(fields, context);
-      return pageOf("map" in found ? lazyList(found, (some) => some) : found, fields);
-    },
-  });
+    handler: async (fields, context) => pageOf(await items(fields, context), fields),
+  };
 }
 
-async function pageOf<Item>(
-  list: LazyList<Item>,
-  { limit = defaultPageItems, offset = 0 }: PageRequest,
-): Promise<Page<Item>> {
-  const end = Math.min(offset + limit, list.length);
-  const items: Item[] = [];
-  const pause = pacer();
-  for (let at = offset; at < end; at += itemsAtOnce) {
-    items.push(...(await list.slice(at, Math.min(at + itemsAtOnce, end))));
-    await pause();
-  }
-  return { items, total: list.length, ...(end < list.length ? { nextOffset: end } : {}) };
-}
-
-/** Defines a route that streams `{ [field]: [item, ...] }`, for lists too long to build in memory. */
-export function listRoute<Field extends string, Item, Request = undefined>({
-  item,
-  ...definition
-}: Omit<Definition<Request, never, LazyList<NoInfer<Item>>>, "response"> & {
-  field: Field;
-  item: z.ZodType<Item>;
-}): ListRoute<Request, Record<Field, readonly Item[]>, Item> {
-  const response = z.record(z.literal(definition.field), z.array(item));
-  return { kind: "list", response, ...definition };
+/** Returns a page whose items are computed while the response is sent. */
+function pageOf<Item>(list: Items<Item>, { limit = defaultPageItems, offset = 0, all }: PageRequest): object {
+  const end = all === true ? list.length : Math.min(offset + limit, list.length);
+  const items: LazyList<Item> = {
+    length: Math.max(0, end - offset),
+    slice: async (from, to) => list.slice(offset + from, Math.min(offset + to, end)),
+  };
+  return { items, total: list.length, nextOffset: end < list.length ? end : undefined };
 }
 
 /** Defines a route that sends server-sent events. `response` describes the data of one event. */

@@ -1,5 +1,5 @@
 import type { z } from "zod";
-import type { RouteTable } from "./route.ts";
+import type { Page, RouteTable } from "./route.ts";
 import { bootRoutes } from "./routes/boots.ts";
 import { clusterRoutes } from "./routes/cluster.ts";
 import { dashboardRoutes } from "./routes/dashboard.ts";
@@ -13,7 +13,6 @@ import { powerRoutes } from "./routes/power.ts";
 import { serviceRoutes } from "./routes/services.ts";
 import { slurmRoutes } from "./routes/slurm.ts";
 import { tokenRoutes } from "./routes/tokens.ts";
-import { unversionedRoutes } from "./routes/unversioned.ts";
 
 /**
  * The admin API. The server, its access checks, the OpenAPI document and the types of the CLI's client all derive from
@@ -33,7 +32,6 @@ export const routes = {
   ...logRoutes,
   ...tokenRoutes,
   ...dashboardRoutes,
-  ...unversionedRoutes,
 } satisfies RouteTable;
 
 type Routes = typeof routes;
@@ -44,9 +42,20 @@ type KeysOfKind<Kind> = {
 
 export type EventRouteKey = KeysOfKind<"events">;
 
-export type JsonRouteKey = KeysOfKind<"json" | "list">;
+export type JsonRouteKey = KeysOfKind<"json">;
 
-export type RouteRequest<Key extends keyof Routes> = z.output<NonNullable<Routes[Key]["request"]>>;
+export type PageRouteKey = {
+  [Key in JsonRouteKey]: RouteResponse<Key> extends Page<unknown> ? Key : never;
+}[JsonRouteKey];
+
+/** The client omits undefined fields, so a command can pass an option whether or not it is set. */
+type OrUndefined<Fields> = {
+  [Name in keyof Fields]: Fields[Name] | (object extends Pick<Fields, Name> ? undefined : never);
+};
+
+export type RouteRequest<Key extends keyof Routes> = OrUndefined<
+  z.output<NonNullable<Routes[Key]["request"]>>
+>;
 
 export type RouteResponse<Key extends keyof Routes> = z.output<Routes[Key]["response"]>;
 

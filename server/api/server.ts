@@ -8,12 +8,12 @@ import type { UseCases } from "../use-cases/use-cases.ts";
 import { localCaller, printableHeader } from "./authentication.ts";
 import { lastEventId, streamEvents } from "./event-stream.ts";
 import { readJsonBody } from "./json-body.ts";
-import { sendJson, streamList } from "./list-stream.ts";
+import { sendJson } from "./list-stream.ts";
 import { openApiDocument } from "./openapi.ts";
 import { sendProblemDetails } from "./problem-details.ts";
 import { requestFields } from "./request-fields.ts";
 import { apiPrefix, type Method, type ParsedRouteKey, parseRouteKey } from "./route-key.ts";
-import type { Route, RouteContext } from "./route.ts";
+import type { AdapterRoute, AdapterRoutes, RouteContext } from "./route.ts";
 import { routes } from "./routes.ts";
 
 /** How requests reach the API, and how their callers are identified. */
@@ -31,13 +31,22 @@ export type Transport =
 
 type ApiDeps = { useCases: UseCases; log: Log; transport: Transport; openApi: RouteContext["openApi"] };
 
-/** Creates the express application for the route table. Without a transport it trusts every caller, as suits the local socket. */
-export function createApi(useCases: UseCases, log: Log, transport: Transport = { kind: "socket" }): Express {
+/**
+ * Creates the express application for the route table and the routes of `adapter`. Without a transport it trusts every
+ * caller, as suits the local socket.
+ */
+export function createApi(
+  useCases: UseCases,
+  log: Log,
+  adapter: AdapterRoutes = {},
+  transport: Transport = { kind: "socket" },
+): Express {
   let document: Record<string, unknown> | undefined;
   const app = express();
   app.disable("x-powered-by");
   if (transport.kind === "tcp") app.use(transport.guard);
-  app.use(createRouter({ useCases, log, transport, openApi: () => (document ??= openApiDocument(routes)) }));
+  const deps = { useCases, log, transport, openApi: () => (document ??= openApiDocument(routes)) };
+  app.use(createRouter(deps, { ...routes, ...adapter }));
   app.use((request) => {
     throw new AppError("not-found", `there is no ${request.method} ${request.path}`, {
       reason: { code: "unknown-route" },
@@ -48,26 +57,17 @@ export function createApi(useCases: UseCases, log: Log, transport: Transport = {
   return app;
 }
 
-function createRouter(deps: ApiDeps): Router {
+function createRouter(deps: ApiDeps, table: AdapterRoutes): Router {
   const { transport } = deps;
   // Strict, so that an empty name in `/nodes/NAME` cannot address the whole collection.
   const [router, versioned] = [Router(), Router({ strict: true })];
-  const entries = Object.entries<Route>(routes)
-    .map(([text, route]) => ({ key: parseRouteKey(text), route }))
-    .toSorted((left, right) => right.key.fixedQuery.length - left.key.fixedQuery.length);
-  for (const { key, route } of entries) {
+  for (const [text, route] of Object.entries(table)) {
+    const key = parseRouteKey(text);
     const method = key.method.toLowerCase() as Lowercase<Method>;
-    const matches: RequestHandler = ({ query }, _response, next) =>
-      key.fixedQuery.every(([name, value]) => query[name] === value) ? next() : next("route");
     const before = transport.kind === "tcp" && route.interactive !== true ? [transport.throttle] : [];
-    (key.isVersioned ? versioned : router)[method](
-      key.path,
-      matches,
-      ...before,
-      async (request, response) => {
-        await handle(deps, key, route, request, response);
-      },
-    );
+    (key.isVersioned ? versioned : router)[method](key.path, ...before, async (request, response) => {
+      await handle(deps, key, route, request, response);
+    });
   }
   return router.use(versioned);
 }
@@ -75,7 +75,7 @@ function createRouter(deps: ApiDeps): Router {
 async function handle(
   { useCases, log, transport, openApi }: ApiDeps,
   key: ParsedRouteKey,
-  route: Route,
+  route: AdapterRoute,
   request: Request,
   response: Response,
 ): Promise<void> {
@@ -89,7 +89,7 @@ async function handle(
   await readJsonBody(request, response);
   // The body can arrive long after the headers.
   if (transport.kind === "tcp") transport.identify(request);
-  const fields = requestFields(key, route.request, request);
+  const fields = key.isVersioned ? requestFields(key, request, route.request) : route.readFields?.(request);
   const command = printableHeader(request, "x-provision-command") ?? (key.isVersioned ? "api" : "unknown");
   const context = {
     ...useCases,
@@ -110,8 +110,6 @@ async function handle(
       const text = await route.handler(fields, context);
       return void response.setHeader("content-type", route.contentType).end(text);
     }
-    case "list":
-      return streamList(response, route.field, await route.handler(fields, context));
     case "events": {
       const after = route.replay === undefined ? undefined : lastEventId(request);
       return streamEvents(response, {

@@ -4,15 +4,27 @@ import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { parseJson } from "../../common/parse-json.ts";
 import { type Method, parseRouteKey } from "../api/route-key.ts";
-import type { EventRouteKey, JsonRouteKey, RequestArguments, RouteResponse } from "../api/routes.ts";
+import type {
+  EventRouteKey,
+  JsonRouteKey,
+  PageRouteKey,
+  RequestArguments,
+  RouteRequest,
+  RouteResponse,
+} from "../api/routes.ts";
 import { AppError, errnoOf, type ErrorCode, exitStatusOf } from "../lib/errors.ts";
-import type { ProblemDetails, ProblemResponse } from "../model/responses/problems.ts";
+import { limits } from "../lib/limits.ts";
+import type { ProblemDetails } from "../model/responses/problems.ts";
 import { socketProblem } from "./output/problem.ts";
 import type { RemoteHead } from "./remote-head.ts";
 
 type HttpRequest = { method: Method; path: string; body?: object };
 
-/** A head that says nothing for so long has hung; adding thousands of nodes takes it seconds. */
+type Items<Key extends PageRouteKey | LogRouteKey> = RouteResponse<Key>["items"];
+
+type LogRouteKey = "GET /api/v1/events" | "GET /api/v1/history";
+
+/** A head that does not respond for this long has hung. Adding thousands of nodes takes only seconds. */
 const silenceMs = 120_000;
 
 /** The user and command that the history records for a change. */
@@ -44,7 +56,7 @@ export class HeadClient {
     return eventsOf<RouteResponse<Key>>(response);
   }
 
-  /** Calls a route: `head.call("GET /api/why/:subject", { subject })`. @throws AppError as sent by the head */
+  /** Calls a route: `head.call("GET /api/v1/why/:subject", { subject })`. @throws AppError as sent by the head */
   async call<Key extends JsonRouteKey>(
     key: Key,
     ...[request]: RequestArguments<Key>
@@ -55,9 +67,9 @@ export class HeadClient {
         encodeRequest(key, request),
         AbortSignal.any([this.#signal, timeout]),
       );
-      const answer = await textOf(response);
-      const value = isSuccess(response) ? parseObject(answer) : undefined;
-      if (value === undefined) throw problemOf(response, answer);
+      const body = await textOf(response);
+      const value = isSuccess(response) ? parseObject(body) : undefined;
+      if (value === undefined) throw problemOf(response, body);
       return value as RouteResponse<Key>;
     } catch (error) {
       if (!timeout.aborted || this.#signal.aborted) throw error;
@@ -65,6 +77,33 @@ export class HeadClient {
         cause: error,
       });
     }
+  }
+
+  /**
+   * Returns a whole list. If it is longer than one page, it is requested again in a single response, because a change
+   * between two pages would skip or repeat items. Only that request needs a head of this release.
+   */
+  async list<Key extends PageRouteKey>(key: Key, filter?: RouteRequest<Key>): Promise<Items<Key>> {
+    const page = await this.call<PageRouteKey>(key, { ...filter, limit: limits.pageItems });
+    if (page.nextOffset === undefined) return page.items;
+    return (await this.call<PageRouteKey>(key, { ...filter, all: true })).items;
+  }
+
+  /** Returns the last `count` events or changes, newest first. */
+  async newest<Key extends LogRouteKey>(
+    key: Key,
+    count: number,
+    filter?: RouteRequest<Key>,
+  ): Promise<Items<Key>> {
+    const items: unknown[] = [];
+    for (let before: number | undefined; items.length < count;) {
+      const limit = Math.min(count - items.length, limits.pageItems);
+      const page = await this.call<LogRouteKey>(key, { ...filter, limit, before });
+      items.push(...page.items);
+      before = page.nextBefore;
+      if (before === undefined) break;
+    }
+    return items as Items<Key>;
   }
 
   #send({ method, path, body }: HttpRequest, signal: AbortSignal): Promise<http.IncomingMessage> {
@@ -123,16 +162,18 @@ function headGone(cause: unknown): AppError {
 
 /** Fills the path parameters from the request. The other fields become the query or the body. */
 function encodeRequest(key: string, request: unknown): HttpRequest {
-  const { method, path: pattern, fixedQuery, fieldsIn } = parseRouteKey(key);
+  const { method, path: pattern, fieldsIn } = parseRouteKey(key);
   const fields = new Map<string, unknown>(Object.entries(request ?? {}));
   const path = pattern.replaceAll(/:(\w+)/g, (_, name: string) => {
     const value = String(fields.get(name));
+    // An empty segment would address another route, or none.
+    if (value === "") throw new AppError("not-found", `the ${name} is empty`);
     fields.delete(name);
     return encodeURIComponent(value);
   });
-  if (fieldsIn === "query") return { method, path: path + queryString([...fields, ...fixedQuery]) };
+  if (fieldsIn === "query") return { method, path: path + queryString([...fields]) };
   const body = request === undefined ? {} : { body: Object.fromEntries(fields) };
-  return { method, path: path + queryString(fixedQuery), ...body };
+  return { method, path, ...body };
 }
 
 /** Sends `true` as `1`, and omits `false` and undefined. */
@@ -158,42 +199,38 @@ async function textOf(response: http.IncomingMessage): Promise<string> {
   }
 }
 
-/** The head ended, or was killed, before its answer did. */
+/** Returns true if the head closed the connection before the end of its response. */
 function wasCut(error: unknown): boolean {
   return errnoOf(error) === "ECONNRESET";
 }
 
 function problemOf(response: http.IncomingMessage, body: string): AppError {
-  const answer: Partial<ProblemResponse & ProblemDetails> | undefined = parseObject(body);
-  const code = answer?.code;
-  const message = answer?.detail ?? answer?.message;
+  const problem: Partial<ProblemDetails> & { message?: string } = parseObject(body) ?? {};
+  const { code = "", detail, errors = [], reason, hint } = problem;
+  // A release without /api/v1 sends `message` instead of problem details.
+  const lacksRoute = /^there is no [A-Z]+ \/api\/v1\//.test(detail ?? problem.message ?? "");
+  // Requests are typed from this release's routes, so only an older head can reject one of their fields as unknown.
   if (
-    answer === undefined ||
-    message === undefined ||
-    code === undefined ||
-    !Object.hasOwn(exitStatusOf, code)
-  ) {
-    return new AppError(
-      "internal",
-      `unexpected response from the head (HTTP ${response.statusCode}): ${body.slice(0, 200)}`,
-    );
-  }
-  // Releases without /api/v1 send no reason, but always this message.
-  if (/^there is no [A-Z]+ \/api\/v1\//.test(answer.message ?? ""))
+    lacksRoute ||
+    errors.some(({ path, message }) => path.length === 1 && message === "is not a known field")
+  )
     return new AppError(
       "not-found",
       "the running head is an older release that does not support this command",
       {
         hint: "restart the head",
-        reason: { code: "unknown-route" },
+        reason: { code: "older-head" },
       },
     );
-  const faults =
-    answer.errors ?? (answer.faults ?? []).map(({ place, message }) => ({ path: [place], message }));
-  return new AppError(code as ErrorCode, message, {
-    faults,
-    reason: answer.reason,
-    ...(answer.hint === undefined ? {} : { hint: answer.hint }),
+  if (detail === undefined || !Object.hasOwn(exitStatusOf, code))
+    return new AppError(
+      "internal",
+      `unexpected response from the head (HTTP ${response.statusCode}): ${body.slice(0, 200)}`,
+    );
+  return new AppError(code as ErrorCode, detail, {
+    faults: errors,
+    reason,
+    ...(hint === undefined ? {} : { hint }),
   });
 }
 
@@ -202,13 +239,13 @@ function parseObject(body: string): object | undefined {
   return typeof value === "object" && value !== null ? value : undefined;
 }
 
-/** The `data:` lines of server-sent events (WHATWG HTML, section 9.2); ours carry one line each. */
+/** Yields the data of server-sent events (WHATWG HTML, section 9.2). The head sends one `data:` line per event. */
 async function* eventsOf<Item>(response: http.IncomingMessage): AsyncGenerator<Item> {
   try {
     for await (const line of createInterface({ input: response })) {
       if (line.startsWith("data:")) yield JSON.parse(line.slice("data:".length)) as Item;
     }
   } catch (error) {
-    if (!wasCut(error)) throw error; // being killed is one way for a head to stop
+    if (!wasCut(error)) throw error; // A killed head ends the stream like one that stops.
   }
 }

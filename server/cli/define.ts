@@ -7,15 +7,15 @@ import { Run, type SharedOptions, type CliContext } from "./run.ts";
 export type CommandText = {
   /** One line of `provision --help`. */
   summary: string;
-  /** What it does, in paragraphs. */
+  /** The full description, in paragraphs. */
   description: string;
-  /** Command lines as one would type them, each with what it does. */
+  /** Example command lines, each with its effect. */
   examples: readonly (readonly [string, string])[];
   /** Lines of the exit status section that differ from the usual. */
   exitStatus?: readonly string[];
 };
 
-/** `reads` brings --json, `changes` --dry-run and --json. */
+/** A command that `reads` gets --json. One that `changes` gets --dry-run and --json. */
 export type CommandKind = "reads" | "changes" | "other";
 
 const usualExitStatus: Readonly<Record<CommandKind, readonly string[]>> = {

@@ -1,10 +1,10 @@
 import { createInterface } from "node:readline/promises";
 
 /** Prompts the user. Returns true only for "y" or "yes". */
-export async function ask(text: string): Promise<boolean> {
+export async function ask(text: string, signal?: AbortSignal): Promise<boolean> {
   const question = createInterface({ input: process.stdin, output: process.stdout });
   try {
-    return /^y(?:es)?$/i.test((await question.question(text)).trim());
+    return /^y(?:es)?$/i.test((await question.question(text, { signal })).trim());
   } finally {
     question.close();
   }

@@ -151,7 +151,7 @@ export class Run<Options = object> {
   }
 }
 
-/** Who is at the keyboard, as far as sudo(8) and the system say. */
+/** Returns the name of the current user, and of the user who called sudo(8). */
 function userOf(env: CliContext["env"]): string {
   const name = userInfo().username;
   const sudo = env["SUDO_USER"] ?? "";

@@ -1,17 +1,19 @@
 import type { LabHead } from "../lab/head.ts";
 import type { SimulatedHead } from "../simulate/simulate.ts";
 import { HeadClient } from "./client.ts";
+import { recentEvents } from "./head-lists.ts";
+import { addNodesFromFlags } from "./inventory-flags.ts";
 
 /** Connects to the private head of a lab or a simulation, which cannot import the API client themselves. */
 export function sandboxHead(socket: string, signal: AbortSignal): LabHead & SimulatedHead {
   const head = new HeadClient(socket, signal);
   return {
-    status: () => head.call("GET /api/status"),
-    nodes: (range?: string) => head.call("GET /api/nodes", { range }),
-    events: (range, limit) => head.call("GET /api/events", { range, limit }),
-    addNodes: (request) => head.call("POST /api/nodes", request),
-    apply: (request) => head.call("POST /api/cluster/apply", request),
-    render: (name) => head.call("GET /api/render/:name", { name }),
-    why: (subject) => head.call("GET /api/why/:subject", { subject }),
+    status: () => head.call("GET /api/v1/status"),
+    nodes: async (range?: string) => ({ nodes: await head.list("GET /api/v1/nodes", { range }) }),
+    events: async (range, limit) => ({ events: await recentEvents(head, limit, range) }),
+    addNodes: (flags) => addNodesFromFlags(flags, (request) => head.call("POST /api/v1/nodes", request)),
+    apply: (request) => head.call("POST /api/v1/cluster/apply", request),
+    render: (name) => head.call("GET /api/v1/nodes/:name/render", { name }),
+    why: (subject) => head.call("GET /api/v1/why/:subject", { subject }),
   };
 }

@@ -1,7 +1,7 @@
-import { storedErrors } from "../api/flag-adapter.ts";
 import { createApiListener } from "../api/listener.ts";
 import { createNetworkApp } from "../api/network-app.ts";
 import { createApi } from "../api/server.ts";
+import { unversionedRoutes } from "../api/unversioned/routes.ts";
 import { makeGrubImages } from "../boot/grub-image.ts";
 import { builtLoaders } from "../boot/loader-directories.ts";
 import type { Config } from "../config/config.ts";
@@ -10,6 +10,7 @@ import { createSocketHttpServer } from "../http/server.ts";
 import { systemClock as clock } from "../lib/clock.ts";
 import { messageOf, toErrorDetail } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
+import { summarizeErrors } from "../model/inventory-errors.ts";
 import type { HeadFault } from "../model/head-fault.ts";
 import { createNfsServer } from "../nfs/server.ts";
 import { backupComponent, databaseComponent } from "../schedules/database.ts";
@@ -61,14 +62,17 @@ export async function createHead(
     searchPath,
   });
   const dhcp = config.dhcp.mode === "proxy" ? undefined : createAddressServer(core, log);
-  const networkApp = createNetworkApp(useCases, log, { pages: createDashboard(useCases, log) });
+  const networkApp = createNetworkApp(useCases, log, {
+    pages: createDashboard(useCases, log),
+    adapter: unversionedRoutes,
+  });
   const listener = createApiListener(config.api, networkApp, log, apiDescriptor);
   const slurm = slurmComponent(core, searchPath, log);
   // In start order. The API is first, so that `status` works during the start. The tracker starts with HTTP, which
   // receives the heartbeats. DHCP is the last server, so that a client with an address finds the others running.
   const components = new Components(
     [
-      { name: "api", ...createSocketHttpServer(config.socket, createApi(useCases, log)) },
+      { name: "api", ...createSocketHttpServer(config.socket, createApi(useCases, log, unversionedRoutes)) },
       databaseComponent({ database, leaseLog, backups: useCases.backups }, log),
       backupComponent(useCases.backups, log),
       imageBuildComponent(core, log),
@@ -167,7 +171,7 @@ function socketFaults(components: Components, link: InterfaceMonitor): HeadFault
 /** Logs inventory values that the current configuration has made invalid. The head serves regardless. */
 async function logInvalidInventory(useCases: Core["useCases"], log: Log): Promise<void> {
   try {
-    const faults = storedErrors(await useCases.cluster.check());
+    const faults = summarizeErrors(await useCases.cluster.check());
     for (const { place, message } of faults.slice(0, maxLoggedErrors).map(toErrorDetail)) {
       log.warn({ place, message }, "an inventory value is invalid under the current configuration");
     }

@@ -1,3 +1,4 @@
+import { AppError } from "../lib/errors.ts";
 import type { EventResponse } from "../model/responses/events.ts";
 import type { NodeResponse } from "../model/responses/nodes.ts";
 import { type BootStep, bootSteps, type Phase, stepIndex } from "../model/phase.ts";
@@ -68,7 +69,7 @@ export async function readStatus(paths: LabPaths, state: LabState, connect: Conn
 
 type Seen = { nodes: readonly NodeResponse[]; events: readonly EventResponse[] };
 
-/** Undefined when it does not answer: it may have been killed a moment ago. */
+/** Returns undefined if the head does not respond, because it may have been killed a moment ago. */
 async function askHead(paths: LabPaths, state: LabState, connect: ConnectHead): Promise<Seen | undefined> {
   if (!isRunning(state.head)) return undefined;
   try {
@@ -76,7 +77,8 @@ async function askHead(paths: LabPaths, state: LabState, connect: ConnectHead): 
     const limit = Math.max(1, state.machines.length) * eventsPerMachine;
     const [{ nodes }, { events }] = await Promise.all([head.nodes(), head.events(undefined, limit)]);
     return { nodes, events };
-  } catch {
+  } catch (error) {
+    if (error instanceof AppError && error.reason?.code === "older-head") throw error;
     return undefined;
   }
 }

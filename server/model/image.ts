@@ -27,7 +27,7 @@ export function cachedFind(catalog: Pick<ImageCatalog, "find">): ImageCatalog["f
 }
 
 /** A version whose manifest is missing, damaged or from a newer Provision. */
-export type UnreadableImage = NonNullable<ImagesResponse["unreadable"]>[number];
+export type UnreadableImage = ImagesResponse["unreadable"][number];
 
 /** The users of an image or of one of its versions, according to the configuration and the nodes' boot records. */
 export type ImageUsers = ImageResponse["users"];

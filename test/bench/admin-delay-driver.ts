@@ -10,6 +10,7 @@ import { createApi } from "../../server/api/server.ts";
 import { parseConfig } from "../../server/config/load.ts";
 import { openCore } from "../../server/head/core.ts";
 import { silentLog } from "../../server/lib/log.ts";
+import { unversionedRoutes } from "../../server/api/unversioned/routes.ts";
 
 /** `delayMs` is the longest gap between timer ticks. `busyMs` is the most CPU time in one gap, which other processes do not inflate. */
 export type AdminDelay = { what: string; seconds: number; delayMs: number; busyMs: number };
@@ -87,7 +88,7 @@ try {
     "{{node.name}}\n{{#each nodes}}\n{{ip}} {{name}}\n{{/each}}\n",
   );
   const core = await openCore(config, { log: silentLog });
-  const server = createApi(core.useCases, silentLog).listen(config.socket);
+  const server = createApi(core.useCases, silentLog, unversionedRoutes).listen(config.socket);
   await once(server, "listening");
   const range = `n[1-${nodes}]`;
   await send("add-node", "POST /api/v1/nodes", {

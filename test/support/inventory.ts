@@ -5,8 +5,8 @@ import {
   storedErrors,
   updateNodesFromFlags,
   withFlagWording,
-} from "../../server/api/flag-adapter.ts";
-import type { AddNodesFlags, GroupFlags, UpdateNodesFlags } from "../../server/api/flag-requests.ts";
+} from "../../server/cli/inventory-flags.ts";
+import type { AddNodesText, GroupText, UpdateNodesText } from "../../server/inventory/request-text.ts";
 import type { Described } from "../../server/inventory/former.ts";
 import { inventoryFaults, type Proposed } from "../../server/inventory/validate/inventory.ts";
 import type { ValidationError } from "../../server/lib/errors.ts";
@@ -47,14 +47,14 @@ type TestInventory = ReturnType<typeof inventoryCommands> & Pick<Inventory, "des
 /** Calls the services through the flag adapter, so that tests write values and read errors as on the command line. */
 export function inventoryCommands({ nodes, groups, cluster }: InventoryUseCases) {
   return {
-    addNodes: (flags: AddNodesFlags, by = testAuthor) =>
+    addNodes: (flags: AddNodesText, by = testAuthor) =>
       addNodesFromFlags(flags, (request) => nodes.add(request, by)),
-    setNodes: (flags: UpdateNodesFlags, by = testAuthor) =>
+    setNodes: (flags: UpdateNodesText, by = testAuthor) =>
       updateNodesFromFlags(flags, (request) => nodes.update(request, by)),
     removeNodes: (request: RemoveNodesRequest, by = testAuthor) => flagResponse(nodes.remove(request, by)),
-    addGroup: (flags: GroupFlags, by = testAuthor) =>
+    addGroup: (flags: GroupText, by = testAuthor) =>
       saveGroupFromFlags(flags, (request) => groups.add(request, by)),
-    setGroup: (flags: GroupFlags, by = testAuthor) =>
+    setGroup: (flags: GroupText, by = testAuthor) =>
       saveGroupFromFlags(flags, (request) => groups.update(request, by)),
     removeGroup: (request: RemoveGroupRequest, by = testAuthor) => flagResponse(groups.remove(request, by)),
     faults: async () => storedErrors(await cluster.check()),

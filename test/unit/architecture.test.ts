@@ -52,6 +52,8 @@ function agent(...names: string[]): string[] {
 /** The text form of DHCP options, which the configuration and the inventory parse and print. */
 const dhcpOptionText = "dhcp/option-text.ts";
 
+const unversioned = "server/api/unversioned";
+
 const protocols = ["dhcp", "dhcp6", "tftp", "nfs", "boot", "image", "nodeconfig", "tracker", "trust"];
 const networkServers = ["dns", "nat", "ntp", "logs"];
 const belowUseCases = [
@@ -148,17 +150,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
     "overlay/live-updates.ts",
     "use-cases",
   ),
-  "server/api": server(
-    "model",
-    "config",
-    "system",
-    "net",
-    "store",
-    "inventory",
-    "use-cases",
-    "http",
-    dhcpOptionText,
-  ),
+  "server/api": server("model", "config", "system", "net", "store", "inventory", "use-cases", "http"),
   "server/web": server("model", "store", "inventory", "use-cases", "http", "api"),
 
   "server/doctor": server("model", "config", "net", "system", ...networkServers),
@@ -308,7 +300,9 @@ test("imports point inward", () => {
       : file.startsWith("agent/")
         ? agent("lib")
         : [];
-    const allowed = [own, "common", ...shared, ...(allowedImports[own] ?? [])];
+    // The unversioned routes take and report flags, which the command line owns.
+    const flags = isIn(file, [unversioned]) ? server("cli/inventory-flags.ts") : [];
+    const allowed = [own, "common", ...shared, ...flags, ...(allowedImports[own] ?? [])];
     return imports.filter((target) => !isIn(target, allowed)).map((target) => `${file} imports ${target}`);
   });
   assert.deepEqual(violations, []);
@@ -394,6 +388,20 @@ test("the command line imports only the types of responses, so that it starts wi
   );
   assert.deepEqual(
     violations.map(({ file }) => file),
+    [],
+  );
+});
+
+test("only the head's wiring imports the unversioned routes, and no other code names one", () => {
+  const others = sources.filter(({ file }) => !isIn(file, [unversioned]));
+  const importing = others.filter(({ imports }) => imports.some((target) => isIn(target, [unversioned])));
+  assert.deepEqual(
+    importing.map(({ file }) => moduleOf(file)),
+    ["server/head"],
+  );
+  const naming = others.filter(({ code }) => /["'` ]\/api\/(?!v1)/.test(code));
+  assert.deepEqual(
+    naming.map(({ file }) => file),
     [],
   );
 });

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { toErrorDetail } from "../../lib/errors.ts";
-import { storedErrors } from "../flag-adapter.ts";
+import { summarizeErrors } from "../../model/inventory-errors.ts";
 import { jsonRoute, type RouteTable, textRoute } from "../route.ts";
 import { checkSchema, snapshotSchema, statusSchema } from "../../model/responses/head.ts";
 
@@ -23,7 +23,7 @@ export const headRoutes = {
     role: "admin",
     response: checkSchema,
     handler: async (_, { cluster, storedData }) => ({
-      faults: storedErrors(await cluster.check()).map(toErrorDetail),
+      faults: summarizeErrors(await cluster.check()).map(toErrorDetail),
       problems: storedData.problems(),
     }),
   }),
@@ -32,6 +32,20 @@ export const headRoutes = {
     role: "admin",
     response: snapshotSchema,
     handler: (_, { backups }) => backups.create("manual"),
+  }),
+  "POST /api/v1/backups/temporary": jsonRoute({
+    summary: "Write a backup that the client copies elsewhere and deletes",
+    role: "admin",
+    localOnly: true,
+    response: snapshotSchema,
+    handler: (_, { backups }) => backups.create("temporary"),
+  }),
+  "POST /api/v1/snapshots": jsonRoute({
+    summary: "Copy the database for a simulation",
+    role: "admin",
+    localOnly: true,
+    response: snapshotSchema,
+    handler: (_, { snapshots }) => snapshots.create(),
   }),
   // Outside /api, where Prometheus looks by default.
   "GET /metrics": textRoute({

@@ -1,6 +1,6 @@
 import * as requests from "../../model/requests.ts";
 import { jsonRoute, pageRoute, type RouteTable } from "../route.ts";
-import { imageChangeSchema, imageSchema } from "../../model/responses/images.ts";
+import { imageChangeSchema, imageSchema, unreadableImageSchema } from "../../model/responses/images.ts";
 
 export const imageRoutes = {
   "GET /api/v1/images": pageRoute({
@@ -8,6 +8,12 @@ export const imageRoutes = {
     role: "viewer",
     item: imageSchema,
     items: (_, { images }) => images.list(),
+  }),
+  "GET /api/v1/unreadable-images": pageRoute({
+    summary: "List image versions whose manifest cannot be read",
+    role: "viewer",
+    item: unreadableImageSchema,
+    items: (_, { images }) => images.unreadable(),
   }),
   "POST /api/v1/images/promote": jsonRoute({
     summary: "Move a tag to an image version",

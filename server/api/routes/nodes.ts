@@ -5,9 +5,17 @@ import { architecture } from "../../model/requests.ts";
 import { jsonRoute, pageRoute, type RouteTable } from "../route.ts";
 import { renderSchema } from "../../model/responses/boots.ts";
 import { changeResultSchema } from "../../model/responses/changes.ts";
-import { nodeOriginsSchema, nodeSchema } from "../../model/responses/nodes.ts";
+import { briefNodeSchema, nodeOriginsSchema, nodeSchema } from "../../model/responses/nodes.ts";
 
 // Every change needs `admin`: a MAC address alone decides which machine receives a node's secrets.
+
+const removeNodes = jsonRoute({
+  summary: "Remove a range of nodes; without force, nodes that are up stay and are listed as failed",
+  role: "admin",
+  request: removeNodesSchema,
+  response: changeResultSchema,
+  handler: (request, { nodes, author }) => nodes.remove(request, author),
+});
 
 export const nodeRoutes = {
   "GET /api/v1/nodes": pageRoute({
@@ -16,6 +24,20 @@ export const nodeRoutes = {
     filter: rangeFilterSchema,
     item: nodeSchema,
     items: ({ range }, { queries, caller }) => queries.for(caller).nodes(range),
+  }),
+  "GET /api/v1/brief-nodes": pageRoute({
+    summary: "List nodes with only the fields that a table shows",
+    role: "viewer",
+    filter: rangeFilterSchema,
+    item: briefNodeSchema,
+    items: ({ range }, { queries, caller }) => queries.for(caller).briefNodes(range),
+  }),
+  "GET /api/v1/origins": pageRoute({
+    summary: "List the effective values of nodes and the level that sets each one",
+    role: "viewer",
+    filter: rangeFilterSchema,
+    item: nodeOriginsSchema,
+    items: ({ range }, { queries, caller }) => queries.for(caller).origins(range),
   }),
   "POST /api/v1/nodes": jsonRoute({
     summary: "Add a node or a range of nodes",
@@ -31,13 +53,11 @@ export const nodeRoutes = {
     response: changeResultSchema,
     handler: (request, { nodes, author }) => nodes.update(request, author),
   }),
-  "DELETE /api/v1/nodes": jsonRoute({
-    summary: "Remove a range of nodes; without force, nodes that are up stay and are listed as failed",
-    role: "admin",
-    request: removeNodesSchema,
-    response: changeResultSchema,
-    handler: (request, { nodes, author }) => nodes.remove(request, author),
-  }),
+  "DELETE /api/v1/nodes": removeNodes,
+  "POST /api/v1/nodes/remove": {
+    ...removeNodes,
+    summary: "Remove a range of nodes that is too long for a URL",
+  },
   "GET /api/v1/nodes/:name": jsonRoute({
     summary: "Get a node",
     role: "viewer",

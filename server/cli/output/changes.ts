@@ -3,7 +3,7 @@ import { foldNames } from "../../../common/fold-names.ts";
 import type { ChangeResponse } from "../../model/responses/changes.ts";
 import type { Run } from "../run.ts";
 
-/** More lines than this are a flood; --json has them all. */
+/** Maximum number of changes that are printed as text. --json prints them all. */
 const maxLines = 50;
 
 /**

@@ -2,7 +2,6 @@ import { z } from "zod";
 import {
   dryRun,
   flag,
-  list,
   named,
   number,
   optionalFlag,
@@ -71,8 +70,6 @@ export const historyEntrySchema = named("HistoryEntry", "A change to the invento
   lines: texts.describe("The details. For a secret, they show only that it changed."),
 });
 export type HistoryEntryResponse = z.output<typeof historyEntrySchema>;
-
-export const historySchema = z.strictObject({ changes: list(historyEntrySchema) });
 
 export const actionSchema = named("Action", "An action on nodes or images, such as a drain or a build.", {
   sequence: number.describe("Increases with each action. It is unrelated to the numbers of changes."),

@@ -5,7 +5,6 @@ import {
   flag,
   ipv4,
   ipv6,
-  list,
   mac,
   number,
   optionalNumber,
@@ -112,5 +111,4 @@ export const eventSchema = z
   .meta({ id: "Event", description: "An event in one machine's boot." });
 export type EventResponse = z.output<typeof eventSchema>;
 
-export const eventsSchema = z.strictObject({ events: list(eventSchema) });
-export type EventsResponse = z.output<typeof eventsSchema>;
+export type EventsResponse = { events: readonly EventResponse[] };

@@ -1,18 +1,7 @@
 import { z } from "zod";
 import { imageArchitectures } from "../image-architecture.ts";
 import { imageSystemSchema } from "../image-system.ts";
-import {
-  dryRun,
-  flag,
-  list,
-  named,
-  number,
-  optionalNumber,
-  optionalText,
-  rows,
-  text,
-  texts,
-} from "./fields.ts";
+import { dryRun, flag, named, number, optionalNumber, optionalText, text, texts } from "./fields.ts";
 
 const users = z.strictObject({
   site: flag.describe("True if the head's configuration refers to the image."),
@@ -43,13 +32,14 @@ export const imageSchema = named("Image", "One immutable version of a node image
 });
 export type ImageResponse = z.output<typeof imageSchema>;
 
-const unreadable = rows({ name: text, version: text, tags: texts, message: text, hint: text });
+export const unreadableImageSchema = z
+  .strictObject({ name: text, version: text, tags: texts, message: text, hint: text })
+  .describe("A version whose manifest is missing, damaged or too new.");
 
-export const imagesSchema = z.strictObject({
-  images: list(imageSchema),
-  unreadable: unreadable.exactOptional().describe("Versions whose manifest is missing, damaged or too new."),
-});
-export type ImagesResponse = z.output<typeof imagesSchema>;
+export type ImagesResponse = {
+  images: readonly ImageResponse[];
+  unreadable: readonly z.output<typeof unreadableImageSchema>[];
+};
 
 export const imageChangeSchema = z.strictObject({
   dryRun,

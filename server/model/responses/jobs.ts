@@ -31,7 +31,7 @@ export const nodeJobRulesSchema = nodeJobs.extend({
   bootId: optionalNumber.describe("Identifies the node's last recorded boot."),
 });
 
-export const jobRulesSchema = z.strictObject({
+const jobRulesSchema = z.strictObject({
   running: flag.describe("True if a head is running and can notify the nodes."),
   nodes: list(nodeJobRulesSchema),
 });

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { flag, ipv4, list, mac, named, number, optionalText, text, uuid } from "./fields.ts";
+import { flag, ipv4, mac, named, number, optionalText, text, uuid } from "./fields.ts";
 
 export const leaseSchema = named("Lease", "A DHCP lease or a declined address.", {
   ip: ipv4.describe("The address. Each address has at most one lease."),
@@ -29,5 +29,3 @@ export const discoveredMachineSchema = named("DiscoveredMachine", "An unknown ma
   relayPort: optionalText.describe("The switch port that a DHCP relay reported, as `REMOTE/CIRCUIT`."),
 });
 export type DiscoveredMachineResponse = z.output<typeof discoveredMachineSchema>;
-
-export const discoveredSchema = z.strictObject({ machines: list(discoveredMachineSchema) });

@@ -112,7 +112,6 @@ export const nodeOriginsSchema = z.strictObject({
 });
 export type NodeOriginsResponse = z.output<typeof nodeOriginsSchema>;
 export type OriginResponse = NodeOriginsResponse["values"][number];
-export type OriginsResponse = { nodes: readonly NodeOriginsResponse[] };
 
 export const groupSchema = named("Group", "A group, with the values that its members inherit.", {
   name: text.describe("The name of the group."),
@@ -120,5 +119,3 @@ export const groupSchema = named("Group", "A group, with the values that its mem
   ...inheritable,
 });
 export type GroupResponse = z.output<typeof groupSchema>;
-
-export const groupsSchema = z.strictObject({ groups: list(groupSchema) });

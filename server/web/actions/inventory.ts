@@ -1,4 +1,4 @@
-import { type GroupFlags, parseAddNodes, parseGroup, parseUpdateNodes } from "../../api/flag-requests.ts";
+import { type GroupText, parseAddNodes, parseGroup, parseUpdateNodes } from "../../inventory/request-text.ts";
 import { linesKept } from "../../inventory/change.ts";
 import { linesOf } from "../../inventory/plan-response.ts";
 import { ErrorList, type Report } from "../../inventory/validate/report.ts";
@@ -50,7 +50,7 @@ function split(text: string, separator: string): string[] {
 }
 
 /** Returns the fields that the user has changed, in the text form that the commands use. */
-function edits(values: Values): Omit<GroupFlags, "name"> {
+function edits(values: Values): Omit<GroupText, "name"> {
   const isChanged = (name: string): boolean => values(name) !== values(`was.${name}`);
   const lines = (name: string): object => (isChanged(name) ? { [name]: split(values(name), "\n") } : {});
   return {
@@ -63,7 +63,7 @@ function edits(values: Values): Omit<GroupFlags, "name"> {
 }
 
 /** @throws AppError("invalid") if the user has changed no field */
-function requiredEdits(values: Values): Omit<GroupFlags, "name"> {
+function requiredEdits(values: Values): Omit<GroupText, "name"> {
   const changed = edits(values);
   if (Object.keys(changed).length === 0) throw new AppError("invalid", "no field was changed");
   return changed;

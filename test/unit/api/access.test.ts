@@ -7,8 +7,9 @@ import { hasRole, roles } from "../../../server/model/access.ts";
 import { TokenUseCases } from "../../../server/use-cases/tokens.ts";
 import { serveApi } from "./api-fixture.ts";
 import { serveOverTcp } from "./network-fixture.ts";
+import { unversionedRoutes } from "../../../server/api/unversioned/routes.ts";
 
-const table = Object.entries<Route>(routes);
+const table = Object.entries<Route>({ ...routes, ...unversionedRoutes });
 const unlimited = { perToken: 100_000, unauthenticated: 100_000 };
 
 test("every route admits its role and those above, and refuses lower roles and missing, wrong, expired and removed tokens", async (t) => {
@@ -99,6 +100,7 @@ nodes:
       ...readable.map(([key]) => key),
       "GET /api/v1/cluster?secrets=true",
       "GET /api/cluster?secrets=1",
+      "GET /api/nodes?brief=1",
     ];
     let all = "";
     for (const line of lines) all += await (await send(line.replaceAll(/:\w+/g, "n1"), secret)).text();

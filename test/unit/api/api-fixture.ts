@@ -8,6 +8,7 @@ import { type Core, openCore } from "../../../server/head/core.ts";
 import { silentLog } from "../../../server/lib/log.ts";
 import { configIn } from "../../support/head-config.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
+import { unversionedRoutes } from "../../../server/api/unversioned/routes.ts";
 
 export type ApiFixture = {
   core: Core;
@@ -20,7 +21,7 @@ export type ApiFixture = {
 export async function serveApi(t: TestContext): Promise<ApiFixture> {
   const config = configIn(temporaryDirectory(t));
   const core = await openCore(config, { log: silentLog });
-  const server = createApi(core.useCases, silentLog).listen(config.socket);
+  const server = createApi(core.useCases, silentLog, unversionedRoutes).listen(config.socket);
   t.after(async () => {
     server.close();
     server.closeAllConnections();

@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test, type TestContext } from "node:test";
 import express from "express";
-import { streamList } from "../../../server/api/list-stream.ts";
+import { sendJson } from "../../../server/api/list-stream.ts";
 import { lazyList } from "../../../server/lib/lazy-list.ts";
 
 async function answerOf(
@@ -14,7 +14,7 @@ async function answerOf(
 ): Promise<{ status: number; body: Promise<unknown> }> {
   const app = express();
   const items = Array.from({ length: count }, (_, index) => index);
-  app.get("/", (_, response) => streamList(response, "things", lazyList(items, answersOf)));
+  app.get("/", (_, response) => sendJson(response, { things: lazyList(items, answersOf) }));
   const server = createServer(app).listen(0, "127.0.0.1");
   t.after(() => server.close());
   await once(server, "listening");
@@ -29,15 +29,15 @@ for (const count of [0, 1, 50, 51, 1234]) {
   });
 }
 
-test("a list that cannot be finished is cut off, never taken for a whole one", async (t) => {
-  const { body } = await answerOf(t, 500, async (items) => {
+test("a list that cannot be finished is cut off, so that it cannot look complete", async (t) => {
+  const answer = answerOf(t, 500, async (items) => {
     if (items.includes(300)) throw new Error("gone");
     return items;
   });
-  await assert.rejects(body);
+  await assert.rejects(answer.then(({ body }) => body));
 });
 
-test("one that fails at once is an error answer", async (t) => {
+test("a list whose first items fail gets an error response", async (t) => {
   const { status, body } = await answerOf(t, 5, () => Promise.reject(new Error("no")));
   body.catch(() => undefined);
   assert.equal(status, 500);

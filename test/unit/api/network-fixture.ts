@@ -6,6 +6,7 @@ import type { ApiConfig } from "../../../server/config/config.ts";
 import type { Core } from "../../../server/head/core.ts";
 import { type Log, silentLog } from "../../../server/lib/log.ts";
 import type { Role } from "../../../server/model/access.ts";
+import { unversionedRoutes } from "../../../server/api/unversioned/routes.ts";
 
 export type NetworkApi = {
   url: string;
@@ -26,7 +27,7 @@ export async function serveOverTcp(
   core: Core,
   { log = silentLog, api = {}, ...options }: NetworkAppOptions & { log?: Log; api?: Partial<ApiConfig> } = {},
 ): Promise<NetworkApi> {
-  const app = createNetworkApp(core.useCases, log, options);
+  const app = createNetworkApp(core.useCases, log, { adapter: unversionedRoutes, ...options });
   const listener = createApiListener({ ...core.config.api, port: 0, ...api }, app, log);
   await listener.start();
   t.after(listener.stop);

@@ -6,8 +6,8 @@ import { serveApi } from "./api-fixture.ts";
 const node = { range: "n1", macs: ["52:54:00:00:00:01"] };
 
 test("an empty, repeated or unknown query parameter is ignored", async (t) => {
-  const { client, send } = await serveApi(t);
-  await client.call("POST /api/nodes", node);
+  const { send } = await serveApi(t);
+  await send("POST", "/api/nodes", node);
   const all = await send("GET", "/api/nodes");
   for (const query of ["range=", "range=n8&range=n9", "brief=0", "colour=red"]) {
     assert.deepEqual(await send("GET", `/api/nodes?${query}`), all, query);
@@ -39,24 +39,24 @@ test("a malformed body is rejected with the path of each error", async (t) => {
 });
 
 test("an unknown route is not found, and neither is a stream for an unknown node", async (t) => {
-  const { client, send } = await serveApi(t);
+  const { send } = await serveApi(t);
   assert.deepEqual(await send("PUT", "/api/nodes"), {
     status: 404,
     body: { code: "not-found", message: "there is no PUT /api/nodes", faults: [] },
   });
-  await assert.rejects(client.follow("GET /api/events/stream", { range: "n9" }), { code: "not-found" });
+  assert.equal((await send("GET", "/api/events/stream?range=n9")).status, 404);
 });
 
 test("the client escapes path parameters", async (t) => {
   const { client } = await serveApi(t);
-  await assert.rejects(client.call("GET /api/render/:name", { name: "a/b?c" }), {
+  await assert.rejects(client.call("GET /api/v1/nodes/:name/render", { name: "a/b?c" }), {
     message: "there is no node a/b?c",
   });
 });
 
 test("an unknown disk is reported by field path by the service, and by flag by the released route", async (t) => {
-  const { core, client, send } = await serveApi(t);
-  await client.call("POST /api/nodes", node);
+  const { core, send } = await serveApi(t);
+  await send("POST", "/api/nodes", node);
   const [added] = core.directory.nodes();
   assert.ok(added);
   const disks = [{ name: "sda", bytes: 1, serial: "A1", content: "blank" }];

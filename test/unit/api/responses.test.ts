@@ -8,7 +8,7 @@ import type { Core } from "../../../server/head/core.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
 import type { Mac } from "../../../server/lib/mac.ts";
 import type { BootEvent } from "../../../server/model/boot-event.ts";
-import type { Uuid } from "../../../server/model/machine-identity.ts";
+import { parseRelayPort, type Uuid } from "../../../server/model/machine-identity.ts";
 import { writeImageVersions } from "../../support/image-versions.ts";
 import { serveApi } from "./api-fixture.ts";
 
@@ -16,6 +16,7 @@ const versions = ["20260101-aaaaaaaa", "20260102-bbbbbbbb", "20260103-cccccccc",
 const mac = "52:54:00:00:00:01" as Mac;
 const unknownMac = "52:54:00:00:00:99" as Mac;
 const ip = "10.9.0.11" as Ipv4;
+const relayPort = parseRelayPort("switch1/port1") ?? assert.fail();
 
 const hardware: Hardware = {
   cpu: { model: "Pentium III", sockets: 1, cores: 1, threads: 1, mhz: 650 },
@@ -108,11 +109,9 @@ async function recordActivity({ directory, tracker, storage: watch, ...core }: C
 
 test("the real responses of the routes for the inventory, images, jobs and boots match their schemas", async (t) => {
   const { core, client } = await serveApi(t);
-  const checked = new Set<string>();
   const check = (key: keyof typeof routes, response: unknown): void => {
     const { error } = routes[key].response.safeParse(response);
     assert.deepEqual(error?.issues ?? [], [], key);
-    checked.add(key);
   };
   const call: HeadClient["call"] = async (key, ...request) => {
     const response = await client.call(key, ...request);
@@ -122,52 +121,54 @@ test("the real responses of the routes for the inventory, images, jobs and boots
 
   writeImageVersions(core.config.imageStore, versions);
   for (const version of versions.slice(0, 2))
-    await call("POST /api/images/promote", { reference: `debian-13@${version}` });
-  await call("POST /api/images/rollback", { name: "debian-13" });
-  await call("DELETE /api/images", { reference: `debian-13@${versions[3]}` });
-  await call("POST /api/images/collect", { keep: 0, dryRun: true });
+    await call("POST /api/v1/images/promote", { reference: `debian-13@${version}` });
+  await call("DELETE /api/v1/images/:reference", { reference: `debian-13@${versions[3]}` });
 
-  await call("POST /api/groups", { name: "rack", loader: "grub", options: ["ntp-servers=10.9.0.8"] });
-  await call("PATCH /api/groups", {
+  const files = { "/etc/key": { secret: true, content: "x" } };
+  await call("POST /api/v1/groups", {
     name: "rack",
-    settings: ["files./etc/key.secret=true", "files./etc/key.content=x"],
+    loader: "grub",
+    options: [{ code: 42, hex: "0a090008" }],
+    settings: { files },
   });
-  await call("POST /api/nodes", { range: "n[1-2]", macs: [`${mac}+`], ip: `${ip}+`, groups: ["rack"] });
-  await call("PATCH /api/nodes", { range: "n1", relayPort: "switch1/port1", settings: ["root=nfs"] });
+  await call("POST /api/v1/nodes", {
+    range: "n[1-2]",
+    macs: [{ start: mac }],
+    ip: { start: ip },
+    groups: ["rack"],
+  });
+  await call("PATCH /api/v1/nodes", { range: "n1", relayPort: [relayPort], settings: { root: "nfs" } });
 
-  const stream = (await client.follow("GET /api/events/stream", { range: "n1" }))[Symbol.asyncIterator]();
+  const stream = (await client.follow("GET /api/v1/events/stream", { range: "n1" }))[Symbol.asyncIterator]();
   await recordActivity(core);
-  check("GET /api/events/stream", (await stream.next()).value);
+  check("GET /api/v1/events/stream", (await stream.next()).value);
 
-  await call("POST /api/job-rules", { range: "n1", change: { kind: "drain", now: false } });
-  await call("POST /api/wipe-disks", { node: "n1", disks: ["sda"] });
-  const [node] = (await call("GET /api/nodes")).nodes;
+  await call("POST /api/v1/job-rules", { range: "n1", change: { kind: "drain", now: false } });
+  await call("POST /api/v1/nodes/:name/wipe-disks", { name: "n1", disks: ["sda"] });
+  const [node] = (await call("GET /api/v1/nodes")).items;
   assert.ok(node?.hardware && node.load && node.bonds && node.storage && node.toBeWiped && node.jobs.drained);
-  assert.ok((await call("GET /api/nodes?brief=1", { range: "n1" })).nodes[0]?.linkTroubles);
-  assert.equal((await call("GET /api/origins")).nodes.length, 2);
-  assert.ok((await call("GET /api/groups")).groups.some(({ settings }) => settings !== undefined));
-  assert.equal((await call("GET /api/job-rules")).nodes[0]?.drained?.by, "anna");
-  assert.equal((await call("GET /api/leases")).leases[0]?.node, "n1");
-  assert.equal((await call("GET /api/discovered")).machines[0]?.mac, unknownMac);
-  assert.equal((await call("GET /api/images")).images.length, 3);
-  assert.ok(new Set((await call("GET /api/events")).events.map(({ kind }) => kind)).size >= 12);
-  assert.equal((await call("GET /api/status")).leases, 1);
-  for (const subject of ["n1", "n2", unknownMac]) await call("GET /api/why/:subject", { subject });
-  await call("GET /api/render/:name", { name: "n1" });
-  await call("GET /api/check");
-  await call("POST /api/snapshot");
-  await call("POST /api/backups", {});
+  assert.ok((await call("GET /api/v1/brief-nodes", { range: "n1" })).items[0]?.linkTroubles);
+  assert.equal((await call("GET /api/v1/origins")).items.length, 2);
+  assert.ok((await call("GET /api/v1/groups")).items.some(({ settings }) => settings !== undefined));
+  assert.equal((await call("GET /api/v1/job-rules")).items[0]?.drained?.by, "anna");
+  assert.equal((await call("GET /api/v1/leases")).items[0]?.node, "n1");
+  assert.equal((await call("GET /api/v1/discovered")).items[0]?.mac, unknownMac);
+  assert.equal((await call("GET /api/v1/images")).items.length, 3);
+  assert.ok(new Set((await call("GET /api/v1/events")).items.map(({ kind }) => kind)).size >= 12);
+  assert.equal((await call("GET /api/v1/status")).leases, 1);
+  for (const subject of ["n1", "n2", unknownMac]) await call("GET /api/v1/why/:subject", { subject });
+  await call("GET /api/v1/nodes/:name/render", { name: "n1" });
+  await call("GET /api/v1/check");
+  await call("POST /api/v1/snapshots");
+  await call("POST /api/v1/backups/temporary");
 
-  const { text } = await call("GET /api/cluster", { secrets: true });
+  const { text } = await call("GET /api/v1/cluster", { secrets: true });
   const edited = { text: text.replace("grub", "shim"), file: "cluster.yaml" };
-  assert.equal((await call("POST /api/cluster/plan", edited)).groups.length, 1);
-  await call("POST /api/cluster/apply", edited);
-  const [, previous] = (await call("GET /api/history")).changes;
+  assert.equal((await call("POST /api/v1/cluster/plan", edited)).groups.length, 1);
+  await call("POST /api/v1/cluster/apply", edited);
+  const [, previous] = (await call("GET /api/v1/history")).items;
   assert.ok(previous);
-  await call("POST /api/rollback", { to: previous.number });
-  assert.equal((await call("DELETE /api/nodes", { range: "all" })).failed.length, 1, "n1 is up");
-  await call("POST /api/groups", { name: "spare" });
-  await call("DELETE /api/groups", { name: "spare" });
+  await call("POST /api/v1/cluster/rollback", { to: previous.number });
 
   await call("POST /api/v1/groups", { name: "spare", settings: { root: "ram" } });
   await call("PATCH /api/v1/groups/:name", { name: "spare", settings: null });
@@ -178,10 +179,6 @@ test("the real responses of the routes for the inventory, images, jobs and boots
   assert.equal((await call("DELETE /api/v1/nodes", { range: "n[1,5]" })).failed.length, 1, "n1 is up");
   await call("DELETE /api/v1/groups/:name", { name: "spare" });
 
-  const file = { text, file: "cluster.yaml" };
-  await call("POST /api/v1/cluster/plan", file);
-  await call("POST /api/v1/cluster/apply", file);
-  await call("POST /api/v1/cluster/rollback", { to: previous.number, dryRun: true });
   await call("POST /api/v1/job-rules", { range: "n1", change: { kind: "block" } });
   await call("POST /api/v1/nodes/:name/wipe-disks", { name: "n1", cancel: true });
   await call("POST /api/v1/images/promote", { reference: `debian-13@${versions[1]}` });
@@ -199,10 +196,4 @@ test("the real responses of the routes for the inventory, images, jobs and boots
   for (const [key, { kind, request }] of Object.entries<Route>(routes))
     if (key.startsWith("GET /api/v1/") && kind === "json" && (request?.safeParse({}).success ?? true))
       await call(key as "GET /api/v1/status");
-
-  assert.deepEqual(
-    Object.keys(routes).filter((key) => !checked.has(key) && / \/api\/(?!v1\/)/.test(key)),
-    [],
-    "unversioned routes that this test does not call",
-  );
 });

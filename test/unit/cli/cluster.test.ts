@@ -5,7 +5,8 @@ import { mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { describe, it } from "node:test";
 import type { PlanResponse } from "../../../server/model/responses/changes.ts";
-import { fakeHead, headDirectory, problem, provision } from "./fake-head.ts";
+import { AppError } from "../../../server/lib/errors.ts";
+import { fakeHead, headDirectory, provision } from "./fake-head.ts";
 import { provisionInProcess } from "./in-process.ts";
 
 const main = resolve(import.meta.dirname, "../../../server/cli/main.ts");
@@ -71,27 +72,25 @@ takes effect at next boot: n4 (kernelArguments)
 `;
 
 describe("provision plan", () => {
-  it("shows every difference, alike ones once, who has to be rebooted, and the plan's hash", async (t) => {
-    const head = await fakeHead(t, { "POST /api/cluster/plan": plan });
+  it("prints the differences with similar ones merged, the nodes that need a reboot, and the hash", async (t) => {
+    const head = await fakeHead(t, { "POST /api/v1/cluster/plan": plan });
     writeFileSync(join(head.directory, "c.yaml"), "version: 1\n");
     const file = join(head.directory, "c.yaml");
     const { status, stdout } = await provision(["plan", file, "--config", head.config]);
     assert.deepEqual([status, stdout], [0, `${shown}plan ${plan.hash}\n`]);
-    assert.deepEqual(head.requests[0]?.body, { text: "version: 1\n", file });
+    assert.deepEqual(head.requests[0]?.fields, { text: "version: 1\n", file });
     const json = await provision(["plan", file, "--config", head.config, "--json"]);
     assert.deepEqual(JSON.parse(json.stdout), plan);
   });
 
-  it("prints every fault with its line and column, and ends with 2", async (t) => {
-    const refusal = {
-      code: "invalid",
-      message: "c.yaml has 2 faults",
+  it("prints every error with its line and column, and exits with status 2", async (t) => {
+    const refusal = new AppError("invalid", "c.yaml has 2 errors", {
       faults: [
-        { place: "c.yaml:3:5", message: "one" },
-        { place: "c.yaml:4:5", message: "two" },
+        { source: "c.yaml:3:5", path: [], message: "one" },
+        { source: "c.yaml:4:5", path: [], message: "two" },
       ],
-    };
-    const head = await fakeHead(t, { "POST /api/cluster/plan": problem(400, refusal) });
+    });
+    const head = await fakeHead(t, { "POST /api/v1/cluster/plan": refusal });
     const { status, stderr } = await provision(["plan", head.config, "--config", head.config]);
     assert.equal(status, 2);
     assert.match(stderr, /c\.yaml:3:5: one\n\s+c\.yaml:4:5: two/);
@@ -99,21 +98,21 @@ describe("provision plan", () => {
 });
 
 describe("provision apply", () => {
-  it("carries out the plan that it has shown", async (t) => {
+  it("applies the plan that it has printed", async (t) => {
     const head = await fakeHead(t, {
-      "POST /api/cluster/plan": plan,
-      "POST /api/cluster/apply": { ...plan, applied: true, number: 7 },
+      "POST /api/v1/cluster/plan": plan,
+      "POST /api/v1/cluster/apply": { ...plan, applied: true, number: 7 },
     });
     const { status, stdout } = await provision(["apply", head.config, "--config", head.config]);
     assert.deepEqual([status, stdout], [0, `${shown}applied as change 7; to undo: provision rollback 6\n`]);
-    assert.match(JSON.stringify(head.requests[1]?.body), new RegExp(plan.hash));
+    assert.match(JSON.stringify(head.requests[1]?.fields), new RegExp(plan.hash));
   });
 
-  it("goes on to its end though nobody reads what it prints, and says how that was", async (t) => {
-    const refusal = { code: "conflict", message: "something has changed since", faults: [] };
+  it("finishes and sets its exit status even if its output is closed", async (t) => {
+    const refusal = new AppError("conflict", "the inventory has changed");
     const head = await fakeHead(t, {
-      "POST /api/cluster/plan": plan,
-      "POST /api/cluster/apply": problem(409, refusal),
+      "POST /api/v1/cluster/plan": plan,
+      "POST /api/v1/cluster/apply": refusal,
     });
     const child = spawn(process.execPath, [main, "apply", head.config, "--config", head.config], {
       stdio: ["ignore", "pipe", "ignore"],
@@ -123,10 +122,10 @@ describe("provision apply", () => {
     assert.equal(head.requests.length, 2);
   });
 
-  it("removes nothing without --yes where nobody can be asked", async (t) => {
+  it("removes nothing without --yes if there is no terminal", async (t) => {
     const head = await fakeHead(t, {
-      "POST /api/cluster/plan": removing,
-      "POST /api/cluster/apply": { ...removing, applied: true, number: 7 },
+      "POST /api/v1/cluster/plan": removing,
+      "POST /api/v1/cluster/apply": { ...removing, applied: true, number: 7 },
     });
     const refused = await provision(["apply", head.config, "--config", head.config]);
     assert.equal(refused.status, 2);
@@ -144,25 +143,27 @@ describe("provision apply", () => {
       "0123",
     ]);
     assert.equal(done.status, 0);
-    const { body } = head.requests[2] ?? {};
-    const confirmed = JSON.stringify(body, ["plan", "force"]);
+    const { fields } = head.requests[2] ?? {};
+    const confirmed = JSON.stringify(fields, ["plan", "force"]);
     assert.deepEqual(JSON.parse(confirmed), { plan: "0123", force: true });
   });
 
-  it("--dry-run only shows", async (t) => {
-    const head = await fakeHead(t, { "POST /api/cluster/plan": removing });
+  it("--dry-run prints the plan and applies nothing", async (t) => {
+    const head = await fakeHead(t, { "POST /api/v1/cluster/plan": removing });
     assert.equal((await provision(["apply", head.config, "--config", head.config, "-n"])).status, 0);
     assert.equal(head.requests.length, 1);
   });
 });
 
 describe("provision rollback and history", () => {
-  it("rollback shows what would change before it goes back", async (t) => {
-    const head = await fakeHead(t, { "POST /api/rollback": { ...plan, applied: true, number: 8 } });
+  it("rollback prints its plan before it applies it", async (t) => {
+    const head = await fakeHead(t, {
+      "POST /api/v1/cluster/rollback": { ...plan, applied: true, number: 8 },
+    });
     const { status, stdout } = await provision(["rollback", "3", "--config", head.config]);
     assert.deepEqual([status, stdout], [0, `${shown}applied as change 8; to undo: provision rollback 7\n`]);
     assert.deepEqual(
-      head.requests.map(({ body }) => body),
+      head.requests.map(({ fields }) => fields),
       [
         { to: 3, dryRun: true },
         { to: 3, plan: plan.hash },
@@ -181,7 +182,7 @@ describe("provision rollback and history", () => {
       lines: ["n1: added"],
     };
     const head = await fakeHead(t, {
-      "GET /api/history": { changes: [change] },
+      "GET /api/v1/history": { items: [change] },
       "GET /api/v1/history/actions": { items: [] },
     });
     const list = await provision(["history", "--config", head.config]);
@@ -203,7 +204,7 @@ nodes:
 `;
 
 describe("without a head", () => {
-  it("a template that cannot be rendered is found by the plan, with its file, line and variable; export and rollback lead back and forth", async (t) => {
+  it("plan reports a broken template with its file, line and variable, and an export matches again after two rollbacks", async (t) => {
     const { directory, config } = headDirectory(t);
     mkdirSync(join(directory, "templates"));
     writeFileSync(config, `${readFileSync(config, "utf8")}templates: ${directory}/templates\n`);
@@ -237,7 +238,7 @@ describe("without a head", () => {
     assert.match((await runHere("plan", exported)).stdout, /^no changes$/m);
   });
 
-  it("killed at any moment, an apply has changed all or nothing", async (t) => {
+  it("an apply that is killed changes everything or nothing", async (t) => {
     const { directory, config } = headDirectory(t);
     const file = join(directory, "c.yaml");
     writeFileSync(
@@ -267,7 +268,7 @@ describe("without a head", () => {
         { stdio: ["ignore", "pipe", "ignore"] },
       );
       child.stdout.on("data", (chunk: Buffer) => {
-        // What is shown comes before what is written.
+        // The command prints the plan before it applies it.
         if (output !== "" && chunk.toString().includes(output)) child.kill(signal);
       });
       if (output === "") child.once("spawn", () => child.kill(signal));

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { before, describe, it } from "node:test";
-import { fakeHead, headDirectory, provision } from "./fake-head.ts";
+import { fakeHead, headDirectory, page, provision } from "./fake-head.ts";
 import { image, newNode, upNode } from "./fixtures.ts";
 
 const names = "node n001\nnode n002\nnode login\ngroup compute\ngroup gpu\nimage debian-13\n";
@@ -16,7 +16,7 @@ describe("bash completion", () => {
     script = outcome.stdout;
   });
 
-  /** What bash would offer where the line ends. A stand-in answers for the names. */
+  /** Returns the completions of bash at the end of the line. A stub of `provision` supplies the names. */
   function offered(context: { after: (fn: () => void) => void }, line: string): readonly string[] {
     const { directory } = headDirectory(context as Parameters<typeof headDirectory>[0]);
     mkdirSync(join(directory, "bin"));
@@ -58,9 +58,10 @@ describe("bash completion", () => {
 
   it("gets its names from the running head", async (context) => {
     const head = await fakeHead(context, {
-      "GET /api/nodes": { nodes: [upNode, newNode] },
-      "GET /api/groups": { groups: [{ name: "compute", kernelArguments: [], options: [] }] },
-      "GET /api/images": { images: [image] },
+      "GET /api/v1/nodes": page(upNode, newNode),
+      "GET /api/v1/groups": page({ name: "compute", kernelArguments: [], options: [] }),
+      "GET /api/v1/images": page(image),
+      "GET /api/v1/services": page(),
     });
     const { stdout } = await provision(["completion", "words", "--config", head.config]);
     assert.equal(
@@ -69,7 +70,7 @@ describe("bash completion", () => {
     );
   });
 
-  it("is silent where no head runs, and makes no store", async (context) => {
+  it("prints nothing if no head is running", async (context) => {
     const head = headDirectory(context);
     const outcome = await provision(["completion", "words", "--config", head.config]);
     assert.deepEqual(outcome, { status: 0, signal: null, stdout: "", stderr: "" });

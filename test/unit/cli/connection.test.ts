@@ -6,32 +6,44 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { DatabaseSync } from "node:sqlite";
 import { chooseConfigFile } from "../../../server/cli/config-file.ts";
-import { briefNodeResponse } from "../../../server/use-cases/node-responses.ts";
-import { fakeHead, headDirectory, provision } from "./fake-head.ts";
+import { AppError } from "../../../server/lib/errors.ts";
+import { fakeHead, headDirectory, page, provision, Stream, Unchecked } from "./fake-head.ts";
 import { event, upNode } from "./fixtures.ts";
 
-describe("which configuration", () => {
+describe("the choice of the configuration file", () => {
   const system = "/etc/provision/provision.yaml";
   const lab = "/run/provision-lab/provision.yaml";
   const only = (file: string) => (asked: string) => asked === file;
   const cases = [
-    ["the flag's", chooseConfigFile("a.yaml", "b.yaml", () => true), { file: "a.yaml", lab: false }],
     [
-      "else the environment's",
+      "--config comes first",
+      chooseConfigFile("a.yaml", "b.yaml", () => true),
+      { file: "a.yaml", lab: false },
+    ],
+    [
+      "PROVISION_CONFIG comes second",
       chooseConfigFile(undefined, "b.yaml", () => true),
       { file: "b.yaml", lab: false },
     ],
-    ["else the system's", chooseConfigFile(undefined, "", () => true), { file: system, lab: false }],
-    ["else a lab's that runs", chooseConfigFile(undefined, undefined, only(lab)), { file: lab, lab: true }],
     [
-      "else the system's, which is missing",
+      "the system's file comes third",
+      chooseConfigFile(undefined, "", () => true),
+      { file: system, lab: false },
+    ],
+    [
+      "the file of a running lab comes last",
+      chooseConfigFile(undefined, undefined, only(lab)),
+      { file: lab, lab: true },
+    ],
+    [
+      "the system's file is the default even if it is missing",
       chooseConfigFile(undefined, undefined, () => false),
       { file: system, lab: false },
     ],
   ] as const;
   for (const [name, chosen, expected] of cases) it(name, () => assert.deepEqual(chosen, expected));
 
-  it("one that is missing", async () => {
+  it("a missing file is an error", async () => {
     const { status, stderr } = await provision(["list-nodes"], {
       env: { PROVISION_CONFIG: "/nonexistent.yaml" },
     });
@@ -42,7 +54,7 @@ describe("which configuration", () => {
     assert.equal(status, 1);
   });
 
-  it("one with faults: all are told, with their lines", async (context) => {
+  it("all errors of a file are reported with their lines", async (context) => {
     const head = headDirectory(context);
     writeFileSync(
       head.config,
@@ -54,8 +66,8 @@ describe("which configuration", () => {
   });
 });
 
-describe("where no head runs", { concurrency: 2 }, () => {
-  it("the store answers, and nothing is left behind", async (context) => {
+describe("without a running head", { concurrency: 2 }, () => {
+  it("commands use the database and leave no temporary files", async (context) => {
     const head = headDirectory(context);
     const temporary = join(head.directory, "tmp");
     mkdirSync(temporary);
@@ -73,12 +85,12 @@ describe("where no head runs", { concurrency: 2 }, () => {
     assert.deepEqual(readdirSync(temporary), []);
   });
 
-  it("a socket that a killed head left behind is no head", async (context) => {
+  it("a socket that a killed head left behind is ignored", async (context) => {
     const head = headDirectory(context);
     const server = http.createServer();
     server.listen(head.socket);
     await once(server, "listening");
-    // Node would take the socket's file away: the way it goes when a process is killed is kept by moving it.
+    // Closing the server deletes the socket's file, so the file is moved aside in the meantime.
     const { renameSync } = await import("node:fs");
     renameSync(head.socket, `${head.socket}.kept`);
     server.close();
@@ -89,21 +101,21 @@ describe("where no head runs", { concurrency: 2 }, () => {
     assert.equal(status, 0);
   });
 
-  it("status says so, and fails", async (context) => {
+  it("status reports it and exits with status 1", async (context) => {
     const head = headDirectory(context);
     const { status, stdout } = await provision(["status", "--config", head.config]);
     assert.match(stdout, /^head +no head is running \(try: provision serve\)$/m);
     assert.equal(status, 1);
   });
 
-  it("events --follow has nothing to follow", async (context) => {
+  it("events --follow fails", async (context) => {
     const head = headDirectory(context);
     const { status, stderr } = await provision(["events", "--follow", "--config", head.config]);
     assert.match(stderr, /^provision: no head is running, .*\ntry: start the head with provision serve, /);
     assert.equal(status, 1);
   });
 
-  it("a store that another process has is not touched, and that process is named", async (context) => {
+  it("a database that another process has open is refused, and the error names that process", async (context) => {
     const head = headDirectory(context);
     mkdirSync(join(head.directory, "state"));
     const database = new DatabaseSync(join(head.directory, "state", "provision.db"));
@@ -117,7 +129,7 @@ describe("where no head runs", { concurrency: 2 }, () => {
     assert.equal(status, 1);
   });
 
-  it("only root may work on the store", async (context) => {
+  it("a user without access to the database is refused", async (context) => {
     const head = headDirectory(context);
     mkdirSync(join(head.directory, "state"), { mode: 0o500 });
     const options = { confined: true };
@@ -129,8 +141,8 @@ describe("where no head runs", { concurrency: 2 }, () => {
 });
 
 describe("a running head", { concurrency: 2 }, () => {
-  it("may refuse a user", async (context) => {
-    const head = await fakeHead(context, { "GET /api/nodes": { nodes: [] } });
+  it("a user without access to the socket gets advice", async (context) => {
+    const head = await fakeHead(context, { "GET /api/v1/nodes": page() });
     chmodSync(head.socket, 0o000);
     const options = { confined: true };
     const { status, stderr } = await provision(["list-nodes", "--config", head.config], options);
@@ -140,24 +152,24 @@ describe("a running head", { concurrency: 2 }, () => {
     assert.deepEqual(head.requests, []);
   });
 
-  it("that goes away in the midst of an answer is told of", async (context) => {
+  it("a response that is cut off is reported as a lost connection", async (context) => {
     const cut = (response: http.ServerResponse): void => {
       response.writeHead(200, { "content-length": 100 });
       response.write("{");
       setImmediate(() => response.destroy());
     };
-    const head = await fakeHead(context, { "GET /api/nodes": cut });
+    const head = await fakeHead(context, { "GET /api/v1/nodes": new Unchecked(cut) });
     const { status, stderr } = await provision(["list-nodes", "--config", head.config]);
     assert.match(stderr, /^provision: lost the connection to the head.*\ntry: provision status\n$/);
     assert.equal(status, 1);
   });
 
-  it("a reader that wants no more is no failure", async (context) => {
-    const nodes = Array.from({ length: 5000 }, (_, index) => ({
-      ...briefNodeResponse(upNode),
+  it("a closed output pipe is not an error", async (context) => {
+    const nodes = Array.from({ length: 1000 }, (_, index) => ({
+      ...upNode,
       name: `n${index}`,
     }));
-    const head = await fakeHead(context, { "GET /api/nodes": { nodes } });
+    const head = await fakeHead(context, { "GET /api/v1/nodes": page(...nodes) });
     const { spawn } = await import("node:child_process");
     const main = join(import.meta.dirname, "../../../server/cli/main.ts");
     const command = `set -o pipefail; "$0" "$1" list-nodes --config "$2" | head -1`;
@@ -176,19 +188,12 @@ describe("a running head", { concurrency: 2 }, () => {
 });
 
 describe("events --follow", { concurrency: 2 }, () => {
-  const stream =
-    (...lines: string[]) =>
-    (response: http.ServerResponse) => {
-      response.writeHead(200, { "content-type": "text/event-stream" });
-      response.write(lines.join(""));
-    };
-  const line = (sequence: number, words: string): string =>
-    `id: ${sequence}\ndata: ${JSON.stringify(event(sequence, "n001", words))}\n\n`;
+  const [one, two, three] = ["one", "two", "three"].map((text, index) => event(index + 1, "n001", text));
 
-  it("prints the past, then what happens, each once, until Ctrl-C", async (context) => {
+  it("prints past and new events once each, until Ctrl-C", async (context) => {
     const head = await fakeHead(context, {
-      "GET /api/events": { events: [event(1, "n001", "one"), event(2, "n001", "two")] },
-      "GET /api/events/stream": stream(line(2, "two"), ":\n\n", line(3, "three")),
+      "GET /api/v1/events": { items: [two, one] },
+      "GET /api/v1/events/stream": new Stream([two, three]),
     });
     const { status, stdout, stderr } = await provision(["events", "n001", "-f", "--config", head.config], {
       interruptAt: "three",
@@ -202,16 +207,15 @@ describe("events --follow", { concurrency: 2 }, () => {
     );
     assert.equal(stderr, "provision: interrupted\n");
     assert.equal(status, 130);
-    assert.deepEqual(
-      head.requests.map(({ url }) => url),
-      ["/api/events/stream?range=n001", "/api/events?range=n001&limit=50"],
-    );
+    assert.deepEqual(head.requests, [
+      { route: "GET /api/v1/events/stream", fields: { range: "n001" } },
+      { route: "GET /api/v1/events", fields: { range: "n001", limit: 50 } },
+    ]);
   });
 
-  it("--json is an object a line; it ends with the head", async (context) => {
+  it("--json prints one object per line, and fails when the head stops", async (context) => {
     const head = await fakeHead(context, {
-      "GET /api/events/stream": (response: http.ServerResponse) =>
-        response.end(line(1, "one") + line(2, "two")),
+      "GET /api/v1/events/stream": new Stream([one, two], { ends: true }),
     });
     const words = ["events", "--follow", "--limit", "0", "--json", "--config", head.config];
     const { status, stdout, stderr } = await provision(words);
@@ -227,8 +231,8 @@ describe("events --follow", { concurrency: 2 }, () => {
   });
 
   it("a range that the head refuses is an error", async (context) => {
-    const refused = { status: 404, answer: { code: "not-found", message: "no such node: n9", faults: [] } };
-    const head = await fakeHead(context, { "GET /api/events/stream": refused });
+    const refused = new AppError("not-found", "no such node: n9");
+    const head = await fakeHead(context, { "GET /api/v1/events/stream": refused });
     const { status, stderr } = await provision(["events", "n9", "--follow", "--config", head.config]);
     assert.equal(stderr, "provision: no such node: n9\n");
     assert.equal(status, 1);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import type { Check } from "../../../server/doctor/check.ts";
-import { fakeHead, headDirectory, provision } from "./fake-head.ts";
+import { fakeHead, headDirectory, page, provision } from "./fake-head.ts";
 import { image, status } from "./fixtures.ts";
 
 function checksOf(stdout: string): ReadonlyMap<string, Check> {
@@ -11,11 +11,11 @@ function checksOf(stdout: string): ReadonlyMap<string, Check> {
 }
 
 describe("provision doctor", { concurrency: 2 }, () => {
-  it("asks the running head, and fails since the interface is not there", async (context) => {
+  it("queries the running head, and fails if the interface does not exist", async (context) => {
     const head = await fakeHead(context, {
-      "GET /api/status": status,
-      "GET /api/images": { images: [image] },
-      "GET /api/check": { faults: [] },
+      "GET /api/v1/status": status,
+      "GET /api/v1/images": page(image),
+      "GET /api/v1/check": { faults: [] },
     });
     const outcome = await provision(["doctor", "--json", "--config", head.config]);
     const checks = checksOf(outcome.stdout);
@@ -26,7 +26,7 @@ describe("provision doctor", { concurrency: 2 }, () => {
     assert.equal(outcome.status, 1);
   });
 
-  it("opens the store where no head runs", async (context) => {
+  it("opens the database if no head is running", async (context) => {
     const head = headDirectory(context);
     const checks = checksOf((await provision(["doctor", "--json", "--config", head.config])).stdout);
     assert.equal(checks.get("database")?.state, "ok");
@@ -34,7 +34,7 @@ describe("provision doctor", { concurrency: 2 }, () => {
     assert.match(checks.get("image")?.fix ?? "", /^provision build-image debian-13$/);
   });
 
-  it("tells every fault of a configuration, and what else it can", async (context) => {
+  it("reports every error of the configuration, and still checks the machine", async (context) => {
     const head = headDirectory(context);
     writeFileSync(head.config, "interface: eth9\naddress: nonsense\n");
     const { status, stdout } = await provision(["doctor", "--config", head.config]);

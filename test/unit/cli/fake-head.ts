@@ -1,31 +1,61 @@
+import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import http from "node:http";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import type { TestContext } from "node:test";
-import { text } from "node:stream/consumers";
+import express from "express";
+import { sendProblemDetails } from "../../../server/api/problem-details.ts";
+import { requestFields } from "../../../server/api/request-fields.ts";
+import { parseRouteKey } from "../../../server/api/route-key.ts";
+import type { Route } from "../../../server/api/route.ts";
+import { routes } from "../../../server/api/routes.ts";
+import { AppError, formatError, httpStatusOf, messageOf } from "../../../server/lib/errors.ts";
 import { cachedCompilerEnv } from "../../support/cached-compiler.ts";
 
-/** The API of a head, as far as a test needs it: an answer for each `METHOD /path`, with a status other than 200 if told. */
-export type Answers = Readonly<Record<string, unknown>>;
+/**
+ * The response for each route that a test expects: a value, an AppError, a `Stream`, an `Unchecked` response, or a function
+ * that returns one of those for the fields of each request.
+ */
+export type Responses = { readonly [Key in keyof typeof routes]?: unknown };
 
-export type Request = { method: string; url: string; body: unknown };
+/** The response of an event route. It stays open after its events unless `ends` is set. */
+export class Stream {
+  readonly events: readonly unknown[];
+  readonly ends: boolean;
+
+  constructor(events: readonly unknown[], { ends = false } = {}) {
+    this.events = events;
+    this.ends = ends;
+  }
+}
+
+/** A response that breaks the API on purpose, such as one that is cut off. */
+export class Unchecked {
+  readonly send: (response: express.Response) => void;
+
+  constructor(send: (response: express.Response) => void) {
+    this.send = send;
+  }
+}
+
+/** `fields` has the parsed values of the path, the query and the body. */
+export type Request = { route: string; fields: unknown };
 
 export type FakeHead = { directory: string; config: string; socket: string; requests: Request[] };
 
-/** The cache of scripts/provision: with it a command starts in half the time. */
+/** The compile cache of scripts/provision, which halves the start time of a command. */
 const compileCache = resolve(import.meta.dirname, "../../../.node/compile-cache");
 
 const main = resolve(import.meta.dirname, "../../../server/cli/main.ts");
 
-/** A refusal with its status, as the head gives it. */
-export function problem(status: number, answer: object): object {
-  return { status, answer };
+/** Returns a list that fits on one page. */
+export function page(...items: readonly unknown[]): object {
+  return { items, total: items.length };
 }
 
-/** A directory with a configuration whose socket lies beside it; nobody listens there yet. */
+/** Creates a directory with a configuration. No head listens on its socket. */
 export function headDirectory(context: TestContext): FakeHead {
   const directory = mkdtempSync(join(tmpdir(), "provision-cli-"));
   context.after(() => rmSync(directory, { recursive: true, force: true }));
@@ -47,48 +77,68 @@ sharedDirectory: ${directory}/shared
 `;
 }
 
-/** A head that gives these answers until the test ends. */
-export async function fakeHead(context: TestContext, answers: Answers): Promise<FakeHead> {
+/**
+ * Serves the responses until the test ends. The test fails if a request or a response does not match the schema of its
+ * route, or if a request is for a route without a response.
+ */
+export async function fakeHead(context: TestContext, responses: Responses): Promise<FakeHead> {
   const head = headDirectory(context);
-  const server = http.createServer((request, response) => void answer(head, answers, request, response));
-  server.listen(head.socket);
+  const violations: string[] = [];
+  const app = express()
+    .set("strict routing", true)
+    .use(express.json({ limit: Infinity }));
+  for (const [text, given] of Object.entries(responses)) {
+    const route = (routes as Record<string, Route | undefined>)[text];
+    assert.ok(route, `the API has no route ${text}`);
+    const key = parseRouteKey(text);
+    app[key.method.toLowerCase() as "get"](key.path, (request, response) => {
+      const fields = requestFields(key, request, route.request);
+      head.requests.push({ route: text, fields });
+      respond(
+        route,
+        typeof given === "function" ? (given as (fields: unknown) => unknown)(fields) : given,
+        response,
+      );
+    });
+  }
+  app.use(() => assert.fail("the test has no response for this route"));
+  app.use(((error: unknown, { method, url }, response, _next) => {
+    const faults = error instanceof AppError ? error.faults.map(formatError) : [];
+    const violation = [`fake head: ${method} ${url}: ${messageOf(error)}`, ...faults].join("\n");
+    violations.push(violation);
+    sendProblemDetails(response.status(500), new AppError("internal", violation));
+  }) satisfies express.ErrorRequestHandler);
+  const server = app.listen(head.socket);
   await once(server, "listening");
   context.after(() => {
     server.close();
     server.closeAllConnections();
+    assert.deepEqual(violations, []);
   });
   return head;
 }
 
-async function answer(
-  head: FakeHead,
-  answers: Answers,
-  request: http.IncomingMessage,
-  response: http.ServerResponse,
-): Promise<void> {
-  const { method = "", url = "" } = request;
-  const body = await text(request);
-  head.requests.push({ method, url, body: body === "" ? undefined : JSON.parse(body) });
-  const found = answers[`${method} ${url}`] ?? answers[`${method} ${url.split("?")[0]}`];
-  if (typeof found === "function") {
-    (found as (response: http.ServerResponse) => void)(response);
-    return;
-  }
-  const refusal = found as { status: number; answer: unknown } | undefined;
-  const [status, content] =
-    found === undefined
-      ? [404, { code: "not-found", message: `fake head: no answer for ${method} ${url}`, faults: [] }]
-      : typeof refusal?.status === "number"
-        ? [refusal.status, refusal.answer]
-        : [200, found];
-  response.writeHead(status, { "content-type": "application/json" }).end(JSON.stringify(content));
+function respond(route: Route, given: unknown, response: express.Response): void {
+  if (given instanceof Unchecked) return given.send(response);
+  if (given instanceof AppError) return sendProblemDetails(response.status(httpStatusOf[given.code]), given);
+  assert.equal(
+    given instanceof Stream,
+    route.kind === "events",
+    "only an event route responds with a stream",
+  );
+  const texts = (given instanceof Stream ? given.events : [given]).map((value) => JSON.stringify(value));
+  for (const text of texts) route.response.parse(JSON.parse(text));
+  if (!(given instanceof Stream)) return void response.type("json").end(texts[0]);
+  // The head sends a comment between events when it is idle.
+  response.type("text/event-stream").write(texts.map((text) => `data: ${text}\n\n:\n\n`).join(""));
+  if (given.ends) response.end();
 }
 
 export type Outcome = { status: number | null; signal: string | null; stdout: string; stderr: string };
 
 export type RunOptions = {
   env?: Readonly<Record<string, string>>;
-  /** Keep to the modes of files, and to ports that anybody may open, even as root. */
+  /** Makes file modes and the restriction of low ports apply, even to root. */
   confined?: boolean;
   cwd?: string;
   /** SIGINT, or `signals`, are sent when standard output or error has this text. */
@@ -110,7 +160,7 @@ export async function provision(words: readonly string[], options: RunOptions = 
   let interrupted = options.interruptAt === undefined;
   const interrupt = (): void => {
     if (interrupted || !(stdout + stderr).includes(options.interruptAt ?? "")) return;
-    interrupted = true; // a second one would end it at once
+    interrupted = true; // A second SIGINT would end the command at once.
     for (const signal of options.signals ?? (["SIGINT"] as const)) child.kill(signal);
   };
   child.stdout.on("data", (chunk: Buffer) => {
@@ -125,7 +175,7 @@ export async function provision(words: readonly string[], options: RunOptions = 
   return { status, signal, stdout, stderr };
 }
 
-/** setpriv(1) takes from root what lets it pass over modes and open low ports (capabilities(7)); others never have it. */
+/** Returns a prefix that drops root's capabilities to override file modes and to bind low ports. */
 function withoutPrivileges(): readonly string[] {
   if (process.getuid?.() !== 0) return [];
   return ["setpriv", "--bounding-set=-dac_override,-dac_read_search,-net_bind_service", "--"];

@@ -4,7 +4,7 @@ import type { StatusResponse } from "../../../server/model/responses/head.ts";
 import type { ImageResponse } from "../../../server/model/responses/images.ts";
 import type { LeaseResponse } from "../../../server/model/responses/leases.ts";
 import type { NodeResponse } from "../../../server/model/responses/nodes.ts";
-import type { ChangeResponse } from "../../../server/model/responses/changes.ts";
+import type { ChangeResult } from "../../../server/model/responses/changes.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
 import type { Mac } from "../../../server/lib/mac.ts";
 
@@ -195,6 +195,6 @@ export const render: RenderResponse = {
   ],
 };
 
-export function changed(answer: Partial<ChangeResponse>): ChangeResponse {
-  return { dryRun: false, changed: [], unchanged: [], failed: [], lines: [], ...answer };
+export function changed(result: Partial<ChangeResult>): ChangeResult {
+  return { dryRun: false, changed: [], unchanged: [], failed: [], lines: [], changes: [], ...result };
 }

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import type { ServerResponse } from "node:http";
 import { describe, it, type TestContext } from "node:test";
 import type { ChangeResponse } from "../../../server/model/responses/changes.ts";
 import type { JobStatusResponse } from "../../../server/model/responses/jobs.ts";
-import { fakeHead, provision } from "./fake-head.ts";
+import { fakeHead, page, provision } from "./fake-head.ts";
+import { status as headStatus } from "./fixtures.ts";
 
 const changed: ChangeResponse = {
   dryRun: false,
@@ -14,7 +14,7 @@ const changed: ChangeResponse = {
 };
 const drained = { atMs: 1, by: "root", evicts: false };
 
-/** Jobs left on n001 and n002; undefined: no word yet. */
+/** Returns a status with these numbers of jobs left on n001 and n002. Undefined means that the node has not reported. */
 function statuses(...left: readonly (number | undefined)[]): JobStatusResponse {
   return {
     running: true,
@@ -28,31 +28,28 @@ function statuses(...left: readonly (number | undefined)[]): JobStatusResponse {
   };
 }
 
-/** A head that is asked again and again how the nodes stand, and gives the next answer each time. */
+/** Starts a head that responds to each poll with the next status, and then repeats the last one. */
 async function draining(context: TestContext, answers: readonly JobStatusResponse[]) {
-  let asked = 0;
+  const left = [...answers];
   return await fakeHead(context, {
-    "POST /api/job-rules": changed,
-    "GET /api/job-rules": (response: ServerResponse) => {
-      const answer = answers[Math.min(asked, answers.length - 1)];
-      asked += 1;
-      response.writeHead(200, { "content-type": "application/json" }).end(JSON.stringify(answer));
-    },
+    "POST /api/v1/job-rules": changed,
+    "GET /api/v1/status": { ...headStatus, running: answers[0]?.running },
+    "GET /api/v1/job-rules": () => page(...((left.length > 1 ? left.shift() : left[0])?.nodes ?? [])),
   });
 }
 
 describe("drain", () => {
-  it("waits until the last job has ended, and says how many are left", async (context) => {
+  it("waits until the last job has ended, and prints how many are left", async (context) => {
     const head = await draining(context, [statuses(undefined, 2), statuses(1, 2), statuses(0, 0)]);
     const { status, stdout, stderr } = await provision(["drain", "n[1-2]", "--config", head.config]);
     assert.equal(stderr, "2 jobs left on n[001-002]\n3 jobs left on n[001-002]\n");
     assert.equal(stdout, "n001: drained\nn002: drained\ndraining: n[001-002]\ndrained: n[001-002]\n");
     assert.equal(status, 0);
-    assert.deepEqual(head.requests[0]?.body, { range: "n[1-2]", change: { kind: "drain", now: false } });
-    assert.equal(head.requests[1]?.url, "/api/job-rules?range=n%5B1-2%5D");
+    assert.deepEqual(head.requests[0]?.fields, { range: "n[1-2]", change: { kind: "drain", now: false } });
+    assert.deepEqual(head.requests.at(-1)?.fields, { range: "n[1-2]", limit: 1000 });
   });
 
-  it("does not wait for longer than it may", async (context) => {
+  it("stops waiting when --timeout expires", async (context) => {
     const head = await draining(context, [statuses(0, 5)]);
     const words = ["drain", "n[1-2]", "--timeout", "0", "--config", head.config];
     const { status, stderr } = await provision(words);
@@ -60,24 +57,24 @@ describe("drain", () => {
     assert.equal(status, 1);
   });
 
-  it("Ctrl-C leaves the nodes draining, and says so", async (context) => {
+  it("Ctrl-C leaves the nodes draining, and prints how to undo that", async (context) => {
     const head = await draining(context, [statuses(3, 0)]);
     const { status, stderr } = await provision(["drain", "n[1-2]", "--config", head.config], {
       interruptAt: "3 jobs left",
     });
     assert.match(stderr, /continue to drain; to undo: provision undrain 'n\[1-2\]'\n.*interrupted/s);
     assert.equal(status, 130);
-    assert.equal(head.requests.filter(({ method }) => method === "POST").length, 1);
+    assert.equal(head.requests.filter(({ route }) => route.startsWith("POST ")).length, 1);
   });
 
-  it("without a head nobody can be told", async (context) => {
+  it("fails without a head if a node still has jobs", async (context) => {
     const head = await draining(context, [{ ...statuses(1, 0), running: false }]);
     const { status, stderr } = await provision(["drain", "n[1-2]", "--config", head.config]);
     assert.match(stderr, /^provision: no head is running; n\[001-002\] will start to drain/);
     assert.equal(status, 1);
   });
 
-  it("as JSON: what was changed, and how the nodes stand", async (context) => {
+  it("--json prints the change and the status of the nodes", async (context) => {
     const head = await draining(context, [statuses(0, 0)]);
     const { stdout } = await provision(["drain", "n[1-2]", "--json", "--config", head.config]);
     assert.deepEqual(JSON.parse(stdout), { ...changed, ...statuses(0, 0) });
@@ -96,7 +93,7 @@ describe("reboot", () => {
     const result = await provision(["reboot", "n[1-2]", ...words, "--config", head.config]);
     return {
       ...result,
-      orders: head.requests.filter(({ method }) => method === "POST").map(({ body }) => body),
+      orders: head.requests.filter(({ route }) => route.startsWith("POST ")).map(({ fields }) => fields),
     };
   };
 
@@ -114,7 +111,7 @@ describe("reboot", () => {
     assert.equal(status, 0);
   });
 
-  it("says who is not back in time, and what to try", async (context) => {
+  it("names the nodes that are not up when --timeout expires, and gives advice", async (context) => {
     const { status, stdout, stderr } = await reboot(
       context,
       [rack({}, {}), rack(working, back)],
@@ -127,13 +124,13 @@ describe("reboot", () => {
     assert.equal(status, 1);
   });
 
-  it("an order that somebody took back is no reboot", async (context) => {
+  it("reports a cancelled reboot as a failure", async (context) => {
     const { status, stderr } = await reboot(context, [rack({}, {}), rack({}, back)]);
     assert.equal(stderr, "not rebooted because the reboot was cancelled: n001\n");
     assert.equal(status, 1);
   });
 
-  it("without a head nothing is ordered", async (context) => {
+  it("requests no reboot if no head is running", async (context) => {
     const { status, stderr, orders } = await reboot(context, [{ ...rack({}, {}), running: false }]);
     assert.match(stderr, /no head is running/);
     assert.deepEqual([status, orders], [1, []]);
@@ -159,22 +156,22 @@ const requests: readonly { words: string; body: object; says: string }[] = [
   { words: "limit n1 none", body: { change: { kind: "limit", limit: null } }, says: "limited" },
 ];
 
-describe("others' jobs on nodes", () => {
+describe("rules for remote jobs", () => {
   for (const { words, body, says } of requests) {
     it(words, async (context) => {
-      const head = await fakeHead(context, { "POST /api/job-rules": changed });
+      const head = await fakeHead(context, { "POST /api/v1/job-rules": changed });
       const { status, stdout, stderr } = await provision([...words.split(" "), "--config", head.config]);
       assert.equal(stderr, "");
       assert.match(stdout, new RegExp(`^${says}: n\\[001-002\\]$`, "m"));
       assert.equal(status, 0);
       assert.deepEqual(
-        head.requests.map((request) => request.body),
+        head.requests.map((request) => request.fields),
         [{ range: "n1", ...body }],
       );
     });
   }
 
-  it("a limit that is none is a wrong usage, and nothing is asked", async (context) => {
+  it("an invalid limit is a usage error and sends no request", async (context) => {
     const head = await fakeHead(context, {});
     const { status, stderr } = await provision(["limit", "n1", "many", "--config", head.config]);
     assert.equal(

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { briefNodeResponse } from "../../../server/use-cases/node-responses.ts";
-import { fakeHead, provision } from "./fake-head.ts";
+import { fakeHead, page, provision } from "./fake-head.ts";
 import { event, image, lease, newNode, render, status, upNode, why } from "./fixtures.ts";
 import { provisionInProcess } from "./in-process.ts";
 
@@ -17,43 +16,40 @@ const machines = {
     },
   ],
 };
+const groups = [
+  {
+    name: "compute",
+    image: "debian-13",
+    kernelArguments: ["quiet"],
+    groups: ["rack1"],
+    settings: { bonds: { bond0: null, bond1: { ports: ["eth0", "eth1"], options: { miimon: 50 } } } },
+    options: [{ code: 224, name: "224", value: "text:x" }],
+  },
+  { name: "rack1", kernelArguments: [], options: [] },
+];
+const origins = {
+  name: "n001",
+  values: [
+    { place: "bonds.bond0.mode", value: "802.3ad", text: "802.3ad", from: "group compute > rack1" },
+    { place: "files./etc/motd.content", value: "a\nb", text: "a\nb", from: "node" },
+  ],
+};
+const events = [event(1, "n001", "is up"), event(2, "n001", "is up again")];
 const answers = {
-  "GET /api/nodes": nodes,
-  "GET /api/nodes?brief=1": { nodes: nodes.nodes.map(briefNodeResponse) },
-  "GET /api/groups": {
-    groups: [
-      {
-        name: "compute",
-        image: "debian-13",
-        kernelArguments: ["quiet"],
-        groups: ["rack1"],
-        settings: { bonds: { bond0: null, bond1: { ports: ["eth0", "eth1"], options: { miimon: 50 } } } },
-        options: [{ code: 224, name: "224", value: "text:x" }],
-      },
-      { name: "rack1", kernelArguments: [], options: [] },
-    ],
-  },
-  "GET /api/origins": {
-    nodes: [
-      {
-        name: "n001",
-        values: [
-          { place: "bonds.bond0.mode", value: "802.3ad", text: "802.3ad", from: "group compute > rack1" },
-          { place: "files./etc/motd.content", value: "a\nb", text: "a\nb", from: "node" },
-        ],
-      },
-    ],
-  },
-  "GET /api/leases": { leases: [lease] },
-  "GET /api/discovered": machines,
-  "GET /api/images": { images: [image] },
-  "GET /api/events": { events: [event(1, "n001", "is up"), event(2, "n001", "is up again")] },
-  "GET /api/why/n001": why,
-  "GET /api/render/n001": render,
-  "GET /api/status": status,
+  "GET /api/v1/nodes": page(...nodes.nodes),
+  "GET /api/v1/groups": page(...groups),
+  "GET /api/v1/origins": page(origins),
+  "GET /api/v1/leases": page(lease),
+  "GET /api/v1/discovered": page(...machines.machines),
+  "GET /api/v1/images": page(image),
+  "GET /api/v1/unreadable-images": page(),
+  "GET /api/v1/events": { items: events.toReversed() },
+  "GET /api/v1/why/:subject": why,
+  "GET /api/v1/nodes/:name/render": render,
+  "GET /api/v1/status": status,
 };
 
-/** Command, what `--json` must print, and what a person must be able to read. */
+/** Commands, each with its JSON output and parts of its text output. */
 const cases: readonly { words: string[]; json: unknown; text: readonly (string | RegExp)[] }[] = [
   {
     words: ["list-nodes"],
@@ -85,7 +81,7 @@ const cases: readonly { words: string[]; json: unknown; text: readonly (string |
   },
   {
     words: ["list-groups"],
-    json: answers["GET /api/groups"],
+    json: { groups },
     text: [
       /^NAME +COUNT +NODES +PARENTS +IMAGE +LOADER +KERNEL ARGUMENTS +DHCP OPTIONS$/m,
       /^compute +1 +n001 +rack1 +debian-13 +- +quiet +224=text:x$/m,
@@ -93,12 +89,12 @@ const cases: readonly { words: string[]; json: unknown; text: readonly (string |
   },
   {
     words: ["show-group", "rack1"],
-    json: answers["GET /api/groups"].groups[1],
+    json: groups[1],
     text: [/^name +rack1\nnodes +n001\ninherits from +none$/m, /^settings +none$/m],
   },
   {
     words: ["show-group", "compute"],
-    json: answers["GET /api/groups"].groups[0],
+    json: groups[0],
     text: [
       /^nodes +n001\ninherits from +rack1\nimage +debian-13$/m,
       /^settings +bonds\.bond1\.ports=eth0,eth1\n +bonds\.bond1\.options\.miimon=50\n +bonds\.bond0=null$/m,
@@ -106,7 +102,7 @@ const cases: readonly { words: string[]; json: unknown; text: readonly (string |
   },
   {
     words: ["show-node", "n001", "--origins"],
-    json: answers["GET /api/origins"],
+    json: { nodes: [origins] },
     text: [
       /^n001\nPATH +VALUE +FROM$/m,
       /^bonds\.bond0\.mode +802\.3ad +group compute > rack1$/m,
@@ -115,7 +111,7 @@ const cases: readonly { words: string[]; json: unknown; text: readonly (string |
   },
   {
     words: ["list-leases"],
-    json: answers["GET /api/leases"],
+    json: { leases: [lease] },
     text: [/^10\.9\.0\.201 +52:54:00:00:00:07 +- +pool +bound +printer +in 5\d min$/m],
   },
   {
@@ -125,14 +121,14 @@ const cases: readonly { words: string[]; json: unknown; text: readonly (string |
   },
   {
     words: ["list-images"],
-    json: answers["GET /api/images"],
+    json: { images: [image], unreadable: [] },
     text: [
       /^debian-13@20261122-3f9a1c04 +current +amd64 +6\.12\.48\+deb13-amd64 +380 MiB +200 MiB +2 h ago +site @compute n\[001-002\] running: n001$/m,
     ],
   },
   {
     words: ["events"],
-    json: answers["GET /api/events"],
+    json: { events },
     text: [/^2026-11-22 12:00:01  n001 +up +is up\n2026-11-22 12:00:02  n001 +up +is up again\n$/],
   },
   {
@@ -173,7 +169,7 @@ const cases: readonly { words: string[]; json: unknown; text: readonly (string |
 
 describe("reading commands", { concurrency: 2 }, () => {
   for (const { words, json, text } of cases) {
-    it(`${words.join(" ")} for people`, async (context) => {
+    it(`${words.join(" ")} as text`, async (context) => {
       const head = await fakeHead(context, answers);
       const { status, stdout, stderr } = await provisionInProcess([...words, "--config", head.config]);
       assert.equal(stderr, "");
@@ -184,7 +180,7 @@ describe("reading commands", { concurrency: 2 }, () => {
       }
       assert.ok(
         !stdout.includes("\u001B"),
-        "no colour and no machine's control characters without a terminal",
+        "the output has no colours and no control characters from machines",
       );
     });
     it(`${words.join(" ")} --json`, async (context) => {
@@ -195,30 +191,31 @@ describe("reading commands", { concurrency: 2 }, () => {
     });
   }
 
-  it("asks the head for the range", async (context) => {
-    const head = await fakeHead(context, { ...answers, "GET /api/nodes": answers["GET /api/nodes?brief=1"] });
+  it("the range and --group become the range of the request", async (context) => {
+    const head = await fakeHead(context, answers);
     await provisionInProcess(["list-nodes", "n[1-2],!n2", "--config", head.config]);
     await provisionInProcess(["list-nodes", "--group", "compute", "--config", head.config]);
     await provisionInProcess(["list-nodes", "n[1-2]", "--group", "compute", "--config", head.config]);
     await provisionInProcess(["events", "n1", "--limit", "7", "--config", head.config]);
     assert.deepEqual(
-      head.requests.map(({ url }) => decodeURIComponent(url)),
+      head.requests.map(({ fields }) => fields),
       [
-        "/api/nodes?range=n[1-2],!n2&brief=1",
-        "/api/nodes?range=@compute&brief=1",
-        "/api/nodes?range=n[1-2],!all!@compute&brief=1",
-        "/api/events?range=n1&limit=7",
+        { range: "n[1-2],!n2", limit: 1000 },
+        { range: "@compute", limit: 1000 },
+        { range: "n[1-2],!all!@compute", limit: 1000 },
+        { range: "n1", limit: 7 },
       ],
     );
   });
 
-  it("says on standard error that there is nothing yet, and prints nothing", async (context) => {
+  it("an empty list prints only a notice on standard error", async (context) => {
     const head = await fakeHead(context, {
-      "GET /api/nodes": { nodes: [] },
-      "GET /api/groups": { groups: [] },
-      "GET /api/leases": { leases: [] },
-      "GET /api/discovered": { machines: [] },
-      "GET /api/images": { images: [] },
+      "GET /api/v1/nodes": page(),
+      "GET /api/v1/groups": page(),
+      "GET /api/v1/leases": page(),
+      "GET /api/v1/discovered": page(),
+      "GET /api/v1/images": page(),
+      "GET /api/v1/unreadable-images": page(),
     });
     for (const [command, message] of [
       ["list-nodes", "no nodes yet; try: provision add-node"],
@@ -236,21 +233,21 @@ describe("reading commands", { concurrency: 2 }, () => {
 
   it("status fails when a part is being restarted or does not serve yet, and when no head runs", async (context) => {
     const nfs = { name: "nfs", state: "backing-off", detail: "died 3 times", counters: {} };
-    const backing = await fakeHead(context, { "GET /api/status": { ...status, parts: [nfs] } });
+    const backing = await fakeHead(context, { "GET /api/v1/status": { ...status, parts: [nfs] } });
     const first = await provision(["status", "--config", backing.config]);
     assert.match(first.stdout, /^nfs +backing-off +died 3 times +-$/m);
     assert.equal(first.status, 1);
     const dhcp = { name: "dhcp", state: "starting", detail: "", counters: {} };
-    const coming = await fakeHead(context, { "GET /api/status": { ...status, parts: [dhcp] } });
+    const coming = await fakeHead(context, { "GET /api/v1/status": { ...status, parts: [dhcp] } });
     assert.equal((await provision(["status", "--config", coming.config])).status, 1);
-    const stopped = await fakeHead(context, { "GET /api/status": { ...status, running: false } });
+    const stopped = await fakeHead(context, { "GET /api/v1/status": { ...status, running: false } });
     const second = await provision(["status", "--config", stopped.config]);
     assert.match(second.stdout, /^head +no head is running/m);
     assert.doesNotMatch(second.stdout, /SERVICE/);
     assert.equal(second.status, 1);
   });
 
-  it("colours only when asked to, where there is no terminal", async (context) => {
+  it("without a terminal, only --color always prints colours", async (context) => {
     const head = await fakeHead(context, answers);
     const always = await provision(["list-nodes", "--color", "always", "--config", head.config]);
     assert.ok(always.stdout.includes("\u001B[32mup"));

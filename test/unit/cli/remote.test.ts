@@ -6,7 +6,6 @@ import type { TokenResponse } from "../../../server/model/responses/tokens.ts";
 import { serveHead } from "../../support/served-head.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 import { serveOverTcp } from "../api/network-fixture.ts";
-import { fakeHead, problem } from "./fake-head.ts";
 import { provisionInProcess } from "./in-process.ts";
 
 test("add-token prints only the secret, and list-tokens and remove-token manage it", async (t) => {
@@ -109,14 +108,4 @@ test("local commands, unsafe URLs and unusable credentials are refused before an
     provisionInProcess(["status", "--remote", url, "--config", file], env),
     /cannot be used together/,
   );
-});
-
-test("a command that the running head does not support yet asks for a restart", async (t) => {
-  const message = "there is no GET /api/v1/tokens";
-  const head = await fakeHead(t, {
-    "GET /api/v1/tokens": problem(404, { code: "not-found", message, faults: [] }),
-  });
-  await assert.rejects(provisionInProcess(["list-tokens", "--config", head.config]), {
-    hint: "restart the head",
-  });
 });

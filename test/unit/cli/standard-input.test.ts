@@ -16,8 +16,8 @@ describe("a cluster file on standard input", () => {
   for (const command of ["plan", "apply"]) {
     it(`${command} - waits for a slow writer`, async (context) => {
       const head = await fakeHead(context, {
-        "POST /api/cluster/plan": plan,
-        "POST /api/cluster/apply": plan,
+        "POST /api/v1/cluster/plan": plan,
+        "POST /api/v1/cluster/apply": plan,
       });
       const child = spawn(process.execPath, [main, command, "-", "--config", head.config], {
         stdio: ["pipe", "ignore", "pipe"],
@@ -36,7 +36,7 @@ describe("a cluster file on standard input", () => {
 
       const [stderr] = await finished;
       assert.equal(child.exitCode, 0, stderr);
-      assert.deepEqual(head.requests[0]?.body, { text: file, file: "-" });
+      assert.deepEqual(head.requests[0]?.fields, { text: file, file: "-" });
     });
   }
 });

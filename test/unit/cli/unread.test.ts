@@ -3,17 +3,17 @@ import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import type { ServerResponse } from "node:http";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { PseudoTerminal } from "../agent/mon/pseudo-terminal.ts";
-import { fakeHead, headDirectory, provision } from "./fake-head.ts";
+import { fakeHead, headDirectory, page, provision } from "./fake-head.ts";
+import { status as headStatus } from "./fixtures.ts";
 
 const main = join(import.meta.dirname, "../../../server/cli/main.ts");
 
-describe("a command that has more to do than to answer", { concurrency: 2 }, () => {
+describe("a command with side effects", { concurrency: 2 }, () => {
   for (const words of [["simulate"], ["lab", "up", "--nodes", "many"]]) {
-    it(`${words.slice(0, 2).join(" ")} goes on to its end when nobody reads on`, async () => {
+    it(`${words.slice(0, 2).join(" ")} finishes when its output is closed`, async () => {
       const child = spawn(process.execPath, [main, ...words], { stdio: ["ignore", "pipe", "pipe"] });
       child.stdout.destroy();
       child.stderr.destroy();
@@ -22,7 +22,7 @@ describe("a command that has more to do than to answer", { concurrency: 2 }, () 
     });
   }
 
-  it("takes away what it made though it is told twice that its terminal has gone", async (context) => {
+  it("removes its temporary files after two signals", async (context) => {
     const head = headDirectory(context);
     const temporary = join(head.directory, "tmp");
     mkdirSync(temporary);
@@ -31,19 +31,20 @@ describe("a command that has more to do than to answer", { concurrency: 2 }, () 
     await provision(["apply", file, "--yes", "--config", head.config], {
       env: { TMPDIR: temporary },
       interruptAt: "nodes:",
-      signals: ["SIGHUP", "SIGTERM"], // two SIGHUPs may come as one
+      signals: ["SIGHUP", "SIGTERM"], // Two SIGHUPs could be merged into one.
     });
     assert.deepEqual(readdirSync(temporary), []);
   });
 
-  it("goes on to its end when its terminal has gone", async (context) => {
+  it("finishes after its terminal is closed", async (context) => {
     let left = 3;
     const head = await fakeHead(context, {
-      "POST /api/job-rules": { dryRun: false, changed: ["n1"], unchanged: [], failed: [], lines: [] },
-      "GET /api/job-rules": (response: ServerResponse) => {
+      "POST /api/v1/job-rules": { dryRun: false, changed: ["n1"], unchanged: [], failed: [], lines: [] },
+      "GET /api/v1/status": headStatus,
+      "GET /api/v1/job-rules": () => {
         const node = { name: "n1", phase: "up", settled: left === 0, guests: left };
-        response.end(JSON.stringify({ running: true, nodes: [node] }));
         if (left < 3) left -= 1;
+        return page(node);
       },
     });
     const status = join(head.directory, "status");

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { saveGroupFromFlags } from "../../../server/api/flag-adapter.ts";
+import { saveGroupFromFlags } from "../../../server/cli/inventory-flags.ts";
 import { settingsEditor } from "../../../server/inventory/edit.ts";
 import { ErrorList } from "../../../server/inventory/validate/report.ts";
 import { rejection } from "../../../server/model/inventory-errors.ts";

@@ -8,6 +8,7 @@ import { createApi } from "../../../server/api/server.ts";
 import { parseConfig } from "../../../server/config/load.ts";
 import { openCore } from "../../../server/head/core.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
+import { unversionedRoutes } from "../../../server/api/unversioned/routes.ts";
 
 type Ask = (method: string, path: string, body?: object) => Promise<{ status: number; text: string }>;
 
@@ -34,7 +35,7 @@ templates: ${join(state, "templates")}
   const logged: string[] = [];
   const log = pino({ level: "trace" }, { write: (line: string) => void logged.push(line) });
   const core = await openCore(config, { log });
-  const server = createApi(core.useCases, log).listen(socket);
+  const server = createApi(core.useCases, log, unversionedRoutes).listen(socket);
   t.after(async () => {
     await new Promise((resolve) => server.close(resolve));
     await core.close();

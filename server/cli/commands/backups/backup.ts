@@ -36,8 +36,8 @@ export function addBackup(program: Command, context: CliContext): void {
     const { stateDirectory } = run.config();
     const target = destination === undefined ? undefined : targetFile(run, destination);
     let file = target ?? backupDirectory(stateDirectory);
-    if (dryRun) await run.head((head) => head.call("GET /api/status"));
-    else if (target === undefined) ({ file } = await run.head((head) => head.call("POST /api/backups", {})));
+    if (dryRun) await run.head((head) => head.call("GET /api/v1/status"));
+    else if (target === undefined) ({ file } = await run.head((head) => head.call("POST /api/v1/backups")));
     else await backUpTo(run, target);
     if (json) run.json({ file, dryRun });
     else if (dryRun) run.terminal.out(`would back up to ${file}`);
@@ -73,7 +73,7 @@ function targetFile(run: Run<Options>, destination: string): string {
 
 /** The head writes only to its own directory, and this process copies the file with its user's permissions. */
 async function backUpTo(run: Run<Options>, target: string): Promise<void> {
-  const { file } = await run.head((head) => head.call("POST /api/backups", { temporary: true }));
+  const { file } = await run.head((head) => head.call("POST /api/v1/backups/temporary"));
   const signal = run.context.interrupt();
   const copy = (draft: string): Promise<void> =>
     pipeline(createReadStream(file), createWriteStream(draft, { flags: "wx", mode: 0o600 }), { signal });

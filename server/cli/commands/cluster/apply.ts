@@ -35,15 +35,11 @@ export function addApply(program: Command, context: CliContext): void {
     .option("--yes", "remove nodes, groups and services that are not in the file without asking")
     .option("--force", "also remove nodes that are up");
   act<CarryOutFlags & { merge?: boolean }>(command, text, "changes", context, async (run, file = "") => {
-    const request = {
-      text: await readTextFile(file),
-      file,
-      ...(run.options.merge === true ? { merge: true } : {}),
-    };
+    const request = { text: await readTextFile(file), file, merge: run.options.merge };
     await carryOut(
       run,
-      (head) => head.call("POST /api/cluster/plan", request),
-      (head, confirmed) => head.call("POST /api/cluster/apply", { ...request, ...confirmed }),
+      (head) => head.call("POST /api/v1/cluster/plan", request),
+      (head, confirmed) => head.call("POST /api/v1/cluster/apply", { ...request, ...confirmed }),
     );
   });
 }

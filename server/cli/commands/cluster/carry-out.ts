@@ -1,9 +1,10 @@
-import { createInterface } from "node:readline/promises";
 import type { PlannedChange, PlanResponse } from "../../../model/responses/changes.ts";
 import type { HeadClient } from "../../client.ts";
 import { reportPlan } from "./plan-report.ts";
 import { usageError } from "../../output/problem.ts";
 import type { Run } from "../../run.ts";
+import { withFlagWording } from "../../inventory-flags.ts";
+import { ask } from "../../prompt.ts";
 
 export type CarryOutFlags = { plan?: string; yes?: boolean; force?: boolean };
 
@@ -11,11 +12,11 @@ export type CarryOutFlags = { plan?: string; yes?: boolean; force?: boolean };
 export async function carryOut(
   run: Run<CarryOutFlags>,
   plan: (head: HeadClient) => Promise<PlanResponse>,
-  apply: (head: HeadClient, confirmed: { plan: string; force?: boolean }) => Promise<PlanResponse>,
+  apply: (head: HeadClient, confirmed: { plan: string; force: boolean | undefined }) => Promise<PlanResponse>,
 ): Promise<void> {
-  const { json = false, dryRun = false, force = false } = run.options;
+  const { json = false, dryRun = false, force } = run.options;
   await run.head(async (head) => {
-    const planned = await plan(head);
+    const planned = await withFlagWording(plan(head));
     if (!json) reportPlan(run, planned);
     if (dryRun) {
       if (json) run.json(planned);
@@ -23,8 +24,8 @@ export async function carryOut(
       return;
     }
     await confirm(run, planned);
-    // What is carried out is what was shown: the head refuses if anything has been changed since.
-    const done = await apply(head, { plan: run.options.plan ?? planned.hash, ...(force ? { force } : {}) });
+    // With the hash, the head refuses the change if it would differ from the printed plan.
+    const done = await withFlagWording(apply(head, { plan: run.options.plan ?? planned.hash, force }));
     if (json) run.json(done);
     else if (done.number !== undefined)
       run.terminal.out(`applied as change ${done.number}; to undo: provision rollback ${done.number - 1}`);
@@ -43,7 +44,7 @@ async function confirm(
   const what = `this change removes ${removed.join(" and ")}`;
   // After `apply -` has read the file from the terminal, no answer can be read from it.
   if (run.terminal.interactive && run.options.json !== true && !process.stdin.readableEnded) {
-    if (await isYes(`Warning: ${what}. Continue? [y/N] `, run.context.interrupt())) return;
+    if (await ask(`Warning: ${what}. Continue? [y/N] `, run.context.interrupt())) return;
     throw usageError("", "cancelled; nothing was changed");
   }
   throw usageError("--yes", `required because ${what}`);
@@ -52,13 +53,4 @@ async function confirm(
 function removedText(changes: readonly PlannedChange[], singular: string, plural: string): string[] {
   const count = changes.filter(({ change }) => change === "removed").length;
   return count === 0 ? [] : [`${count} ${count === 1 ? singular : plural}`];
-}
-
-async function isYes(text: string, signal: AbortSignal): Promise<boolean> {
-  const question = createInterface({ input: process.stdin, output: process.stdout });
-  try {
-    return /^y(?:es)?$/i.test((await question.question(text, { signal })).trim());
-  } finally {
-    question.close();
-  }
 }

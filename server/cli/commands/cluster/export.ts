@@ -31,7 +31,7 @@ export function addExport(program: Command, context: CliContext): void {
     context,
     async (run, file?: string) => {
       const { secrets = false, json = false } = run.options;
-      const cluster = await run.head((head) => head.call("GET /api/cluster", { secrets }));
+      const cluster = await run.head((head) => head.call("GET /api/v1/cluster", { secrets }));
       const answer = run.options.format === "csv" ? { text: await asTable(cluster.text) } : cluster;
       if (file === undefined && json) run.json(answer);
       else if (file === undefined || file === "-") run.terminal.out(answer.text.replace(/\n$/, ""));

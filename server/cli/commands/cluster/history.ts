@@ -33,7 +33,7 @@ export function addHistory(program: Command, context: CliContext): void {
     const { terminal } = run;
     const limit = number === undefined ? (run.options.limit ?? 20) : 100_000;
     const found = await run.head(async (head) => {
-      const { changes } = await head.call("GET /api/history", { limit });
+      const changes = await head.newest("GET /api/v1/history", limit);
       return number === undefined
         ? { changes, actions: await newestActions(head, limit) }
         : { changes: changes.filter((change) => String(change.number) === number) };
@@ -60,7 +60,7 @@ async function newestActions(head: HeadClient, limit: number): Promise<readonly 
     return (await head.call("GET /api/v1/history/actions", { limit: Math.min(limit, 1000) })).items;
   } catch (error) {
     // The head of an earlier release records no actions.
-    if (error instanceof AppError && error.reason?.code === "unknown-route") return [];
+    if (error instanceof AppError && error.reason?.code === "older-head") return [];
     throw error;
   }
 }
@@ -77,16 +77,12 @@ const actionColumns: readonly Column<ActionResponse>[] = [
   },
 ];
 
-const columns = [
-  {
-    title: "NUMBER",
-    value: (change: HistoryEntryResponse) => String(change.number),
-    align: "right" as const,
-  },
-  { title: "TIME", value: (change: HistoryEntryResponse) => formatTime(change.atMs) },
-  { title: "USER", value: (change: HistoryEntryResponse) => change.user },
-  { title: "COMMAND", value: (change: HistoryEntryResponse) => change.command },
-  { title: "SUMMARY", value: (change: HistoryEntryResponse) => change.summary, least: 20 },
+const columns: readonly Column<HistoryEntryResponse>[] = [
+  { title: "NUMBER", value: (change) => String(change.number), align: "right" },
+  { title: "TIME", value: (change) => formatTime(change.atMs) },
+  { title: "USER", value: (change) => change.user },
+  { title: "COMMAND", value: (change) => change.command },
+  { title: "SUMMARY", value: (change) => change.summary, least: 20 },
 ];
 
 function detail({ number, atMs, user, command, summary, lines }: HistoryEntryResponse): string[] {

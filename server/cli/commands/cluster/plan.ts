@@ -3,6 +3,7 @@ import { act, type CommandText, define } from "../../define.ts";
 import { reportPlan } from "./plan-report.ts";
 import type { CliContext } from "../../run.ts";
 import { readTextFile } from "../../text-file.ts";
+import { withFlagWording } from "../../inventory-flags.ts";
 
 const text: CommandText = {
   summary: "show what a cluster file would change",
@@ -36,12 +37,8 @@ export function addPlan(program: Command, context: CliContext): void {
     .argument("<file>", "cluster file, or - for standard input")
     .option("--merge", "keep the nodes, groups and fields that are not in the file, as apply --merge does");
   act<{ merge?: boolean }>(command, text, "reads", context, async (run, file = "") => {
-    const request = {
-      text: await readTextFile(file),
-      file,
-      ...(run.options.merge === true ? { merge: true } : {}),
-    };
-    const answer = await run.head((head) => head.call("POST /api/cluster/plan", request));
+    const request = { text: await readTextFile(file), file, merge: run.options.merge };
+    const answer = await run.head((head) => withFlagWording(head.call("POST /api/v1/cluster/plan", request)));
     if (run.options.json === true) run.json(answer);
     else {
       reportPlan(run, answer);

@@ -27,8 +27,8 @@ export function addRollback(program: Command, context: CliContext): void {
     const to = Number(number);
     await carryOut(
       run,
-      (head) => head.call("POST /api/rollback", { to, dryRun: true }),
-      (head, confirmed) => head.call("POST /api/rollback", { to, ...confirmed }),
+      (head) => head.call("POST /api/v1/cluster/rollback", { to, dryRun: true }),
+      (head, confirmed) => head.call("POST /api/v1/cluster/rollback", { to, ...confirmed }),
     );
   });
 }

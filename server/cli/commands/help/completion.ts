@@ -4,6 +4,7 @@ import { zshCompletion } from "./zsh-completion.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
 import type { Run, CliContext } from "../../run.ts";
+import { briefNodes } from "../../head-lists.ts";
 
 const text: CommandText = {
   summary: "print a completion script for bash or zsh",
@@ -34,17 +35,16 @@ export function addCompletion(program: Command, context: CliContext): void {
   });
 }
 
-/** Names for the script, one a line; silent about everything that is wrong, since the user is in the midst of a line. */
+/** Prints the names that the script completes, one per line. */
 async function printWords(run: Run): Promise<void> {
   try {
     const head = await run.runningHead();
     if (head === undefined) return;
-    const [{ nodes }, { groups }, { images }, { items: services }] = await Promise.all([
-      head.call("GET /api/nodes?brief=1"),
-      head.call("GET /api/groups"),
-      head.call("GET /api/images"),
-      // During an upgrade, the running head may be a release without this route.
-      head.call("GET /api/v1/services").catch(() => ({ items: [] })),
+    const [nodes, groups, images, services] = await Promise.all([
+      briefNodes(head),
+      head.list("GET /api/v1/groups"),
+      head.list("GET /api/v1/images"),
+      head.list("GET /api/v1/services"),
     ]);
     const words = [
       ...nodes.map(({ name }) => `node ${name}`),
@@ -58,6 +58,6 @@ async function printWords(run: Run): Promise<void> {
     ];
     run.terminal.out([...new Set(words)].join("\n"));
   } catch {
-    // Nothing to offer.
+    // An error message would garble the command line that the user is typing.
   }
 }

@@ -9,8 +9,3 @@ export function architectureFlag(value: string): ImageArchitecture {
   if (architecture !== undefined) return architecture;
   throw new InvalidArgumentError("Expected amd64 or arm64.");
 }
-
-/** Returns the field of a request for --architecture. */
-export function architectureOf({ architecture }: ArchitectureOption): ArchitectureOption {
-  return architecture === undefined ? {} : { architecture };
-}

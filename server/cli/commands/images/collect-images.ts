@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { act, type CommandText, define } from "../../define.ts";
-import { dryRunOf, reportImageChange } from "./image-changes.ts";
+import { reportImageChange } from "./image-changes.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
@@ -22,13 +22,8 @@ export function addCollectImages(program: Command, context: CliContext): void {
       countOf,
     );
   act<{ keep?: number }>(command, text, "changes", context, async (run, name) => {
-    const { keep } = run.options;
-    const request = {
-      ...(name === undefined ? {} : { name }),
-      ...(keep === undefined ? {} : { keep }),
-      ...dryRunOf(run),
-    };
-    const answer = await run.head((head) => head.call("POST /api/images/collect", request));
+    const request = { name, keep: run.options.keep, dryRun: run.options.dryRun };
+    const answer = await run.head((head) => head.call("POST /api/v1/images/collect", request));
     reportImageChange(run, "remove", answer);
   });
 }

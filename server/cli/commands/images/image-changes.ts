@@ -15,7 +15,3 @@ export function reportImageChange(run: Run, heading: string, answer: ImageChange
   if (freedBytes > 0) terminal.out(`${dryRun ? "would free" : "freed"} ${formatBytes(freedBytes)}`);
   if (lines.length === 0) terminal.out("nothing to remove");
 }
-
-export function dryRunOf(run: Run): { dryRun?: true } {
-  return run.options.dryRun === true ? { dryRun: true } : {};
-}

@@ -23,12 +23,15 @@ An image is referred to as NAME (the version tagged "current"), NAME:TAG (the ve
 export function addListImages(program: Command, context: CliContext): void {
   const command = define(program, "list-images", text);
   act(command, text, "reads", context, async (run) => {
-    const answer = await run.head((head) => head.call("GET /api/images"));
+    const answer = await run.head(async (head) => ({
+      images: await head.list("GET /api/v1/images"),
+      unreadable: await head.list("GET /api/v1/unreadable-images"),
+    }));
     if (run.options.json === true) run.json(answer);
     else if (answer.images.length === 0) {
       run.terminal.err("no images found; try: sudo provision build-image debian-13");
     } else run.terminal.out(renderTable(imageColumns(Date.now()), answer.images, run.terminal));
-    for (const { message, hint } of answer.unreadable ?? []) {
+    for (const { message, hint } of answer.unreadable) {
       run.terminal.err(`provision: warning: ${message}`);
       run.terminal.err(`try: ${hint}`);
     }

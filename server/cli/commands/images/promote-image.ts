@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { act, type CommandText, define } from "../../define.ts";
-import { architectureFlag, architectureOf, type ArchitectureOption } from "./architecture-flag.ts";
-import { dryRunOf, reportImageChange } from "./image-changes.ts";
+import { architectureFlag, type ArchitectureOption } from "./architecture-flag.ts";
+import { reportImageChange } from "./image-changes.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
@@ -37,14 +37,9 @@ export function addPromoteImage(program: Command, context: CliContext): void {
     "changes",
     context,
     async (run, reference = "") => {
-      const { tag } = run.options;
-      const request = {
-        reference,
-        ...(tag === undefined ? {} : { tag }),
-        ...architectureOf(run.options),
-        ...dryRunOf(run),
-      };
-      const answer = await run.head((head) => head.call("POST /api/images/promote", request));
+      const { tag, architecture, dryRun } = run.options;
+      const request = { reference, tag, architecture, dryRun };
+      const answer = await run.head((head) => head.call("POST /api/v1/images/promote", request));
       reportImageChange(run, "move", answer);
     },
   );

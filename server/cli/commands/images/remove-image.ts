@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { act, type CommandText, define } from "../../define.ts";
-import { architectureFlag, architectureOf, type ArchitectureOption } from "./architecture-flag.ts";
-import { dryRunOf, reportImageChange } from "./image-changes.ts";
+import { architectureFlag, type ArchitectureOption } from "./architecture-flag.ts";
+import { reportImageChange } from "./image-changes.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
@@ -30,8 +30,8 @@ export function addRemoveImage(program: Command, context: CliContext): void {
       architectureFlag,
     );
   act<ArchitectureOption>(command, text, "changes", context, async (run, reference = "") => {
-    const request = { reference, ...architectureOf(run.options), ...dryRunOf(run) };
-    const answer = await run.head((head) => head.call("DELETE /api/images", request));
+    const request = { reference, architecture: run.options.architecture, dryRun: run.options.dryRun };
+    const answer = await run.head((head) => head.call("DELETE /api/v1/images/:reference", request));
     reportImageChange(run, "remove", answer);
   });
 }

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { act, type CommandText, define } from "../../define.ts";
-import { architectureFlag, architectureOf, type ArchitectureOption } from "./architecture-flag.ts";
-import { dryRunOf, reportImageChange } from "./image-changes.ts";
+import { architectureFlag, type ArchitectureOption } from "./architecture-flag.ts";
+import { reportImageChange } from "./image-changes.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
@@ -22,14 +22,9 @@ export function addRollbackImage(program: Command, context: CliContext): void {
     .option("--tag <name>", "tag to roll back (default: current)")
     .option("--architecture <name>", "amd64 or arm64; required if the tag has both", architectureFlag);
   act<{ tag?: string } & ArchitectureOption>(command, text, "changes", context, async (run, name = "") => {
-    const { tag } = run.options;
-    const request = {
-      name,
-      ...(tag === undefined ? {} : { tag }),
-      ...architectureOf(run.options),
-      ...dryRunOf(run),
-    };
-    const answer = await run.head((head) => head.call("POST /api/images/rollback", request));
+    const { tag, architecture, dryRun } = run.options;
+    const request = { name, tag, architecture, dryRun };
+    const answer = await run.head((head) => head.call("POST /api/v1/images/rollback", request));
     reportImageChange(run, "move", answer);
   });
 }

@@ -6,6 +6,7 @@ import { act, type CommandText, define } from "../../define.ts";
 import { formatTime } from "../../../../common/time.ts";
 import type { Run, CliContext } from "../../run.ts";
 import type { Style, Terminal } from "../../output/terminal.ts";
+import { recentEvents } from "../../head-lists.ts";
 
 const text: CommandText = {
   summary: "print or follow the event log",
@@ -28,7 +29,7 @@ With --follow, the command prints new events as they occur, until you press Ctrl
   ],
 };
 
-/** The head gives no more at once. */
+/** The largest value of --limit. */
 const maxCount = 100_000;
 
 type Options = { limit: number; follow?: boolean };
@@ -39,16 +40,13 @@ export function addEvents(program: Command, context: CliContext): void {
     .argument("[range]", "print only the events of these nodes (see provision help ranges)")
     .option("-f, --follow", "keep printing new events as they occur")
     .option("--limit <count>", "maximum number of past events to print (default: 50)", countOf, 50);
-  act<Options>(command, text, "reads", context, async (run, range) => {
-    if (run.options.follow === true) {
-      await follow(run, range);
-      return;
-    }
+  act<Options>(command, text, "reads", context, async (run, argument) => {
+    const range = argument || undefined;
+    if (run.options.follow === true) return follow(run, range);
     const { limit } = run.options;
-    const answer =
-      limit === 0 ? { events: [] } : await run.head((head) => head.call("GET /api/events", { range, limit }));
-    if (run.options.json === true) run.json(answer);
-    else for (const event of answer.events) run.terminal.out(eventLine(event, run.terminal));
+    const events = limit === 0 ? [] : await run.head((head) => recentEvents(head, limit, range));
+    if (run.options.json === true) run.json({ events });
+    else for (const event of events) run.terminal.out(eventLine(event, run.terminal));
   });
 }
 
@@ -67,14 +65,11 @@ async function follow(run: Run<Options>, range: string | undefined): Promise<voi
   const print = (event: EventResponse): void => {
     run.terminal.out(run.options.json === true ? JSON.stringify(event) : eventLine(event, run.terminal));
   };
-  // The stream first, so that nothing is lost between the past and it; what is in both is printed once.
-  const stream = await head.follow("GET /api/events/stream", { range });
-  let last = -1;
-  if (run.options.limit > 0) {
-    const { events } = await head.call("GET /api/events", { range, limit: run.options.limit });
-    for (const event of events) print(event);
-    last = events.at(-1)?.sequence ?? -1;
-  }
+  // Subscribing first loses no event. Those that are also among the past events are skipped below.
+  const stream = await head.follow("GET /api/v1/events/stream", { range });
+  const past = await recentEvents(head, run.options.limit, range);
+  for (const event of past) print(event);
+  const last = past.at(-1)?.sequence ?? -1;
   for await (const event of stream) if (event.sequence > last) print(event);
   const message = run.remote() === undefined ? "the head has stopped" : "the head has closed the connection";
   throw new AppError("unavailable", message, { hint: "provision status" });

@@ -22,15 +22,14 @@ const text: CommandText = {
 export function addListDiscovered(program: Command, context: CliContext): void {
   const command = define(program, "list-discovered", text);
   act(command, text, "reads", context, async (run) => {
-    const answer = await run.head((head) => head.call("GET /api/discovered"));
-    if (run.options.json === true) run.json(answer);
-    else if (answer.machines.length === 0) run.terminal.err("no unknown machines discovered");
-    else
-      run.terminal.out(renderTable(columnsFor(answer.machines, Date.now()), answer.machines, run.terminal));
+    const machines = await run.head((head) => head.list("GET /api/v1/discovered"));
+    if (run.options.json === true) run.json({ machines });
+    else if (machines.length === 0) run.terminal.err("no unknown machines discovered");
+    else run.terminal.out(renderTable(columnsFor(machines, Date.now()), machines, run.terminal));
   });
 }
 
-/** UUIDs are long, and only machines behind a relay have a switch port: columns for those where there are any. */
+/** Returns the columns. UUID and SWITCH PORT are wide and often empty, so they appear only if a machine has a value. */
 function columnsFor(
   machines: readonly DiscoveredMachineResponse[],
   nowMs: number,

@@ -25,10 +25,10 @@ STATE is "bound" (in use), "released" (returned by the client), "declined" (the 
 export function addListLeases(program: Command, context: CliContext): void {
   const command = define(program, "list-leases", text);
   act(command, text, "reads", context, async (run) => {
-    const answer = await run.head((head) => head.call("GET /api/leases"));
-    if (run.options.json === true) run.json(answer);
-    else if (answer.leases.length === 0) run.terminal.err("no DHCP leases yet");
-    else run.terminal.out(renderTable(leaseColumns(Date.now()), answer.leases, run.terminal));
+    const leases = await run.head((head) => head.list("GET /api/v1/leases"));
+    if (run.options.json === true) run.json({ leases });
+    else if (leases.length === 0) run.terminal.err("no DHCP leases yet");
+    else run.terminal.out(renderTable(leaseColumns(Date.now()), leases, run.terminal));
   });
 }
 

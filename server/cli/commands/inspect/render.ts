@@ -5,7 +5,7 @@ import type { RenderResponse, RenderedFile } from "../../../model/responses/boot
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 import type { Terminal } from "../../output/terminal.ts";
-import { architectureFlag, architectureOf, type ArchitectureOption } from "../images/architecture-flag.ts";
+import { architectureFlag, type ArchitectureOption } from "../images/architecture-flag.ts";
 
 const text: CommandText = {
   summary: "print the boot configuration and files of a node",
@@ -28,7 +28,7 @@ export function addRender(program: Command, context: CliContext): void {
     );
   act<ArchitectureOption>(command, text, "reads", context, async (run, node = "") => {
     const answer = await run.head((head) =>
-      head.call("GET /api/render/:name", { name: node, ...architectureOf(run.options) }),
+      head.call("GET /api/v1/nodes/:name/render", { name: node, architecture: run.options.architecture }),
     );
     if (run.options.json === true) run.json(answer);
     else run.terminal.out(sections(answer, run.terminal.paint).join("\n\n"));

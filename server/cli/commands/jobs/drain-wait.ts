@@ -14,14 +14,14 @@ export type JobStatus = JobStatusResponse["nodes"][number];
 type Waiting = {
   range: string;
   isLeft: (node: JobStatus) => boolean;
-  /** One line of progress. */
+  /** Returns the line of progress. */
   leftText: (left: readonly JobStatus[]) => string;
-  /** What Ctrl-C leaves behind. */
+  /** The message after Ctrl-C, which says what continues in the background. */
   interrupted: string;
 };
 
-/** Between two looks at what is left: nodes report every two seconds. */
-const lookEveryMs = 500;
+/** The interval between polls. Nodes report every two seconds. */
+const pollMs = 500;
 
 export function addDrainOptions(command: Command): void {
   command
@@ -43,6 +43,12 @@ export function slurmLeftText(left: readonly JobStatus[]): string | undefined {
   return parts.length === 0 ? undefined : parts.join(", ");
 }
 
+/** Returns false if the command has opened the database itself, because no head is running. */
+export async function isHeadRunning(head: HeadClient): Promise<boolean> {
+  const { running, starting = false } = await head.call("GET /api/v1/status");
+  return running || starting;
+}
+
 /** Polls and prints progress until no node is left, `--timeout` expires or no head is running. @returns the last status */
 export async function followJobStatus(
   run: Run<DrainOptions>,
@@ -54,23 +60,22 @@ export async function followJobStatus(
   const signal = run.context.interrupt();
   const endMs = Date.now() + timeout * 1000;
   let shown = "";
-  for (;;) {
-    const statuses = await head.call("GET /api/job-rules", { range }).catch((error: unknown) => {
-      terminal.progress?.show("");
-      if (signal.aborted) terminal.err(interrupted);
-      throw error;
-    });
-    const left = statuses.nodes.filter(isLeft);
-    if (!statuses.running || left.length === 0 || Date.now() >= endMs) {
-      terminal.progress?.show("");
-      return statuses;
+  try {
+    const running = await isHeadRunning(head);
+    for (;;) {
+      const nodes = await head.list("GET /api/v1/job-rules", { range });
+      const left = nodes.filter(isLeft);
+      if (!running || left.length === 0 || Date.now() >= endMs) return { running, nodes };
+      const line = leftText(left);
+      if (line !== shown) {
+        if (terminal.progress === undefined) terminal.err(line);
+        else terminal.progress.show(line.slice(0, terminal.progress.width));
+      }
+      shown = line;
+      await pause(Math.max(0, Math.min(pollMs, endMs - Date.now())), signal);
     }
-    const line = leftText(left);
-    if (line !== shown) {
-      if (terminal.progress === undefined) terminal.err(line);
-      else terminal.progress.show(line.slice(0, terminal.progress.width));
-    }
-    shown = line;
-    await pause(Math.max(0, Math.min(lookEveryMs, endMs - Date.now())), signal);
+  } finally {
+    terminal.progress?.show("");
+    if (signal.aborted) terminal.err(interrupted);
   }
 }

@@ -39,13 +39,9 @@ export function addDrain(program: Command, context: CliContext): void {
   addDrainOptions(command);
   act<DrainOptions>(command, text, "changes", context, async (run, range = "") => {
     const { now = false, dryRun, wait } = run.options;
-    const request = {
-      range,
-      change: { kind: "drain", now },
-      ...(dryRun === true ? { dryRun } : {}),
-    } as const;
+    const request = { range, change: { kind: "drain", now }, dryRun } as const;
     return await run.head(async (head) => {
-      const answer = await head.call("POST /api/job-rules", request);
+      const answer = await head.call("POST /api/v1/job-rules", request);
       const verb = { done: "draining", wouldBe: "would drain" };
       if (dryRun === true || !wait) return reportChange(run, verb, answer);
       if (run.options.json !== true) reportChange(run, verb, answer);

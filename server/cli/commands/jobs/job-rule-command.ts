@@ -13,8 +13,8 @@ export function actOnJobRules(
 ): void {
   act(command, text, "changes", context, async (run, range = "", argument = "") => {
     const change = words.change(argument);
-    const request = { range, change, ...(run.options.dryRun === true ? { dryRun: true } : {}) };
-    const answer = await run.head((head) => head.call("POST /api/job-rules", request));
+    const request = { range, change, dryRun: run.options.dryRun };
+    const answer = await run.head((head) => head.call("POST /api/v1/job-rules", request));
     return reportChange(run, words, answer);
   });
 }

@@ -1,10 +1,9 @@
 import type { Command } from "commander";
 import { reportChange } from "../../output/changes.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { addGroupFlags, type GroupOptions, groupValues } from "./group-flags.ts";
-
 import type { CliContext } from "../../run.ts";
-import { saveGroup } from "./inventory-calls.ts";
+import { addFieldFlags } from "./field-flags.ts";
+import { groupFlags, type GroupOptions, saveGroup } from "./group-flags.ts";
 
 const text: CommandText = {
   summary: "create a group of nodes",
@@ -24,12 +23,9 @@ Nodes inherit the values of their groups. A value set on the node takes preceden
 /** `provision add-group` */
 export function addAddGroup(program: Command, context: CliContext): void {
   const command = define(program, "add-group", text).argument("<name>", "name of the group");
-  addGroupFlags(command);
+  addFieldFlags(command, groupFlags);
   act<GroupOptions>(command, text, "changes", context, async (run, name = "") => {
-    const values = groupValues(run.options);
-
-    const request = { name, ...values, ...(run.options.dryRun === true ? { dryRun: true } : {}) };
-    const answer = await run.head((head) => saveGroup(head, "POST", request));
+    const answer = await saveGroup(run, "POST /api/v1/groups", name);
     return reportChange(run, { done: "added", wouldBe: "would add" }, answer);
   });
 }

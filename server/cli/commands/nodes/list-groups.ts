@@ -2,8 +2,10 @@ import type { Command } from "commander";
 import { foldNames } from "../../../../common/fold-names.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
-import { renderTable } from "../../output/table.ts";
+import { type Column, renderTable } from "../../output/table.ts";
 import { lineagesOf } from "../../../model/lineage.ts";
+import { briefNodes } from "../../head-lists.ts";
+import type { GroupResponse } from "../../../model/responses/nodes.ts";
 
 const text: CommandText = {
   summary: "list groups with their members and values",
@@ -15,53 +17,39 @@ const text: CommandText = {
   ],
 };
 
+const columns: readonly Column<GroupResponse & { nodes: readonly string[] }>[] = [
+  { title: "NAME", value: (row) => row.name },
+  { title: "COUNT", value: (row) => String(row.nodes.length), align: "right" },
+  { title: "NODES", value: (row) => foldNames(row.nodes) || "-", least: 10 },
+  { title: "PARENTS", value: (row) => row.groups?.join(",") ?? "-", least: 7 },
+  { title: "IMAGE", value: (row) => row.image ?? "-", least: 9 },
+  { title: "LOADER", value: (row) => row.loader ?? "-" },
+  { title: "KERNEL ARGUMENTS", value: (row) => row.kernelArguments.join(" ") || "-", least: 16 },
+  {
+    title: "DHCP OPTIONS",
+    value: (row) => row.options.map(({ name, value }) => `${name}=${value}`).join(" ") || "-",
+    least: 12,
+  },
+];
+
 /** `provision list-groups` */
 export function addListGroups(program: Command, context: CliContext): void {
   const command = define(program, "list-groups", text);
   act(command, text, "reads", context, async (run) => {
-    const { answer, nodes } = await run.head(async (head) => ({
-      answer: await head.call("GET /api/groups"),
-      nodes: run.options.json === true ? [] : (await head.call("GET /api/nodes?brief=1")).nodes,
+    const { groups, nodes } = await run.head(async (head) => ({
+      groups: await head.list("GET /api/v1/groups"),
+      nodes: run.options.json === true ? [] : await briefNodes(head),
     }));
-    if (run.options.json === true) {
-      run.json(answer);
-      return;
-    }
-    if (answer.groups.length === 0) {
-      run.terminal.err("no groups yet; try: provision add-group compute");
-      return;
-    }
-    const byName = new Map(answer.groups.map(({ options: _options, ...group }) => [group.name, group]));
+    if (run.options.json === true) return run.json({ groups });
+    if (groups.length === 0) return run.terminal.err("no groups yet; try: provision add-group compute");
+    const byName = new Map(groups.map(({ options: _options, ...group }) => [group.name, group]));
     const lineage = lineagesOf((name) => byName.get(name));
-    const rows = answer.groups.map((group) => ({
+    const rows = groups.map((group) => ({
       ...group,
       nodes: nodes
         .filter((node) => lineage(node.groups).some((each) => each.group.name === group.name))
         .map((node) => node.name),
     }));
-    const columns = [
-      { title: "NAME", value: (row: (typeof rows)[number]) => row.name },
-      {
-        title: "COUNT",
-        value: (row: (typeof rows)[number]) => String(row.nodes.length),
-        align: "right" as const,
-      },
-      { title: "NODES", value: (row: (typeof rows)[number]) => foldNames(row.nodes) || "-", least: 10 },
-      { title: "PARENTS", value: (row: (typeof rows)[number]) => row.groups?.join(",") ?? "-", least: 7 },
-      { title: "IMAGE", value: (row: (typeof rows)[number]) => row.image ?? "-", least: 9 },
-      { title: "LOADER", value: (row: (typeof rows)[number]) => row.loader ?? "-" },
-      {
-        title: "KERNEL ARGUMENTS",
-        value: (row: (typeof rows)[number]) => row.kernelArguments.join(" ") || "-",
-        least: 16,
-      },
-      {
-        title: "DHCP OPTIONS",
-        value: (row: (typeof rows)[number]) =>
-          row.options.map(({ name, value }) => `${name}=${value}`).join(" ") || "-",
-        least: 12,
-      },
-    ];
     run.terminal.out(renderTable(columns, rows, run.terminal));
   });
 }

@@ -7,6 +7,7 @@ import { formatAge } from "../../../../common/time.ts";
 import { phaseStyle } from "../../output/phase-style.ts";
 import type { CliContext } from "../../run.ts";
 import { type Column, renderTable } from "../../output/table.ts";
+import { briefNodes } from "../../head-lists.ts";
 
 const text: CommandText = {
   summary: "list nodes: phase, addresses, image, hardware, heartbeat",
@@ -40,19 +41,20 @@ export function addListNodes(program: Command, context: CliContext): void {
     .option("--group <group>", "list only the nodes in this group");
   act<{ group?: string }>(command, text, "reads", context, async (run, range) => {
     const { group } = run.options;
-    const wanted = group === undefined ? range : range === undefined ? `@${group}` : inGroup(range, group);
+    const wanted =
+      group === undefined ? range || undefined : range === undefined ? `@${group}` : inGroup(range, group);
     if (run.options.json === true)
-      return run.json(await run.head((head) => head.call("GET /api/nodes", { range: wanted })));
-    const answer = await run.head((head) => head.call("GET /api/nodes?brief=1", { range: wanted }));
-    if (answer.nodes.length > 0) {
-      run.terminal.out(renderTable(nodeColumns(Date.now(), answer.nodes), answer.nodes, run.terminal));
-    } else if (wanted === undefined) {
+      return run.json({ nodes: await run.head((head) => head.list("GET /api/v1/nodes", { range: wanted })) });
+    const nodes = await run.head((head) => briefNodes(head, wanted));
+    if (nodes.length > 0) {
+      run.terminal.out(renderTable(nodeColumns(Date.now(), nodes), nodes, run.terminal));
+    } else if (range === undefined && group === undefined) {
       run.terminal.err("no nodes yet; try: provision add-node n001 --from-discovered");
     }
   });
 }
 
-/** Every node that the range names, less those outside the group: "&" binds to one item only. */
+/** Returns the range without the nodes outside the group. The operator "&" would apply only to its last item. */
 function inGroup(range: string, group: string): string {
   return `${range},!all!@${group}`;
 }
@@ -90,7 +92,7 @@ function nodeColumns(
   ];
 }
 
-/** Only where some nodes have disks. */
+/** Shown only if some node has storage configured. */
 const disksColumn: Column<BriefNodeResponse> = {
   title: "DISKS",
   value: ({ storage }) => storage ?? "-",

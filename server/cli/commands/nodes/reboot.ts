@@ -6,7 +6,13 @@ import { connectionsText, rebootText, slurmJobsText } from "../../../model/job-r
 import { reportChange } from "../../output/changes.ts";
 import type { HeadClient } from "../../client.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { addDrainOptions, type DrainOptions, followJobStatus, type JobStatus } from "../jobs/drain-wait.ts";
+import {
+  addDrainOptions,
+  type DrainOptions,
+  followJobStatus,
+  isHeadRunning,
+  type JobStatus,
+} from "../jobs/drain-wait.ts";
 import { withPowerCycles } from "../power/reboot-fallback.ts";
 import type { Run, CliContext } from "../../run.ts";
 
@@ -51,21 +57,21 @@ export function addReboot(program: Command, context: CliContext): void {
       const { now = false, dryRun = false, wait } = run.options;
       return await run.head(async (head) => {
         if (run.options.cancel === true) {
-          const answer = await head.call("POST /api/job-rules", {
+          const answer = await head.call("POST /api/v1/job-rules", {
             range,
             change: { kind: "cancel-reboot" },
             dryRun,
           });
           return reportChange(run, { done: "cancelled", wouldBe: "would cancel" }, answer);
         }
-        const { running, nodes: before } = await head.call("GET /api/job-rules", { range });
-        if (!running) {
+        const before = await head.list("GET /api/v1/job-rules", { range: range || undefined });
+        if (!(await isHeadRunning(head))) {
           throw new AppError("unavailable", "no head is running, and nodes cannot boot without it", {
             hint: "provision serve",
           });
         }
         const change = { kind: "reboot", now } as const;
-        const ordered = await head.call("POST /api/job-rules", { range, change, dryRun });
+        const ordered = await head.call("POST /api/v1/job-rules", { range, change, dryRun });
         const answer = run.options.powerCycle === true ? await withPowerCycles(run, head, ordered) : ordered;
         const verb = { done: "rebooting", wouldBe: "would reboot" };
         if (dryRun || !wait) return reportChange(run, verb, answer);
@@ -106,7 +112,7 @@ async function waitUntilUp(
 
 const namesOf = (nodes: readonly JobStatus[]): string => foldNames(nodes.map(({ name }) => name));
 
-/** `n001 (3 jobs left), n[002-003] (phase kernel)` */
+/** Describes what the nodes wait for, such as `n001 (3 jobs left), n[002-003] (phase kernel)`. */
 function leftText(left: readonly JobStatus[]): string {
   const steps = Map.groupBy(left, ({ phase, reboot, connections = 0, slurmJobs }) => {
     if (phase !== "up") return `phase ${phase}`;

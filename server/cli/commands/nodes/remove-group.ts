@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { reportChange } from "../../output/changes.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
+import { flagResponse } from "../../inventory-flags.ts";
 
 const text: CommandText = {
   summary: "remove a group",
@@ -16,8 +17,8 @@ const text: CommandText = {
 export function addRemoveGroup(program: Command, context: CliContext): void {
   const command = define(program, "remove-group", text).argument("<name>", "name of the group");
   act(command, text, "changes", context, async (run, name = "") => {
-    const request = { name, ...(run.options.dryRun === true ? { dryRun: true } : {}) };
-    const answer = await run.head((head) => head.call("DELETE /api/groups", request));
+    const request = { name, dryRun: run.options.dryRun };
+    const answer = await run.head((head) => flagResponse(head.call("DELETE /api/v1/groups/:name", request)));
     return reportChange(run, { done: "removed", wouldBe: "would remove" }, answer);
   });
 }

@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { reportChange } from "../../output/changes.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
+import { flagResponse } from "../../inventory-flags.ts";
 
 const text: CommandText = {
   summary: "remove nodes from the inventory",
@@ -14,6 +15,9 @@ Without --force, nodes that are up are reported as failed and the others are rem
   ],
 };
 
+/** The head accepts 16 KiB of headers, and a URL needs up to three bytes for each character of a range. */
+const longestRangeInUrl = 5000;
+
 /** `provision remove-node` */
 export function addRemoveNode(program: Command, context: CliContext): void {
   const command = define(program, "remove-node", text)
@@ -21,12 +25,8 @@ export function addRemoveNode(program: Command, context: CliContext): void {
     .option("--force", "also remove nodes that are up");
   act<{ force?: boolean }>(command, text, "changes", context, async (run, range = "") => {
     const { force, dryRun } = run.options;
-    const request = {
-      range,
-      ...(force === true ? { force } : {}),
-      ...(dryRun === true ? { dryRun } : {}),
-    };
-    const answer = await run.head((head) => head.call("DELETE /api/nodes", request));
+    const route = range.length > longestRangeInUrl ? "POST /api/v1/nodes/remove" : "DELETE /api/v1/nodes";
+    const answer = await run.head((head) => flagResponse(head.call(route, { range, force, dryRun })));
     return reportChange(run, { done: "removed", wouldBe: "would remove" }, answer);
   });
 }

@@ -1,11 +1,9 @@
 import type { Command } from "commander";
 import { reportChange } from "../../output/changes.ts";
 import { act, type CommandText, define } from "../../define.ts";
-import { addGroupFlags, type GroupOptions, groupValues } from "./group-flags.ts";
-import { saveGroup } from "./inventory-calls.ts";
-import { addUnsetFlag } from "./setting-flags.ts";
-import { usageError } from "../../output/problem.ts";
 import type { CliContext } from "../../run.ts";
+import { addFieldFlags, requireChange, unsetFlag } from "./field-flags.ts";
+import { groupFlags, type GroupOptions, saveGroup } from "./group-flags.ts";
 
 const text: CommandText = {
   summary: "change a group",
@@ -27,15 +25,10 @@ const text: CommandText = {
 /** `provision set-group` */
 export function addSetGroup(program: Command, context: CliContext): void {
   const command = define(program, "set-group", text).argument("<name>", "name of the group");
-  addGroupFlags(command);
-  addUnsetFlag(command);
+  addFieldFlags(command, [...groupFlags, unsetFlag]);
   act<GroupOptions>(command, text, "changes", context, async (run, name = "") => {
-    const values = groupValues(run.options);
-    if (Object.keys(values).length === 0) {
-      throw usageError("", "nothing to change: specify at least one option", "provision help set-group");
-    }
-    const request = { name, ...values, ...(run.options.dryRun === true ? { dryRun: true } : {}) };
-    const answer = await run.head((head) => saveGroup(head, "PATCH", request));
+    requireChange(command, run.options);
+    const answer = await saveGroup(run, "PATCH /api/v1/groups/:name", name);
     return reportChange(run, { done: "changed", wouldBe: "would change" }, answer);
   });
 }

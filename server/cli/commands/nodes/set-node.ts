@@ -1,12 +1,18 @@
 import type { Command } from "commander";
-import type { UpdateNodesFlags } from "../../../api/flag-requests.ts";
+import type { UpdateNodesText } from "../../../inventory/request-text.ts";
 import { loaderKinds } from "../../../model/arch.ts";
 import { reportChange } from "../../output/changes.ts";
 import { act, collect, collectList, type CommandText, define } from "../../define.ts";
-import { usageError } from "../../output/problem.ts";
 import type { CliContext } from "../../run.ts";
-import { updateNodes } from "./inventory-calls.ts";
-import { addSettingFlag, addUnsetFlag, type SettingFlags, settingValues } from "./setting-flags.ts";
+import { updateNodesFromFlags } from "../../inventory-flags.ts";
+import {
+  addFieldFlags,
+  type FieldFlag,
+  requireChange,
+  settingFlag,
+  unsetFlag,
+  withFiles,
+} from "./field-flags.ts";
 
 const text: CommandText = {
   summary: "change nodes",
@@ -30,104 +36,63 @@ Each option replaces the whole previous value, except --add-mac, --setting and -
   ],
 };
 
-type Options = {
-  mac?: readonly string[];
-  addMac?: readonly string[];
-  uuid?: string | false;
-  clientId?: readonly string[] | false;
-  relayPort?: string | false;
-  option?: readonly string[] | false;
-  ip?: string;
-  group?: readonly string[] | false;
-  image?: string | false;
-  loader?: string | false;
-  kernelArgument?: readonly string[] | false;
-  rename?: string;
-} & SettingFlags;
+const flags: readonly FieldFlag[] = [
+  [
+    "--mac <macs>",
+    "replace the MAC addresses: one address, FIRST+ to increment, or a list with one per node; repeat the option for each NIC",
+    collect,
+  ],
+  ["--add-mac <macs>", "add a MAC address; same syntax as --mac", collect],
+  ["--uuid <uuids>", "SMBIOS UUID that identifies the node, or a list with one per node"],
+  ["--no-uuid", "remove the UUID"],
+  [
+    "--client-id <ids>",
+    "replace the DHCP client identifiers: hexadecimal or text:STRING, or a list with one per node; repeatable",
+    collect,
+  ],
+  ["--no-client-id", "remove all client identifiers"],
+  [
+    "--relay-port <ports>",
+    "switch port that identifies the node, as REMOTE/CIRCUIT from DHCP option 82 (DHCPv6: options 37 and 18), each part as text or hex:BYTES; also FIRST+ to increment the last number, or a list with one per node",
+  ],
+  ["--no-relay-port", "remove the switch port"],
+  ["--ip <addresses>", "IP address: one address, FIRST+ to increment, or a list with one per node"],
+  ["--group <groups>", "replace the groups; comma-separated or repeated", collectList],
+  ["--no-group", "remove the nodes from all groups"],
+  ["--image <image>", "image to boot, as NAME or NAME@VERSION"],
+  ["--no-image", "inherit the image from the groups or the configuration"],
+  ["--loader <loader>", `boot loader: ${loaderKinds.join(", ")}`],
+  ["--no-loader", "inherit the boot loader from the groups or the configuration"],
+  [
+    "--kernel-argument <argument>",
+    "replace the node's kernel arguments; repeat the option for each argument",
+    collect,
+  ],
+  ["--no-kernel-argument", "remove the kernel arguments set on the node"],
+  [
+    "--option <option>",
+    "replace the node's DHCP options, as NAME=VALUE (see provision help options); repeatable",
+    collect,
+  ],
+  ["--no-option", "remove the DHCP options set on the node"],
+  ["--rename <name>", "rename the node; the range must select exactly one"],
+  settingFlag,
+  unsetFlag,
+];
 
 /** `provision set-node` */
 export function addSetNode(program: Command, context: CliContext): void {
-  const command = define(program, "set-node", text)
-    .argument("<range>", "nodes to change (see provision help ranges)")
-    .option(
-      "--mac <macs>",
-      "replace the MAC addresses: one address, FIRST+ to increment, or a list with one per node; repeat the option for each NIC",
-      collect,
-    )
-    .option("--add-mac <macs>", "add a MAC address; same syntax as --mac", collect)
-    .option("--uuid <uuids>", "SMBIOS UUID that identifies the node, or a list with one per node")
-    .option("--no-uuid", "remove the UUID")
-    .option(
-      "--client-id <ids>",
-      "replace the DHCP client identifiers: hexadecimal or text:STRING, or a list with one per node; repeatable",
-      replaceWithOne,
-    )
-    .option("--no-client-id", "remove all client identifiers")
-    .option(
-      "--relay-port <ports>",
-      "switch port that identifies the node, as REMOTE/CIRCUIT from DHCP option 82 (DHCPv6: options 37 and 18), each part as text or hex:BYTES; also FIRST+ to increment the last number, or a list with one per node",
-    )
-    .option("--no-relay-port", "remove the switch port")
-    .option("--ip <addresses>", "IP address: one address, FIRST+ to increment, or a list with one per node")
-    .option("--group <groups>", "replace the groups; comma-separated or repeated", replaceList)
-    .option("--no-group", "remove the nodes from all groups")
-    .option("--image <image>", "image to boot, as NAME or NAME@VERSION")
-    .option("--no-image", "inherit the image from the groups or the configuration")
-    .option("--loader <loader>", `boot loader: ${loaderKinds.join(", ")}`)
-    .option("--no-loader", "inherit the boot loader from the groups or the configuration")
-    .option(
-      "--kernel-argument <argument>",
-      "replace the node's kernel arguments; repeat the option for each argument",
-      replaceWithOne,
-    )
-    .option("--no-kernel-argument", "remove the kernel arguments set on the node")
-    .option(
-      "--option <option>",
-      "replace the node's DHCP options, as NAME=VALUE (see provision help options); repeatable",
-      replaceWithOne,
-    )
-    .option("--no-option", "remove the DHCP options set on the node")
-    .option("--rename <name>", "rename the node; the range must select exactly one");
-  addSettingFlag(command);
-  addUnsetFlag(command);
-  act<Options>(command, text, "changes", context, async (run, range = "") => {
-    const changes = changesOf(run.options);
-    if (Object.keys(changes).length === 0) {
-      throw usageError("", "nothing to change: specify at least one option", "provision help set-node");
-    }
-    const request = { range, ...changes, ...(run.options.dryRun === true ? { dryRun: true } : {}) };
-    const answer = await run.head((head) => updateNodes(head, request));
+  const command = define(program, "set-node", text).argument(
+    "<range>",
+    "nodes to change (see provision help ranges)",
+  );
+  addFieldFlags(command, flags);
+  act<Omit<UpdateNodesText, "range">>(command, text, "changes", context, async (run, range = "") => {
+    requireChange(command, run.options);
+    const texts = { ...withFiles(run.options), range };
+    const answer = await run.head((head) =>
+      updateNodesFromFlags(texts, (request) => head.call("PATCH /api/v1/nodes", request)),
+    );
     return reportChange(run, { done: "changed", wouldBe: "would change" }, answer);
   });
-}
-
-function changesOf(options: Options): Omit<UpdateNodesFlags, "range" | "dryRun"> {
-  const { mac, addMac, uuid, clientId, relayPort, ip, group, image, loader, kernelArgument, option, rename } =
-    options;
-  return {
-    ...(mac === undefined ? {} : { macs: mac }),
-    ...(addMac === undefined ? {} : { addMacs: addMac }),
-    ...(uuid === undefined ? {} : { uuid: uuid === false ? "" : uuid }),
-    ...(clientId === undefined ? {} : { clientIds: clientId === false ? [] : clientId }),
-    ...(relayPort === undefined ? {} : { relayPort: relayPort === false ? "" : relayPort }),
-    ...(option === undefined ? {} : { options: option === false ? [] : option }),
-    ...(ip === undefined ? {} : { ip }),
-    ...(group === undefined ? {} : { groups: group === false ? [] : group }),
-    ...(image === undefined ? {} : { image: image === false ? "" : image }),
-    ...(loader === undefined ? {} : { loader: loader === false ? "" : loader }),
-    ...(kernelArgument === undefined
-      ? {}
-      : { kernelArguments: kernelArgument === false ? [] : kernelArgument }),
-    ...(rename === undefined ? {} : { rename }),
-    ...settingValues(options),
-  };
-}
-
-// Commander initializes an option that has a "--no-" form to `true`, not to a list.
-function replaceList(value: string, before: unknown): readonly string[] {
-  return collectList(value, Array.isArray(before) ? before : undefined);
-}
-
-function replaceWithOne(value: string, before: unknown): readonly string[] {
-  return collect(value, Array.isArray(before) ? before : undefined);
 }

@@ -8,6 +8,7 @@ import { act, type CommandText, define } from "../../define.ts";
 import { settingLines } from "../../output/setting-lines.ts";
 import type { CliContext } from "../../run.ts";
 import { renderFields } from "../../output/table.ts";
+import { briefNodes } from "../../head-lists.ts";
 
 const text: CommandText = {
   summary: "show the members, parents and settings of a group",
@@ -23,15 +24,12 @@ export function addShowGroup(program: Command, context: CliContext): void {
   const command = define(program, "show-group", text).argument("<group>", "name of the group");
   act(command, text, "reads", context, async (run, name = "") => {
     const { groups, nodes } = await run.head(async (head) => ({
-      groups: (await head.call("GET /api/groups")).groups,
-      nodes: run.options.json === true ? [] : (await head.call("GET /api/nodes?brief=1")).nodes,
+      groups: await head.list("GET /api/v1/groups"),
+      nodes: run.options.json === true ? [] : await briefNodes(head),
     }));
     const group = groups.find((each) => each.name === name);
     if (group === undefined) throw unknownGroup(name, groups);
-    if (run.options.json === true) {
-      run.json(group);
-      return;
-    }
+    if (run.options.json === true) return run.json(group);
     const byName = new Map(groups.map(({ options: _options, ...each }) => [each.name, each]));
     const lineage = lineagesOf((each) => byName.get(each));
     const members = nodes.filter((node) => lineage(node.groups).some((each) => each.group.name === name));

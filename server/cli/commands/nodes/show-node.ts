@@ -5,7 +5,7 @@ import type {
   BondResponse,
   NodeResponse,
   OriginResponse,
-  OriginsResponse,
+  NodeOriginsResponse,
 } from "../../../model/responses/nodes.ts";
 import { jobsWord } from "../../../model/job-rules.ts";
 import type { NodeJobsResponse } from "../../../model/responses/jobs.ts";
@@ -43,34 +43,27 @@ export function addShowNode(program: Command, context: CliContext): void {
   const command = define(program, "show-node", text)
     .argument("<range>", "nodes to show (see provision help ranges)")
     .option("--origins", "list every effective value and where it is set");
-  act<{ origins?: boolean }>(command, text, "reads", context, async (run, range = "") => {
-    if (run.options.origins === true) {
-      showOrigins(run, await run.head((head) => head.call("GET /api/origins", { range })));
-      return;
-    }
-    const answer = await run.head((head) => head.call("GET /api/nodes", { range }));
-    if (run.options.json === true) {
-      run.json(answer);
-      return;
-    }
+  act<{ origins?: boolean }>(command, text, "reads", context, async (run, range) => {
+    const filter = { range: range || undefined };
+    if (run.options.origins === true)
+      return showOrigins(run, await run.head((head) => head.list("GET /api/v1/origins", filter)));
+    const nodes = await run.head((head) => head.list("GET /api/v1/nodes", filter));
+    if (run.options.json === true) return run.json({ nodes });
     const { paint } = run.terminal;
-    run.terminal.out(answer.nodes.map((node) => renderFields(fieldsOf(node, paint), paint)).join("\n\n"));
+    run.terminal.out(nodes.map((node) => renderFields(fieldsOf(node, paint), paint)).join("\n\n"));
   });
 }
 
 /** Prints one table per node with each effective value and its source. */
-function showOrigins(run: Run, answer: OriginsResponse): void {
-  if (run.options.json === true) {
-    run.json(answer);
-    return;
-  }
+function showOrigins(run: Run, nodes: readonly NodeOriginsResponse[]): void {
+  if (run.options.json === true) return run.json({ nodes });
   const columns = [
     { title: "PATH", value: ({ place }: OriginResponse) => place },
     { title: "VALUE", value: ({ text }: OriginResponse) => oneLine(text) || "-", least: 12 },
     { title: "FROM", value: ({ from }: OriginResponse) => from },
   ];
   const { terminal } = run;
-  const tables = answer.nodes.map(
+  const tables = nodes.map(
     ({ name, values }) => `${terminal.paint("bold", name)}\n${renderTable(columns, values, terminal)}`,
   );
   terminal.out(tables.join("\n\n"));

@@ -1,10 +1,12 @@
 import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
+import type { RouteRequest } from "../../../api/routes.ts";
 import type { WipeDisksResponse } from "../../../model/responses/jobs.ts";
 import { ask } from "../../prompt.ts";
-import { act, type CommandText, define } from "../../define.ts";
+import { act, collect, type CommandText, define } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
 import type { Run, CliContext } from "../../run.ts";
+import { renameFields } from "../../../lib/rename-fields.ts";
 
 const text: CommandText = {
   summary: "wipe the disks of a node at its next boot",
@@ -21,6 +23,8 @@ The request applies to the next boot only. If that boot fails, it is not retried
   ],
 };
 
+const route = "POST /api/v1/nodes/:name/wipe-disks";
+
 type Options = { disk?: string[]; yes?: boolean; cancel?: boolean };
 
 /** `provision wipe-disks` */
@@ -30,26 +34,19 @@ export function addWipeDisks(program: Command, context: CliContext): void {
     .option(
       "--disk <disk>",
       "wipe only this disk, given by name (sdb), serial number or path; repeatable",
-      (value: string, before: string[] | undefined) => [...(before ?? []), value],
+      collect,
     )
     .option("-y, --yes", "do not ask for confirmation")
     .option("--cancel", "cancel a pending wipe, if the node has not started to boot with it");
-  act<Options>(command, text, "changes", context, async (run, node = "") => {
+  act<Options>(command, text, "changes", context, async (run, name = "") => {
     const { disk, cancel, dryRun, yes } = run.options;
-    const request = {
-      node,
-      ...(disk === undefined ? {} : { disks: disk }),
-      ...(cancel === true ? { cancel } : {}),
-    };
-    if (dryRun === true)
-      return show(run, await run.head((head) => head.call("POST /api/wipe-disks", { ...request, dryRun })));
-    if (cancel === true)
-      return show(run, await run.head((head) => head.call("POST /api/wipe-disks", request)));
-    const would = await run.head((head) => head.call("POST /api/wipe-disks", { ...request, dryRun: true }));
+    const wipe = (fields: Omit<RouteRequest<typeof route>, "name">): Promise<WipeDisksResponse> =>
+      run.head((head) => renameFields({ disks: "--disk" }, () => head.call(route, { name, ...fields })));
+    if (dryRun === true || cancel === true) return show(run, await wipe({ disks: disk, cancel, dryRun }));
+    const would = await wipe({ disks: disk, dryRun: true });
     if (yes !== true && !(await isSure(run, would))) return 1;
-    // The very disks that were shown: names may be others' by now.
-    const disks = would.disks.map(({ serial, path, name }) => serial ?? path ?? name);
-    return show(run, await run.head((head) => head.call("POST /api/wipe-disks", { node, disks })));
+    // A name such as sdb may belong to another disk by now, so the request uses serial numbers where it can.
+    return show(run, await wipe({ disks: would.disks.map((each) => each.serial ?? each.path ?? each.name) }));
   });
 }
 

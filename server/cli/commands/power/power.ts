@@ -5,6 +5,7 @@ import type { HeadClient } from "../../client.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 import { askEach, type Pace, reportPower } from "./power-run.ts";
+import { briefNodes } from "../../head-lists.ts";
 
 const exitStatus = [
   "0  success for every node",
@@ -109,7 +110,7 @@ function addChange(power: Command, action: PowerChange, context: CliContext): vo
 }
 
 async function namesIn(head: HeadClient, range: string): Promise<string[]> {
-  return (await head.call("GET /api/nodes?brief=1", { range })).nodes.map(({ name }) => name);
+  return (await briefNodes(head, range)).map(({ name }) => name);
 }
 
 function rangeCommand(power: Command, name: string, text: CommandText): Command {

@@ -1,6 +1,5 @@
 import type { Command } from "commander";
 import { escapeControls } from "../../../../common/escape-controls.ts";
-import { limits } from "../../../lib/limits.ts";
 import type { BackendResponse, BackendState, ServiceResponse } from "../../../model/responses/services.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { type Column, renderTable } from "../../output/table.ts";
@@ -52,7 +51,7 @@ export function addListServices(program: Command, context: CliContext): void {
   act(command, text, "reads", context, async (run, name) => {
     const services = await run.head(async (head) =>
       name === undefined
-        ? (await head.call("GET /api/v1/services", { limit: limits.services })).items
+        ? await head.list("GET /api/v1/services")
         : [await head.call("GET /api/v1/services/:name", { name })],
     );
     if (run.options.json === true) run.json({ services });

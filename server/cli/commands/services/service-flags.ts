@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
+import type { RouteRequest } from "../../../api/routes.ts";
 import { renameFields } from "../../../lib/rename-fields.ts";
-import type { ServiceRequest } from "../../../model/change-requests.ts";
 import type { ChangeResponse } from "../../../model/responses/changes.ts";
 import type { Run } from "../../run.ts";
 
@@ -16,7 +16,7 @@ export type ServiceOptions = {
   timeout?: number;
 };
 
-type ServiceFields = Omit<ServiceRequest, "name" | "dryRun">;
+type ServiceFields = Omit<RouteRequest<"POST /api/v1/services">, "name" | "dryRun">;
 
 const flagOfField = {
   nodes: "--nodes",
@@ -57,19 +57,13 @@ function wholeNumber(value: string): number {
   throw new InvalidArgumentError("Expected a whole number.");
 }
 
-/** Returns the fields that the flags set or unset. */
+/** Returns the fields of the request. Those without a flag are undefined. */
 export function serviceFields(options: ServiceOptions): ServiceFields {
   const { nodes, port, listen, check, certificate, key, timeout } = options;
-  const file = (path: string | false): string | null => (path === false ? null : path && resolve(path));
-  return {
-    ...(nodes === undefined ? {} : { nodes }),
-    ...(port === undefined ? {} : { port }),
-    ...(listen === undefined ? {} : { listen }),
-    ...(check === undefined ? {} : { check: check === false ? null : check }),
-    ...(certificate === undefined ? {} : { certificate: file(certificate) }),
-    ...(key === undefined ? {} : { key: file(key) }),
-    ...(timeout === undefined ? {} : { timeoutSeconds: timeout }),
-  };
+  const file = (path: string | false | undefined): string | null | undefined =>
+    path === false ? null : path && resolve(path);
+  const files = { certificate: file(certificate), key: file(key) };
+  return { nodes, port, listen, check: check === false ? null : check, ...files, timeoutSeconds: timeout };
 }
 
 /** Adds or updates a service, and reports errors at their flags. */

@@ -27,7 +27,7 @@ export function addSetService(program: Command, context: CliContext): void {
     .option("--no-certificate", "serve plain HTTP")
     .option("--no-key", "read the private key from the certificate file");
   act<ServiceOptions>(command, text, "changes", context, async (run, name = "") => {
-    if (Object.keys(serviceFields(run.options)).length === 0)
+    if (Object.values(serviceFields(run.options)).every((value) => value === undefined))
       throw usageError("", "nothing to change: specify at least one option", "provision help set-service");
     return reportChange(
       run,

@@ -64,7 +64,7 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
   const { missingEmulationPackages } = await import("../../../image/emulation.ts");
   const { missingCrossPackages } = await import("../../../system/cross-compiler.ts");
   const isRunning = "status" in store && (store.status.running || store.status.starting === true);
-  // A head that runs would take our question for a machine's.
+  // A running head would record the probe as a machine that tries to boot.
   const others =
     run.options.probe === true && !isRunning ? { otherServers: await dhcpServersOn(config.interface) } : {};
   return [
@@ -90,7 +90,7 @@ async function nfsOf(config: Config, searchPath: string): Promise<HeadFacts["nfs
   }
 }
 
-/** Runs one of the programs that findServers asks, whatever its exit status. */
+/** Runs a program for findServers. A non-zero exit status is not an error. */
 async function runProgram({ file, args }: { file: string; args: readonly string[] }) {
   const { execa } = await import("execa");
   const { exitCode, all } = await execa(file, args, { reject: false, all: true, stdin: "ignore" });
@@ -100,10 +100,10 @@ async function runProgram({ file, args }: { file: string; args: readonly string[
 async function storeOf(run: Run): Promise<HeadFacts["store"]> {
   try {
     return await run.head(async (head) => {
-      const [status, { images }, { faults, problems = [] }] = await Promise.all([
-        head.call("GET /api/status"),
-        head.call("GET /api/images"),
-        head.call("GET /api/check"),
+      const [status, images, { faults, problems = [] }] = await Promise.all([
+        head.call("GET /api/v1/status"),
+        head.list("GET /api/v1/images"),
+        head.call("GET /api/v1/check"),
       ]);
       return { status, images, faults, problems };
     });

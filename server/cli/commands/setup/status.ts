@@ -28,7 +28,7 @@ const text: CommandText = {
 export function addStatus(program: Command, context: CliContext): void {
   const command = define(program, "status", text);
   act(command, text, "reads", context, async (run) => {
-    const answer = await run.head((head) => head.call("GET /api/status"));
+    const answer = await run.head((head) => head.call("GET /api/v1/status"));
     if (run.options.json === true) run.json(answer);
     else run.terminal.out(describe(answer, run.terminal));
     return answer.running && answer.parts.every(({ state }) => state === "running") ? 0 : 1;

@@ -200,7 +200,7 @@ function contextOf(
     signal,
     config,
     connectHead: (socket) => sandboxHead(socket, signal),
-    snapshot: async () => (await run.head((head) => head.call("POST /api/snapshot"))).file,
+    snapshot: async () => (await run.head((head) => head.call("POST /api/v1/snapshots"))).file,
     findImage: (store) => createImageCatalog(store).find,
     heard: display.heard,
     say: display.say,

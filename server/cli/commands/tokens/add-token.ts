@@ -42,7 +42,7 @@ export function addAddToken(program: Command, context: CliContext): void {
     .option("--expires <duration>", "lifetime, such as 30m, 12h, 7d or 2y (default: 90d)", seconds);
   act<Options>(command, text, "changes", context, async (run, name = "") => {
     const { role, expires, dryRun = false } = run.options;
-    const request = { name, role, dryRun, ...(expires === undefined ? {} : { lifetimeSeconds: expires }) };
+    const request = { name, role, dryRun, lifetimeSeconds: expires };
     const token = await renameFields({ lifetimeSeconds: "--expires" }, () =>
       run.head((head) => head.call("POST /api/v1/tokens", request)),
     );

@@ -1,6 +1,5 @@
 import type { Command } from "commander";
 import { formatAge } from "../../../../common/time.ts";
-import { limits } from "../../../lib/limits.ts";
 import type { TokenResponse } from "../../../model/responses/tokens.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { type Column, renderTable } from "../../output/table.ts";
@@ -22,10 +21,7 @@ const text: CommandText = {
 export function addListTokens(program: Command, context: CliContext): void {
   const command = define(program, "list-tokens", text);
   act(command, text, "reads", context, async (run) => {
-    // All tokens fit on one page.
-    const { items: tokens } = await run.head((head) =>
-      head.call("GET /api/v1/tokens", { limit: limits.tokens }),
-    );
+    const tokens = await run.head((head) => head.list("GET /api/v1/tokens"));
     if (run.options.json === true) run.json({ tokens });
     else if (tokens.length === 0) run.terminal.err("no tokens yet; try: provision add-token NAME");
     else run.terminal.out(renderTable(columns(Date.now()), tokens, run.terminal));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { storedErrors } from "../../../../server/api/flag-adapter.ts";
+import { storedErrors } from "../../../../server/cli/inventory-flags.ts";
 import { formatError } from "../../../../server/lib/errors.ts";
 import { fc } from "../../../support/fast-check.ts";
 import type { CheckedNode } from "../../../../server/inventory/validate/inventory.ts";

@@ -6,35 +6,32 @@ import type { ChangeResponse, ChangeResult } from "../model/responses/changes.ts
 import { inventoryReason, rejection, summarizeErrors } from "../model/inventory-errors.ts";
 import { pathText } from "../model/settings/path.ts";
 import {
-  type AddNodesFlags,
-  type GroupFlags,
+  type AddNodesText,
+  type GroupText,
   parseAddNodes,
   parseGroup,
   parseUpdateNodes,
-  type UpdateNodesFlags,
-} from "./flag-requests.ts";
+  type UpdateNodesText,
+} from "../inventory/request-text.ts";
 
-// Translates between flags and the typed inventory services. The CLI uses it, and so do the routes whose requests and errors are in terms
-// of flags. It is the only code outside cli/ that knows the flags of the inventory commands.
+// Converts the flags of the node and group commands to requests, and the errors of those requests back to flags. The
+// unversioned routes, whose requests and errors are in terms of flags, import this file too.
 
 /** Calls a service, directly or through the API. */
 type Send<Request> = (request: Request) => Promise<ChangeResult>;
 
-export function addNodesFromFlags(
-  flags: AddNodesFlags,
-  send: Send<AddNodesRequest>,
-): Promise<ChangeResponse> {
+export function addNodesFromFlags(flags: AddNodesText, send: Send<AddNodesRequest>): Promise<ChangeResponse> {
   return submit((report) => parseAddNodes(flags, report), send, rejection.addNodes(flags.range));
 }
 
 export function updateNodesFromFlags(
-  flags: UpdateNodesFlags,
+  flags: UpdateNodesText,
   send: Send<UpdateNodesRequest>,
 ): Promise<ChangeResponse> {
   return submit((report) => parseUpdateNodes(flags, report), send, rejection.updateNodes(flags.range));
 }
 
-export function saveGroupFromFlags(flags: GroupFlags, send: Send<GroupRequest>): Promise<ChangeResponse> {
+export function saveGroupFromFlags(flags: GroupText, send: Send<GroupRequest>): Promise<ChangeResponse> {
   return submit((report) => parseGroup(flags, report), send, rejection.group(flags.name));
 }
 
@@ -120,8 +117,8 @@ async function mapErrors<T>(
   }
 }
 
-/** The flag for each field, in the order in which errors are listed. */
-const flagNames: ReadonlyMap<string, string> = new Map([
+/** The flag for each field of a request, in the order in which errors are listed. */
+export const flagNames: ReadonlyMap<string, string> = new Map([
   ["macs", "--mac"],
   ["addMacs", "--add-mac"],
   ["fromDiscovered", "--from-discovered"],

@@ -1,6 +1,6 @@
 import { readOptionText } from "../dhcp/option-text.ts";
-import { parseMacs, parsePerNodeFields, type PerNodeText } from "../inventory/per-node.ts";
-import { below, type Report } from "../inventory/validate/report.ts";
+import { parseMacs, parsePerNodeFields, type PerNodeText } from "./per-node.ts";
+import { below, type Report } from "./validate/report.ts";
 import type { Mac } from "../lib/mac.ts";
 import { readMac } from "../lib/read-address.ts";
 import { loaderKinds, parseLoaderKind } from "../model/arch.ts";
@@ -17,10 +17,10 @@ import { parsePath, shapeAt } from "../model/settings/path.ts";
 import { readSettingText } from "../model/settings/text.ts";
 
 /**
- * Values of flags, unparsed. The CLI collects them, and `/api/nodes` and `/api/groups` accept them as request bodies. An empty `image` or
- * `loader` means unset.
+ * The fields of a request as people type them: on the command line, in the dashboard's forms and in the bodies of the unversioned
+ * routes. An empty `image` or `loader` means unset.
  */
-type CommonFlags = {
+type CommonText = {
   groups?: readonly string[];
   image?: string;
   loader?: string;
@@ -33,46 +33,46 @@ type CommonFlags = {
 };
 
 /** Paths of settings to remove. */
-type UnsetFlags = { unset?: readonly string[] };
+type UnsetText = { unset?: readonly string[] };
 
-type NodeFlags = { range: string } & PerNodeText & CommonFlags;
+type NodeText = { range: string } & PerNodeText & CommonText;
 
-export type AddNodesFlags = NodeFlags & { fromDiscovered?: readonly string[] | true };
-export type UpdateNodesFlags = NodeFlags & UnsetFlags & { addMacs?: readonly string[]; rename?: string };
-export type GroupFlags = { name: string } & CommonFlags & UnsetFlags;
+export type AddNodesText = NodeText & { fromDiscovered?: readonly string[] | true };
+export type UpdateNodesText = NodeText & UnsetText & { addMacs?: readonly string[]; rename?: string };
+export type GroupText = { name: string } & CommonText & UnsetText;
 
 // The parsers report every syntax error and return the rest of the request, so that it can still be validated.
 
-export function parseAddNodes(flags: AddNodesFlags, report: Report): AddNodesRequest {
-  const { range, fromDiscovered } = flags;
+export function parseAddNodes(texts: AddNodesText, report: Report): AddNodesRequest {
+  const { range, fromDiscovered } = texts;
   const request: AddNodesRequest = {
     range,
-    ...parsePerNodeFields(flags, report),
-    ...parseCommon(flags, report),
+    ...parsePerNodeFields(texts, report),
+    ...parseCommon(texts, report),
   };
   if (fromDiscovered !== undefined)
     request.fromDiscovered = fromDiscovered === true ? true : parseDiscovered(fromDiscovered, report);
   return request;
 }
 
-export function parseUpdateNodes(flags: UpdateNodesFlags, report: Report): UpdateNodesRequest {
-  const { range, addMacs, rename } = flags;
+export function parseUpdateNodes(texts: UpdateNodesText, report: Report): UpdateNodesRequest {
+  const { range, addMacs, rename } = texts;
   const request: UpdateNodesRequest = {
     range,
-    ...parsePerNodeFields(flags, report),
-    ...parseCommon(flags, report),
+    ...parsePerNodeFields(texts, report),
+    ...parseCommon(texts, report),
   };
   if (addMacs !== undefined) request.addMacs = parseMacs(addMacs, below(report, ["addMacs"]));
   if (rename !== undefined) request.rename = rename;
   return request;
 }
 
-export function parseGroup(flags: GroupFlags, report: Report): GroupRequest {
-  return { name: flags.name, ...parseCommon(flags, report) };
+export function parseGroup(texts: GroupText, report: Report): GroupRequest {
+  return { name: texts.name, ...parseCommon(texts, report) };
 }
 
-function parseCommon(flags: CommonFlags & UnsetFlags, report: Report): CommonFields {
-  const { groups, image, loader, kernelArguments, options, settings, unset, dryRun } = flags;
+function parseCommon(texts: CommonText & UnsetText, report: Report): CommonFields {
+  const { groups, image, loader, kernelArguments, options, settings, unset, dryRun } = texts;
   const fields: CommonFields = {};
   if (groups !== undefined) fields.groups = groups;
   if (image !== undefined) fields.image = image === "" ? null : image;

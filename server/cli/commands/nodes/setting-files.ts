@@ -1,37 +1,9 @@
 import { closeSync, openSync, readSync } from "node:fs";
-import type { Command } from "commander";
 import { decodeText } from "../../../lib/decode-text.ts";
 import { AppError, messageOf } from "../../../lib/errors.ts";
 import { maxContentLength } from "../../../model/settings/file-content.ts";
-import { collect } from "../../define.ts";
 
-/** What `--setting` and `--unset` were given. */
-export type SettingFlags = { setting?: readonly string[]; unset?: readonly string[] };
-
-export function addSettingFlag(command: Command): void {
-  command.option(
-    "--setting <setting>",
-    "setting as PATH=VALUE, such as bonds.bond0.mode=active-backup (see provision help settings); repeatable",
-    collect,
-  );
-}
-
-export function addUnsetFlag(command: Command): void {
-  command.option("--unset <path>", "remove a setting, or all settings under a path; repeatable", collect);
-}
-
-/** Converts the options to request fields. Reads file content given as `files./etc/motd.content=@FILE` from this machine. */
-export function settingValues({ setting, unset }: SettingFlags): {
-  settings?: readonly string[];
-  unset?: readonly string[];
-} {
-  return {
-    ...(setting === undefined ? {} : { settings: setting.map(withFile) }),
-    ...(unset === undefined ? {} : { unset }),
-  };
-}
-
-/** Other users of the machine can read a command line, and shells save it. */
+/** Reads a BMC password from its file. Other users of the machine can read a command line, and shells save it. */
 function withPassword(setting: string): string {
   const file = /^bmc\.password=@(.+)$/s.exec(setting)?.[1];
   if (file === undefined) {
@@ -42,7 +14,8 @@ function withPassword(setting: string): string {
   return `bmc.password=${decodeText(readContent(file), file, { exact: true }).replace(/\r?\n$/, "")}`;
 }
 
-function withFile(setting: string): string {
+/** Replaces `@FILE` in a setting such as `files./etc/motd.content=@FILE` with the content of that file on this machine. */
+export function withFile(setting: string): string {
   if (/^bmc(?:\.password=|=.*"password")/s.test(setting)) return withPassword(setting);
   const { place, value = "" } =
     /^(?<place>files\.(?:"(?:[^"\\]|\\.)*"|[^"]*?)\.content)=(?<value>.*)$/s.exec(setting)?.groups ?? {};

@@ -1,0 +1,59 @@
+import { type Command, Option } from "commander";
+import type { GroupText } from "../../../inventory/request-text.ts";
+import { collect } from "../../define.ts";
+import { flagNames } from "../../inventory-flags.ts";
+import { usageError } from "../../output/problem.ts";
+import type { SharedOptions } from "../../run.ts";
+import { withFile } from "./setting-files.ts";
+
+/** A flag with its help text and its parser, which is `collect` or `collectList` for a list. */
+export type FieldFlag = readonly [
+  flags: string,
+  description: string,
+  parse?: (value: string, before: readonly string[] | undefined) => readonly string[],
+];
+
+const fieldOfFlag = new Map([...flagNames].map(([field, flag]) => [flag, field]));
+
+/** Stores its value under the name of the request's field, so that the options of a command are the text of its request. */
+class FieldOption extends Option {
+  override attributeName(): string {
+    return fieldOfFlag.get(`--${this.name().replace(/^no-/, "")}`) ?? super.attributeName();
+  }
+}
+
+/** Adds flags to a command. A `--no-` flag follows its positive form, and sets the field to an empty text or list. */
+export function addFieldFlags(command: Command, flags: readonly FieldFlag[]): void {
+  for (const [index, [names, description, parse]] of flags.entries()) {
+    const option = new FieldOption(names, description);
+    if (option.negate) option.preset(flags[index - 1]?.[2] === undefined ? "" : []);
+    command.addOption(parse === undefined ? option : option.argParser(parse));
+  }
+}
+
+export const settingFlag: FieldFlag = [
+  "--setting <setting>",
+  "setting as PATH=VALUE, such as bonds.bond0.mode=active-backup (see provision help settings); repeatable",
+  collect,
+];
+
+export const unsetFlag: FieldFlag = [
+  "--unset <path>",
+  "remove a setting, or all settings under a path; repeatable",
+  collect,
+];
+
+/** Returns the options with the content of the files that settings name as `@FILE`. */
+export function withFiles<Options extends Pick<GroupText, "settings">>(options: Options): Options {
+  return options.settings === undefined ? options : { ...options, settings: options.settings.map(withFile) };
+}
+
+/** @throws AppError("invalid") if no flag sets a field */
+export function requireChange(command: Command, options: SharedOptions): void {
+  if (!Object.keys(options).some((name) => flagNames.has(name)))
+    throw usageError(
+      "",
+      "nothing to change: specify at least one option",
+      `provision help ${command.name()}`,
+    );
+}

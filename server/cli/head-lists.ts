@@ -1,0 +1,24 @@
+import { limits } from "../lib/limits.ts";
+import type { EventResponse } from "../model/responses/events.ts";
+import type { BriefNodeResponse } from "../model/responses/nodes.ts";
+import { briefNodeResponse } from "../use-cases/node-responses.ts";
+import type { HeadClient } from "./client.ts";
+
+/**
+ * Returns the nodes of a range (default: all) with the fields that a table shows. One page of full nodes is cheap, and
+ * every head with /api/v1 serves it. A longer list is several times smaller if the head shortens the nodes.
+ */
+export async function briefNodes(head: HeadClient, range?: string): Promise<readonly BriefNodeResponse[]> {
+  const page = await head.call("GET /api/v1/nodes", { range, limit: limits.pageItems });
+  if (page.nextOffset === undefined) return page.items.map(briefNodeResponse);
+  return (await head.call("GET /api/v1/brief-nodes", { range, all: true })).items;
+}
+
+/** Returns the last `count` events of a range (default: of all machines), oldest first. */
+export async function recentEvents(
+  head: HeadClient,
+  count: number,
+  range?: string,
+): Promise<EventResponse[]> {
+  return (await head.newest("GET /api/v1/events", count, { range })).toReversed();
+}
