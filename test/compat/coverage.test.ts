@@ -1,32 +1,31 @@
-/** Checks that each recording exercises the whole interface of its release, or that the gap is explained here. */
+/** Checks that the recordings exercise the whole interface of each release, or that the gap is explained here. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parse } from "yaml";
-import { type Action, isObject, type Json, readReleases, setupSuite } from "./fixtures.ts";
+import { commandLineOf, isObject, type Json, readReleases, requestsRoute } from "./fixtures.ts";
+import { flagsByCommand, runsCommand } from "./select-steps.ts";
 
-/** Commands and flags that no step runs, with the reason. replay.test.ts still checks that they exist. */
+/** What no step exercises, with the reason. replay.test.ts still checks that the commands and flags exist. */
 const notExercised: [pattern: RegExp, reason: string][] = [
   [/^provision lab(?! status)/, "needs QEMU; the boot tests run it"],
-  [/^provision .* --(?:config|color)$/, "one implementation for all commands, exercised on some"],
+  [/^provision lab status prints JSON$/, "without a lab, it prints only an error"],
+  [/^provision vagrant box/, "builds a disk from a Debian mirror; the Vagrant tests run it"],
+  [/^provision .*--(?:config|color|remote)$/, "one implementation for all commands, exercised on some"],
   [/^provision .* -n$/, "short form of --dry-run, which is exercised"],
   [
     /^provision simulate --(?:inventory|interface)$/,
     "each run starts a second head; the simulate tests cover them",
   ],
+  [/^(?:GET \/live\/|POST \/actions\/|POST \/logout$)/, "only the dashboard's own pages request it"],
+  [/^provision_dhcp_(?:send_failures|address_conflicts)_total$/, "absent until the network fails"],
+  [/^provision_nat_connections_total$/, "absent until a timer has read the kernel's counter"],
 ];
 
-function unexplained(items: readonly string[]): string[] {
-  return items.filter((item) => !notExercised.some(([pattern]) => pattern.test(item)));
-}
-
-function commandLineOf(step: Action): string[] {
-  if (step.kind === "cli" || step.kind === "start") return ["provision", ...step.argv];
-  return step.kind === "exec" ? step.argv : [];
-}
-
-function routeOf(step: Action): string {
-  if (step.kind === "stream") return `GET ${step.path}`;
-  return step.kind === "api" || step.kind === "node" ? `${step.method} ${step.path}` : "";
+function assertCovered(missing: readonly string[]): void {
+  assert.deepEqual(
+    missing.filter((item) => !notExercised.some(([pattern]) => pattern.test(item))),
+    [],
+  );
 }
 
 function keysOf(value: Json, prefix = ""): string[] {
@@ -35,68 +34,91 @@ function keysOf(value: Json, prefix = ""): string[] {
   return Object.entries(value).flatMap(([key, item]) => [prefix + key, ...keysOf(item, `${prefix}${key}.`)]);
 }
 
+/** Returns the keys that match none of the paths. `NAME` in a key matches any name. */
+function missingKeys(keys: readonly string[], paths: readonly string[], prefix = ""): string[] {
+  return keys.filter((key) => {
+    const pattern = new RegExp(`^${prefix}${key.replaceAll(".", "\\.").replaceAll("NAME", ".+")}$`);
+    return !paths.some((path) => pattern.test(path));
+  });
+}
+
 const releases = readReleases();
+
+// All recordings are replayed, so a step of any release counts for the others too.
+const recorded = releases.flatMap(({ suites }) => Object.values(suites).flat());
+const steps = recorded.map(({ step }) => step);
+const commandLines = steps.map(commandLineOf);
+
+/** Returns the text of every written file with a matching name. */
+function writtenFiles(name: RegExp): string[] {
+  const files = steps.flatMap((step) => (step.kind === "write" ? Object.entries(step.files) : []));
+  return files.filter(([file]) => name.test(file)).map(([, text]) => text);
+}
+
+/** A configuration may repeat a section, so each top-level entry is parsed on its own. */
+function keysOfFiles(name: RegExp): string[] {
+  const entries = writtenFiles(name).flatMap((text) => text.split(/^(?=\w)/m));
+  return entries.flatMap((entry) => keysOf(parse(entry) as Json));
+}
 
 test("at least one release is recorded", () => {
   assert.notEqual(releases.length, 0);
 });
 
-for (const { name, suites, interface: offered } of releases) {
-  const steps = Object.values(suites).flatMap((suite) => suite.map(({ step }) => step));
-  const commandLines = steps.map(commandLineOf);
-  const runsOf = (command: string): string[][] =>
-    commandLines.filter((line) => `${line.join(" ")} `.startsWith(`${command} `));
-
+for (const { name, interface: offered } of releases) {
   test(`${name}: every command and flag is exercised`, () => {
-    const commands = Object.entries(offered.commands).map(
-      ([command, { flags }]) => [command, Object.keys(flags)] as const,
-    );
-    const missing = [...commands, ...Object.entries(offered.tools)].flatMap(([command, flags]) => {
-      const runs = runsOf(command);
+    const missing = [...flagsByCommand(offered)].flatMap(([command, flags]) => {
+      const runs = commandLines.filter((line) => runsCommand(line, command));
       if (runs.length === 0) return [command];
       return flags
         .filter((flag) => !runs.some((line) => line.includes(flag)))
         .map((flag) => `${command} ${flag}`);
     });
-    assert.deepEqual(unexplained(missing), []);
+    assertCovered(missing);
   });
 
   test(`${name}: every command with --json has recorded JSON output`, () => {
-    const withOutput = Object.values(suites)
-      .flat()
+    const withOutput = recorded
       .filter(({ expected }) => isObject(expected) && "json" in expected)
-      .map(({ step }) => `${commandLineOf(step).join(" ")} `);
+      .map(({ step }) => commandLineOf(step));
     const missing = Object.entries(offered.commands)
       .filter(
-        ([command, { flags }]) =>
-          "--json" in flags && !withOutput.some((line) => line.startsWith(`${command} `)),
+        ([command, { flags }]) => "--json" in flags && !withOutput.some((line) => runsCommand(line, command)),
       )
-      .map(([command]) => command);
-    // Without a lab, `lab status` prints only an error.
-    assert.deepEqual(
-      missing.filter((command) => command !== "provision lab status"),
-      [],
-    );
+      .map(([command]) => `${command} prints JSON`);
+    assertCovered(missing);
   });
 
   test(`${name}: every route has a successful request`, () => {
-    const requests = steps.filter(({ fails }) => fails !== true).map(routeOf);
-    const missing = offered.routes.filter((route) => {
-      const pattern = new RegExp(`^${route.replaceAll(/:\w+/g, "[^/]+")}(?:\\?|$)`);
-      return !requests.some((request) => pattern.test(request));
-    });
+    const successful = steps.filter(({ fails }) => fails !== true);
     assert.notEqual(offered.routes.length, 0);
-    assert.deepEqual(unexplained(missing), []);
+    assertCovered(offered.routes.filter((route) => !successful.some((step) => requestsRoute(step, route))));
   });
 
-  test(`${name}: the recorded configuration sets every key`, () => {
-    const first = suites[setupSuite]?.[0]?.step;
-    assert.equal(first?.kind, "write");
-    const keys = keysOf(parse(first.files["provision.yaml"] ?? "") as Json);
+  test(`${name}: every configuration key and node setting is set`, () => {
     assert.notEqual(offered.configurationKeys.length, 0);
-    assert.deepEqual(
-      offered.configurationKeys.filter((key) => !keys.includes(key)),
-      [],
-    );
+    assertCovered([
+      ...missingKeys(offered.configurationKeys, keysOfFiles(/^provision\.yaml$/)),
+      ...missingKeys(offered.settings ?? [], keysOfFiles(/^(?:cluster|features)\.yaml$/), ".+\\.settings\\."),
+    ]);
+  });
+
+  test(`${name}: a template uses every variable`, () => {
+    const tags =
+      writtenFiles(/\.hbs$/)
+        .join("")
+        .match(/{{.*?}}/g) ?? [];
+    const used = tags.flatMap((tag) => tag.match(/[\w.]+/g) ?? []);
+    const isUsed = (variable: string): boolean => used.some((path) => `${path}.`.startsWith(`${variable}.`));
+    assertCovered((offered.templateVariables ?? []).filter((variable) => !isUsed(variable)));
+  });
+
+  test(`${name}: every metric has a recorded series`, () => {
+    const scrapes = recorded.map(({ expected }) => (isObject(expected) ? expected["metrics"] : undefined));
+    const withSeries = scrapes
+      .flatMap((metrics) => (isObject(metrics) ? Object.entries(metrics) : []))
+      .filter(([, series]) => isObject(series) && Object.keys(series).some((key) => key !== "type"))
+      .map(([metric]) => metric);
+    assertCovered((offered.metrics ?? []).filter((metric) => !withSeries.includes(metric)));
   });
 }

@@ -16,22 +16,42 @@ export type DhcpRequest = {
   options?: Record<string, string>;
 };
 
+/** `keyFile` holds the private key that the node had certified. */
+export type UpdateRequest = { from: string; id: number; bearer: string; keyFile: string };
+
+/** `entries` have the format of `journalctl --output=json`. */
+export type JournalRequest = { from: string; id: number; token: string; boot: string; entries: Json[] };
+
 /** One action against a checkout. `{{name}}` in any string is replaced with a saved variable. */
 export type Action =
   /** Runs server/cli/main.ts inside the driver, which avoids the cost of starting a process. */
-  | { kind: "cli"; argv: string[] }
+  | { kind: "cli"; argv: string[]; env?: Record<string, string>; output?: "text" }
   /** Runs a program of scripts/ as a process on the head. `until` stops it at its first line of output. */
   | { kind: "exec"; argv: string[]; input?: string; output?: "text"; until?: "line" }
-  /** Sends a request to the admin socket. */
-  | { kind: "api"; method: string; path: string; body?: Json }
+  /** Sends a request to the admin socket, or with `token` to the TCP listener. */
+  | { kind: "api"; method: string; path: string; body?: Json; token?: string }
+  /** Logs in to the dashboard with a token and requests a page. */
+  | { kind: "page"; path: string; token: string }
   /** Opens an event stream, runs `trigger`, and returns the first event. */
-  | { kind: "stream"; path: string; trigger: Action }
+  | { kind: "stream"; path: string; trigger?: Action; lastEventId?: string }
   /** Sends an HTTP request from a node's address. */
   | { kind: "node"; from: string; method: string; path: string; bearer?: string; body?: Json }
-  /** Fetches the iPXE script and its files. Saves `NAME.token` and `NAME.wipe` (the ID of a wipe order). */
+  /** Fetches the iPXE script and its files. Saves `NAME.token`, `NAME.logToken` and `NAME.wipe` (the ID of a wipe order). */
   | { kind: "boot"; from: string; mac: string; name: string }
   | ({ kind: "dhcp" } & DhcpRequest)
+  /** Downloads a live update, as an agent that has no files yet. */
+  | ({ kind: "update" } & UpdateRequest)
+  /** Sends journal entries, and returns the head's greeting. */
+  | ({ kind: "journal" } & JournalRequest)
+  /** Returns the IPv4 addresses that the head's DNS server gives for a name. */
+  | { kind: "dns"; name: string }
+  /** Serves a Redfish BMC with the certificate and key of a PEM file, until the next such step. */
+  | { kind: "bmc"; file: string }
+  /** A file that starts with `#!` becomes executable. */
   | { kind: "write"; files: Record<string, string> }
+  | { kind: "remove"; files: string[] }
+  /** Returns the paths below a directory. */
+  | { kind: "list"; directory: string }
   /** Returns the parsed content and the mode of a YAML file. */
   | { kind: "read"; file: string }
   /** Waits until a file exists. */
@@ -68,7 +88,12 @@ export type Interface = {
   /** The flags of mon, mexec, mps and mkill, as listed in their help. mpmake takes those of make. */
   tools: Record<string, string[]>;
   routes: string[];
+  /** In this list and the next, `NAME` stands for any name. */
   configurationKeys: string[];
+  /** The oldest recording lacks the remaining lists. */
+  settings?: string[];
+  templateVariables?: string[];
+  metrics?: string[];
 };
 
 /** state.json: describes state.tar.gz. */
@@ -112,6 +137,19 @@ export function readReleases(): Release[] {
 
 export function isObject(value: unknown): value is Record<string, Json> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+/** Returns the command line that a step runs, or no words if it runs none. */
+export function commandLineOf(step: Action): string[] {
+  if (step.kind === "cli" || step.kind === "start") return ["provision", ...step.argv];
+  return step.kind === "exec" ? step.argv : [];
+}
+
+/** Returns true if a step sends a request to a route such as `GET /api/why/:subject`. */
+export function requestsRoute(step: Action, route: string): boolean {
+  const pattern = new RegExp(`^${route.replaceAll(/:\w+/g, "[^/?]+")}(?:\\?|$)`);
+  if (step.kind === "page" && route === "POST /login") return true;
+  return "path" in step && pattern.test(`${"method" in step ? step.method : "GET"} ${step.path}`);
 }
 
 /** Returns a one-line description of a step for test names and error messages. */

@@ -6,33 +6,45 @@ import { isObject, type Json, type Step } from "./fixtures.ts";
 const unstableFields = new Set(
   [
     ["message", "lines", "summary", "detail", "text", "findings", "tryNext", "trouble", "bootScript"],
-    ["why", "notes", "notOnRecord"],
-    ["pid", "degraded", "loaders", "hash", "provision-members"],
+    ["why", "notes", "notOnRecord", "error"],
+    ["pid", "degraded", "loaders", "hash", "provision-members", "provision-updates", "digest"],
   ].flat(),
 );
 
-/** The sizes of generated files, and the version of the program or of the member list. */
-const unstablePaths = /\.(?:files\..*|events\[]|steps\[]|json)\.bytes$|^\.json\.version$/;
+const unstablePaths = [
+  // The sizes of generated files.
+  /\.(?:files\..*|events\[]|steps\[]|json)\.bytes$/,
+  // The version of the program or of the member list.
+  /^\.json\.version$/,
+  // The digests of generated files.
+  /updates\.json\.content\.(?:version|boot\..+)$/,
+  // The packages that this machine lacks, and those of the Vagrant box.
+  /^\.json\.(?:missing|head\.packages)$/,
+  // Slurm's problems are sentences.
+  /^\.json\.problems$/,
+];
 
-/** Fields that are not recorded, because they are advice that may come and go. */
-const droppedFields = new Set(["stderr", "hint", "fix"]);
+/** Fields that are not recorded, because they may come and go: advice, and the Ruby files behind the Vagrantfile. */
+const droppedFields = /^(?:stderr|hint|fix|provision\/\w+\.rb)$/;
 
 /** `savedAtMs` separates stored timestamps, which must be exact, from those of the run itself. */
 export function createMask(steps: readonly Step[], savedAtMs: number) {
-  const inputs = JSON.stringify(steps);
+  const inputs = JSON.stringify(steps).replaceAll('"MESSAGE":', '"message":');
   const isStoredTime = (value: Json | undefined): boolean =>
     typeof value === "number" && value > 1e12 && value <= savedAtMs;
 
   const isUnstable = (owner: Record<string, Json>, field: string, path: string): boolean => {
     const value = owner[field] ?? null;
-    if (field === "expiresAtMs") return !isStoredTime(owner["startedAtMs"]);
+    if (field === "expiresAtMs") return !isStoredTime(owner["startedAtMs"] ?? owner["createdAtMs"]);
     if (field.endsWith("Ms")) return !isStoredTime(value);
     // The boot number of a member is a timestamp in seconds.
     if (field === "boot" && typeof value === "number") return value * 1000 > savedAtMs;
     // Text that was stored in the history, or that a step supplied, is data.
     if ("user" in owner && isStoredTime(owner["atMs"])) return false;
     if (field === "message" && inputs.includes(`"message":${JSON.stringify(value)}`)) return false;
-    return unstableFields.has(field) || (unstablePaths.test(path) && !isObject(value));
+    return (
+      unstableFields.has(field) || (unstablePaths.some((pattern) => pattern.test(path)) && !isObject(value))
+    );
   };
 
   const mask = (value: Json, other: Json | undefined, path: string, shapeOnly: boolean): Json => {
@@ -45,7 +57,7 @@ export function createMask(steps: readonly Step[], savedAtMs: number) {
     }
     if (isObject(value) && isObject(other)) {
       const entries = Object.entries(value)
-        .filter(([field]) => !droppedFields.has(field))
+        .filter(([field]) => !droppedFields.test(field))
         .map(([field, item]) => {
           const inner = `${path}.${field}`;
           if (isUnstable(value, field, inner)) return [field, placeholderOf(item)];

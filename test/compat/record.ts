@@ -1,13 +1,16 @@
 /** Records the stored state and the interface of a commit in releases/. Run it with scripts/record-release. */
 import { execa } from "execa";
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { gunzipSync } from "node:zlib";
 import { checkOut } from "../support/release-checkout.ts";
-import { describeStep, type Json, releasesDirectory, type Step } from "./fixtures.ts";
+import { describeInterface } from "./describe-interface.ts";
+import { describeStep, type Json, readReleases, releasesDirectory, type Step } from "./fixtures.ts";
 import { createMask } from "./mask.ts";
 import { runInSandbox } from "./sandbox/run.ts";
-import { suites } from "./scenario/suites.ts";
+import { suites as scenario } from "./scenario/suites.ts";
+import { selectSteps } from "./select-steps.ts";
 
 const repository = resolve(import.meta.dirname, "../..");
 
@@ -27,19 +30,26 @@ async function record(commit: string, directory: string): Promise<string[]> {
   mkdirSync(output);
   await checkOut(commit, checkout);
   const archive = join(output, "state.tar.gz");
+  const offered = await describeInterface(checkout);
+  const others = readReleases().filter(({ name }) => name !== commit);
+  const { suites, omitted } = selectSteps(scenario, offered, await describeInterface(repository), others);
+  for (const line of omitted) console.log(`Omitted ${line}`);
   // The second run shows which values are random.
   const first = await runInSandbox({ checkout, suites, archive });
   const second = await runInSandbox({ checkout, suites, archive, state: first.state });
   const mask = createMask(Object.values(suites).flat(), first.state.savedAtMs);
+  const hasLocalPath = (text: string): boolean =>
+    [directory, repository, process.execPath].some((path) => text.includes(path));
   const errors: string[] = [];
+  if (hasLocalPath(gunzipSync(readFileSync(archive)).toString("latin1")))
+    errors.push("The stored state contains a path of this machine.");
   for (const [name, steps] of Object.entries(suites)) {
     const lines = steps.map((step, index) => {
       const [one = null, two = null] = [first, second].map(({ results }) => results[name]?.[index]);
       try {
         for (const result of [one, two]) checkIntent(step, result);
         const line = JSON.stringify({ step, expected: mask(step, one, two) });
-        if (line.includes(directory) || line.includes(repository))
-          throw new Error("contains a path of this machine");
+        if (hasLocalPath(line)) throw new Error("contains a path of this machine");
         return `${line}\n`;
       } catch (error) {
         errors.push(`${name}: ${describeStep(step)}\n  ${String(error)}`);
@@ -49,7 +59,7 @@ async function record(commit: string, directory: string): Promise<string[]> {
     writeFileSync(join(output, `${name}.jsonl`), lines.join(""));
   }
   writeFileSync(join(output, "state.json"), `${JSON.stringify(first.state, undefined, 2)}\n`);
-  writeFileSync(join(output, "interface.json"), `${JSON.stringify(first.interface, undefined, 2)}\n`);
+  writeFileSync(join(output, "interface.json"), `${JSON.stringify(offered, undefined, 2)}\n`);
   if (errors.length > 0) return errors;
   const target = join(releasesDirectory, commit);
   rmSync(target, { recursive: true, force: true });

@@ -1,38 +1,34 @@
-/** The first process of the sandbox: sets up the network, runs the steps of a job and writes the outcome. */
+/** Runs inside the sandbox: sets up the network, runs the steps of a job and writes the outcome. */
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { dirname } from "node:path";
-import { createInterface } from "node:readline";
-import { setTimeout as delay } from "node:timers/promises";
-import { parse } from "yaml";
-import { listCommands, listConfigurationKeys } from "../describe-interface.ts";
-import { type Action, type Interface, isObject, type Json, setupSuite, type Step } from "../fixtures.ts";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { isObject, type Json, setupSuite, type Step } from "../fixtures.ts";
+import { mountAccounts, resetAccounts } from "./accounts.ts";
+import { perform, type Session } from "./actions.ts";
+import { stopBmc } from "./bmc.ts";
 import { clockStartingAt, realNow } from "./clock.ts";
-import { exchange } from "./dhcp.ts";
-import { boot, readResponse, sendAsNode, sendToSocket } from "./http.ts";
-import { configFile, headAddress, relayAddress, root } from "./layout.ts";
-import { effectsOf, normalize, observeOutput, readInventory } from "./observe.ts";
-import { runCli, runProgram, startHead, stopHead } from "./programs.ts";
+import { checkout, configFile, headAddress, relayAddress, root } from "./layout.ts";
+import { effectsOf, normalize, readInventory } from "./observe.ts";
+import { killLeftovers, startBackend, stopHead } from "./programs.ts";
 import type { Job, Outcome } from "./run.ts";
 
-if (process.pid !== 1) throw new Error("the driver must be started by runInSandbox");
+if (process.pid !== 2) throw new Error("the driver must be started by runInSandbox");
 
 const [jobFile = "", outcomeFile = ""] = process.argv.slice(2);
 const job = JSON.parse(readFileSync(jobFile, "utf8")) as Job;
-const { checkout } = job;
 const routesFile = "/run/routes";
-let variables: Record<string, string> = {};
 
 /** The driver's namespace plays the nodes and the relay. A veth pair connects it to the head's namespace. */
 function createSandbox(): void {
   const script = `
     mount -t tmpfs -o mode=755,size=20g none /run
     mount -t sysfs none /sys
-    mkdir -p ${root}/state /run/tmp
+    mkdir -p ${root}/state /run/tmp ${checkout}
+    mount --rbind "$1" ${checkout}
+    touch ${routesFile}
     echo head >/proc/sys/kernel/hostname
     ip netns add head
     ip link add eth0 type veth peer name eth0 netns head
-    for host in 2 11 12 13 200; do ip address add 10.77.0.$host/24 dev eth0; done
+    for host in 2 11 12 13 16 18 200; do ip address add 10.77.0.$host/24 dev eth0; done
     ip address add ${relayAddress}/24 dev eth0
     ip link set lo up
     ip link set eth0 up
@@ -43,7 +39,9 @@ function createSandbox(): void {
     ip -n head link set lo up
     ip -n head link set eth0 up
     ip -n head route add 10.77.2.0/24 via 10.77.0.2`;
-  execFileSync("sh", ["-ec", script]);
+  execFileSync("sh", ["-ec", script, "sh", job.checkout]);
+  mountAccounts();
+  startBackend();
   process.chdir(root);
   Object.assign(process.env, {
     TMPDIR: "/run/tmp",
@@ -60,89 +58,18 @@ function clearFiles(): void {
   }
 }
 
-/** The last accepted report from each address. */
-const lastReports = new Map<string, Action & { kind: "node" }>();
-
-/** Announces the shutdown of a running node, as its agent does before a reboot. The slow clock would never time it out. */
-async function shutDown(from: string): Promise<void> {
-  const report = lastReports.get(from);
-  if (report === undefined) return;
-  lastReports.delete(from);
-  const path = report.path.replace(/report$/, "phase");
-  await readResponse(await sendAsNode({ ...report, path, body: { phase: "stopping" } }));
-}
-
-async function perform(action: Action): Promise<Record<string, Json>> {
-  switch (action.kind) {
-    case "cli":
-      return observeOutput(await runCli(checkout, action.argv), action.argv);
-    case "exec": {
-      const output = await runProgram(checkout, action);
-      return { ...observeOutput(output, action.argv), ...(action.output ? { stdout: output.stdout } : {}) };
-    }
-    case "api":
-      return readResponse(await sendToSocket(action.method, action.path, action.body));
-    case "stream": {
-      const response = await sendToSocket("GET", action.path);
-      await perform(action.trigger);
-      for await (const line of createInterface({ input: response })) {
-        if (!line.startsWith("data:")) continue;
-        const type = response.headers["content-type"]?.split(";")[0] ?? "";
-        response.on("error", () => undefined).destroy();
-        return { status: response.statusCode ?? 0, type, json: JSON.parse(line.slice(5)) as Json };
-      }
-      throw new Error("the stream ended without an event");
-    }
-    case "node": {
-      const response = await sendAsNode(action);
-      if (action.path.endsWith("/report") && response.statusCode === 204)
-        lastReports.set(action.from, action);
-      return readResponse(response);
-    }
-    case "boot": {
-      await shutDown(action.from);
-      const result = await boot(action.from, action.mac);
-      const read = (name: string): unknown =>
-        JSON.parse(result.files.find(({ path }) => path.endsWith(`etc/provision/${name}`))?.text ?? "{}");
-      variables[`${action.name}.token`] = (read("agent.json") as { token: string }).token;
-      variables[`${action.name}.wipe`] = (read("storage.json") as { wipe?: { id: string } }).wipe?.id ?? "";
-      return result;
-    }
-    case "dhcp":
-      return { reply: await exchange(action) };
-    case "write":
-      for (const [file, text] of Object.entries(action.files)) {
-        mkdirSync(dirname(file), { recursive: true });
-        writeFileSync(file, text);
-      }
-      return {};
-    case "read":
-      return {
-        mode: (statSync(action.file).mode & 0o777).toString(8),
-        yaml: parse(readFileSync(action.file, "utf8")) as Json,
-      };
-    case "wait":
-      for (let attempt = 0; attempt < 600 && !existsSync(action.file); attempt += 1) await delay(100);
-      return { exists: existsSync(action.file) };
-    case "start":
-      await startHead(checkout, action.argv);
-      return {};
-    case "stop":
-      return { exit: await stopHead() };
-  }
-}
-
-async function runStep(template: Step): Promise<Json> {
+async function runStep(template: Step, session: Session): Promise<Json> {
+  const { variables } = session;
   const text = JSON.stringify(template);
   const step = JSON.parse(
     text.replaceAll(/{{([\w.]+)}}/g, (all, name: string) => variables[name] ?? all),
   ) as Step;
   try {
     const before = step.effects ? await readInventory() : undefined;
-    const result = await perform(step);
+    const result = await perform(step, session);
     if (before !== undefined) result["effects"] = effectsOf(before, await readInventory());
     for (const [name, field] of Object.entries(step.save ?? {})) {
-      variables[name] = (result["json"] as Record<string, string>)[field] ?? "";
+      variables[name] = String((result["json"] as Record<string, string | number>)[field] ?? "");
     }
     return normalize(result);
   } catch (error) {
@@ -150,45 +77,38 @@ async function runStep(template: Step): Promise<Json> {
   }
 }
 
-async function listInterface(): Promise<Interface> {
-  const tools: Interface["tools"] = {};
-  for (const tool of ["mon", "mexec", "mps", "mkill"]) {
-    const { stdout } = await runProgram(checkout, { argv: [tool, "--help"] });
-    const columns = stdout.match(/^ {2,6}-\S+(?:,? -\S+)*/gm) ?? [];
-    tools[tool] = [...new Set(columns.flatMap((column) => column.match(/--?[a-z][\w-]*/gi) ?? []))];
-  }
-  return {
-    commands: await listCommands(checkout),
-    tools,
-    routes: [...new Set(readFileSync(routesFile, "utf8").trim().split("\n"))].sort(),
-    configurationKeys: await listConfigurationKeys(checkout, parse(readFileSync(configFile, "utf8")) as Json),
-  };
-}
-
 createSandbox();
-const outcome: Outcome = { results: {}, state: job.state ?? { savedAtMs: realNow(), variables: {} } };
-if (job.state === undefined)
-  Object.assign(process.env, { COMPAT_CHECKOUT: checkout, COMPAT_ROUTES: routesFile });
+const outcome: Outcome = {
+  results: {},
+  routes: [],
+  state: job.state ?? { savedAtMs: realNow(), variables: {} },
+};
+if (job.state === undefined) process.env["COMPAT_ROUTES"] = routesFile;
 
 for (const [name, steps] of Object.entries(job.suites)) {
   clearFiles();
-  lastReports.clear();
+  resetAccounts();
   const isSetup = name === setupSuite;
   if (!isSetup) execFileSync("tar", ["-xzf", job.archive]);
-  variables = isSetup ? {} : { ...outcome.state.variables };
+  const session: Session = {
+    variables: isSetup ? {} : { ...outcome.state.variables },
+    lastReports: new Map(),
+  };
   process.env["COMPAT_CLOCK"] = clockStartingAt(outcome.state.savedAtMs + 1000);
   const results: Json[] = [];
   for (const step of steps) {
-    const result = await runStep(step);
+    const result = await runStep(step, session);
     results.push(result);
     // Without a head, each remaining step would only wait for its timeout.
     if (step.kind === "start" && isObject(result) && "error" in result) break;
   }
   outcome.results[name] = results;
   await stopHead();
+  await killLeftovers();
+  stopBmc();
   if (isSetup && job.state === undefined) {
-    outcome.state = { savedAtMs: Date.now(), variables };
-    outcome.interface = await listInterface();
+    outcome.state = { savedAtMs: Date.now(), variables: session.variables };
+    outcome.routes = [...new Set(readFileSync(routesFile, "utf8").trim().split("\n"))].sort();
     execFileSync("tar", [
       "-czf",
       job.archive,

@@ -1,10 +1,12 @@
-/** Clients for the admin socket and for the routes that nodes use. */
+/** Clients for the admin socket, the TCP listener and for the routes that nodes use. */
 import { once } from "node:events";
-import { type IncomingMessage, request, type RequestOptions } from "node:http";
+import { type IncomingMessage, request } from "node:http";
+import { type RequestOptions, request as secureRequest } from "node:https";
 import { buffer } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
 import type { Json } from "../fixtures.ts";
-import { headAddress, httpPort, socket } from "./layout.ts";
+import { apiPort, headAddress, httpPort, socket } from "./layout.ts";
+import { parseMetrics } from "./metrics.ts";
 
 async function send(options: RequestOptions, headers: Record<string, string>, body?: Json) {
   // A string is sent as it is, which allows malformed JSON.
@@ -14,14 +16,38 @@ async function send(options: RequestOptions, headers: Record<string, string>, bo
       ? {}
       : { "content-type": "application/json", "content-length": Buffer.byteLength(text) };
   const signal = AbortSignal.timeout(60_000);
-  const outgoing = request({ ...options, agent: false, signal, headers: { ...headers, ...content } });
+  const open = options.protocol === "https:" ? secureRequest : request;
+  const outgoing = open({ ...options, agent: false, signal, headers: { ...content, ...headers } });
   outgoing.end(text);
   return ((await once(outgoing, "response")) as [IncomingMessage])[0];
 }
 
-export function sendToSocket(method: string, path: string, body?: Json): Promise<IncomingMessage> {
+export function sendToSocket(
+  method: string,
+  path: string,
+  body?: Json,
+  headers: Record<string, string> = {},
+): Promise<IncomingMessage> {
   const author = { "x-provision-user": "alice", "x-provision-command": "script" };
-  return send({ socketPath: socket, method, path }, author, body);
+  return send({ socketPath: socket, method, path }, { ...author, ...headers }, body);
+}
+
+/** The steps that use `--remote` verify the listener's certificate, so this client does not. */
+export function sendToListener(
+  method: string,
+  path: string,
+  headers: Record<string, string>,
+  body?: Json,
+): Promise<IncomingMessage> {
+  const listener = { protocol: "https:", host: headAddress, port: apiPort, rejectUnauthorized: false };
+  return send({ ...listener, method, path }, headers, body);
+}
+
+export async function requestPage(path: string, token: string): Promise<IncomingMessage> {
+  const form = { "content-type": "application/x-www-form-urlencoded" };
+  const login = await sendToListener("POST", "/login", form, new URLSearchParams({ token }).toString());
+  const cookies = login.resume().headers["set-cookie"] ?? [];
+  return sendToListener("GET", path, { cookie: cookies.map((cookie) => cookie.split(";")[0]).join("; ") });
 }
 
 export function sendAsNode(sent: {
@@ -40,11 +66,13 @@ export function sendAsNode(sent: {
 export async function readResponse(response: IncomingMessage): Promise<Record<string, Json>> {
   const text = (await buffer(response)).toString();
   const headers = Object.entries(response.headers).filter(([name]) => name.startsWith("provision-"));
-  const isJson = response.headers["content-type"]?.includes("json") === true;
+  const type = response.headers["content-type"] ?? "";
   return {
     status: response.statusCode ?? 0,
     ...(headers.length === 0 ? {} : { headers: Object.fromEntries(headers) as Json }),
-    ...(isJson ? { json: JSON.parse(text) as Json } : {}),
+    ...(type.startsWith("application/problem+json") ? { isProblem: true } : {}),
+    ...(type.includes("json") ? { json: JSON.parse(text) as Json } : {}),
+    ...(type.includes("version=0.0.4") ? { metrics: parseMetrics(text) } : {}),
   };
 }
 

@@ -37,7 +37,12 @@ function errorPlaces(stderr: string): string[] {
 }
 
 /** Lists that may gain entries, and the field that identifies an entry. */
-const keyedLists: Record<string, string> = { parts: "name", files: "path", options: "name" };
+const keyedLists: Record<string, string> = {
+  parts: "name",
+  files: "path",
+  options: "name",
+  "system changes": "name",
+};
 
 /** Indexes extensible lists, sorts errors, and parses cluster files and node files. */
 export function normalize(value: Json, key = ""): Json {
@@ -53,7 +58,10 @@ export function normalize(value: Json, key = ""): Json {
     return items;
   }
   if (!isObject(value)) return value;
+  if ("openapi" in value) return operationsOf(value);
   const entries = Object.entries(value).map(([name, item]): [string, Json] => {
+    // An installation may gain files.
+    if (name === "changes" && "root" in value) return ["system changes", normalize(item, "system changes")];
     if (typeof item !== "string") return [name, normalize(item, name)];
     if (name === "text" && "path" in value) return ["content", fileContent(value["path"] as string, item)];
     if (name === "text" && /^version: \d+$/m.test(item)) return ["text as YAML", parse(item) as Json];
@@ -64,11 +72,23 @@ export function normalize(value: Json, key = ""): Json {
   return Object.fromEntries(entries);
 }
 
+/** Reduces an OpenAPI document to the operation IDs, from which generated clients name their methods. */
+function operationsOf(document: Record<string, Json>): Json {
+  const paths = document["paths"] as Record<string, Record<string, { operationId: string }>>;
+  return Object.fromEntries(
+    Object.entries(paths).flatMap(([path, methods]) =>
+      Object.entries(methods).map(([method, { operationId }]) => [`${method} ${path}`, operationId]),
+    ),
+  );
+}
+
 /** Only files that hold stored values, or that the programs of an older image read, are compared. */
 function fileContent(path: string, text: string): Json {
+  if (path.endsWith("etc/provision/updates.json")) return normalize(JSON.parse(text) as Json);
   if (/etc\/provision\/\w+\.json$/.test(path)) return JSON.parse(text) as Json;
-  if (/\/(?:token|key|motd|ssh_host_\w+_key)$/.test(path)) return text.split("\n");
-  if (!/\/(?:hostname|machine-id|authorized_keys|boot\.env|owners|network\/plan)$/.test(path)) return "any";
+  if (/\/(?:token|key|munge\.key|binary|motd|ssh_host_\w+_key)$/.test(path)) return text.split("\n");
+  if (!/\/(?:hostname|machine-id|authorized_keys|(?:boot|logs)\.env|owners|network\/plan)$/.test(path))
+    return "any";
   return text.split("\n").filter((line) => line !== "" && !line.startsWith("#"));
 }
 

@@ -4,13 +4,14 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { readResponse, sendToSocket } from "./http.ts";
+import { backendPort, checkout } from "./layout.ts";
 
 export type Output = { exit: number; stdout: string; stderr: string };
 
 let runs = 0;
 
 /** Evaluates the CLI's entry point again in this process. Its imports stay loaded, so a run takes milliseconds. */
-export async function runCli(checkout: string, argv: readonly string[]): Promise<Output> {
+export async function runCli(argv: readonly string[], env: Record<string, string> = {}): Promise<Output> {
   const main = join(checkout, "server/cli/main.ts");
   const captured = { stdout: "", stderr: "" };
   const names = ["stdout", "stderr"] as const;
@@ -22,6 +23,7 @@ export async function runCli(checkout: string, argv: readonly string[]): Promise
   }
   process.setMaxListeners(0);
   process.argv = [process.execPath, main, ...argv];
+  Object.assign(process.env, env);
   try {
     runs += 1;
     const timeout = delay(60_000, "timeout", { ref: false });
@@ -30,23 +32,25 @@ export async function runCli(checkout: string, argv: readonly string[]): Promise
     return { exit: Number(process.exitCode ?? 0), ...captured };
   } finally {
     process.exitCode = 0;
+    for (const name of Object.keys(env)) Reflect.deleteProperty(process.env, name);
     for (const name of names) Reflect.deleteProperty(process[name], "write");
   }
 }
 
-function onHead(
-  checkout: string,
-  [program = "", ...argv]: readonly string[],
-  wrapper: string[] = [],
-): string[] {
+function onHead([program = "", ...argv]: readonly string[], wrapper: string[] = []): string[] {
   return ["netns", "exec", "head", ...wrapper, join(checkout, "scripts", program), ...argv];
 }
 
-export async function runProgram(
-  checkout: string,
-  { argv, input = "", until }: { argv: readonly string[]; input?: string; until?: "line" },
-): Promise<Output> {
-  const child = execa("ip", onHead(checkout, argv), {
+export async function runProgram({
+  argv,
+  input = "",
+  until,
+}: {
+  argv: readonly string[];
+  input?: string;
+  until?: "line";
+}): Promise<Output> {
+  const child = execa("ip", onHead(argv), {
     input,
     reject: false,
     stripFinalNewline: false,
@@ -60,13 +64,13 @@ export async function runProgram(
 let head: (Promise<{ exitCode?: number }> & { kill: (signal: "SIGTERM") => boolean }) | undefined;
 
 /** Starts the head and waits until all its services have started. */
-export async function startHead(checkout: string, argv: readonly string[]): Promise<void> {
+export async function startHead(argv: readonly string[]): Promise<void> {
   const imports = ["clock.ts", "trace-routes.ts"].map(
     (file) => `--import=${import.meta.resolve(`./${file}`)}`,
   );
   // The agent needs cgroup v2, which `ip netns exec` unmounts. Only the sandbox's own cgroup is visible.
   const wrapper = ["sh", "-c", 'mount -t cgroup2 none /sys/fs/cgroup && exec "$@"', "sh"];
-  const child = execa("ip", onHead(checkout, ["provision", ...argv], wrapper), {
+  const child = execa("ip", onHead(["provision", ...argv], wrapper), {
     reject: false,
     all: true,
     forceKillAfterDelay: 60_000,
@@ -84,12 +88,23 @@ export async function startHead(checkout: string, argv: readonly string[]): Prom
   throw new Error("the head did not start");
 }
 
+type Part = { name: string; state: string };
+
 async function isReady(): Promise<boolean> {
   const response = await sendToSocket("GET", "/api/status").then(readResponse, () => undefined);
-  const status = response?.["json"] as { running?: boolean; parts: { state: string }[] } | undefined;
-  return (
-    status?.running === true && status.parts.every(({ state }) => state !== "starting" && state !== "stopped")
-  );
+  const status = response?.["json"] as { running?: boolean; parts: Part[] } | undefined;
+  return status?.running === true && status.parts.every(hasStarted);
+}
+
+/** The front end reports a failure until HAProxy knows a backend. */
+function hasStarted({ name, state }: Part): boolean {
+  return name === "frontend" ? state === "running" : state !== "starting" && state !== "stopped";
+}
+
+/** Serves the stored HTTP service. It is a process of its own, because commands block the driver's event loop. */
+export function startBackend(): void {
+  const script = `http.createServer((request, response) => response.end()).listen(${backendPort})`;
+  void execa(process.execPath, ["--eval", script], { stdio: "ignore", reject: false });
 }
 
 /** Stops the head, if it is running, and returns its exit status. */
@@ -98,4 +113,11 @@ export async function stopHead(): Promise<number> {
   const result = await head;
   head = undefined;
   return result?.exitCode ?? -1;
+}
+
+/** Kills the programs that outlive a head, such as HAProxy, so that the next suite starts without them. */
+export async function killLeftovers(): Promise<void> {
+  const { stdout } = await execa`ip netns pids head`;
+  const pids = stdout.split("\n").filter((pid) => pid !== "");
+  if (pids.length > 0) await execa({ reject: false })`sh -c ${'kill -KILL "$@"'} sh ${pids}`;
 }

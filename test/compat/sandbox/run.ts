@@ -3,7 +3,7 @@ import { execa } from "execa";
 import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
-import type { Interface, Json, SavedState, Step } from "../fixtures.ts";
+import type { Json, SavedState, Step } from "../fixtures.ts";
 
 export type Job = {
   checkout: string;
@@ -17,8 +17,8 @@ export type Job = {
 export type Outcome = {
   results: Record<string, Json[]>;
   state: SavedState;
-  /** Present when recording. */
-  interface?: Interface;
+  /** The routes that the head registered. Empty unless recording. */
+  routes: string[];
 };
 
 /**
@@ -43,8 +43,10 @@ export async function runInSandbox(job: Job): Promise<Outcome> {
       "--mount-proc",
     ];
     const driver = [process.execPath, join(import.meta.dirname, "driver.ts"), jobFile, outcomeFile];
+    // As process 1, the shell reaps the programs that outlive a head. Node would leave them as zombies.
+    const init = ["sh", "-c", '"$@" & wait $!', "sh"];
     const enterCgroup = ["-c", 'echo $$ >"$0/cgroup.procs" && exec "$@"', cgroup];
-    await execa("sh", [...enterCgroup, "unshare", ...namespaces, ...driver], {
+    await execa("sh", [...enterCgroup, "unshare", ...namespaces, ...init, ...driver], {
       stdin: "ignore",
       timeout: 600_000,
       killSignal: "SIGKILL",

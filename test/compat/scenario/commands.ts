@@ -7,6 +7,7 @@ import {
   configuration,
   credential,
   disableAgent,
+  disableSlurm,
   shortReport,
   versions,
 } from "./setup.ts";
@@ -262,6 +263,7 @@ const cluster: Step[] = [
 
 export const commands: Step[] = [
   ...withoutHead,
+  disableSlurm,
   disableAgent,
   start(),
   ...reading,
@@ -270,7 +272,7 @@ export const commands: Step[] = [
   ...cluster,
   stop,
 
-  start("serve --proxy"),
+  start("serve --proxy --interface-timeout 60"),
   shapeOnly(cli("status --json")),
   stop,
 ];

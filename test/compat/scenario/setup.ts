@@ -1,13 +1,14 @@
 /** Creates the state that is archived: every kind of stored value, written by the release itself. */
-import { createHash } from "node:crypto";
+import { createHash, createPublicKey } from "node:crypto";
 import type { Json, Step } from "../fixtures.ts";
 import { httpPort, root, socket } from "../sandbox/layout.ts";
+import { featureFiles, featureKeys, installFeatures, storeFeatures, testPem } from "./setup-features.ts";
 import { boot, change, cli, node, start, stop, write } from "./steps.ts";
 
 export const authorizedKey =
   "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHRlc3Qta2V5LXRlc3Qta2V5LXRlc3Qta2V5LTAw admin@test";
 
-/** Has every key; coverage.test.ts checks that. */
+/** Leaves the optional features off. Many recorded steps contain this text, so add new keys to `fullConfiguration`. */
 export const configuration = `interface: eth0
 address: 10.77.0.1
 subnet: 10.77.0.0/24
@@ -50,8 +51,14 @@ cluster: { users: 2000-3000, rootJobs: true, agent: true }
 ports: { dhcp: 67, bootServer: 4012, tftp: 6969, http: ${httpPort}, nfs: 2050 }
 `;
 
+/** The configuration of the stored state. */
+export const fullConfiguration = `${configuration}${featureKeys}`;
+
 /** Saves the agent's start in suites that do not use it. */
 export const disableAgent = write({ "provision.yaml": configuration.replace("agent: true", "agent: false") });
+
+/** The stored set-up of Slurm has no controller, which makes `status` and `doctor` fail. */
+export const disableSlurm = cli("slurm disable --discard-jobs --keep-packages --root system");
 
 /** Uses every template variable. */
 const template = `node {{node.name}} {{node.ip}} {{#each node.macs}}{{this}} {{/each}}{{#each node.groups}}{{this}} {{/each}}
@@ -61,7 +68,7 @@ shared {{shared.source}} {{shared.target}} {{shared.options}}
 settings {{settings.root}} {{settings.bonds.bond0.mode}}
 machine {{node.machineId}}
 {{#each nodes}}
-peer {{name}} {{ip}} {{hostKey}}
+peer {{name}} {{ip}} {{hostKey}} {{#each addresses}}{{name}}={{ip}} {{/each}}
 {{/each}}
 `;
 
@@ -73,7 +80,7 @@ export const versions = [
 ] as const;
 
 /** Building an image takes minutes and a mirror, so these are stand-ins with a complete manifest. */
-function imageFiles(name: string, version: string, index: number): [string, string][] {
+function imageFiles(name: string, version: string, index: number, more: object = {}): [string, string][] {
   const manifest = {
     name,
     version,
@@ -88,18 +95,32 @@ function imageFiles(name: string, version: string, index: number): [string, stri
     bytes: 1000 + index,
     node: { sha256: "2".repeat(64), version: "v26.0.0" },
     packages: { bash: "5.2.37-2" },
+    ...more,
   };
   const files = {
     "manifest.json": JSON.stringify(manifest),
     vmlinuz: `kernel ${version}`,
     "initrd.img": `initrd ${version}`,
-    "rootfs/usr/placeholder": "",
+    // A derived image needs these programs in its base.
+    "rootfs/usr/bin/apt-get": "",
+    "rootfs/usr/bin/dracut": "",
     ...(index === 0 ? {} : { "rootfs.squashfs": "squashfs" }),
   };
   return Object.entries(files).map(([file, text]) => [`images/${name}/${version}/${file}`, text]);
 }
 
-/** Has every setting. */
+const slurmPackages = ["munge", "slurm-client", "slurmctld", "slurmd"];
+
+const slurmPrograms = ["sbin/munged", "bin/scontrol", "sbin/slurmctld", "sbin/slurmd"];
+
+/** The manifest fields of an image that was derived from `base`. */
+const derivedImage = {
+  formatVersion: 1,
+  additions: { from: "base", packages: slurmPackages },
+  packages: Object.fromEntries(slurmPackages.map((name) => [name, "24.11.5-4"])),
+};
+
+/** Has every setting that `featureClusterFile` lacks. */
 export const clusterFile = `version: 1
 groups:
   rack:
@@ -177,12 +198,7 @@ export const digestOf = (text: string): Json => ({
   credentialDigest: createHash("sha256").update(text).digest("hex"),
 });
 
-/** The public half of a discarded P-256 key. */
-export const publicKey = `-----BEGIN PUBLIC KEY-----
-MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE9C8FG1Sv1igCYqE1qM+KRkf2FT/2
-qaFPiLtScuLtGcvot3tffFfLAHq6mPCe+A+9ytAQfsHgXzJCkvE916Cexg==
------END PUBLIC KEY-----
-`;
+export const publicKey = createPublicKey(testPem).export({ type: "spki", format: "pem" }).toString();
 
 export const shortReport = {
   uptimeSeconds: 120,
@@ -278,7 +294,7 @@ export function bringUp(id: number, secret = credential(id)): Step[] {
 
 export const setup: Step[] = [
   write({
-    "provision.yaml": configuration,
+    "provision.yaml": fullConfiguration,
     "cluster.yaml": clusterFile,
     "templates/motd.hbs": template,
     "loaders/undionly.kpxe": "BIOS loader",
@@ -287,6 +303,9 @@ export const setup: Step[] = [
     "shared/placeholder": "",
     "key.txt": "first secret\n",
     ...Object.fromEntries(versions.flatMap((version, index) => imageFiles("base", version, index))),
+    ...Object.fromEntries(imageFiles("work", versions[1], 1, derivedImage)),
+    ...Object.fromEntries(slurmPrograms.map((path) => [`images/work/${versions[1]}/rootfs/usr/${path}`, ""])),
+    ...featureFiles,
   }),
   // The tag history: current is 0, 1, 2, then back to 1; canary is 2; old was removed.
   ...versions.slice(0, 3).map((version) => cli(`promote-image base@${version} --json`)),
@@ -295,6 +314,7 @@ export const setup: Step[] = [
   cli(`promote-image base@${versions[2]} --tag canary --json`),
   cli(`promote-image base@${versions[0]} --tag old --json`),
   cli("remove-image base:old --json"),
+  cli(`promote-image work@${versions[1]} --json`),
 
   // The history: changes 1 to 8.
   change(cli("apply cluster.yaml --yes --json")),
@@ -345,5 +365,9 @@ export const setup: Step[] = [
   cli("reboot n001 --no-wait --json"),
   cli("drain n002 --now --no-wait --json"),
   cli("block n003 --json"),
+
+  ...storeFeatures,
+  ...bringUp(6),
   stop,
+  ...installFeatures,
 ];

@@ -81,6 +81,7 @@ export const storedState: Step[] = [
   cli(`promote-image base@${versions[1]} --json`),
 
   // The removed node returns with its host key, machine ID and secret.
+  node(6, "POST /phase", credential(6), { phase: "stopping" }),
   change(cli("rollback 4 --yes --json")),
   cli("export --secrets --json"),
   change(cli("rollback 0 --yes --force --json")),

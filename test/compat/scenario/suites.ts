@@ -1,5 +1,8 @@
 /** The steps that the recorder runs against a release. Tests replay the recordings, not these lists. */
 import { setupSuite, type Step } from "../fixtures.ts";
+import { versionedApi } from "./api.ts";
+import { features, offline } from "./features.ts";
+import { storedBackup, storedFeatures } from "./stored-features.ts";
 import { commands } from "./commands.ts";
 import { socket } from "./socket.ts";
 import { tools } from "./tools.ts";
@@ -10,9 +13,14 @@ import { storedState } from "./stored-state.ts";
 export const suites: Record<string, Step[]> = {
   [setupSuite]: setup,
   "stored-state": storedState,
+  "stored-features": storedFeatures,
+  "stored-backup": storedBackup,
   "inventory-cli": inventoryByCli,
   "inventory-socket": inventoryBySocket,
   commands,
   socket,
   tools,
+  api: versionedApi,
+  features,
+  offline,
 };

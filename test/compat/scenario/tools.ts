@@ -1,7 +1,7 @@
 /** mexec, mps, mkill, mpmake and mon against the head's own agent, and the commands that inspect the machine. */
 import type { Step } from "../fixtures.ts";
 import { root } from "../sandbox/layout.ts";
-import { configuration } from "./setup.ts";
+import { configuration, disableSlurm } from "./setup.ts";
 import { cli, exec, fails, read, shapeOnly, start, write } from "./steps.ts";
 
 const text = { output: "text" } as const;
@@ -32,6 +32,7 @@ const member = (id: number) => ({
 const sample = { atMs: Date.UTC(2026, 0, 1), own: "n001", members: [member(1), member(2)] };
 
 export const tools: Step[] = [
+  disableSlurm,
   start(),
   // The agent opens its socket some time after the head reports it as running.
   { kind: "wait", file: "run/agent.sock" },
@@ -53,6 +54,10 @@ export const tools: Step[] = [
   exec("mexec --all -n head true"),
   exec("mexec --why"),
   exec("mexec --architecture any -n head true"),
+  fails(exec("mexec --migratable -n missing true")),
+  fails(exec("mexec --migrate --dry-run --json head:m000000 n001")),
+  fails(exec("provision migrate head:m000000 n001 --dry-run --json")),
+  fails(exec("provision migrate nonsense")),
   fails(exec("mexec -n head sh -c 'exit 7'")),
   fails(exec("mexec -n head no-such-program")),
   fails(exec("mexec -n missing true")),
@@ -87,7 +92,7 @@ export const tools: Step[] = [
 
   // Last, so that the agent has sampled its own load.
   shapeOnly(exec(`mon --once --json --interval 0.5 --socket ${root}/run/agent.sock`)),
-  exec("mon --once -l -m -u -s -d -t -w -v -V -a +1"),
+  exec("mon --once -l -m -u -s -d -t -w -v -V -r -a +1"),
   exec("provision mon --once"),
   exec("mon --completion"),
   fails(exec("mon --once --from missing.jsonl")),
