@@ -1,4 +1,4 @@
-import { type Command, Option } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { addGeneralOptions } from "./general-options.ts";
 import { isLocalCommand, localCommandError } from "./head-choice.ts";
 import { Run, type SharedOptions, type CliContext } from "./run.ts";
@@ -84,4 +84,13 @@ export function collectList(value: string, before: readonly string[] | undefined
 /** Parses a repeatable option whose value may contain commas. */
 export function collect(value: string, before: readonly string[] | undefined): readonly string[] {
   return [...(before ?? []), value];
+}
+
+/** Returns a parser for an option whose value is a whole number in a range. */
+export function wholeNumber(least: number, most: number): (value: string) => number {
+  return (value) => {
+    const number = Number(value);
+    if (/^\d+$/.test(value) && number >= least && number <= most) return number;
+    throw new InvalidArgumentError(`Expected a whole number from ${least} to ${most}.`);
+  };
 }

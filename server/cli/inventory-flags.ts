@@ -17,7 +17,7 @@ import {
 // Converts the flags of the node and group commands to requests, and the errors of those requests back to flags. The
 // unversioned routes, whose requests and errors are in terms of flags, import this file too.
 
-/** Calls a service, directly or through the API. */
+/** Calls a use case, directly or through the API. */
 type Send<Request> = (request: Request) => Promise<ChangeResult>;
 
 export function addNodesFromFlags(flags: AddNodesText, send: Send<AddNodesRequest>): Promise<ChangeResponse> {
@@ -35,7 +35,7 @@ export function saveGroupFromFlags(flags: GroupText, send: Send<GroupRequest>): 
   return submit((report) => parseGroup(flags, report), send, rejection.group(flags.name));
 }
 
-/** Converts the outcome of a node or group service to the response and errors that the commands print. */
+/** Converts the outcome of a node or group use case to the response and errors that the commands print. */
 export async function flagResponse(result: Promise<ChangeResult>): Promise<ChangeResponse> {
   const { dryRun, changed, unchanged, failed, lines } = await mapErrors(result, flagErrors);
   return {
@@ -161,7 +161,7 @@ function flagError(error: ValidationError): { error: ValidationError; rank: numb
   return { error: { path: [place], message: inTextNotation(error) }, rank: fieldOrder.indexOf(field) };
 }
 
-/** Names the flag in advice that the services give in general terms. */
+/** Names the flag in advice that the use cases give in general terms. */
 function flagMessage(error: Pick<ValidationError, "message" | "reason">): string {
   const reason = inventoryReason(error);
   if (reason?.code === "node-is-up") return "is up: shut it down first, or use --force";

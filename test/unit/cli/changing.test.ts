@@ -268,6 +268,9 @@ describe("commands that change something", { concurrency: 2 }, () => {
     assert.deepEqual(head.requests, []);
   });
 
+  it("remove-image with an empty argument is a usage error", () =>
+    assert.rejects(provisionInProcess(["remove-image", ""]), { code: "invalid" }));
+
   it("--from-discovered rejects a range as its value", async () => {
     const { status, stderr } = await provision(["add-node", "--from-discovered", "n1"]);
     assert.match(stderr, /Expected MAC addresses\. Put the node names before this option/);

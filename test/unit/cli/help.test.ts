@@ -177,7 +177,7 @@ describe("wrong usage", { concurrency: 2 }, () => {
         /^provision: too many arguments.*\ntry: put the node range in single quotes, or see provision help list-nodes\n$/,
     },
     { words: ["list-nodes", "--color", "pink"], stderr: /Expected one of: auto, always, never\./ },
-    { words: ["events", "--limit", "-3"], stderr: /Expected a number from 0 to 100000\./ },
+    { words: ["events", "--limit", "-3"], stderr: /Expected a whole number from 0 to 100000\./ },
     { words: ["build-image", "debian-13", "--architecture", "vax"], stderr: /Expected amd64 or arm64\./ },
     { words: ["completion", "fish"], stderr: /^provision: unsupported shell "fish"/ },
   ];

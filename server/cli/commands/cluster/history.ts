@@ -1,9 +1,9 @@
-import { type Command, InvalidArgumentError } from "commander";
+import type { Command } from "commander";
 import { escapeControls } from "../../../../common/escape-controls.ts";
 import { AppError } from "../../../lib/errors.ts";
 import type { ActionResponse, HistoryEntryResponse } from "../../../model/responses/changes.ts";
 import type { HeadClient } from "../../client.ts";
-import { act, type CommandText, define } from "../../define.ts";
+import { act, type CommandText, define, wholeNumber } from "../../define.ts";
 import { formatTime } from "../../../../common/time.ts";
 import type { CliContext } from "../../run.ts";
 import { type Column, renderTable } from "../../output/table.ts";
@@ -27,7 +27,7 @@ export function addHistory(program: Command, context: CliContext): void {
     .option(
       "--limit <changes>",
       "maximum number of changes, and of actions, to list (default: 20)",
-      atLeastOne,
+      wholeNumber(1, 99_999),
     );
   act<{ limit?: number }>(command, text, "reads", context, async (run, number?: string) => {
     const { terminal } = run;
@@ -90,9 +90,4 @@ function detail({ number, atMs, user, command, summary, lines }: HistoryEntryRes
     `change ${number}, ${formatTime(atMs)}, ${user}, ${command}: ${summary}`,
     ...lines.map((line) => `  ${line}`),
   ].map(escapeControls);
-}
-
-function atLeastOne(value: string): number {
-  if (/^[1-9]\d{0,4}$/.test(value)) return Number(value);
-  throw new InvalidArgumentError("Expected a number from 1 to 99999.");
 }

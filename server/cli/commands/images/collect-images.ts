@@ -1,5 +1,5 @@
-import { type Command, InvalidArgumentError } from "commander";
-import { act, type CommandText, define } from "../../define.ts";
+import type { Command } from "commander";
+import { act, type CommandText, define, wholeNumber } from "../../define.ts";
 import { reportImageChange } from "./image-changes.ts";
 import type { CliContext } from "../../run.ts";
 
@@ -19,16 +19,11 @@ export function addCollectImages(program: Command, context: CliContext): void {
     .option(
       "--keep <count>",
       "number of untagged versions to keep per image and architecture (default: 3)",
-      countOf,
+      wholeNumber(0, 9999),
     );
   act<{ keep?: number }>(command, text, "changes", context, async (run, name) => {
     const request = { name, keep: run.options.keep, dryRun: run.options.dryRun };
     const answer = await run.head((head) => head.call("POST /api/v1/images/collect", request));
     reportImageChange(run, "remove", answer);
   });
-}
-
-function countOf(value: string): number {
-  if (/^\d{1,4}$/.test(value)) return Number(value);
-  throw new InvalidArgumentError("Expected a whole number from 0 to 9999.");
 }

@@ -3,6 +3,7 @@ import { act, type CommandText, define } from "../../define.ts";
 import { architectureFlag, type ArchitectureOption } from "./architecture-flag.ts";
 import { reportImageChange } from "./image-changes.ts";
 import type { CliContext } from "../../run.ts";
+import { usageError } from "../../output/problem.ts";
 
 const text: CommandText = {
   summary: "remove an image version or a tag",
@@ -30,6 +31,7 @@ export function addRemoveImage(program: Command, context: CliContext): void {
       architectureFlag,
     );
   act<ArchitectureOption>(command, text, "changes", context, async (run, reference = "") => {
+    if (reference === "") throw usageError("image", "expected NAME@VERSION or NAME:TAG");
     const request = { reference, architecture: run.options.architecture, dryRun: run.options.dryRun };
     const answer = await run.head((head) => head.call("DELETE /api/v1/images/:reference", request));
     reportImageChange(run, "remove", answer);

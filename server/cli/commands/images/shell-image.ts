@@ -1,4 +1,3 @@
-import { createInterface } from "node:readline/promises";
 import type { Command } from "commander";
 import { AppError } from "../../../lib/errors.ts";
 import { imageNameOf } from "../../../model/image-reference.ts";
@@ -7,6 +6,7 @@ import { addNodeImageFlags, type NodeImageFlags, nodeImageSettings } from "./nod
 import { createVersion } from "./new-version.ts";
 import { usageError } from "../../output/problem.ts";
 import type { CliContext } from "../../run.ts";
+import { ask } from "../../prompt.ts";
 
 const text: CommandText = {
   summary: "modify a copy of an image in a shell and save it as a new version",
@@ -72,7 +72,12 @@ export function addShellImage(program: Command, context: CliContext): void {
       image,
       terminal: terminal.interactive,
       output: json && !terminal.interactive ? ("stderr" as const) : ("stdout" as const),
-      confirm: async () => yes || (await ask(imageNameOf(reference), settings.tag, run.context.interrupt())),
+      confirm: async () =>
+        yes ||
+        (await ask(
+          `Save the changes as a new version of ${imageNameOf(reference)}, tagged ${settings.tag}? [y/N] `,
+          run.context.interrupt(),
+        )),
     };
     const { version } = await createVersion(
       run,
@@ -86,19 +91,4 @@ export function addShellImage(program: Command, context: CliContext): void {
     else
       terminal.out(`created ${version.name}@${version.version} from ${full} and tagged it ${settings.tag}`);
   });
-}
-
-async function ask(name: string, tag: string, signal: AbortSignal): Promise<boolean> {
-  const question = createInterface({ input: process.stdin, output: process.stdout });
-  try {
-    const answer = await question.question(
-      `Save the changes as a new version of ${name}, tagged ${tag}? [y/N] `,
-      {
-        signal,
-      },
-    );
-    return /^y(?:es)?$/i.test(answer.trim());
-  } finally {
-    question.close();
-  }
 }

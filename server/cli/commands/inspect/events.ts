@@ -1,8 +1,8 @@
-import { type Command, InvalidArgumentError } from "commander";
+import type { Command } from "commander";
 import { escapeControls } from "../../../../common/escape-controls.ts";
 import { AppError } from "../../../lib/errors.ts";
 import type { EventResponse } from "../../../model/responses/events.ts";
-import { act, type CommandText, define } from "../../define.ts";
+import { act, type CommandText, define, wholeNumber } from "../../define.ts";
 import { formatTime } from "../../../../common/time.ts";
 import type { Run, CliContext } from "../../run.ts";
 import type { Style, Terminal } from "../../output/terminal.ts";
@@ -29,8 +29,8 @@ With --follow, the command prints new events as they occur, until you press Ctrl
   ],
 };
 
-/** The largest value of --limit. */
-const maxCount = 100_000;
+/** Parses the value of --limit. */
+export const countOf = wholeNumber(0, 100_000);
 
 type Options = { limit: number; follow?: boolean };
 
@@ -48,11 +48,6 @@ export function addEvents(program: Command, context: CliContext): void {
     if (run.options.json === true) run.json({ events });
     else for (const event of events) run.terminal.out(eventLine(event, run.terminal));
   });
-}
-
-export function countOf(value: string): number {
-  if (/^\d{1,6}$/.test(value) && Number(value) <= maxCount) return Number(value);
-  throw new InvalidArgumentError(`Expected a number from 0 to ${maxCount}.`);
 }
 
 async function follow(run: Run<Options>, range: string | undefined): Promise<void> {

@@ -1,10 +1,11 @@
-import { type Command, InvalidArgumentError } from "commander";
+import type { Command } from "commander";
 import { foldNames } from "../../../../common/fold-names.ts";
 import { slurmJobsText } from "../../../model/job-rules.ts";
 import type { JobStatusResponse } from "../../../model/responses/jobs.ts";
 import { pause } from "../../../os/timers.ts";
 import type { HeadClient } from "../../client.ts";
 import type { Run } from "../../run.ts";
+import { wholeNumber } from "../../define.ts";
 
 /** Options shared by `drain` and `reboot`. */
 export type DrainOptions = { timeout?: number; now?: boolean; wait: boolean };
@@ -25,14 +26,13 @@ const pollMs = 500;
 
 export function addDrainOptions(command: Command): void {
   command
-    .option("--timeout <seconds>", "stop waiting after this many seconds (default: no limit)", secondsOf)
+    .option(
+      "--timeout <seconds>",
+      "stop waiting after this many seconds (default: no limit)",
+      wholeNumber(0, 9_999_999),
+    )
     .option("--now", "terminate remote jobs and Slurm jobs instead of waiting for them to finish")
     .option("--no-wait", "return immediately; the operation continues in the background");
-}
-
-function secondsOf(value: string): number {
-  if (/^\d{1,7}$/.test(value)) return Number(value);
-  throw new InvalidArgumentError("Expected a whole number of seconds.");
 }
 
 /** Describes what the nodes wait for in Slurm, such as `n[001-002] (1 Slurm job left)`. Returns undefined if nothing. */

@@ -12,6 +12,7 @@ import {
   imageArchitectures,
   parseArchitecture,
 } from "../../../model/image-architecture.ts";
+import { wholeNumber } from "../../define.ts";
 
 /** Hardware flags of `lab up` and `lab add`. */
 export type HardwareOptions = {
@@ -66,15 +67,6 @@ export function wantedHardware(options: HardwareOptions, platform: Platform): Wa
     znyxCards: options.znyx ?? 0,
     disks: options.disks ?? [],
     ...(options.bootPort === undefined ? {} : { bootPorts: options.bootPort }),
-  };
-}
-
-/** Returns a parser for a flag whose value is a whole number from `least` to `most`. */
-export function wholeNumber(least: number, most: number): (value: string) => number {
-  return (value) => {
-    const number = Number(value);
-    if (/^\d+$/.test(value) && number >= least && number <= most) return number;
-    throw new InvalidArgumentError(`Expected a whole number from ${least} to ${most}.`);
   };
 }
 

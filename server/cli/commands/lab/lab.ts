@@ -4,7 +4,7 @@ import { platformOf, type WantedPlatforms } from "../../../lab/firmware.ts";
 import { maxMachines } from "../../../lab/addresses.ts";
 import type { LabUpOptions } from "../../../lab/lab.ts";
 import { usageError } from "../../output/problem.ts";
-import { type CommandText, define } from "../../define.ts";
+import { type CommandText, define, wholeNumber } from "../../define.ts";
 import {
   addHardwareFlags,
   architectureList,
@@ -12,7 +12,6 @@ import {
   firmwareList,
   type HardwareOptions,
   wantedHardware,
-  wholeNumber,
 } from "./hardware-flags.ts";
 import { actOnLab, labContext, labName, type LabOptions, storeOf } from "./lab-context.ts";
 import { describeLab } from "./lab-report.ts";

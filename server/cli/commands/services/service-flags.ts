@@ -1,9 +1,10 @@
 import { resolve } from "node:path";
-import { type Command, InvalidArgumentError } from "commander";
+import type { Command } from "commander";
 import type { RouteRequest } from "../../../api/routes.ts";
 import { renameFields } from "../../../lib/rename-fields.ts";
 import type { ChangeResponse } from "../../../model/responses/changes.ts";
 import type { Run } from "../../run.ts";
+import { wholeNumber } from "../../define.ts";
 
 /** `false` comes from a `--no-` flag. */
 export type ServiceOptions = {
@@ -31,7 +32,7 @@ const flagOfField = {
 export function addServiceFlags(command: Command): void {
   command
     .option("--nodes <range>", "nodes that run the web server (see provision help ranges)")
-    .option("--port <number>", "TCP port of the web server on each node", wholeNumber)
+    .option("--port <number>", "TCP port of the web server on each node", wholeNumber(0, 999_999_999))
     .option(
       "--listen <address>",
       "where the head accepts requests: :80 (all IPv4 addresses), 192.0.2.1:80 or [::]:80",
@@ -48,13 +49,8 @@ export function addServiceFlags(command: Command): void {
     .option(
       "--timeout <seconds>",
       "how long a node or a client may stay silent during a request (default: 60)",
-      wholeNumber,
+      wholeNumber(0, 999_999_999),
     );
-}
-
-function wholeNumber(value: string): number {
-  if (/^\d{1,9}$/.test(value)) return Number(value);
-  throw new InvalidArgumentError("Expected a whole number.");
 }
 
 /** Returns the fields of the request. Those without a flag are undefined. */

@@ -10,7 +10,7 @@ import { serverNames } from "../../../doctor/server-obstacles.ts";
 import { AppError, errorLocation } from "../../../lib/errors.ts";
 import { replaceFile } from "../../../os/files.ts";
 import { ask } from "../../prompt.ts";
-import { act, collectList, type CommandText, define } from "../../define.ts";
+import { act, collectList, type CommandText, define, wholeNumber } from "../../define.ts";
 import { dhcpServersOn } from "./dhcp-servers.ts";
 import { chooseServers, type ServerChoice } from "./init-servers.ts";
 import { flagOfKey, type InitFlags, valuesOf } from "./init-values.ts";
@@ -103,7 +103,7 @@ function addFlags(command: Command): void {
       `network services to leave off: ${serverNames.join(", ")}; comma-separated or repeated`,
       serviceList,
     )
-    .option("--lease-seconds <seconds>", "DHCP lease time (default: 3600)", wholeNumber)
+    .option("--lease-seconds <seconds>", "DHCP lease time (default: 3600)", wholeNumber(0, 999_999_999))
     .option("--image <image>", "image for nodes and groups that do not set one (default: debian-13)")
     .option("--image-store <directory>", "directory for images (default: /var/lib/provision/images)")
     .option(
@@ -137,26 +137,25 @@ function addFlags(command: Command): void {
     .option(
       "--dhcp-port <port>",
       "UDP port for DHCP (default: 67, the only port that firmware uses)",
-      wholeNumber,
+      wholeNumber(0, 999_999_999),
     )
-    .option("--boot-server-port <port>", "UDP port for the PXE boot server (default: 4011)", wholeNumber)
+    .option(
+      "--boot-server-port <port>",
+      "UDP port for the PXE boot server (default: 4011)",
+      wholeNumber(0, 999_999_999),
+    )
     .option(
       "--tftp-port <port>",
       "UDP port for TFTP (default: 69, the only port that firmware uses)",
-      wholeNumber,
+      wholeNumber(0, 999_999_999),
     )
     .option(
       "--tftp-single-port",
       "also send TFTP data from the TFTP port, for firewalls that block other ports",
     )
-    .option("--http-port <port>", "TCP port for HTTP (default: 8080)", wholeNumber)
-    .option("--nfs-port <port>", "TCP port for NFS (default: 2049)", wholeNumber)
+    .option("--http-port <port>", "TCP port for HTTP (default: 8080)", wholeNumber(0, 999_999_999))
+    .option("--nfs-port <port>", "TCP port for NFS (default: 2049)", wholeNumber(0, 999_999_999))
     .option("--force", "overwrite an existing configuration file; the database is preserved");
-}
-
-function wholeNumber(value: string): number {
-  if (/^\d{1,9}$/.test(value)) return Number(value);
-  throw new InvalidArgumentError("Expected a whole number.");
 }
 
 function serviceList(value: string, before: readonly string[] | undefined): readonly string[] {

@@ -1,5 +1,5 @@
-import { type Command, InvalidArgumentError } from "commander";
-import { act, type CommandText, define } from "../../define.ts";
+import type { Command } from "commander";
+import { act, type CommandText, define, wholeNumber } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
@@ -33,7 +33,7 @@ export function addServe(program: Command, context: CliContext): void {
     .option(
       "--interface-timeout <seconds>",
       "how long to wait for the interface and its addresses at the start; 0 fails at once (default: 60)",
-      seconds,
+      wholeNumber(0, 999_999),
       60,
     );
   act<{ proxy?: boolean; interfaceTimeout: number }>(command, text, "other", context, async (run) => {
@@ -43,9 +43,4 @@ export function addServe(program: Command, context: CliContext): void {
       interfaceTimeoutMs: run.options.interfaceTimeout * 1000,
     });
   });
-}
-
-function seconds(value: string): number {
-  if (/^\d{1,6}$/.test(value)) return Number(value);
-  throw new InvalidArgumentError("Expected a whole number of seconds from 0 to 999999.");
 }

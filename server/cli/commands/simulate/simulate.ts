@@ -7,7 +7,7 @@ import { type WalkFirmware, walkFirmwares } from "../../../simulate/effects.ts";
 import type { SimulateContext, SimulateOptions } from "../../../simulate/simulate.ts";
 import type { WalkSpec } from "../../../simulate/spec.ts";
 import { sandboxHead } from "../../sandbox-head.ts";
-import { act, type CommandText, define } from "../../define.ts";
+import { act, type CommandText, define, wholeNumber } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
 import type { Run, CliContext } from "../../run.ts";
 import { createSimulationDisplay, describeSimulation } from "./simulate-report.ts";
@@ -64,7 +64,7 @@ export function addSimulate(program: Command, context: CliContext): void {
     .option(
       "--nodes <count>",
       "simulate this many generated nodes instead of nodes from the inventory",
-      whole(1, 60_000),
+      wholeNumber(1, 60_000),
     )
     .option("--inventory", "simulate every node in the inventory; same as the range all")
     .option(
@@ -86,18 +86,18 @@ export function addSimulate(program: Command, context: CliContext): void {
     .option(
       "--concurrency <count>",
       "maximum number of machines booting at the same time (default: all)",
-      whole(1, 60_000),
+      wholeNumber(1, 60_000),
     )
     .option(
       "--seed <number>",
       "random seed; the same seed gives the same machines, power-on times and transaction IDs (default: 1)",
-      whole(0, 2 ** 32 - 1),
+      wholeNumber(0, 2 ** 32 - 1),
       1,
     )
     .option(
       "--patience <seconds>",
       "total time that boot scripts may make a machine wait before it counts as failed (default: 300, or 20 for a single node)",
-      whole(0, 86_400),
+      wholeNumber(0, 86_400),
     )
     .option("--pace <factor>", "multiplier for firmware delays; 0 disables them (default: 1)", factor, 1)
     .option("--no-files", "request only the sizes of the loader, kernel and initrd, without downloading them")
@@ -172,7 +172,7 @@ function machinesOf({ nodes, fileSize }: Flags, range: string | undefined): Simu
   return { kind: "range", range: range ?? "all" };
 }
 
-/** One that is named by itself is shown packet by packet. */
+/** Returns true for a single machine. Its boot is shown packet by packet. */
 function isSingle(machines: SimulateOptions["machines"]): boolean {
   switch (machines.kind) {
     case "invented":
@@ -184,7 +184,7 @@ function isSingle(machines: SimulateOptions["machines"]): boolean {
   }
 }
 
-/** Undefined where this machine has no head and none is named. */
+/** Returns undefined if this machine has no configuration and the user has specified none. */
 function configOf(run: Run<Flags>): Config | undefined {
   const named = run.options.config !== undefined || (run.context.env["PROVISION_CONFIG"] ?? "") !== "";
   return named || existsSync(run.configFile()) ? run.config() : undefined;
@@ -204,14 +204,6 @@ function contextOf(
     findImage: (store) => createImageCatalog(store).find,
     heard: display.heard,
     say: display.say,
-  };
-}
-
-function whole(least: number, most: number): (value: string) => number {
-  return (value) => {
-    const number = Number(value);
-    if (/^\d+$/.test(value) && number >= least && number <= most) return number;
-    throw new InvalidArgumentError(`Expected a whole number from ${least} to ${most}.`);
   };
 }
 
