@@ -30,38 +30,9 @@ import { StoredDataUseCases } from "./stored-data.ts";
 import { TokenUseCases } from "./tokens.ts";
 
 /** Every use case of the head. They take and return typed values and know nothing of flags, HTTP or terminals. */
-export type UseCases = {
-  actions: ActionUseCases;
-  nodes: NodeUseCases;
-  groups: GroupUseCases;
-  frontend: HttpServiceUseCases;
-  cluster: ClusterUseCases;
-  queries: InventoryQueryUseCases;
-  status: StatusUseCases;
-  rack: RackUseCases;
-  runningJobs: RunningJobUseCases;
-  logins: LoginUseCases;
-  diagnose: DiagnoseUseCases;
-  render: RenderUseCases;
-  images: ImageUseCases;
-  jobRules: JobRuleUseCases;
-  power: PowerUseCases;
-  consoles: ConsoleUseCases;
-  slurm: SlurmUseCases;
-  diskWipes: DiskWipeUseCases;
-  leases: LeaseUseCases;
-  discovery: DiscoveryUseCases;
-  events: EventUseCases;
-  nodeLogs: NodeLogUseCases;
-  nodeReports: NodeReportUseCases;
-  snapshots: SnapshotUseCases;
-  backups: BackupUseCases;
-  storedData: StoredDataUseCases;
-  tokens: TokenUseCases;
-  metrics: MetricsUseCases;
-};
+export type UseCases = ReturnType<typeof createUseCases>;
 
-export function createUseCases(deps: UseCaseDeps): UseCases {
+export function createUseCases(deps: UseCaseDeps) {
   const leases = new LeaseUseCases(deps);
   const powerTargets = new PowerTargets(deps);
   const power = new PowerUseCases(deps, powerTargets);
