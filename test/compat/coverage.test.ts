@@ -119,6 +119,6 @@ for (const { name, interface: offered } of releases) {
       .flatMap((metrics) => (isObject(metrics) ? Object.entries(metrics) : []))
       .filter(([, series]) => isObject(series) && Object.keys(series).some((key) => key !== "type"))
       .map(([metric]) => metric);
-    assertCovered((offered.metrics ?? []).filter((metric) => !withSeries.includes(metric)));
+    assertCovered([...new Set(offered.metrics).difference(new Set(withSeries))]);
   });
 }

@@ -24,7 +24,7 @@ export function parseMetrics(text: string): Json {
     const unstable = unstableLabels[name];
     const pairs = labels.replaceAll('"', "").split(",");
     const key = pairs
-      .map((pair) => (pair.split("=")[0] === unstable ? unstable : pair))
+      .map((pair) => (unstable !== undefined && pair.startsWith(`${unstable}=`) ? unstable : pair))
       .sort()
       .join(",");
     metric[`${series.slice(name.length)}{${key}}`] = exactValues.test(name) ? Number(value) : "any";

@@ -23,7 +23,7 @@ export async function downloadUpdate({
   keyFile,
 }: UpdateRequest): Promise<Record<string, Json>> {
   const key = readFileSync(keyFile, "utf8");
-  const publicKey = createPublicKey(key).export({ type: "spki", format: "pem" }).toString();
+  const publicKey = createPublicKey(key).export({ type: "spki", format: "pem" });
   const { json } = await readResponse(
     await sendAsNode({ from, method: "POST", path: `/node/${id}/certificate`, bearer, body: { publicKey } }),
   );

@@ -198,7 +198,7 @@ export const digestOf = (text: string): Json => ({
   credentialDigest: createHash("sha256").update(text).digest("hex"),
 });
 
-export const publicKey = createPublicKey(testPem).export({ type: "spki", format: "pem" }).toString();
+export const publicKey = createPublicKey(testPem).export({ type: "spki", format: "pem" });
 
 export const shortReport = {
   uptimeSeconds: 120,
