@@ -14,7 +14,6 @@ import {
   read,
   shapeOnly,
   start,
-  stop,
   withText,
   write,
 } from "./steps.ts";
@@ -69,13 +68,10 @@ export const storedFeatures: Step[] = [
   cli("logs n001 --json"),
   journal(1, "b", ["after the upgrade"]),
   api("GET /api/v1/logs?range=n001&limit=2"),
-  stop,
-
-  // While the account source is damaged, nodes get the accounts that the release cached.
-  write({ [`${etc}/passwd`]: "" }),
-  start(),
-  boot(6),
 ];
+
+/** While the account source is damaged, nodes get the accounts that the release cached. An earlier start would rewrite the cache. */
+export const storedAccounts: Step[] = [write({ [`${etc}/passwd`]: "" }), start(), boot(6)];
 
 /** Restores the backup on a head that has lost its configuration, its templates and its database. */
 export const storedBackup: Step[] = [

@@ -2,7 +2,7 @@
 import { setupSuite, type Step } from "../fixtures.ts";
 import { versionedApi } from "./api.ts";
 import { features, offline } from "./features.ts";
-import { storedBackup, storedFeatures } from "./stored-features.ts";
+import { storedAccounts, storedBackup, storedFeatures } from "./stored-features.ts";
 import { commands } from "./commands.ts";
 import { socket } from "./socket.ts";
 import { tools } from "./tools.ts";
@@ -14,6 +14,7 @@ export const suites: Record<string, Step[]> = {
   [setupSuite]: setup,
   "stored-state": storedState,
   "stored-features": storedFeatures,
+  "stored-accounts": storedAccounts,
   "stored-backup": storedBackup,
   "inventory-cli": inventoryByCli,
   "inventory-socket": inventoryBySocket,
