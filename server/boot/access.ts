@@ -10,7 +10,7 @@ import type { AddressBook } from "./address-book.ts";
 
 export type BootAccessDeps = {
   addresses: AddressBook;
-  /** Source addresses that are accepted for every node. */
+  /** Subnets of NAT gateways. A request from one of these addresses is accepted for any node. */
   natAddresses: readonly Subnet[];
   isHeadAddress: (address: string) => boolean;
   stateOf: (node: ClusterNode) => NodeState;
@@ -21,7 +21,7 @@ export type BootAccessDeps = {
 /** The source address of a request, and the MAC address in its path. */
 export type Caller = { address: string; mac?: Mac };
 
-/** `head`: an address of the head. `address`: not the node's address. `running`: the node is still reporting. */
+/** Why a request is denied. `head`: sent from the head. `address`: not sent from the node's address. `running`: the node is still up. */
 export type DenialReason = "head" | "address" | "running";
 
 type Step = Exclude<AccessRefusal["step"], "offered" | "loader">;
@@ -61,8 +61,8 @@ export class BootAccess {
   }
 
   /**
-   * Checks a boot whose token is unused. Such a boot may have started during a short gap in the node's reports, and must not replace the
-   * running system once the reports resume.
+   * Rejects a new boot while the node's running system still sends reports. The new boot may have started during a short gap in the
+   * reports, and must not replace that system.
    * @throws AppError "forbidden" if the node has reported recently
    */
   requireSilence(node: ClusterNode, caller: Caller, step: Step): void {

@@ -27,18 +27,18 @@ export type AddressBookDeps = {
   onUnsaved: (error: unknown) => void;
 };
 
-/** Firmware, loader and initrd can each get their own address, and a node can have several NICs. */
+/** Maximum addresses in each list of a node. Firmware, loader and initrd can each get their own, and a node can have several NICs. */
 const maxPerList = 4;
 const saveAfterMs = 200;
 const none: SeenAddresses = { assigned: [], active: [] };
 
-/** Phases in which the initrd or the system requests the address that it mounts its root from. */
+/** Boot phases in which a node may request, by DHCP, the address from which it mounts its root file system. */
 const mountingPhases: ReadonlySet<Phase> = new Set(["overlay", "starting", "root", "failed"]);
 const offPhases: ReadonlySet<Phase> = new Set(["new", "down", "lost"]);
 
 /**
- * Tracks which addresses each node has. They differ from the inventory when another DHCP server assigns them, over IPv6,
- * when a machine is added while it waits with a pool address, and when a running node's address is changed.
+ * Tracks the IP addresses that each node really uses. They can differ from the address in the inventory, for example when another DHCP
+ * server assigns them, or when a node boots over IPv6.
  */
 export class AddressBook {
   readonly #deps: AddressBookDeps;
@@ -64,7 +64,7 @@ export class AddressBook {
     }
   }
 
-  /** Returns true if `address` belongs to the node. `mac` is the NIC that the request names, if it names one. */
+  /** Returns true if `address` belongs to the node. `mac` is the MAC address in the request's path, if there is one. */
   has(node: ClusterNode, address: string, mac?: Mac): boolean {
     if (address === node.ip) return true;
     const seen = this.#seen.get(node.id) ?? none;
@@ -91,7 +91,7 @@ export class AddressBook {
       ]);
   }
 
-  /** Changes when `systemAddresses` changes for a reason other than the inventory. */
+  /** Returns a counter that increases when `systemAddresses` changes. Changes to the inventory are not counted. */
   revision(): number {
     return this.#revision;
   }
@@ -122,7 +122,7 @@ export class AddressBook {
   beginBoot(node: ClusterNode): void {
     const seen = this.#seen.get(node.id);
     if (seen === undefined || seen.active.every((address) => address === node.ip)) return;
-    // A loader can get the previous system's address from a DHCP exchange that the head did not see.
+    // The old addresses stay valid for booting, because a DHCP exchange that the head did not see may give one of them to the loader.
     const [mac] = node.macs;
     const former = mac === undefined ? [] : seen.active.map((address) => ({ address, mac }));
     this.#set(node, { ...seen, active: [], assigned: [...seen.assigned, ...former].slice(0, maxPerList) });
@@ -138,7 +138,7 @@ export class AddressBook {
     return this.#writer.stop();
   }
 
-  /** Returns the node's discovery record. A machine added while it waits in its loader has its pool address until the initrd starts. */
+  /** Returns the record from before the node was added to the inventory, because a waiting loader still uses the pool address in it. */
   #discoveredAs(
     node: ClusterNode,
     mac: Mac,
@@ -149,7 +149,7 @@ export class AddressBook {
     return nodeOfSeen(machine, this.#deps.directory)?.id === node.id ? machine : undefined;
   }
 
-  /** Removes an address from its previous holder. A running node keeps it, because the DHCP request may be forged. */
+  /** Removes an address from the node that had it before, unless that node is running, because the DHCP request may be forged. */
   #reassign(address: Ip, to: ClusterNode | undefined): void {
     const holderId = this.#holders.get(address);
     const holder =
@@ -190,8 +190,8 @@ function addressesIn({ assigned, active }: SeenAddresses): Ip[] {
 }
 
 /**
- * Returns true if the interface identifier is derived from the MAC: by the head's DHCPv6 server (dhcp6/addresses.ts), or
- * by the loader itself as a modified EUI-64 (RFC 4291 appendix A).
+ * Returns true if the last 64 bits of the IPv6 address are derived from the MAC address. Both the head's DHCPv6 server (dhcp6/addresses.ts)
+ * and loaders (modified EUI-64, RFC 4291 appendix A) create addresses in this way.
  */
 function embeds(address: Ipv6, mac: Mac): boolean {
   const identifier = Buffer.from(ipv6ToBytes(address).subarray(8));

@@ -8,7 +8,7 @@ export type AdmissionLimits = {
   turnMs: number;
   /** A queued machine loses its position after this time without a request. */
   placeMs: number;
-  /** Maximum script requests per slot while others wait. A machine in a reboot loop then moves to the end of the queue. */
+  /** Maximum script requests from a machine that holds a slot while others wait, so that a reboot loop cannot block the queue. */
   scripts: number;
 };
 
@@ -36,9 +36,8 @@ type Waiting = { askedMs: number; before: number };
 const lookMs = 250;
 
 /**
- * The boot queue. Limits how many machines download at once; the others wait in the order of their first request.
- * Machines are identified by node ID, so the inventory bounds the queue. A machine holds its position by polling, and
- * takes a free slot on its next request. It loses its position after `placeMs` without a request.
+ * The boot queue. It limits how many machines download at the same time; the rest wait in the order of their first request. A waiting
+ * machine repeats its request until it gets a download slot. Machines are identified by node ID.
  */
 export class Admission {
   readonly #limits: AdmissionLimits;
@@ -76,8 +75,8 @@ export class Admission {
   }
 
   /**
-   * Grants a slot, even above the limit, for a download that does not directly follow a script (the root image). While the kernel was
-   * starting, the machine's slot may have expired or been lost in a restart of the head.
+   * Grants a download slot for the root image, even if all slots are in use. The machine is already booting, but it may have lost its slot
+   * while its kernel was starting (by a timeout or a restart of the head).
    */
   enter(machine: number, nowMs: number): void {
     this.#line.delete(machine);
@@ -99,7 +98,7 @@ export class Admission {
     if (isWhole && loading.over === true) this.#loading.delete(machine);
   }
 
-  /** Releases the slot once the initrd is also complete. GRUB fetches initrd and overlay in parallel, and the overlay ends first. */
+  /** Releases the download slot, but not before the initrd download has ended, because GRUB fetches initrd and overlay in parallel. */
   done(machine: number): void {
     const loading = this.#loading.get(machine);
     if (loading?.initrdOpen === true) loading.over = true;

@@ -7,7 +7,7 @@ import type { BootPlan } from "./boot-plan.ts";
 
 /** Returns the architecture of the images that a machine with this firmware type runs, if the type determines one. */
 export function architectureOfFirmware(firmware: string | undefined): ImageArchitecture | undefined {
-  // A Pi can boot site-provided files instead of an image, so `architectureFault` does not apply to its boot ROM.
+  // A Raspberry Pi is a special case: `architectureFault` must not check it, because it can boot the site's files instead of an image.
   if (firmware === raspberryPi.name) return "arm64";
   return firmware === undefined ? undefined : parseArchitecture(processorOf(firmware) ?? "");
 }
@@ -27,7 +27,7 @@ export function architectureFault(
   const processor = firmware === undefined ? undefined : processorOf(firmware);
   if (image === undefined || processor === undefined || processor === image.architecture) return undefined;
   const architecture = parseArchitecture(processor);
-  // A fixed version has one architecture, so no build helps a node that is pinned to it.
+  // Building a new image does not help a node that is pinned to a fixed version, because a version has only one architecture.
   const canBuild = architecture !== undefined && parseReference(reference)?.version === undefined;
   const isImport = image.source !== undefined && !/^(?:from|shell in) /.test(image.source);
   return {

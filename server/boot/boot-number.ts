@@ -2,9 +2,8 @@ import { timingSafeEqual } from "node:crypto";
 import type { KeyedDigest } from "./keyed-digest.ts";
 
 /**
- * The fields of a boot ID, which appears in boot URLs. The ID has 40 hex digits: the start time in milliseconds since 1970 (12), random
- * digits (8), and a truncated HMAC-SHA-256 (20) that binds it to the head's key and the node. The head can therefore verify an ID, and
- * determine which of two IDs is newer, without storing anything on disk.
+ * The fields of a boot ID, which identifies one boot of a node in URLs. Its 40 hex digits are the start time in milliseconds since 1970
+ * (12), random digits (8), and a truncated HMAC-SHA-256 (20). The HMAC lets the head verify an ID without storing it.
  */
 export type BootNumberFields = { sequence: number; random: string };
 

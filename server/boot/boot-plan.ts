@@ -6,7 +6,7 @@ import type { ImageCatalog, ImageVersion } from "../model/image.ts";
 import { inherited } from "../model/inherited.ts";
 import type { ClusterNode } from "../model/node.ts";
 
-/** The image that a node boots. `image` is absent if `reference` is not in the image store, or lacks the squashfs for a root in RAM. */
+/** The image that a node boots. `image` is absent if the image store has no usable version of `reference` (see `lacking`). */
 export type BootPlan = {
   /** The image reference as configured, such as `debian-13` or `debian-13@20261122-3f9a1c04`. */
   reference: string;
@@ -22,8 +22,8 @@ export type BootPlan = {
 export type RootPlace = "nfs" | "ram";
 
 /**
- * Resolves which image a node boots and where its root file system is. If the image lacks the machine's `architecture`, the
- * plan has the version that exists, and `architectureFault` explains why it cannot boot.
+ * Resolves which image a node boots and where its root file system is. If the image was not built for `architecture`, the plan contains a
+ * version for another architecture, so that `architectureFault` can report the mismatch.
  */
 export function planBoot(
   node: ClusterNode,
@@ -80,6 +80,6 @@ export function kernelArguments(input: KernelArgumentInput): string[] {
       .toReversed()
       .flatMap(({ group }) => group.kernelArguments),
     ...node.kernelArguments,
-    // An earlier release may have stored arguments that a loader would read as its own syntax.
+    // Drop invalid arguments that an earlier release may have stored, because a loader would interpret them as script syntax.
   ].filter((argument) => kernelArgumentError(argument) === undefined);
 }

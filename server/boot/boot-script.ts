@@ -7,8 +7,8 @@ import type { BootFile, BootOf, BootUrls, Dialect, IpFamily, Via } from "./boot-
 import { scriptArguments } from "./command-line.ts";
 
 /**
- * Describes the loader that requests a script: its script language, protocol and IP family. The script uses the same protocol and family
- * for all files, because the firmware may have no address in the other family. iPXE uses HTTP.
+ * Describes the loader that requests a boot script: its script language, protocol (HTTP for iPXE) and IP version. All URLs in the script
+ * use the same protocol and IP version, because the firmware may have only an IPv4 or only an IPv6 address.
  */
 export type Asker = { dialect: Dialect; via: Via; family: IpFamily };
 

@@ -22,11 +22,11 @@ import { ScriptCache } from "./script-cache.ts";
 
 export type BootScriptsDeps = {
   directory: Directory;
-  /** Returns the node that matches the other identifiers in the DHCP requests from this MAC address. */
+  /** Finds a node by the identifiers (such as the UUID) that this MAC address sent in its DHCP requests. */
   nodeSeenAt: (mac: Mac) => ClusterNode | undefined;
   /** Returns the firmware type in the latest boot request from a NIC of a node. */
   firmwareOf?: (node: ClusterNode, mac: Mac) => string | undefined;
-  /** Returns the firmware type in a node's latest boot request, the version that it fetched last, and its phase. */
+  /** Returns the node's firmware type (from its latest boot request), the image version that it fetched last, and its boot phase. */
   bootFactsOf?: (node: ClusterNode) => {
     firmware: string | undefined;
     image: string | undefined;
@@ -42,7 +42,7 @@ export type BootScriptsDeps = {
   urls: Readonly<{ ipv4: BootUrls; ipv6: BootUrls | undefined }>;
   record: RecordEvent;
   clock: Clock;
-  /** The head's defaults. */
+  /** The image for nodes that have no image set, directly or through a group. */
   image: string;
   kernelArguments: readonly string[];
   /** Returns the value of `root=`, such as `nfs4:10.0.1.1:/var/lib/…/rootfs:ro,vers=4.1`. */
@@ -55,7 +55,7 @@ export type BootScriptsDeps = {
 /** An image version and the location of the node's root file system. */
 type RootedImage = { image: ImageVersion; root: RootPlace };
 
-/** Replaces the boot ID in cached scripts. It has the same length, and is random so that it matches no other text. */
+/** Marks where the boot ID goes in a cached script. It is as long as a boot ID, and random so that it matches no other text. */
 const placeholder = randomBytes(20).toString("hex");
 
 /** Replaces the boot ID in previews. */
@@ -64,27 +64,27 @@ const previewNumber = "0".repeat(placeholder.length);
 /** In these phases, a node has fetched the kernel of its current boot and may still fetch its overlay. */
 const loadingPhases: ReadonlySet<Phase> = new Set(["kernel", "initrd", "overlay", "starting"]);
 
-/** In these phases, the machine has proven that it can run the version that it fetched. */
+/** In these boot phases the node has started its image, which proves that the image has the right architecture. */
 const runningPhases: ReadonlySet<Phase> = new Set(["root", "up", "lost", "down"]);
 
 /** Decides what each machine boots and renders its boot script, for both HTTP and TFTP. */
 export class BootScripts {
   readonly #deps: BootScriptsDeps;
   readonly #scripts = new ScriptCache();
-  /** Caches disk lookups for one event-loop iteration only, so that later requests see changes. */
+  /** Caches image lookups, which read the disk. It is cleared after each event-loop iteration, so that later requests see changes. */
   readonly #images = new Map<string, ImageVersion | undefined>();
   readonly #templates = new Map<string, (view: object) => string>();
-  /** The last version found for each reference. The object is reused while it is unchanged, because the script cache compares identity. */
+  /** The last version found for each image reference. An unchanged version keeps its object, because ScriptCache compares with `===`. */
   readonly #lastImages = new Map<string, ImageVersion>();
 
-  /** The version that each node's latest script named, by node ID. */
+  /** The image version in each node's latest boot script, by node ID. */
   readonly #scripted = new Map<number, ImageVersion>();
 
   constructor(deps: BootScriptsDeps) {
     this.#deps = deps;
   }
 
-  /** Finds the node of a request. A machine waiting in its loader sends only its MAC, even if it was since added by another identifier. */
+  /** Finds the node of a request. Falls back to the DHCP identifiers, because a loader sends only its MAC, which may be unregistered. */
   #nodeOf(asked: BootIdentity): ClusterNode | undefined {
     const { directory, nodeSeenAt } = this.#deps;
     const node = nodeOfIdentity(asked, directory);
@@ -92,7 +92,7 @@ export class BootScripts {
     return isKnown ? node : nodeSeenAt(asked.mac);
   }
 
-  /** Returns what the node would boot now. `architecture` overrides what is known of its machine. */
+  /** Returns what the node would boot now. If `architecture` is specified, it replaces the detected architecture. */
   planOf(node: ClusterNode, architecture?: ImageArchitecture): BootPlan {
     return this.#plan(node, this.#deps.catalog.find, architecture);
   }
@@ -103,9 +103,9 @@ export class BootScripts {
     return (node) => this.#plan(node, find);
   }
 
-  /** Returns the version that the node's latest script named. A tag may have moved since. */
+  /** Returns the image version in the node's latest boot script. The node's image tag may point to another version by now. */
   scriptedImage(node: ClusterNode): ImageVersion | undefined {
-    // After a restart of the head, the kernel that the node has fetched in this boot shows the version.
+    // `#scripted` is empty after a restart of the head. In that case, use the version of the kernel that the node has fetched.
     return (
       this.#scripted.get(node.id) ??
       this.#fetchedImage(node, loadingPhases, this.#deps.catalog.find) ??
@@ -153,7 +153,7 @@ export class BootScripts {
     const subject = subjectOf(machine.mac, node);
     const caller = { address, mac: asked.mac };
     if (bootsLocally(node, this.#deps.directory)) {
-      // This script contains no secrets, so it is never refused.
+      // The script for booting from the local disk contains no secrets, so any client may fetch it.
       if (access.isNode(node, caller)) record({ kind: "local", ...subject, atMs: clock.nowMs() });
       return this.#render({ kind: "local", machine, node }, asker);
     }
@@ -258,7 +258,7 @@ export class BootScripts {
     return this.#deps.admission.counts(this.#deps.elapsedMs());
   }
 
-  /** Returns a script that waits. The delay grows with the queue position, so 1,000 machines send about 100 requests per second. */
+  /** Returns a script that waits and retries. Machines further back in the queue wait longer, to limit the request rate. */
   #busy(machine: BootIdentity, node: ClusterNode, before: number, asker: Asker): string {
     const seconds = Math.min(10, 2 + Math.floor(before / 50));
     return this.#render({ kind: "busy", machine, node, before, seconds }, asker);

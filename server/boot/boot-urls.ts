@@ -20,7 +20,7 @@ export type BootFile = "kernel" | "initrd" | "overlay";
 /** The protocol that a loader uses for downloads. */
 export type Via = "http" | "tftp";
 
-/** A boot ID and the image version in its script. The boot's files come from that version, even if a newer one becomes current. */
+/** A boot ID and the image version that this boot uses. The version stays fixed even if a newer one is built during the boot. */
 export type BootOf = { nonce: string; image: Pick<ImageVersion, "name" | "version"> };
 
 /** Builders for all URLs and paths of a boot. They contain the machine's identity and, where needed, the boot ID. */
@@ -33,7 +33,7 @@ export type BootUrls = {
   grubFile: (via: Via, machine: BootIdentity, boot: BootOf, file: BootFile) => string;
   /** URL of the squashfs that the initrd downloads for a root in RAM. It has no boot ID, because all boots share the file. */
   rootImage: (machine: BootIdentity, image: Pick<ImageVersion, "name" | "version">) => string;
-  /** If `machine` is undefined, the path contains a variable that GRUB replaces with its MAC address. */
+  /** Path of the boot script for GRUB. If `machine` is undefined, it contains a variable that GRUB replaces with its MAC address. */
   grubScript: (via: Via, machine: BootIdentity | undefined) => string;
   /** Like `file`, but a TFTP URL. */
   tftpFile: (machine: BootIdentity, boot: BootOf, file: BootFile) => string;
@@ -135,8 +135,8 @@ const grubConfig = /(?:^|\/)grub\.cfg(?:-01-(?<port>[0-9a-fA-F-]{17}))?$/;
 const besideLoader = /^\/*boot\/(?<machine>[^/]{12,81})\/loader\/[^/]+$/;
 
 /**
- * Parses the path of a GRUB configuration in any directory, or returns undefined for other paths. The machine is identified by the loader's
- * directory or by the MAC in the file name. If neither identifies it, GRUB must insert its own MAC later.
+ * Parses the path of a `grub.cfg` in any directory; returns undefined for other files. `machine` is taken from the directory or from the
+ * MAC address in the file name, and is undefined if the path contains neither.
  */
 export function readGrubConfig(path: string): { machine: BootIdentity | undefined } | undefined {
   const match = grubConfig.exec(path)?.groups;
@@ -151,9 +151,9 @@ const ownPxelinux = /^\/*boot\/(?<machine>[^/]{12,81})\/(?<ours>loader\/)?pxelin
 const pxelinuxPort = /^01-(?<port>[0-9a-f]{2}(?:-[0-9a-f]{2}){5})$/i;
 
 /**
- * Parses the path of a PXELINUX configuration. Returns undefined for other paths and for paths that identify no machine. PXELINUX then
- * tries its next name: UUID, `01-MAC`, ever shorter prefixes of its address in hex, `default`. In the directory of the loader that DHCP
- * specified, the path identifies the machine for any file name, and that loader supports HTTP.
+ * Parses a path in `pxelinux.cfg/`. Returns undefined if the path identifies no machine, so that PXELINUX tries its next file name (UUID,
+ * `01-MAC`, address prefixes, `default`). `via` is "http" for paths below `boot/IDENTITY/loader/`, because the PXELINUX that the head
+ * serves there supports HTTP.
  */
 export function readPxelinuxConfig(path: string): { machine: BootIdentity; via: Via } | undefined {
   const name = pxelinuxConfig.exec(path)?.groups?.["name"];

@@ -27,8 +27,8 @@ const anyBootId = "0".repeat(40);
 const unbuilt = { version: "0".repeat(17), rootArgument: "0".repeat(128) };
 
 /**
- * Returns a function that computes the length of a node's kernel command line in a given inventory. It looks up each image
- * once, so use a new one for each change.
+ * Returns a function that computes the length of a node's kernel command line. The function caches image lookups, so create a new one for
+ * each change to the inventory.
  */
 export function commandLineMeter({
   site,
@@ -55,7 +55,7 @@ export function commandLineMeter({
       fileUrl({ dialect, via: "http" }, urls, machine, { nonce: anyBootId, image }, file);
     return commandLineLength(list, { dialect, mac: machine.mac, url });
   };
-  // The machine may be of any architecture that the image has, so the longest command line counts.
+  // Use the longest command line among the image's architectures, because the machine may have any of them.
   return (node, directory) => {
     const plan = planBoot(node, directory, { find }, site.image);
     const others = imageArchitectures

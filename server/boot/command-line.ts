@@ -7,8 +7,8 @@ import type { BootFile, Dialect } from "./boot-urls.ts";
 export type LoaderBoot = { dialect: Dialect; mac: Mac; url: (file: BootFile) => string };
 
 /**
- * Returns the kernel arguments in the syntax of the loader's script. Arguments past the kernel's limit are omitted: the kernel
- * would cut off the end of the line, and the initrd cannot find the boot NIC without BOOTIF.
+ * Returns the kernel arguments in the syntax of the loader's script. Arguments that exceed the kernel's length limit are omitted. Otherwise
+ * the kernel would cut off the last argument, BOOTIF, which the initrd needs to find the boot NIC.
  */
 export function scriptArguments(list: readonly string[], boot: LoaderBoot): string {
   let free = limits.kernelCommandLine - commandLineLength([], boot);
@@ -28,7 +28,7 @@ export function commandLineLength(list: readonly string[], boot: LoaderBoot): nu
   return list.reduce((sum, argument) => sum + passedLength(argument, boot.dialect), added);
 }
 
-/** PXELINUX's convention for naming the boot NIC, which the initrd reads after every loader. */
+/** Returns the kernel argument that identifies the boot NIC for the initrd. The format is PXELINUX's, but it is used with all loaders. */
 function bootInterface(mac: Mac): string {
   return `BOOTIF=01-${hyphenated(mac)}`;
 }
@@ -40,15 +40,15 @@ function loaderArguments({ dialect, url }: LoaderBoot): string[] {
   return dialect === "grub" ? [kernel] : [kernel, `initrd=${url("initrd")},${url("overlay")}`];
 }
 
-/** Includes the separating space, and the backslashes that GRUB adds. */
+/** Returns the length of an argument on the kernel command line, including one space and the backslashes that GRUB adds. */
 function passedLength(argument: string, dialect: Dialect): number {
   const escapes = dialect === "grub" ? (withoutQuotes(argument).match(/["'\\]/g)?.length ?? 0) : 0;
   return argument.length + escapes + 1;
 }
 
 /**
- * Quotes an argument for a GRUB script, which has the syntax of a shell. GRUB would put a backslash before each double quote,
- * and it adds its own quotes around an argument with spaces (grub-core/lib/cmdline.c), so the kernel's quotes are removed.
+ * Quotes a kernel argument for a GRUB script, which has shell syntax. Double quotes are removed first, because GRUB would escape them with
+ * backslashes. GRUB itself adds quotes around an argument that contains spaces (grub-core/lib/cmdline.c).
  */
 function grubWord(argument: string): string {
   const word = withoutQuotes(argument);

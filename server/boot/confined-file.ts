@@ -10,8 +10,8 @@ export type ConfinedFile = {
   sizeBytes: number;
   modifiedAtMs: number;
   /**
-   * A key that is equal only for the same file with the same content. It consists of device, inode, size, mtime and ctime. It is undefined
-   * for a recently changed file, because a second change could leave the timestamps unchanged.
+   * A cache key that changes whenever the file changes. It is undefined for a file that was just modified, because a second modification
+   * could leave the timestamps, and so the key, unchanged.
    */
   identity: string | undefined;
   /** Reads exactly `length` bytes at `offset`. Throws AppError "unavailable" if the file was truncated. */
@@ -19,7 +19,7 @@ export type ConfinedFile = {
   close: () => Promise<void>;
 };
 
-/** Opens a path without opening the file, so devices and FIFOs are not affected (open(2)). The value is the same on amd64 and arm64. */
+/** The open(2) flag that only resolves a path, so that devices and FIFOs are not opened. It has the same value on amd64 and arm64. */
 const O_PATH = 0o10000000;
 
 /**
@@ -92,7 +92,7 @@ async function reopened(named: FileHandle): Promise<ConfinedFile | undefined> {
   }
 }
 
-/** Must exceed the timestamp resolution of the file system (4 ms with ext4 and tmpfs, 2 s with FAT). */
+/** A file's timestamps are trusted only after this time. It must exceed their resolution (4 ms with ext4 and tmpfs, 2 s with FAT). */
 const settledMs = 2500;
 
 function identityOf({ dev, ino, size, mtimeNs, ctimeNs, ctimeMs }: BigIntStats): string | undefined {

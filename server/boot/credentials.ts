@@ -19,11 +19,9 @@ export type Proof = "boot-token" | "spent-token" | "credential" | "nothing";
 const saveAfterMs = 200;
 
 /**
- * Authenticates nodes. Each boot has an ID (boot-number.ts) and a token derived from it with the head's key, so both
- * can be verified without being stored. The node exchanges the token once for a credential that it generated; the
- * exchange is on disk before the node gets the response. Each node's latest boot ID is saved shortly after it is
- * issued; if the head crashes first, it recovers the ID from the next request that carries it. Using a token also
- * invalidates all earlier ones.
+ * Authenticates nodes. Each boot has an ID (boot-number.ts) and a one-time boot token. The node exchanges the token for a credential that
+ * it generated; this also invalidates all earlier tokens. The exchange is saved before the head responds. Boot IDs are saved with a short
+ * delay, which is safe because the head can verify an ID or a token with its key alone.
  */
 export class Credentials {
   readonly #store: SecretStore;
@@ -57,7 +55,7 @@ export class Credentials {
     return number;
   }
 
-  /** `spent`: the token was exchanged, so the overlay is no longer needed. `unknown`: the boot ID is superseded or invalid. */
+  /** Returns the state of a boot ID. `spent`: its boot token has been used. `unknown`: the ID is invalid, or a newer boot has started. */
   stateOfBoot(node: ClusterNode, number: string): "current" | "spent" | "unknown" {
     const secret = this.#secrets.get(node.id);
     if (secret !== undefined && equal(secret.bootNonce, number))
@@ -89,7 +87,7 @@ export class Credentials {
     return this.#headKey.of(`storage ${machineId}`);
   }
 
-  /** Returns the secret with which a node sends its journal. It grants nothing else, and is the same for every boot. */
+  /** Returns the token that authenticates a node's journal uploads. It permits nothing else, and is the same for every boot. */
   logToken({ id, machineId }: ClusterNode): string {
     return this.#headKey.of(`logs ${id} ${machineId}`);
   }
@@ -131,7 +129,7 @@ export class Credentials {
     this.#writer.changed(node.id);
   }
 
-  /** Postpones the nodes whose token exchange is being written, so that the two writes cannot overtake each other. */
+  /** Saves the nodes' secrets. A node whose token exchange is being saved is postponed, so that the two writes cannot be reordered. */
   async #save(ids: readonly number[]): Promise<void> {
     for (const id of ids) if (this.#spending.has(id)) this.#writer.changed(id);
     const secrets = ids.filter((id) => !this.#spending.has(id)).flatMap((id) => this.#secrets.get(id) ?? []);
@@ -141,7 +139,7 @@ export class Credentials {
   /** Marks the token as used in memory first, so that a concurrent exchange sees it. Reverts this if the write fails. */
   async #spend(before: NodeSecret, after: NodeSecret): Promise<void> {
     this.#secrets.set(after.nodeId, after);
-    // A batch in progress may contain this node's old state, so it must finish first.
+    // Wait for the batch that is being written, because it could overwrite this node's new state with the old one.
     await this.#writer.idle();
     try {
       await this.#store.save([after]);

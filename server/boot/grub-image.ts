@@ -19,8 +19,8 @@ const modules = (
 ).split(" ");
 
 /**
- * GRUB's embedded configuration, which cannot contain loops. It tries the loader's directory, whose path identifies the
- * machine, and then the server root. Neither script returns. After a minute without a response it reboots.
+ * The commands built into the GRUB image. They load `grub.cfg` from the loader's directory, or else from the server root, and reboot after
+ * a minute without success. The lines are repeated because a built-in configuration cannot contain loops.
  */
 const firstCommands = `${"source $cmdpath/grub.cfg\nsource (http,$net_default_server)/grub/grub.cfg\nsleep 5\n".repeat(12)}reboot\n`;
 

@@ -10,7 +10,7 @@ import { type BootPlan, lacking } from "./boot-plan.ts";
 
 const bios = { file: "undionly.kpxe", debianPackage: "ipxe" };
 const uefi = { file: "snponly.efi", debianPackage: "ipxe" };
-/** A loader without a package comes with the arm64 image. */
+/** The files that each loader needs. A file without `debianPackage` comes from the arm64 image. */
 type LoaderFiles = Readonly<Record<LoaderKind, readonly { file: string; debianPackage?: string }[]>>;
 
 const amd64Files: LoaderFiles = {

@@ -2,12 +2,12 @@ import { hash } from "node:crypto";
 
 const blockBytes = 64;
 const digestBytes = 32;
-/** Size of the reusable buffer for the text. Our texts fit in it; a longer text needs an allocation. */
+/** Size of the reusable buffer for the input text. A longer text needs a new buffer. */
 const roomBytes = 256;
 
 /**
- * Computes HMAC-SHA-256 (RFC 2104) of short texts with a fixed key. `createHmac` creates an object per text, which costs twice as much as
- * the digest itself. This class prepares the two padded key blocks only once.
+ * Computes HMAC-SHA-256 (RFC 2104) of short texts with a fixed key. It is used instead of Node's `createHmac`, which is slower because it
+ * creates an object for every text.
  */
 export class KeyedDigest {
   readonly #inner = Buffer.alloc(blockBytes + roomBytes);

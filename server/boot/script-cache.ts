@@ -2,7 +2,7 @@ import type { ImageVersion } from "../model/image.ts";
 import type { Lineage } from "../model/lineage.ts";
 import type { ClusterNode } from "../model/node.ts";
 
-/** All inputs of a boot script except the boot ID. They are compared by identity, because a change creates a new object. */
+/** All inputs of a boot script except the boot ID. They are compared with `===`, because every change creates a new object. */
 export type ScriptSource = {
   node: ClusterNode;
   image: ImageVersion;
@@ -17,16 +17,16 @@ type Kept = { source: ScriptSource; pieces: readonly string[]; bytes: number };
 const keptScripts = 8192;
 
 /**
- * Caches rendered scripts, split at the positions of the boot ID. An entry is valid while the node, its inherited groups, the image and the
- * template are the same objects that it was rendered from.
+ * Caches rendered boot scripts, so that a new boot only needs its boot ID inserted. A script is rendered again when its node, groups, image
+ * or template change.
  */
 export class ScriptCache {
   /** The entries are in insertion order, so the oldest is evicted first. */
   readonly #kept = new Map<string, Kept>();
 
   /**
-   * Returns the script for the machine `key`. `render` returns the script with `placeholder` in place of the boot ID. The placeholder must
-   * have the length of a boot ID and must not occur anywhere else in the script.
+   * Returns the cached script for `key` with the boot ID (`number.text`) inserted; calls `render` on a cache miss. Because the ID differs
+   * for every boot, `render` must write `number.placeholder` instead: a unique string of the same length.
    */
   script(
     key: string,

@@ -9,9 +9,9 @@ type EndedRequest = {
   message: string | undefined;
 };
 
-/** Describes a TFTP request that has ended, for `why`. */
+/** Describes a finished TFTP request, for `provision why`. */
 export function tftpContact({ path, peer, bytes, outcome, message }: EndedRequest, atMs: number): Contact {
-  // Firmware requests a file and aborts at once to learn its size.
+  // An abort before the first byte is not a failure, because firmware does this to learn the size of a file.
   const isServed = outcome === "done" || (outcome === "aborted" && bytes === 0);
   const result = outcome === "refused" ? "" : `${bytes} bytes sent`;
   return {

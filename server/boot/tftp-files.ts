@@ -68,7 +68,7 @@ class Files<File> {
       return this.#fromText(this.#deps.bootScripts.grubConfig(grub.machine, { via: "tftp", family }));
     const pxelinux = readPxelinuxConfig(path);
     if (pxelinux !== undefined) {
-      // U-Boot also requests these files, but it cannot load two initrds or wait in the boot queue. If it gets none, it loads GRUB.
+      // Serve U-Boot no PXELINUX configuration, so that it falls back to GRUB. U-Boot cannot load two initrds or wait in the boot queue.
       if (this.#isUboot(pxelinux.machine)) return undefined;
       const asker: Asker = { dialect: "pxelinux", via: pxelinux.via, family };
       return this.#fromText(this.#deps.bootScripts.beginBoot(pxelinux.machine, address, asker));
@@ -83,7 +83,7 @@ class Files<File> {
     const { directory, access, bootScripts, record, clock } = this.#deps;
     const { step, file } = stepOf(own.file);
     const node = nodeOfIdentity(own.machine, directory);
-    // Loaders are public, but a download by another client is not a step of the node's boot.
+    // Any client may download a loader, so record the download as a boot step only if it came from the node's address.
     if (node !== undefined && !access.isNode(node, { address, mac: own.machine.mac })) return;
     if (step !== "loader" && node !== undefined) bootScripts.loaded(node, step);
     const subject = subjectOf(own.machine.mac, node);
