@@ -6,7 +6,7 @@ type Refusal = BootEvent & { kind: "refused"; address: string };
 
 const maxFindings = 5;
 
-/** Returns true for a request that was refused because of its sender. It is not a step of the node's own boot. */
+/** Returns true if a request was refused because of its sender. The sender may be another machine, so the event is not a boot step. */
 export function isAccessRefusal(event: BootEvent): event is Refusal {
   return event.kind === "refused" && event.address !== undefined;
 }

@@ -1,4 +1,4 @@
-/** A token bucket that allows `burst` actions at once and then `perSecond`. It limits the work that a flood can cause. */
+/** A rate limiter (token bucket). It allows `burst` actions at once, and after that `perSecond` actions per second. */
 export class Allowance {
   readonly #burst: number;
   readonly #perSecond: number;

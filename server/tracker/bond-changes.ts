@@ -4,7 +4,7 @@ import type { BondChange } from "../model/boot-event.ts";
 /** A change of a bond that is recorded as an event. */
 export type BondNews = { bond: string; change: BondChange; message: string };
 
-/** Compares two bond reports. For the first report (`before` is undefined), returns only problems. */
+/** Returns the changes between two reports of a node's NIC bonds. For the first report, it returns the bonds that are degraded. */
 export function bondChanges(
   before: readonly BondReport[] | undefined,
   after: readonly BondReport[],
@@ -17,7 +17,7 @@ export function bondChanges(
 
 function failover(before: BondReport | undefined, { name, active, failovers }: BondReport): BondNews[] {
   if (before === undefined || active === undefined) return [];
-  // The counter reveals failovers that `active` hides: a switch away and back between reports, or one after a report with no active NIC.
+  // Also compare the failover counter, because the bond may have switched to another NIC and back between two reports.
   const moved = before.active !== undefined && before.active !== active;
   if (!moved && failovers <= before.failovers) return [];
   const from = before.active === undefined ? "" : `from ${before.active} `;

@@ -2,8 +2,8 @@ import type { BootEvent } from "../model/boot-event.ts";
 import { type Phase, stepIndex } from "../model/phase.ts";
 
 /**
- * Returns true if the event starts a new boot of a machine in `phase`. These do not start one: firmware that repeats its DISCOVER, a
- * chained iPXE that sends its own DHCP request, and a boot script that restarts after a failed download.
+ * Returns true if the event starts a new boot of a machine in `phase`. Repeats within one boot return false: a second DHCP DISCOVER from
+ * the firmware, iPXE's own DHCP request, and a boot script that restarts after a failed download.
  */
 export function beginsBoot(phase: Phase, event: BootEvent): boolean {
   if (event.kind === "offered" && event.client === "firmware") return phase !== "offered";

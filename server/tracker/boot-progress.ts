@@ -2,14 +2,14 @@ import type { RecordedEvent } from "../model/boot-record.ts";
 import { type Phase, stepIndex } from "../model/phase.ts";
 import { isAccessRefusal } from "./access-findings.ts";
 
-/** The time of the latest activity in a boot, and the refusal that still blocks the boot, if any. */
+/** The time of a boot's latest event, and the refused request that still blocks the boot, if any. */
 export type Progress = {
   bootId: number;
   atMs: number;
   refusal: { step: number; message: string } | undefined;
 };
 
-/** Returns the progress after an event. It follows the rules of `diagnose`, without reading the stored events. */
+/** Updates a boot's progress with one event. It uses the same rules as `diagnose`, but does not need to read the stored events. */
 export function progressAfter(
   before: Progress | undefined,
   { bootId, event }: RecordedEvent,

@@ -11,7 +11,9 @@ export type BootState = {
   boot: Boot | undefined;
   /** The number of events in this boot since the head started. */
   events: number;
-  /** How many of those events the node reported itself. They have their own limit, which other clients cannot use up. */
+  /**
+   * The number of events in this boot that the node reported itself. They are counted separately so that other clients cannot block them.
+   */
   ownEvents: number;
   /** The rate limit for unauthenticated events, which any client can cause in this machine's name. */
   seen: Allowance | undefined;
@@ -21,7 +23,7 @@ export type BootState = {
 
 export type Step = { begins: boolean; phase: Phase; phaseSinceMs: number };
 
-/** This is more than any firmware causes. A normal boot has about a dozen events. */
+/** The event rate limit per machine. A normal boot has about a dozen events, so real firmware never reaches it. */
 const eventRate = { burst: 100, perSecond: 2 };
 /** The maximum number of events in one boot. Events that change the phase are still recorded beyond it. */
 const eventsOfBoot = 1000;
@@ -63,9 +65,7 @@ export function stepOf(state: BootState, event: BootEvent): Step {
   return { begins, phase, phaseSinceMs };
 }
 
-/**
- * Returns whether to store the event. Once a boot has its maximum of events, `lost` and `returned` are only published.
- */
+/** Returns whether to store the event. `lost` and `returned` events are no longer stored once a boot has too many events. */
 export function isKept({ events }: BootState, { kind }: BootEvent): boolean {
   return events <= eventsOfBoot || (kind !== "lost" && kind !== "returned");
 }

@@ -15,7 +15,7 @@ const waitingTexts: Readonly<Record<BootStep, string>> = {
   up: "starts the operating system and the agent",
 };
 
-/** Returns the latest event of a step. A node that fetches its boot script again repeats the downloads. */
+/** Returns the latest event of a boot step. A step can have several, because a node that retries repeats its downloads. */
 export function lastEventOf(events: readonly BootEvent[], step: BootStep): BootEvent | undefined {
   return events.findLast(
     (event) => event.kind === step && !(event.kind === "offered" && event.client === "system"),
@@ -23,8 +23,8 @@ export function lastEventOf(events: readonly BootEvent[], step: BootStep): BootE
 }
 
 /**
- * Returns one row for each boot step. A step is done once its event was seen. A step without an event is omitted if a later step was
- * seen: for example, firmware with a built-in iPXE fetches no loader.
+ * Returns the boot steps with their states, for `provision why`. A step that the node skipped is omitted: for example, firmware with a
+ * built-in iPXE fetches no loader.
  */
 export function stepsOf(events: readonly BootEvent[], phase: Phase, stuck: boolean): WhyStep[] {
   const startedAtMs = events[0]?.atMs ?? 0;

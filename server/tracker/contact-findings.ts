@@ -11,16 +11,16 @@ type Record = {
   nowMs: number;
 };
 
-/** A request and the event that it causes are recorded a moment apart. */
+/** An answered request this soon after an event is treated as that event's cause, because the two are recorded a moment apart. */
 const sameRequestMs = 5;
 
-/** Returns the requests that the timeline of the last boot does not explain: those after its last event. */
+/** Returns the requests that arrived after the last event of the machine's last boot. */
 export function laterContacts({ events, contacts = [] }: Record): Contact[] {
   const lastMs = events.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY;
   return contacts.filter(({ atMs, outcome }) => atMs > lastMs + (outcome === "answered" ? sameRequestMs : 0));
 }
 
-/** Returns the request that best explains a machine without a boot: a failed one, else the latest. */
+/** Returns the request that best explains why a machine did not boot: the latest failed request, or else the latest request. */
 export function mainContact(record: Record): Contact | undefined {
   const contacts = laterContacts(record);
   return (

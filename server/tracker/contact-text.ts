@@ -1,6 +1,6 @@
 import type { Contact } from "../model/contact.ts";
 
-/** The reasons for which the DHCP servers do not reply, by counter name. */
+/** Explains each reason why a DHCP request got no reply. The keys are the names of the DHCP servers' counters. */
 const reasons: ReadonlyMap<string, string> = new Map(
   Object.entries({
     "foreign-relay": "it came through a relay whose subnet is not in the head's configuration",
@@ -31,7 +31,7 @@ const reasons: ReadonlyMap<string, string> = new Map(
   }),
 );
 
-/** Describes a contact: `DHCP REQUEST from 52:54:00:12:34:56 ("udhcp 1.30") was answered: ACK 10.0.1.11`. */
+/** Describes a request and its result, such as `DHCP REQUEST from 52:54:00:12:34:56 ("udhcp 1.30") was answered: ACK 10.0.1.11`. */
 export function contactText(contact: Contact, when: string): string {
   const { protocol, mac, address, request, vendorClass, outcome, detail } = contact;
   const isTransfer = protocol === "TFTP" || protocol === "HTTP";
@@ -44,6 +44,6 @@ export function contactText(contact: Contact, when: string): string {
     failed: isTransfer ? "failed" : "was dropped",
   }[outcome];
   const text = `${protocol} ${request} from ${from} ${when} ${verb}: ${reasons.get(detail) ?? detail}${assigned}`;
-  // The boot ID in a path gives access to the node's overlay.
+  // Hide boot IDs in paths, because a boot ID gives access to the node's overlay.
   return text.replaceAll(/[0-9a-f]{32,}/g, "...").replaceAll(/[^ -~]/g, "?");
 }

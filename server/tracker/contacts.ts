@@ -4,19 +4,19 @@ import type { Directory } from "../model/directory.ts";
 import { claimedNode } from "../model/identify.ts";
 import { Allowance } from "./allowance.ts";
 
-/** Addresses outside the inventory are cached in two generations. This is the maximum size of each. */
+/** The size limit of `#recent` and of `#older`, the two maps that hold requests from addresses outside the inventory. */
 const addressesPerGeneration = 10_000;
 const newAddressRate = { burst: 10_000, perSecond: 200 };
 
 /** Longer paths and reasons are truncated to this length. */
 const longestText = 200;
 
-/** The latest contact of each protocol. */
+/** One machine's latest request for each protocol. */
 type Latest = Contact[];
 
 /**
- * Holds the latest request of each machine for each protocol, in memory. It runs for every packet, so it formats
- * nothing. Requests with made-up addresses cannot displace those of nodes.
+ * Remembers each machine's latest request for each protocol, for `provision why`. Requests from unknown addresses go into separate maps of
+ * limited size, so that a flood of forged addresses cannot evict the requests of nodes.
  */
 export class Contacts {
   readonly #directory: Directory;
@@ -44,12 +44,12 @@ export class Contacts {
     if (owner === undefined && key !== undefined) this.#noteAddress(key, contact);
   };
 
-  /** Returns the latest contact of each protocol, oldest first, from a node and from the given MAC or IP addresses. */
+  /** Returns the latest request for each protocol, oldest first, among those from the node and from the given MAC or IP addresses. */
   of(nodeId: number | undefined, addresses: readonly string[]): Contact[] {
     const ofAddress = (key: string | undefined): Latest =>
       key === undefined ? [] : (this.#recent.get(key) ?? this.#older.get(key) ?? []);
     const own = [...(this.#ofNode.get(nodeId ?? -1) ?? []), ...addresses.flatMap(ofAddress)];
-    // TFTP and HTTP requests carry no MAC address, but come from the address that DHCP has assigned.
+    // Also look up the IP addresses that DHCP assigned, because TFTP and HTTP requests carry no MAC address.
     const all = [...own, ...own.flatMap(({ address }) => ofAddress(address))].sort(byTime);
     return [...new Map(all.map((contact) => [contact.protocol, contact])).values()].sort(byTime);
   }

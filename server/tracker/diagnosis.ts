@@ -63,7 +63,7 @@ export function diagnose(given: Case): WhyResponse {
   };
 }
 
-/** Lists the requests after the last event. For a node that is up or making progress, only failed ones matter. */
+/** Describes the requests after the last boot event. If the node is up or booting normally, only failed requests are listed. */
 function contactFindings(given: Case, { stuck, summary }: Verdict): string[] {
   const showsAll = stuck || given.phase === "down" || isLocal(given);
   return laterContacts(given)
@@ -72,7 +72,7 @@ function contactFindings(given: Case, { stuck, summary }: Verdict): string[] {
     .filter((text) => !summary.includes(text));
 }
 
-/** Warns if another DHCP server assigned an address that differs from the inventory's, to which the node's name resolves. */
+/** Warns if another DHCP server gave the node an address that is not in the inventory, because the node's name then resolves wrongly. */
 function otherAddress({ node, events }: Case): string[] {
   const taken = events.findLast((event) => event.kind === "offered" && event.server !== undefined);
   if (node === undefined || taken?.kind !== "offered" || taken.ip === undefined) return [];
@@ -149,7 +149,7 @@ function withoutBoot(given: Case): Verdict | undefined {
   };
 }
 
-/** Returns the initrd's report that it fell back to the boot NIC, if there is one. */
+/** Returns a finding if the initrd reported that the configured network failed and that it uses only the boot NIC. */
 function networkFallback({ events }: Case): string[] {
   const messages = events.flatMap((event) => (event.kind === "starting" ? (event.message ?? []) : []));
   return messages.flatMap((message) => networkFallbackText(message) ?? []).slice(0, 1);
@@ -213,7 +213,7 @@ function isUp(given: Case): Verdict {
   const heard =
     given.lastHeartbeatMs === undefined ? "" : `; last heartbeat ${ago(given.lastHeartbeatMs, given)}`;
   const losses = given.events.filter((event) => event.kind === "lost").length;
-  // DHCP may have refused another machine that matched this node. The node is still up, but the administrator should know.
+  // Show DHCP refusals even though the node is up, because they can mean that another machine uses this node's identifiers.
   const refused = given.events.findLast((event) => event.kind === "refused" && event.step === "offered");
   const troubles = given.linkTroubles ?? [];
   return {

@@ -89,7 +89,7 @@ export function queueText(before: number): string {
   return `waiting in the boot queue (nodes ahead: ${before})`;
 }
 
-/** The initrd's report of a network fallback (images/…/96provision/network-fallback.sh). Built images keep this form. */
+/** Matches the initrd's message from images/…/96provision/network-fallback.sh. Existing images send this wording, so do not change it. */
 const fallbackReport =
   /^the described network \((?<link>[^)]*)\).*? (?<seconds>\d+) s\b.*?(?=; network up on |$)/;
 

@@ -1,13 +1,13 @@
 import { RepeatFilter } from "../../common/repeat-filter.ts";
 import type { BootEvent } from "../model/boot-event.ts";
 
-/** This is more than the firmware and the loader cause before the boot script is fetched. */
+/** The maximum number of held events per node. Firmware and loader cause fewer than this before they fetch the boot script. */
 const maxEvents = 16;
 const warningIntervalMs = 60_000;
 
 /**
- * Holds the events that would start a new boot of a node that is up. Any client can cause them, so they count only if the
- * node then stays silent.
+ * Delays the events that would start a new boot of a node that is up, because any client can forge them. The tracker records them only if
+ * the node then stops reporting, which shows that it was really reset.
  */
 export class HeldEvents {
   readonly #events = new Map<number, BootEvent[]>();
@@ -25,7 +25,7 @@ export class HeldEvents {
     return events;
   }
 
-  /** Discards the events of a node that has reported since. Returns an event that records this, at most once a minute. */
+  /** Discards the held events, because the node is still reporting. Returns a warning event about them, at most once a minute. */
   discard(nodeId: number, nowMs: number): BootEvent | undefined {
     const offered = this.take(nodeId).find((event) => event.kind === "offered");
     if (offered === undefined || !this.#warnings.allows(nodeId, nowMs)) return undefined;

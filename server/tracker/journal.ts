@@ -6,7 +6,7 @@ import type { Mac } from "../lib/mac.ts";
 import type { NodeState, TrackerBatch, WrittenEvent } from "../model/boot-record.ts";
 import type { DiscoveredMachine } from "../model/node.ts";
 
-/** The journal calls `state` and `machine` when it writes a batch, so it stores only the latest values. */
+/** `state` and `machine` are called at write time, so that several changes to one entry are stored as one row with the latest value. */
 export type JournalDeps = {
   save: (batch: TrackerBatch) => Promise<void>;
   state: (nodeId: number) => NodeState | undefined;
@@ -15,7 +15,7 @@ export type JournalDeps = {
 };
 
 const writeAfterMs = 100;
-/** The maximum rows of each kind in one commit. The head handles packets between commits. */
+/** The maximum number of rows of each kind in one commit, so that a commit does not delay the handling of packets for long. */
 const rowsOfCommit = 500;
 /** The maximum number of queued events while writes fail, for example because the disk is full. */
 const queueLimit = 100_000;
@@ -28,7 +28,7 @@ export class Journal {
   readonly #hardware = new Map<number, Hardware>();
   readonly #machines = new Set<Mac>();
   readonly #forgotten = new Set<Mac>();
-  /** The queues above hold what has changed, so the writer needs no keys. */
+  /** Only schedules the writes. Its key type is `void` because the fields above already record what has changed. */
   readonly #writer: DelayedWriter<void>;
 
   constructor(deps: JournalDeps) {
@@ -91,7 +91,7 @@ export class Journal {
     }
   }
 
-  /** Removes the next batch from the queue. Deletions wait for all queued events, so that they also delete a machine's last events. */
+  /** Takes the next batch from the queue. Machines are deleted only after all events are written, so that no events are left behind. */
   #take(): TrackerBatch | undefined {
     const { state, machine } = this.#deps;
     const batch: TrackerBatch = {

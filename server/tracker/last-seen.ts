@@ -1,9 +1,9 @@
-/** The most time that counts as silence between two checks. Checks normally run every half second. */
+/** Checks run every half second. A longer gap than this means that the head was paused, so the excess does not count as silence. */
 export const longestListenedMs = 1000;
 
 /**
- * Tracks how long each running node has been silent, in sorted order, so that a check costs almost nothing if none is silent. Only
- * time in which the head could receive reports counts. Pauses of the head and jumps of its clock do not.
+ * Tracks how long each running node has sent no report. Pauses of the head and jumps of its clock do not count, because they are not the
+ * node's fault. The nodes are sorted by their last report, so that finding the silent ones is fast.
  */
 export class HeardOrder {
   /** Maps each node ID to the value of `#listenedMs` at its last report. The node that has been silent longest comes first. */

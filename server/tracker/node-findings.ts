@@ -3,7 +3,7 @@ import { requiredMountWait } from "../../common/mount-options.ts";
 import { formatRoundedDuration } from "../../common/time.ts";
 import type { WhyResponse } from "../model/responses/boots.ts";
 
-/** The last report of what a node with a mounted root file system is waiting for before it is up. */
+/** What a booting node last reported that it is waiting for, after it mounted its root file system. */
 export type BootWait = { waitingFor: string; atMs: number };
 
 export type NodeCondition = {
@@ -13,10 +13,10 @@ export type NodeCondition = {
   nowMs: number;
 };
 
-/** A waiting node reports at least every 15 s, or later if it is overloaded. After this long it counts as silent. */
+/** A BootWait older than this is out of date. A waiting node normally repeats its report at least every 15 s. */
 export const waitValidMs = 120_000;
 
-/** Returns true if the agent is running and waits for a required mount, which it does without a time limit. */
+/** Returns true if the node recently reported that it waits for a required mount. The agent waits for such a mount forever. */
 export function isMountWait(wait: BootWait | undefined, nowMs: number): boolean {
   return wait?.waitingFor.startsWith(requiredMountWait) === true && nowMs - wait.atMs <= waitValidMs;
 }

@@ -23,9 +23,9 @@ export type NodeStatus = {
   /** The configured interfaces for which the node has no NIC. */
   missingPorts: readonly string[];
   problems: readonly NodeProblem[];
-  /** Undefined if the node has not reported since its job rules changed. */
+  /** The job data in the node's latest report. Undefined if the node's job rules have changed since that report. */
   jobs: HeardJobs | undefined;
-  /** The last report of a delay in the current boot. */
+  /** What the node last reported that it is waiting for in the current boot. */
   wait: BootWait | undefined;
 };
 

@@ -39,7 +39,7 @@ export class RefusalLog {
     if (this.#repeats.isRepeat(key, atMs) || !allowance.take(atMs)) return;
     this.#repeats.startInterval(key, atMs);
     this.warn({ node: node.name, address }, `rejected a request: ${message}`);
-    // A node that is identified by its UUID or switch port has no MAC before its first boot.
+    // Fall back to the request's MAC address, because a node identified by UUID or switch port has none before its first boot.
     const subject = subjectOf(node) ?? (mac === undefined ? undefined : { mac, nodeId: node.id });
     if (subject !== undefined) record({ kind: "refused", ...subject, atMs, ...refusal });
   };

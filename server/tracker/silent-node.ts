@@ -1,6 +1,6 @@
 import type { WhyResponse } from "../model/responses/boots.ts";
 
-/** Why a node may have stopped reporting, by what is known about its power. */
+/** The possible reasons why a node stopped reporting, for each power state. */
 export const silenceCauses = {
   unknown: "it is powered off, has crashed, or is disconnected from the network",
   on: "it has crashed or is disconnected from the network",
@@ -9,7 +9,7 @@ export const silenceCauses = {
 
 export const powerOnAdvice = "power the node on again; it boots automatically";
 
-/** Removes from a diagnosis what the machine's power state rules out, or makes redundant. */
+/** Refines a diagnosis with the machine's known power state: removes the causes that no longer apply, and the advice to power it on. */
 export function narrowedByPower(why: WhyResponse, state: keyof typeof silenceCauses): WhyResponse {
   if (state === "unknown") return why;
   return {

@@ -23,7 +23,7 @@ export const patienceMs: Readonly<Record<string, number>> = {
   root: 180_000,
 };
 
-/** Returns the initrd's report of what blocks the boot, as a suffix for a sentence. It is empty unless that report is the latest. */
+/** Returns "; the initrd reported: …" if the initrd's latest message names what blocks the boot, or else an empty string. */
 function initrdError(events: readonly BootEvent[]): string {
   const last = events.findLast(({ kind }) => kind === "starting" || kind === "root");
   const message = last?.kind === "starting" ? (last.message ?? "") : "";

@@ -54,7 +54,7 @@ export class StorageWatch {
       for (const change of storageChanges(before, after))
         record({ kind: "storage", ...subject, atMs, ...change });
     }
-    // A change of only the progress percentage is not written to the database.
+    // Skip the database write if only the progress percentage of a RAID array has changed.
     if (before !== undefined && JSON.stringify(settled(before)) === JSON.stringify(settled(after))) return;
     store.saveReport(node.id, report).catch((error: unknown) => {
       log.error({ node: node.name, error: messageOf(error) }, "cannot save the node's storage report");

@@ -58,7 +58,7 @@ type TrackerDeps = {
   clock: Clock;
   log: Log;
   unknownMachineLimits?: UnknownMachineLimits;
-  /** Called for every DHCP offer, including those that the timeline holds back or drops. */
+  /** Called for every DHCP offer, even if its event is delayed (HeldEvents) or dropped by a rate limit. */
   onOffered?: (event: BootEvent & { kind: "offered" }, node: ClusterNode | undefined) => void;
 };
 
@@ -71,9 +71,7 @@ const lostAtOnce = 1000;
 /** The interval for discarding the state of nodes that were removed from the inventory. */
 const sweepEveryMs = 600_000;
 
-/**
- * Tracks the boot phase of every machine; nothing else sets phases. `record` never blocks: events are saved in batches.
- */
+/** Tracks the boot phase of every machine. No other class sets phases. Events are saved in batches, so that `record` never blocks. */
 export class Tracker {
   readonly contacts: Contacts;
   readonly #deps: TrackerDeps;
@@ -177,7 +175,7 @@ export class Tracker {
     const subject = this.subjectOf(node);
     const bootState = this.#bootStateOf(node);
     const step = stepIndex(bootState.phase);
-    // The initrd does not repeat its own report of this phase if the head missed it.
+    // The root file system must be mounted by now. Record that step here, because the initrd does not repeat a lost report.
     if (subject !== undefined && step >= stepIndex("overlay") && step < stepIndex("root"))
       this.record({ kind: "root", ...subject, atMs });
     bootState.wait = { waitingFor, atMs };
@@ -200,7 +198,7 @@ export class Tracker {
   stateOf(node: ClusterNode): NodeState {
     const state = this.#stateOf(node.id);
     if (state === undefined) return { nodeId: node.id, phase: "new", phaseSinceMs: node.addedAtMs };
-    // The system on a local disk sends no heartbeats, and the firmware may start it without a request to the head.
+    // Report a node that boots from its disk as `local`, not as lost or failed, because the system on that disk sends no heartbeats.
     const isSilent = state.phase === "lost" || state.phase === "failed";
     return isSilent && bootsLocally(node, this.#deps.directory) ? { ...state, phase: "local" } : state;
   }
@@ -208,7 +206,7 @@ export class Tracker {
   /** Returns the firmware type in the latest boot request from a NIC of a node. */
   firmwareOf(node: ClusterNode, mac: Mac): string | undefined {
     const firmware = this.#nodes.get(node.id)?.firmware;
-    // The machine may have been added to the inventory while it waited in its loader.
+    // Fall back to the record of unknown machines, because the node may have been added to the inventory after its DHCP request.
     return firmware?.mac === mac ? firmware.name : this.#unknownMachines.get(mac)?.machine.firmware;
   }
 
@@ -224,7 +222,7 @@ export class Tracker {
     return nodeStatus(this.#nodes.get(node.id));
   }
 
-  /** Discards the reported job data after the node's job rules change, because that data does not reflect the new rules. */
+  /** Marks the job data in the node's latest report as outdated. Called when the node's job rules change. */
   forgetJobs(node: ClusterNode): void {
     const { latest } = this.#bootStateOf(node);
     if (latest !== undefined) latest.predatesJobRules = true;
@@ -248,13 +246,13 @@ export class Tracker {
       : this.#nodes.get(subject.id)?.boot;
   }
 
-  /** Returns the node's event subject, with the NIC of its last boot or else its first NIC. Returns undefined if it has neither. */
+  /** Returns the node ID and the MAC address to put in the node's events. Returns undefined if no MAC address is known for the node. */
   subjectOf(node: ClusterNode): Subject | undefined {
     const booted = this.#nodes.get(node.id)?.boot?.mac;
     const owner = booted === undefined ? undefined : this.#deps.directory.byMac(booted);
-    // An unregistered NIC counts, since the node was matched by another identifier. A NIC that now belongs to another node does not.
+    // Prefer the NIC of the last boot, unless the inventory now assigns that NIC to another node.
     const isOwn = owner === undefined || owner.id === node.id;
-    // A running node without any MAC of its own keeps its boot NIC, so that it can still be reported as lost.
+    // If the node has no NIC left, use the boot NIC anyway, because the event that reports the node as lost needs a MAC address.
     const mac = isOwn ? (booted ?? node.macs[0]) : (node.macs[0] ?? booted);
     return mac === undefined ? undefined : { mac, nodeId: node.id };
   }
@@ -268,7 +266,7 @@ export class Tracker {
     return this.#unknownMachines.get(mac)?.phase ?? "new";
   }
 
-  /** Returns the node that now matches the DHCP identifiers of a waiting machine, once that machine has been added. */
+  /** Returns the node whose identifiers (such as the UUID) match the ones that this formerly unknown machine sent by DHCP. */
   nodeSeenAt(mac: Mac): ClusterNode | undefined {
     const machine = this.#unknownMachines.get(mac)?.machine;
     return machine === undefined ? undefined : nodeOfSeen(machine, this.#deps.directory);
@@ -302,7 +300,7 @@ export class Tracker {
     return bootState?.phase === "up" && stepOf(bootState, event).begins;
   }
 
-  /** Records the held events of a node that has gone silent, which shows that it was reset. Returns true if they started a boot. */
+  /** Records the delayed boot events of a node that stopped reporting, because it was probably reset. Returns true if a boot started. */
   #beginHeldBoot(node: ClusterNode): boolean {
     for (const event of this.#held.take(node.id)) this.#recordNode(event, node);
     return this.stateOf(node).phase !== "up";
