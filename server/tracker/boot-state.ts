@@ -11,9 +11,7 @@ export type BootState = {
   boot: Boot | undefined;
   /** The number of events in this boot since the head started. */
   events: number;
-  /**
-   * The number of events in this boot that the node reported itself. They are counted separately so that other clients cannot block them.
-   */
+  /** The number of events that the node reported itself in this boot. A separate count, so that forged events cannot block them. */
   ownEvents: number;
   /** The rate limit for unauthenticated events, which any client can cause in this machine's name. */
   seen: Allowance | undefined;
