@@ -35,9 +35,9 @@ const saveMachine = upsertInto("discovered", "mac", [
   "relay_port",
 ]);
 const forgetMachine = "delete from discovered where mac = ?";
-/** Deletes the boots of an unregistered machine, with their events. Earlier boots of a node from the same MAC are retained. */
+/** Deletes the boots of an unknown machine, with their events. Boots of the same MAC address that belong to a node are retained. */
 const forgetBoots = "delete from boots where mac = ? and node_id is null";
-/** Deletes a MAC's oldest boots, but never the boot that identifies the node's running image (`lastImage`). */
+/** Deletes the oldest boots of a MAC address. The last boot that fetched a kernel or initrd is retained, because `lastImage` reads it. */
 const forgetOldBoots = `delete from boots where mac = ? and id <=
   (select id from boots where mac = ? order by id desc limit 1 offset ?)
   and id is not (select fetched.id from boots as fetched join boot_events on boot_id = fetched.id
@@ -121,8 +121,8 @@ export class BootStore {
   }
 
   /**
-   * Loads the node states. A boot that fetched only a script does not determine the node's image, because any client can request a script
-   * while the node runs.
+   * Loads the node states. A node's image is taken from its last kernel or initrd download, not simply from its last boot, because any
+   * client can start a boot by requesting a script.
    */
   async #states(): Promise<StoredState[]> {
     const states: StoredState[] = [];
@@ -179,7 +179,7 @@ export class BootStore {
     return rows.map((row) => eventFromRow(row, this.#database));
   }
 
-  /** Returns the newest `limit` events with a sequence number below `end`, oldest first. `nodeIds` selects nodes. */
+  /** Returns the newest `limit` events with a sequence number below `end`, oldest first. `nodeIds` restricts them to these nodes. */
   async newestEvents(
     limit: number,
     nodeIds?: readonly number[],
@@ -187,7 +187,7 @@ export class BootStore {
   ): Promise<RecordedEvent[]> {
     const wanted = nodeIds === undefined ? undefined : new Set<number | null>(nodeIds);
     let query = this.#database.db.selectFrom("boot_events").selectAll().orderBy("sequence", "desc");
-    // SQLite limits the number of parameters, so a long list of nodes is applied to the rows instead.
+    // For a long list of nodes, filter the rows in JavaScript, because SQLite limits the number of query parameters.
     const scans = nodeIds !== undefined && nodeIds.length > eventsAtOnce;
     if (nodeIds !== undefined && !scans) query = query.where("node_id", "in", nodeIds);
     const size = scans ? eventsAtOnce : Math.min(limit, eventsAtOnce);

@@ -15,7 +15,7 @@ import { backupDirectory, databaseFile, leaseFile } from "./state-files.ts";
  */
 export type Creation = "never" | "if-unused" | "explicitly";
 
-/** Tables whose content is only displayed. They are not checked at startup, because that is too slow with 100,000 nodes. */
+/** Tables that the head only displays and never acts on. The startup check skips them, because it would be too slow with 100,000 nodes. */
 export const displayedTables: readonly string[] = [
   "boots",
   "boot_events",
@@ -29,7 +29,7 @@ export function checkPresent(stateDirectory: string, creation: Creation): void {
   const file = databaseFile(stateDirectory);
   const size = statSync(file, { throwIfNoEntry: false })?.size;
   if (size !== undefined && size > 0) return;
-  // SQLite would delete the write-ahead log of an empty database file, so an existing log prevents creation.
+  // Do not create a database if a write-ahead log exists, because SQLite would delete that log and the data in it.
   if (mayCreate(stateDirectory, creation) && !existsSync(`${file}-wal`)) return;
   throw lostDatabase(stateDirectory, size === undefined ? "is missing" : "is empty");
 }
@@ -54,7 +54,7 @@ export function openExclusive(stateDirectory: string, creation: Creation): Datab
     if (unknown !== undefined) throw newerFormatError(`the database ${file}`, `migration ${unknown}`);
     if (applied.length === 0 && !mayCreate(stateDirectory, creation))
       throw lostDatabase(stateDirectory, "is empty");
-    // NORMAL keeps the file consistent; DurableWriter makes each commit durable.
+    // synchronous=NORMAL does not flush each commit. That is safe here, because DurableWriter does the flush.
     raw.exec("PRAGMA journal_mode=WAL; PRAGMA synchronous=NORMAL; BEGIN IMMEDIATE; COMMIT;");
     const tables = raw.prepare("SELECT name FROM sqlite_schema WHERE type = 'table'").all();
     const names = tables.map((row) => String(row["name"]));

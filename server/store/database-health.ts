@@ -25,8 +25,8 @@ export class DatabaseHealth {
   }
 
   /**
-   * Returns an error if the files were deleted, replaced or truncated. SQLite would go on writing to its descriptors, and
-   * those writes would be gone at the next start. SQLite itself shrinks neither file while it is open.
+   * Returns an error if the database file or its write-ahead log was deleted, replaced or truncated. SQLite does not notice this and keeps
+   * writing to the old file, so the writes would be lost at the next start.
    */
   lostFile(): AppError | undefined {
     for (const known of this.#files) {

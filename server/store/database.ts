@@ -33,7 +33,7 @@ export type Database = {
   parse: (json: string, reviver?: (key: string, value: unknown) => unknown) => unknown;
   /** @throws AppError if the head's key or the certificate authority is lost or invalid */
   checkKeys: () => void;
-  /** Verifies the tables that are skipped at startup and records any damage in `health`. Blocks the event loop. */
+  /** Checks the tables that the startup check skips (`displayedTables`) and records any damage in `health`. Blocks the event loop. */
   checkDisplayedTables: () => void;
 };
 
@@ -71,7 +71,7 @@ async function prepare(raw: DatabaseSync, stateDirectory: string): Promise<Datab
     const damage = firstDamage(raw, tables);
     if (damage !== undefined) health.damaged(damage);
   };
-  // The history has a size limit, so this check is fast. Nodes can boot without it, so damage is reported but is not fatal.
+  // Check the history at startup too, because it is small. Damage is only reported, because nodes can boot without the history.
   checkTables(["history"]);
   const writer = new DurableWriter(raw, `${file}-wal`);
   const afterOtherCopies = pLimit(1);
@@ -107,7 +107,7 @@ async function prepare(raw: DatabaseSync, stateDirectory: string): Promise<Datab
       try {
         return JSON.parse(json, reviver) as unknown;
       } catch (error) {
-        // The parser's message quotes the text, which may be a secret.
+        // Do not include the parser's error message, because it quotes the stored text, which may be a secret.
         throw health.damaged("a stored value is not valid JSON", error);
       }
     },

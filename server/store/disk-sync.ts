@@ -17,8 +17,8 @@ export type DiskSyncOptions = {
 const forceData: ForceToDisk = { waiting: fdatasyncSync, beside: promisify(fdatasync) };
 
 /**
- * After a flush slower than this, flushes move to the background so that they do not block requests. The value is twice the time of a fast
- * disk. Blocking for 1 ms per commit, as on a disk shared with other programs, already makes most responses late.
+ * A flush that takes longer than this (twice the time of a fast disk) counts as slow. After a slow flush, flushes run in the background,
+ * because blocking for even 1 ms per commit delays most responses.
  */
 const slowMs = 0.6;
 
@@ -26,9 +26,8 @@ const slowMs = 0.6;
 const quickInRow = 32;
 
 /**
- * Flushes one file to disk. All calls made since the previous flush started share the next flush. Flushes run off the event loop, so the
- * head can handle packets meanwhile. On a single core with a fast disk, the flush blocks instead, because a background thread would compete
- * with the event loop for the core and each flush would need a thread switch.
+ * Flushes one file to disk. Concurrent calls share one flush. A flush normally runs in a background thread, so that the head can handle
+ * packets meanwhile. With a single core and a fast disk it blocks instead, because switching threads would cost more than it saves.
  */
 export class DiskSync {
   readonly #fd: number;
@@ -107,7 +106,7 @@ export class DiskSync {
     this.#quick = ms > slowMs ? 0 : this.#quick + 1;
   }
 
-  /** Makes the failure permanent: data may be lost, and a second fdatasync would not report it (fsync(2), Linux since 4.13). */
+  /** Makes all later flushes fail too, because data may be lost and Linux reports a write error only once (fsync(2), since Linux 4.13). */
   #fail(error: unknown): AppError {
     this.#broken = new AppError("unavailable", `cannot flush the database to disk: ${messageOf(error)}`, {
       hint: "fix the disk problem, then restart the head",

@@ -10,11 +10,9 @@ const rowsAtOnce = 2000;
 type Prepared = { statement: StatementSync; returns: boolean };
 
 /**
- * The only writer of a SQLite database. Each write is one transaction of prepared statements. It runs synchronously, so nothing can
- * interleave with it. SQLite appends it to the write-ahead log without a flush (synchronous=NORMAL), and disk-sync.ts then flushes the log.
- * This is as durable as synchronous=FULL, but the head can handle packets during the flush.
- *
- * A write of thousands of rows spans many event-loop iterations. Other writes wait for it, and queries can see its uncommitted rows.
+ * The only writer of a SQLite database. Each write is one synchronous transaction. SQLite does not flush it; DiskSync does, so that the
+ * head can handle packets during the flush. Exception: a write of more than `rowsAtOnce` rows runs over several event-loop iterations.
+ * Other writes wait for it, but queries can see its uncommitted rows.
  */
 export class DurableWriter {
   readonly #raw: DatabaseSync;
@@ -47,7 +45,7 @@ export class DurableWriter {
     return this.#log.failure();
   }
 
-  /** Waits for pending writes and flushes. Further writes are not allowed. */
+  /** Waits until all pending writes are on disk. Do not call `write` afterwards. */
   async close(): Promise<void> {
     while (this.#long !== undefined) await this.#long;
     await this.#log.close();
@@ -58,7 +56,7 @@ export class DurableWriter {
     this.#long = promise;
     const pages = Number(this.#raw.prepare("PRAGMA wal_autocheckpoint").get()?.["wal_autocheckpoint"]);
     try {
-      // An automatic checkpoint would flush the whole log and copy it to the database. Only the copy has to run on this thread.
+      // Disable the automatic checkpoint, because it would flush the large log on this thread. Flush in the background, then checkpoint.
       this.#raw.exec("PRAGMA wal_autocheckpoint=0");
       const returned = await inSlices(this.#transaction(writes));
       await this.#log.sync();
@@ -77,7 +75,7 @@ export class DurableWriter {
     try {
       this.#raw.exec("PRAGMA wal_checkpoint(PASSIVE)");
     } catch {
-      // The change is safe in the log. SQLite also ignores a failed automatic checkpoint, and retries after the next commit.
+      // A failed checkpoint is harmless: the change is safe in the write-ahead log, and SQLite retries after the next commit.
     }
   }
 
@@ -89,7 +87,7 @@ export class DurableWriter {
       this.#run("commit");
       return returned;
     } catch (error) {
-      // SQLite rolls back automatically after some errors, such as a full disk.
+      // Roll back only if the transaction is still open, because SQLite has already done so after some errors, such as a full disk.
       if (this.#raw.isTransaction) this.#run("rollback");
       throw error;
     }

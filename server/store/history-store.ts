@@ -66,8 +66,8 @@ const actionsKept = 10_000;
 const actionTextLength = 1000;
 
 /**
- * Stores the history. A change to the inventory is recorded in the same transaction as the change itself. Actions have their
- * own table, so that they neither use up change numbers nor displace the changes that a rollback needs.
+ * Stores the history of inventory changes and of actions on nodes and images. A change and its history record are written in one
+ * transaction. Actions have their own table, so that they cannot push out the changes that a rollback needs.
  */
 export class HistoryStore {
   readonly #database: Database;
@@ -159,7 +159,7 @@ export class HistoryStore {
     }));
   }
 
-  /** Returns the number of the oldest state that can be restored, which is the state before the oldest retained change. */
+  /** Returns the lowest change number that a rollback can return to: one less than the oldest change in the history. */
   async oldestState(): Promise<number> {
     const { db } = this.#database;
     const row = await db
@@ -221,7 +221,7 @@ async function beforeText({ nodes, groups, services = [] }: Before): Promise<str
   return `{"groups":${JSON.stringify(groups, asJson)},"services":${JSON.stringify(services)},"nodes":[\n${lines.join(",\n")}\n]}`;
 }
 
-/** Also reads the records of earlier releases, which are one line. */
+/** Parses the result of `beforeText` in steps. It also accepts the single-line JSON that earlier releases wrote. */
 function* parseBefore(text: string): Steps<Before> {
   const [first = "", ...lines] = text.split("\n");
   const before = JSON.parse(first + (lines.pop() ?? ""), fromJson) as Before;

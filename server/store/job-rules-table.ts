@@ -27,7 +27,7 @@ export class JobRulesTable {
   }
 
   of = (nodeId: number): JobRules => this.#rules.get(nodeId) ?? none;
-  /** Changes whenever the member list is affected. Reboot requests are ignored, because each would cause a rebuild of that long list. */
+  /** A counter of rule changes, used to rebuild the cluster's member list. It ignores reboot requests, because a rebuild is expensive. */
   revision = (): number => this.#revision;
 
   /** Clears the node's reboot request after it has booted again. Resolves when the change is on disk. */

@@ -6,9 +6,8 @@ import { hasTable } from "./backups/contents.ts";
 const secretKey = /^[0-9a-f]{64}$/;
 
 /**
- * Returns what is wrong with the cluster's keys. They are generated when they are absent, so a lost key would be replaced
- * silently, and nodes would no longer recognize their disks or each other. A key counts as lost if something that depends
- * on it is stored.
+ * Returns an error text if one of the cluster's keys is invalid, or is missing although stored data depends on it. Without this check the
+ * head would silently generate a new key, and nodes would no longer recognize their disks or each other.
  */
 export function keyDamage(raw: DatabaseSync): string | undefined {
   const rows = raw.prepare("SELECT key, value FROM settings").all();

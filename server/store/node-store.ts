@@ -60,7 +60,7 @@ const clearNode =
   "update nodes set name = '#' || id, ip = '#' || id, uuid = null, relay_port = null where id = ?";
 const clearPorts = "delete from node_ports where node_id = ?";
 const clearGroups = "delete from node_groups where node_id = ?";
-/** Looks up the node by name, because the ID of a new node is not known yet. */
+/** Adds a NIC to a node. It finds the node by name, because the ID of a new node is not known yet. */
 const addPort = "insert into node_ports (mac, position, node_id) select ?, ?, id from nodes where name = ?";
 const addMembership =
   "insert into node_groups (group_name, position, node_id) select ?, ?, id from nodes where name = ?";
@@ -214,7 +214,7 @@ export class NodeStore {
   }
 }
 
-/** Returns a function that returns one node's values. The rows and the calls must both be in order of node ID. */
+/** Returns a function that looks up a node's values in `rows`. It reads the rows once, so rows and calls must be sorted by node ID. */
 function valuesInTurn(
   rows: readonly { node_id: number; value: string }[],
 ): (nodeId: number) => readonly string[] {

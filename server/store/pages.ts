@@ -1,13 +1,13 @@
 import { pacer } from "../lib/steps.ts";
 
-/** Reading 100,000 rows at once would take more memory than the objects that are built from them. */
+/** Queries are read in pages of this size to save memory, because a table can have 100,000 rows. */
 export const rowsPerPage = 5000;
 
 type Query<Row> = { limit: (rows: number) => { execute: () => Promise<Row[]> } };
 
 /**
- * Yields the rows of a query in pages, and lets the head handle packets between them. `queryAfter` selects the rows that follow
- * a value of the unique column `key`, in the order of that column.
+ * Yields the rows of a query in pages, so that the head can handle packets between pages. `queryAfter(last)` must select the rows that come
+ * after the value `last` of the unique column `key`, sorted by that column.
  */
 export async function* pagesOf<Key extends string, Row extends Record<Key, number>>(
   key: Key,

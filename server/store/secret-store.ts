@@ -4,7 +4,7 @@ import { pagesOf } from "./pages.ts";
 import { insertInto, onConflict, type SqlValue } from "./statements.ts";
 import type { Tables } from "./tables.ts";
 
-// `saveSecret` writes these columns only if the node still exists.
+// The columns that `saveSecret` writes. That statement selects from `nodes`, so that it skips a node that was removed.
 const secretColumns = ["boot_nonce", "spent_on", "credential_digest"] as const;
 const saveSecret = `insert into node_secrets (node_id, ${secretColumns.join(", ")}) select id, ?, ?, ? from nodes where id = ? ${onConflict("node_id", secretColumns)}`;
 const keepSetting = `${insertInto("settings", ["key", "value"])} on conflict (key) do nothing`;

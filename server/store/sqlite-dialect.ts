@@ -36,7 +36,7 @@ class Driver extends SqliteDriver {
   }
 }
 
-/** Adapts Node's built-in driver to Kysely's interface. The driver lacks only the `reader` flag. */
+/** Adapts `node:sqlite` to the interface that Kysely expects. It adds the `reader` flag, which marks statements that return rows. */
 function asKyselyHasIt(database: DatabaseSync, explain: Explain): SqliteDatabase {
   const explained = <T>(call: () => T): T => {
     try {

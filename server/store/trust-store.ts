@@ -6,7 +6,7 @@ import { insertInto, onConflict } from "./statements.ts";
 const keepSetting = `${insertInto("settings", ["key", "value"])} on conflict (key) do nothing`;
 const saveSetting = `${insertInto("settings", ["key", "value"])} ${onConflict("key", ["value"])}`;
 
-/** The settings key for the head's own binding, because the head has no row in `nodes`. */
+/** The key in the `settings` table for the head's certified public key. It is stored there because the head has no row in `nodes`. */
 const headSetting = "cluster-head";
 
 /** Stores the cluster's CA, the gossip keys and each member's certified key. Writes are on disk when their promise resolves. */
@@ -41,7 +41,7 @@ export class TrustStore {
     return [...(head === undefined ? [] : [head]), ...(await this.#bindings.all()).values()];
   }
 
-  /** Saves a binding, unless its node no longer exists. Node ID 0 is the head. */
+  /** Saves a member's certified public key, unless its node no longer exists. Node ID 0 is the head. */
   async saveBinding(binding: MemberBinding): Promise<void> {
     if (binding.nodeId === 0) await this.#save(headSetting, binding);
     else await this.#bindings.save(binding.nodeId, binding);

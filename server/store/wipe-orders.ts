@@ -52,7 +52,7 @@ export class WipeOrders {
     });
   }
 
-  /** Binds the request to the boot with this token and returns it. Returns undefined if it is consumed or bound to another boot. */
+  /** Ties the node's wipe request to the boot with this token and returns it. Returns undefined if it is used or tied to another boot. */
   carry(nodeId: number, token: string): Promise<WipeOrder | undefined> {
     // Fast path: almost no node has a wipe request.
     if (!this.#orders.has(nodeId)) return Promise.resolve(undefined);
@@ -66,7 +66,7 @@ export class WipeOrders {
     });
   }
 
-  /** Consumes the request and returns it if this run may wipe the disks. A retry with the same nonce gets the same result. */
+  /** Marks the wipe request as used and returns it, or returns undefined if the node must not wipe. A retry needs the same `nonce`. */
   spend(
     nodeId: number,
     request: { id: string; nonce: string; token: string },

@@ -1,15 +1,14 @@
 import { type FileHandle, open } from "node:fs/promises";
 import { crc32 } from "node:zlib";
 
-// SQLite verifies the structure of a database but not the values in it, so a backup carries a CRC-32. It is stored in the
-// two header fields that SQLite leaves to applications, which keeps the backup a plain database
-// (https://www.sqlite.org/fileformat2.html#the_database_header).
+// A backup carries a CRC-32, because SQLite's own checks do not detect changed values. The CRC is stored in header fields that SQLite
+// leaves to applications (https://www.sqlite.org/fileformat2.html#the_database_header), so that the backup remains a plain database.
 const changeCounterOffset = 24;
 const userVersionOffset = 60;
 const applicationIdOffset = 68;
 const headerBytes = 100;
 
-/** The text "PRVB". It is XORed with the change counter, so a backup edited with SQLite has no checksum instead of a wrong one. */
+/** "PRVB": marks a file that has a checksum. It is XORed with SQLite's change counter, so that editing the backup removes the mark. */
 const magic = 0x50_52_56_42;
 
 export async function addChecksum(file: string): Promise<void> {
@@ -25,7 +24,7 @@ export async function addChecksum(file: string): Promise<void> {
 export async function matchesChecksum(file: string): Promise<boolean> {
   await using handle = await open(file);
   const header = await readHeader(handle);
-  // A backup is never in WAL mode (write version 2), in which SQLite does not update the change counter.
+  // Skip the check if the marker is missing or the file is in WAL mode (byte 18 is 2), because both mean that it may have been edited.
   if (header[18] !== 1 || header.readInt32BE(applicationIdOffset) !== markerOf(header)) return true;
   return header.readUInt32BE(userVersionOffset) === (await checksumOf(handle));
 }

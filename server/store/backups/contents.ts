@@ -11,7 +11,7 @@ export type HeadFiles = {
 /** Names of the nodes whose pending requests were removed. */
 export type CancelledRequests = { wipes: string[]; reboots: string[] };
 
-/** Stores the files and the time in a copy of the database. */
+/** Stores the head's configuration and templates, and the time of the backup, in a copy of the database. */
 export function addHeadFiles(
   copy: DatabaseSync,
   { configuration, templates }: HeadFiles,
@@ -41,8 +41,8 @@ export function readHeadFiles(file: string): HeadFiles {
 }
 
 /**
- * Removes disk wipes and reboot requests from a copy of the database. They may have been carried out or cancelled since
- * the copy was made, and repeating a wipe would destroy new data.
+ * Removes pending disk wipes and reboots from a copy of the database. The head may have executed or cancelled them since the copy was made,
+ * and repeating a wipe would destroy new data.
  */
 export function cancelRequests(copy: DatabaseSync): CancelledRequests {
   const cancel = (table: string, isPending: string, statement: string): string[] => {

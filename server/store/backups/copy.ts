@@ -22,8 +22,8 @@ export async function copyTo(raw: DatabaseSync, file: string): Promise<void> {
 }
 
 /**
- * Returns false if the first step collided with a write. SQLite then returns SQLITE_BUSY before it has counted the pages. Node.js 26
- * retries later steps, but here it sees no remaining pages and rejects with SQLITE_OK ("not an error").
+ * Runs SQLite's online backup. Returns false if the caller must retry because a write blocked the first step. Node.js 26 reports that case
+ * as an error with code 0 (SQLITE_OK, "not an error").
  */
 async function copied(raw: DatabaseSync, file: string, options: BackupOptions): Promise<boolean> {
   try {
@@ -35,7 +35,7 @@ async function copied(raw: DatabaseSync, file: string, options: BackupOptions): 
   }
 }
 
-/** Returns a progress callback that flushes the copy early. The last step flushes with the database locked, so it must be short. */
+/** Returns a progress callback that flushes the copy as it grows, so that the final flush, which locks the database, is short. */
 function syncing(descriptor: number): () => void {
   const sync = promisify(fdatasync);
   let running = false;

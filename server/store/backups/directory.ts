@@ -1,8 +1,8 @@
 import { readdirSync } from "node:fs";
 import { errnoOf } from "../../lib/errors.ts";
 
-// A backup is named `provision-TIME[.ERA][.manual].db`. ERA counts how often the clock was found to have been set back,
-// so that the order of the backups does not depend on the clock.
+// A backup is named `provision-TIME[.ERA][.manual].db`. ERA increases whenever the clock has been set back, so that sorting by ERA and then
+// by TIME always gives the order of creation.
 const namePattern =
   /^provision-(?<day>\d{4}-\d\d-\d\d)T(?<hour>\d\d)-(?<minute>\d\d)-(?<second>\d\d)-(?<ms>\d{3})Z(?:\.(?<era>\d+))?(?<manual>\.manual)?\.db$/;
 
@@ -18,7 +18,7 @@ export function oldestFirst(one: Pick<BackupName, "atMs" | "era">, other: typeof
   return one.era - other.era || one.atMs - other.atMs;
 }
 
-/** Returns the backups in a directory that Provision has named, oldest first. */
+/** Returns the backups in a directory whose file names match `namePattern`, oldest first. */
 export function backupNames(directory: string): BackupName[] {
   return namesIn(directory)
     .flatMap((name) => parseBackupName(name) ?? [])

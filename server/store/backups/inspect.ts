@@ -19,7 +19,7 @@ export type Backup = {
   problem?: string;
   /** Absent if the file cannot be read. */
   nodes?: number;
-  /** The number of the last inventory change in it. */
+  /** The number of the last inventory change that the backup contains. */
   change?: number;
 };
 

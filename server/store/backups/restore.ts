@@ -18,7 +18,7 @@ const stagingPrefix = ".restore-";
 export type RestoreOptions = {
   /** Loads the database of a state directory as the head would, and closes it. */
   load: (stateDirectory: string) => Promise<void>;
-  /** If set, the backup is only verified, in this directory. */
+  /** If set, the restore is a dry run: the backup is verified in this directory, and the database is not replaced. */
   dryRunIn?: string;
   nowMs: number;
   signal: AbortSignal;
@@ -33,9 +33,9 @@ export type Restored = {
 };
 
 /**
- * Replaces the database with a backup. A copy of the backup is verified, migrated and loaded first. The previous database
- * is moved to a new directory, whatever its state. Leases are not touched.
- * @throws AppError, and the database is unchanged
+ * Replaces the database with a backup, after verifying, migrating and loading a copy of the backup. The previous database is moved to a new
+ * directory, even if it is damaged. The lease file is not changed.
+ * @throws AppError, in which case the database is unchanged
  */
 export async function restoreBackup(
   file: string,
@@ -80,7 +80,7 @@ async function stage(file: string, staging: string, { load, signal }: RestoreOpt
   const original = await inspectBackup(file);
   let backup = original;
   try {
-    // A database that was in use, such as one that an earlier restore replaced, has its last changes in this log.
+    // Also apply the write-ahead log, because it holds the last changes if the file is a former live database rather than a backup.
     if (existsSync(`${file}-wal`)) {
       await copyFile(`${file}-wal`, `${copy}-wal`);
       edit(copy, (raw) => raw.exec("PRAGMA wal_checkpoint(TRUNCATE)"));
@@ -94,7 +94,7 @@ async function stage(file: string, staging: string, { load, signal }: RestoreOpt
       return cancelRequests(raw);
     });
     await load(staging);
-    // SQLite leaves the log behind only if it could not copy it into the database.
+    // A remaining write-ahead log means that SQLite could not merge it into the database, which is treated as a full disk.
     if (existsSync(`${copy}-wal`)) throw Object.assign(new Error("no space left"), { code: "ENOSPC" });
     return { backup, cancelled, files };
   } catch (error) {

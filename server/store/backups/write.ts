@@ -23,8 +23,8 @@ const dayMs = 86_400_000;
 
 export type BackupOptions = {
   /**
-   * Default: `automatic`. The caller copies and deletes a `temporary` backup. A `migration` backup is not verified and does not rotate out
-   * older backups, so that damage in a display-only table does not prevent an upgrade.
+   * Default: `automatic`. `temporary`: the caller copies the backup and then deletes it. `migration`: written before an upgrade; it is not
+   * verified, so that minor damage cannot block the upgrade, and it causes no deletion of older backups.
    */
   kind?: "automatic" | "manual" | "temporary" | "migration";
   files?: HeadFiles;
@@ -84,7 +84,7 @@ async function damageOf(file: string): Promise<string | undefined> {
 async function finish(draft: string, files: HeadFiles, nowMs: number): Promise<void> {
   {
     using copy = new DatabaseSync(draft);
-    // `addChecksum` flushes the file, outside the event loop.
+    // SQLite need not flush here, because `addChecksum` flushes the file afterwards without blocking the event loop.
     copy.exec("PRAGMA synchronous=OFF; PRAGMA journal_mode=MEMORY; BEGIN");
     addHeadFiles(copy, files, nowMs);
     copy.exec("COMMIT");
@@ -93,8 +93,8 @@ async function finish(draft: string, files: HeadFiles, nowMs: number): Promise<v
 }
 
 /**
- * Deletes the oldest backups of the same kind (manual or automatic) as `latest`. A backup that contains nodes is deleted only if `latest`
- * also contains nodes and is from the same cluster. Unreadable files are left for the administrator.
+ * Deletes the oldest backups of the same kind (manual or automatic) as `latest`. Backups of an empty or different cluster never displace a
+ * backup that contains nodes, because it may be the only good copy. Unreadable files are not deleted.
  */
 async function rotate(directory: string, latest: string, manual: boolean): Promise<void> {
   const candidates = backupNames(directory).filter((backup) => backup.manual === manual);

@@ -4,8 +4,8 @@ import { DiskSync, type DiskSyncOptions } from "../disk-sync.ts";
 const zeros = Buffer.alloc(65_536);
 
 /**
- * A new, append-only file. Space can be preallocated after the content by writing zeros. An append that fits in this space changes only
- * data blocks, so its flush does not wait for the file system's journal, as it would if the file grew.
+ * A new, append-only file that can preallocate space by writing zeros. An append into that space is faster to flush, because the file size
+ * does not change and so the file system's journal is not involved.
  */
 export class AppendFile {
   readonly path: string;

@@ -12,7 +12,7 @@ export const leaseFileHeader = "provision leases 1\n";
 const maxLineBytes = 65_536;
 const newline = 0x0a;
 
-/** The last lease of each address. `damaged` counts corrupt lines, except at the end, where a crash can leave a partial line. */
+/** The latest lease of each address, and the number of corrupt lines. Corrupt lines at the end are normal after a crash and not counted. */
 export type LeaseFile = { leases: Lease[]; damaged: number };
 
 /** Returns a lease's line: the CRC-32 of its JSON in eight hexadecimal digits, and the JSON. */
@@ -43,7 +43,7 @@ function leaseOf(line: string): Lease | undefined {
   }
 }
 
-/** Parses a lease file from chunks of any size. Its methods throw only AppError, and only for the header. */
+/** Parses a lease file from chunks of any size. An invalid header throws an AppError; invalid lease lines are skipped. */
 export class LeaseParser {
   readonly #file: string;
   readonly #leases = new Map<string, Lease>();
@@ -63,7 +63,7 @@ export class LeaseParser {
     const bytes = Buffer.concat([this.#partial, chunk]);
     const end = bytes.lastIndexOf(newline);
     if (end !== -1) for (const line of bytes.toString("utf8", 0, end).split("\n")) this.#line(line);
-    // Truncate an overlong line, such as the preallocated zeros at the end of the file. A prefix is enough to reject it.
+    // Limit the length of the unfinished line to save memory, because the file can end in megabytes of preallocated zeros.
     this.#partial = bytes.subarray(end + 1, end + 2 + maxLineBytes);
   }
 

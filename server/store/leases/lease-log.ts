@@ -19,7 +19,7 @@ const leasesOfTurn = 50;
 const freeShare = 1 / 16;
 
 export type LeaseLogOptions = {
-  /** Space reserved for appends between compactions, or twice the compacted size if that is larger. Default: 8 MiB. */
+  /** Bytes to preallocate for appends after a compaction. At least twice the compacted size is used. Default: 8 MiB. */
   roomBytes?: number;
   disk?: DiskSyncOptions;
 };
@@ -69,8 +69,8 @@ export class LeaseLog {
   }
 
   /**
-   * Saves `leases` and resolves when they are on disk. Calls must not overlap. `all` contains every lease, including `leases`. A compaction
-   * may iterate over it in the background until `close` is called.
+   * Saves `leases` and resolves when they are on disk. Calls must not overlap. `all` must contain every current lease, because a background
+   * compaction may read it at any time until `close` is called.
    * @throws the file system's error, in which case none of the leases counts as saved
    */
   async saveLeases(leases: readonly Lease[], all: Iterable<Lease>): Promise<void> {
@@ -133,8 +133,8 @@ export class LeaseLog {
   }
 
   /**
-   * Closes the file if the flush fails. Its content on disk is then unknown and may include the rejected leases, so the next save writes a
-   * new file with only the valid leases.
+   * Waits for a flush and closes the file if the flush fails. The file may then contain leases that were reported as not saved, so the next
+   * save must write a new file.
    */
   async #closeOnFailure(kept: Promise<void>): Promise<void> {
     try {
@@ -182,8 +182,8 @@ export class LeaseLog {
 }
 
 /**
- * Moves the leases that an older version stored in the database to the lease file. The file already exists if the database is from a
- * backup, or if the older version has run again. For each address, the lease that expires last wins.
+ * Moves the leases that an older release stored in the database to the lease file. If that file already exists, for example after a
+ * restore, the two sets are merged: for each address, the lease that expires last wins.
  */
 export async function keepFormerLeases(stateDirectory: string, leases: readonly Lease[]): Promise<void> {
   if (leases.length === 0) return;
@@ -196,7 +196,7 @@ export async function keepFormerLeases(stateDirectory: string, leases: readonly 
   await log.close();
 }
 
-/** A compaction in progress. */
+/** A compaction in progress: it writes a new lease file that has only one line per address. */
 class Rewriting {
   readonly file: AppendFile;
   state: "writing" | "whole" | "failed" = "writing";
