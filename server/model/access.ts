@@ -11,7 +11,7 @@ export const roles = ["viewer", "operator", "admin"] as const;
 
 export type Role = (typeof roles)[number];
 
-/** The authenticated sender of a request. The history records `name`. */
+/** The authenticated sender of a request. `name` appears in the history as the author of a change. */
 export type Caller = { name: string; role: Role };
 
 /** Returns true if the caller's role includes `needed`. An unknown role on either side gives false. */
@@ -19,7 +19,7 @@ export function hasRole(caller: Pick<Caller, "role">, needed: Role): boolean {
   return roles.includes(needed) && roles.indexOf(caller.role) >= roles.indexOf(needed);
 }
 
-/** `action` is the subject of the error message. @throws AppError("forbidden") unless the caller's role includes `needed` */
+/** @throws AppError("forbidden") unless the caller's role includes `needed`. The message starts with `action`. */
 export function requireRole(caller: Caller, needed: Role, action: string): void {
   if (hasRole(caller, needed)) return;
   throw new AppError(

@@ -13,13 +13,13 @@ export type Architecture = {
   loader?: string;
   /** The GRUB file for this firmware, used if the configured loader is GRUB. */
   grub?: string;
-  /** The shim file, which starts a signed GRUB under Secure Boot. */
+  /** The file of shim, the signed loader that starts GRUB under Secure Boot. */
   shim?: string;
   /** The PXELINUX file for this firmware. */
   pxelinux?: string;
 };
 
-/** The loaders that can be configured. `shim` is GRUB for Secure Boot. `loaderOf` falls back if a firmware type lacks the loader. */
+/** The loaders that can be configured. `shim` is GRUB for Secure Boot. If a firmware type cannot run one, `loaderOf` picks another. */
 export const loaderKinds = ["ipxe", "grub", "shim", "pxelinux"] as const;
 
 export type LoaderKind = (typeof loaderKinds)[number];
@@ -38,7 +38,7 @@ export const grub = {
   arm64Http: "grubhttpaa64.efi",
 } as const;
 
-/** shim, signed by Microsoft, and the GRUB that it requests from the same directory, signed by Debian like the kernel. */
+/** The Secure Boot files: shim (signed by Microsoft), and the GRUB (signed by Debian) that shim loads from the same directory. */
 export const shim = { x64: "shimx64.efi", x64Grub: "grubx64.efi" } as const;
 
 /** Maps each served file name to its path in Debian's `shim-signed` and `grub-efi-amd64-signed` packages. */
@@ -63,19 +63,19 @@ export const debianLoaderDirectories = [
   "/usr/lib/syslinux/modules/bios",
 ] as const;
 
-/** The arm64 version of this image has `arm64Loaders` in this directory, for heads whose packages lack them. */
+/** The image, and the directory in its arm64 version, that provides `arm64Loaders` if they are not installed on the head. */
 export const loaderImage = {
   name: "debian-13",
   directory: "usr/lib/provision/loaders",
 } as const;
 export const arm64Loaders: readonly string[] = [loader.arm64, grub.arm64];
 
-/** The boot ROM and EEPROM of a Raspberry Pi. It sends the number 0 (BIOS), although 41 was later registered for it. */
+/** The firmware of a Raspberry Pi. In DHCP option 93 it sends 0 (BIOS) instead of its registered number, 41. */
 export const raspberryPi: Architecture = { name: "raspberry-pi", family: "other", transport: "tftp" };
 
 /**
- * U-Boot on a 64-bit Arm board, which starts EFI programs. It gets GRUB whichever loader is configured: Debian's iPXE waits for
- * a timer interrupt before it opens the network, and U-Boot has no interrupts.
+ * U-Boot on a 64-bit Arm board. It always gets GRUB, whatever loader is configured, because Debian's iPXE hangs there: iPXE waits for a
+ * timer interrupt, and U-Boot has no interrupts.
  */
 export const uboot: Architecture = {
   name: "uboot-arm64",
@@ -84,7 +84,7 @@ export const uboot: Architecture = {
   loader: grub.arm64,
 };
 
-/** shim is available only over TFTP, because the signed GRUB of Debian 12 has no HTTP support and cannot load modules. */
+/** UEFI x86-64 booting by TFTP. The HTTP variant has no `shim`, because the signed GRUB of Debian 12 does not support HTTP. */
 const x64: Architecture = {
   name: "uefi-x64",
   family: "uefi",
@@ -103,8 +103,8 @@ const table: readonly Architecture[] = [
   { name: "arc-x86", family: "other", transport: "tftp" },
   { name: "intel-lean-client", family: "other", transport: "tftp" },
   { name: "uefi-ia32", family: "uefi", transport: "tftp" },
-  // RFC 4578 assigned 7 to "EFI BC" and 9 to "EFI x86-64". All firmware sends 7 for x86-64, so the registry swapped them (erratum 4624).
-  // Older iPXE and firmware that follows the RFC still send 9 for x86-64.
+  // Both 7 and 9 mean x86-64. RFC 4578 assigned 9, but nearly all firmware sends 7, so the registry was changed to 7 (erratum 4624). Older
+  // iPXE and some firmware still send 9.
   x64,
   { name: "uefi-xscale", family: "uefi", transport: "tftp" },
   x64,
@@ -169,8 +169,8 @@ export function parseLoaderKind(text: string): LoaderKind | undefined {
 }
 
 /**
- * Returns the locations to search for a loader, in order. `directories` starts with the site's own loader directory. A signed loader
- * is searched only there and at Debian's path, because Secure Boot would reject an unsigned file of the same name.
+ * Returns the locations to search for a loader, in order. A signed loader is searched only in `directories[0]` (the site's own directory)
+ * and at Debian's path, because Secure Boot would reject an unsigned file of the same name from elsewhere.
  */
 export function placesOfLoader(
   path: string,

@@ -1,10 +1,10 @@
 import type { Mac } from "../lib/mac.ts";
 import type { EventResponse } from "./responses/events.ts";
 
-/** Gives each kind its own member of the union, so that `Extract` can select it. */
+/** Splits a type with several `kind` values into a union with one member per value, so that `Extract` can select by `kind`. */
 type ByKind<Fields, Kind> = Kind extends unknown ? Fields & { kind: Kind } : never;
 
-/** Removes the fields that only a response has. */
+/** Converts the API's event type to the stored one, by removing the fields that exist only in API responses. */
 type AsRecorded<Event> = Event extends EventResponse
   ? ByKind<Omit<Event, "kind" | "sequence" | "node" | "boot" | "text">, Event["kind"]>
   : never;
@@ -16,7 +16,7 @@ export type BootEventKind = BootEvent["kind"];
 
 type EventOf<Kind extends BootEventKind> = Extract<BootEvent, { kind: Kind }>;
 
-/** The machine that an event is about: the NIC that sent the request, and its node if the sender of the event knows it. */
+/** The machine that an event is about: the MAC address that sent the request, and the node ID if it is known. */
 export type Subject = Pick<BootEvent, "mac" | "nodeId">;
 
 export type Transfer = Pick<EventOf<"loader">, "file" | "bytes" | "durationMs" | "via">;
@@ -24,7 +24,7 @@ export type DhcpClientKind = EventOf<"offered">["client"];
 export type StorageChange = Pick<EventOf<"storage">, "change" | "message">;
 export type BondChange = EventOf<"bond">["change"];
 
-/** A request whose sender the head did not accept as the node. `mac` is the NIC that the request named. */
+/** A request that was refused because its sender may not act as the node. `mac` is the MAC address in the request's path. */
 export type AccessRefusal = { step: EventOf<"refused">["step"]; message: string; address: string; mac?: Mac };
 
 /** Records a boot event. Never throws or blocks. */

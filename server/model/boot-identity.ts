@@ -4,8 +4,8 @@ import type { Directory } from "./directory.ts";
 import type { ClusterNode, DiscoveredMachine } from "./node.ts";
 
 /**
- * Identifies a machine throughout one boot: by its boot NIC, plus the node's name if the node was matched by UUID, client identifier
- * or switch port. The name is needed because a loader can send back only what is in its URL.
+ * Identifies a machine in its boot URLs. `name` is the node's name. It is set only if the MAC address is not in the inventory, because DHCP
+ * matched the node by UUID, client identifier or switch port, which later requests do not contain.
  */
 export type BootIdentity = { mac: Mac; name?: string };
 

@@ -5,7 +5,7 @@ import { parseClientId, parseStoredRelayPort, parseUuid } from "./machine-identi
 import { settingsSchema } from "./settings/schema.ts";
 import type { Settings } from "./settings/settings.ts";
 
-/** One value for each node of a range: a list in the order of the range, or a sequence that counts up from `start`. */
+/** A value that differs for each node of a node range: either a list in the order of the nodes, or a sequence counting up from `start`. */
 export type PerNode<T> = readonly T[] | { start: T };
 
 const text = z.string().max(100_000);
@@ -15,7 +15,7 @@ function list<T>(item: z.ZodType<T>): z.ZodType<readonly T[]> {
   return z.array(item).max(10_000);
 }
 
-/** Returns a schema that converts a string to the canonical form of a branded type. */
+/** Returns a schema that parses a string with `parse`, which validates and normalizes it (a MAC address, for example). */
 function branded<T>(parse: (text: string) => T | undefined, expected: string): z.ZodType<T> {
   return text.transform((input, context) => {
     const value = parse(input);
@@ -71,12 +71,12 @@ const commonFields = {
 
 const nodeFields = {
   range: text,
-  /** One item for each NIC. */
+  /** The MAC addresses: one item per NIC. Each item holds that NIC's address for every node in the range. */
   macs: list(perNode(mac)).exactOptional(),
   /** Default for new nodes: the lowest free addresses outside the pool. */
   ip: perNode(ip).exactOptional(),
   uuid: z.array(uuid).readonly().nullable().exactOptional(),
-  /** One item for each identifier that a node has. */
+  /** The DHCP client identifiers. Each item is a list with one identifier for every node in the range. */
   clientIds: list(z.array(clientId).readonly()).exactOptional(),
   relayPort: perNode(relayPort).nullable().exactOptional(),
   ...commonFields,
@@ -84,7 +84,7 @@ const nodeFields = {
 
 export const addNodesSchema = z.strictObject({
   ...nodeFields,
-  /** Gives each node the MAC of a discovered machine: those listed, or with `true` as many as needed in the order seen. */
+  /** Takes the new nodes' MAC addresses from unknown machines that tried to boot: the listed ones, or with `true` the first ones seen. */
   fromDiscovered: z.union([list(mac), z.literal(true)]).exactOptional(),
 });
 
@@ -95,7 +95,7 @@ export const updateNodesSchema = z.strictObject({
   rename: text.exactOptional(),
 });
 
-/** Nodes that are up are kept unless `force` is set. The rest of the range is removed. */
+/** Removes the nodes in `range`. Nodes that are up are skipped unless `force` is set. */
 export const removeNodesSchema = z.strictObject({ range: text, force: flag, dryRun: flag });
 
 export const groupSchema = z.strictObject({ name: text, ...commonFields });

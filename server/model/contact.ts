@@ -1,7 +1,7 @@
 import type { Mac } from "../lib/mac.ts";
 import type { Said } from "./identify.ts";
 
-/** One request that reached the head, whether or not it was answered. `why` reports the latest ones of a machine. */
+/** One request that reached the head, whether or not it was answered. `provision why` shows a machine's latest requests. */
 export type Contact = {
   protocol: "DHCP" | "proxyDHCP" | "DHCPv6" | "ICMPv6" | "TFTP" | "HTTP";
   atMs: number;
@@ -13,11 +13,11 @@ export type Contact = {
   vendorClass?: string | undefined;
   /** `ignored`: the request was not meant for the head. `failed`: it was refused, dropped or not completed. */
   outcome: "answered" | "ignored" | "failed";
-  /** The type of the reply, or the reason. For a dropped request, the name of its counter in `status`. */
+  /** The type of the reply, or why there was none. For a dropped request, this is the name of a counter in `provision status`. */
   detail: string;
 };
 
-/** Records a contact. `identifiers` find the node of a machine whose MAC address is not registered. Never throws. */
+/** Records a request. `identifiers` (such as the UUID) are used to find the node if the MAC address is unknown. Never throws. */
 export type NoteContact = (contact: Contact, identifiers?: Said) => void;
 
 const notMeantForTheHead: ReadonlySet<string> = new Set([

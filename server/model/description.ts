@@ -7,7 +7,7 @@ export type Description = {
   groups: readonly Group[];
   nodes: readonly DescribedNode[];
   services?: readonly DescribedService[];
-  /** True if secrets are included. Otherwise, a secret file without content keeps its stored content, because exports omit it. */
+  /** True if the input includes secrets. If not, a secret file without content keeps its stored content, because exports omit secrets. */
   hasSecrets?: true;
   /** True if this is an earlier state of the same inventory, as in a rollback. */
   isFormer?: true;
@@ -18,7 +18,7 @@ export type Description = {
 export type DescribedNode = Omit<ClusterNode, "id" | "ip" | "machineId" | "sshPublicKey" | "addedAtMs"> & {
   /** If absent, the node keeps its address. A new node gets the lowest free address. */
   ip?: Ipv4;
-  /** The text that an imported file has instead of a valid `ip`. */
+  /** The address in an imported file, if it is invalid or already in use. It is set instead of `ip`. */
   unreadAddress?: string;
   /** If absent, the node keeps its machine ID. A new node gets a generated one. */
   machineId?: string;

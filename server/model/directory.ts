@@ -11,7 +11,7 @@ export type Directory = {
   byMac: (mac: Mac) => ClusterNode | undefined;
   byIdentifier: (identifier: Identifier) => ClusterNode | undefined;
   byIp: (ip: Ipv4) => ClusterNode | undefined;
-  /** Finds a node by its own `bmc.mac`, or by the `bmc.address` that is set with it. */
+  /** Finds a node by the MAC or IP address of its BMC. Only nodes that set `bmc.mac` themselves, not through a group, are found. */
   byBmc: (key: Mac | Ipv4) => ClusterNode | undefined;
   byName: (name: string) => ClusterNode | undefined;
   /** Returns all nodes, sorted by name. Numbers in names are compared numerically. */
@@ -23,6 +23,6 @@ export type Directory = {
   service: (name: string) => HttpService | undefined;
   /** Returns all services, sorted by name. */
   services: () => readonly HttpService[];
-  /** Returns the inheritance chain for a list of groups. It returns the same object until a group changes. */
+  /** Returns these groups and all groups that they inherit from. The result is the same object until a group changes. */
   lineage: (groups: readonly string[]) => Lineage;
 };

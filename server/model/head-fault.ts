@@ -2,7 +2,7 @@
 export type HeadFault = {
   /** The first boot step that the problem blocks. */
   stops: "offered" | "loader" | "script" | "kernel" | "initrd" | "overlay" | "root";
-  /** `outage`: no node can reach the head. `hint`: reported, but never as the cause of a failed boot. */
+  /** `outage`: no node can reach the head. `hint`: the problem is shown, but is never named as the cause of a failed boot. */
   severity?: "outage" | "hint";
   message: string;
   fix: string;

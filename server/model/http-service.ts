@@ -39,7 +39,7 @@ export function endpointsOverlap(one: Endpoint, other: Endpoint): boolean {
   return one.port === other.port && (covers(one, other) || covers(other, one));
 }
 
-/** True for a URL path with an optional query (RFC 3986), without the apostrophe that would end HAProxy's quoting. */
+/** Returns true for a URL path with an optional query (RFC 3986). Rejects apostrophes, because they would break HAProxy's quoting. */
 export function isCheckPath(text: string): boolean {
   return text.length <= 1000 && /^\/(?:[\w\-.~!$&()*+,;=:@/?]|%[0-9a-f]{2})*$/i.test(text);
 }

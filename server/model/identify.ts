@@ -39,7 +39,7 @@ export type Said = {
   vendorClass?: string | undefined;
 };
 
-/** The data that a request is matched against. `leases` is absent for proxyDHCP and DHCPv6, which keep no leases. */
+/** The data in which `identify` looks up a request. `leases` is absent for proxyDHCP and DHCPv6, which keep no leases. */
 type Known = {
   directory: Directory;
   leases?: {
@@ -76,8 +76,8 @@ export function identify(said: Said, known: Known, nowMs: number): Identity {
 }
 
 /**
- * Returns a `refused` event for each node in a conflict. If the request has no MAC, the node's first MAC is used. One call
- * per attempt is enough, because a client without an address repeats only its first message.
+ * Returns a `refused` event for each node that an ambiguous request matches. If the request has no MAC address, the event uses the node's
+ * first one.
  */
 export function conflictEvents(
   mac: Mac | undefined,
@@ -108,15 +108,15 @@ export function claimedNode(said: Said, directory: Directory): ClusterNode | und
     ?.node;
 }
 
-/** A node that one identifier of a request matches. */
+/** A match between one identifier in a request and a node. `what` describes the identifier, for error messages. */
 type Claim = { what: string; node: ClusterNode; isSwitchPort: boolean };
 
-/** Vendor classes of BMCs. Others send BusyBox's `udhcp`, which an installed system may send too. */
+/** Matches the DHCP vendor classes of BMCs. `udhcp` is left out although some BMCs send it, because operating systems send it too. */
 const bmcClass = /iDRAC|CPQRIB|iLO|BMC/;
 
 /**
- * Returns whether a request from the switch port of `owner` is from another device on that port, such as its BMC (RFC 3046
- * section 4). A boot request never is: it may come from the hardware that replaces the node.
+ * Returns true if a request from the switch port of `owner` comes from a second device on that port, such as a BMC (RFC 3046 section 4).
+ * Returns false for every boot request, because the sender may be new hardware that replaces the node.
  */
 function sharesSwitchPort(
   { mac, client, vendorClass = "" }: Said,
@@ -127,7 +127,7 @@ function sharesSwitchPort(
 ): boolean {
   if (client?.kind !== "system") return false;
   const others = claims.filter(({ isSwitchPort }) => !isSwitchPort);
-  // A node that is registered on another switch port is miscabled, which remains a conflict.
+  // The sender matches a node by another identifier. If that node has its own switch port, it is miscabled: keep the conflict.
   if (others.length > 0) return others.every(({ node }) => node.relayPort === undefined);
   if (leases === undefined || mac === undefined) return false;
   const lease = leases.get(owner.ip);
@@ -169,8 +169,8 @@ function nodeOfClientId(id: ClientId, directory: Directory): ClusterNode | undef
 }
 
 /**
- * Finds the node from the lease of an earlier request that had more identifiers: firmware sends a UUID, but the operating system does
- * not. Returns undefined if the current request contradicts that node, or if the node is identified only by MAC addresses.
+ * Finds a node through the DHCP lease of its MAC address. This is needed because firmware sends the UUID, but the operating system does
+ * not. Returns undefined if the request's UUID or switch port differs from the node's, or if the node has only MAC addresses.
  */
 function remembered({ mac, uuid, relayPort }: Said, { directory, leases }: Known): ClusterNode | undefined {
   const lease = mac === undefined ? undefined : leases?.ownLeaseOf(mac);
@@ -183,8 +183,8 @@ function remembered({ mac, uuid, relayPort }: Said, { directory, leases }: Known
 }
 
 /**
- * Returns the identifier that a lease stores to find its node again. The node's ID or name would not work: a restored node gets a new
- * ID, and both stay the same when another machine replaces the node's hardware.
+ * Returns the identifier that a lease stores to find its node again, or "port" if the node has only MAC addresses. The node's ID or name
+ * would be wrong for this, because they stay the same when its hardware is replaced.
  */
 export function knownBy({ uuid, clientIds, relayPort }: ClusterNode): Identifier | "port" {
   return uuid ?? clientIds?.[0] ?? relayPort ?? "port";
@@ -198,11 +198,11 @@ function nodeOfLease(
   if (found !== undefined) return found;
   const node = directory.byIp(ip);
   if (node === undefined || node.name !== hostname || knownBy(node) === "port") return undefined;
-  // Leases of version 0.1 store only the node's name. Later leases also show whether the node's hardware was replaced.
+  // Reject the node if it now has a different identifier of the lease's kind, which means new hardware. Version 0.1 leases store none.
   return former === undefined || ofSameKind(former, node) === undefined ? node : undefined;
 }
 
-/** Returns the node's identifier of the same kind as `former`, or undefined if the node now uses only other kinds. */
+/** Returns the node's current identifier of the same kind (MAC, UUID, switch port, client ID) as `former`, if it has one. */
 function ofSameKind(
   former: Identifier | "port",
   { macs, uuid, clientIds, relayPort }: ClusterNode,

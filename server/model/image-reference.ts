@@ -18,7 +18,7 @@ export function isImageName(text: string): boolean {
   return /^[a-z0-9](?:[a-z0-9.-]{0,61}[a-z0-9])?$/.test(text);
 }
 
-/** Parses `name`, `name@version` or `name:tag`. Returns undefined for other text, so no reference can point outside the store. */
+/** Parses `name`, `name@version` or `name:tag`. Returns undefined for other text, so that a reference cannot contain a path. */
 export function parseReference(reference: string): ImageReference | undefined {
   const parts = /^(?<name>[^@:]*)(?:@(?<version>[^@:]*)|:(?<tag>[^@:]*))?$/.exec(reference)?.groups;
   const { name = "", version, tag } = parts ?? {};

@@ -1,6 +1,6 @@
 import { z } from "zod";
 
-/** The programs of an image that decide how a node's files are rendered. */
+/** The system software in an image that determines which configuration files the head renders for a node. */
 export const imageSystemSchema = z.object({
   networkRenderer: z
     .enum(["networkd", "networkmanager", "ifupdown", "none"])
@@ -12,7 +12,7 @@ export const imageSystemSchema = z.object({
 
 export type ImageSystem = z.output<typeof imageSystemSchema>;
 
-/** Returns one sentence for each way in which nodes with this system may surprise an administrator. */
+/** Returns notes for the administrator about an image's limitations, such as a missing SSH server. */
 export function systemNotes({ networkRenderer, timeService, ssh, selinux }: ImageSystem): string[] {
   return [
     ...(selinux

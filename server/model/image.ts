@@ -7,12 +7,12 @@ export type ImageVersion = Omit<ImageResponse, "users">;
 /** Read access to the image store for the boot services. It reads the disk, so do not call it while handling a DHCP packet. */
 export type ImageCatalog = {
   /**
-   * Resolves `name` (its current version), `name@version` or `name:tag`. With `architecture`, it returns only a version for
-   * that architecture. Without it, a tag that has several resolves to the version for this machine.
+   * Finds an image version by `name` (the current version), `name@version` or `name:tag`. If `architecture` is specified, the version must
+   * have it. If not, and the tag exists for several architectures, the head's own architecture is preferred.
    */
   find: (reference: string, architecture?: ImageArchitecture) => ImageVersion | undefined;
   list: () => readonly ImageVersion[];
-  /** Returns the versions that `find` and `list` leave out because of their manifests. */
+  /** Returns the versions whose manifest cannot be read. `find` and `list` leave them out. */
   unreadable: () => readonly UnreadableImage[];
 };
 
@@ -29,5 +29,5 @@ export function cachedFind(catalog: Pick<ImageCatalog, "find">): ImageCatalog["f
 /** A version whose manifest is missing, damaged or from a newer Provision. */
 export type UnreadableImage = ImagesResponse["unreadable"][number];
 
-/** The users of an image or of one of its versions, according to the configuration and the nodes' boot records. */
+/** The nodes, groups and head configuration that use an image or one of its versions. */
 export type ImageUsers = ImageResponse["users"];

@@ -5,7 +5,7 @@ import type { ClusterNode } from "./node.ts";
 /** An effective value and the level that sets it: `node`, `group compute`, `group compute > rack1` (a parent group) or `site`. */
 export type Inherited<T> = { value: T; from: string };
 
-/** The settings that are not merged: the nearest level that sets one provides the whole value. */
+/** The settings that `inherited` resolves. Each is taken whole from the node, a group or the site, and is never merged. */
 type Inheritable = { image: string; loader: LoaderKind };
 
 /**

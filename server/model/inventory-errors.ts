@@ -2,21 +2,21 @@ import { foldNames } from "../../common/fold-names.ts";
 import type { Reason, ValidationError } from "../lib/errors.ts";
 import { pathText } from "./settings/path.ts";
 
-/** The reasons of inventory errors that callers reword or act on. They are part of the REST API. */
+/** Machine-readable causes of inventory errors, so that clients can handle them or write their own message. Part of the REST API. */
 export type InventoryReason =
   | { code: "invalid-values" | "template-errors" | "nothing-to-set" | "node-is-up" }
-  /** `value` is labelled: `MAC 52:54:00:00:00:01`. */
+  /** `value` includes its kind, as in `MAC 52:54:00:00:00:01`. */
   | { code: "already-used"; value: string; owner: string }
   | { code: "listed-twice"; value: string }
-  /** `first` is set if the value can start a sequence. */
+  /** One value was specified for several nodes. `first` is that value, if the other values could be counted up from it. */
   | { code: "one-value"; nodes: string; first?: string }
   | { code: "sequence-exhausted"; nodes: string; start: string }
-  /** `affected` lists the nodes if the value is a group's. */
+  /** `affected` lists the group's nodes if the MAC address is set on a group. */
   | { code: "foreign-mac"; mac: string; affected?: string }
   | { code: "group-has-members"; group: string }
   | { code: "group-has-children"; child: string };
 
-/** Returns the reason of an error for a `switch`, whose default case must handle other codes. */
+/** Returns an error's `reason` as an InventoryReason. The cast is unchecked, so a `switch` on the result needs a default case. */
 export function inventoryReason({ reason }: { reason?: Reason | undefined }): InventoryReason | undefined {
   return reason as InventoryReason | undefined;
 }
@@ -30,8 +30,8 @@ export const rejection = {
 };
 
 /**
- * Prepares errors of nodes and groups (paths that start with `node` or `group` and a name) for display. Nodes with the same
- * error share one entry, such as `n[1-9]: bonds.bond0.ports`. Other errors are returned as they are.
+ * Merges validation errors for display: nodes with the same error share one entry, such as `n[1-9]: bonds.bond0.ports`. Errors that belong
+ * to neither a node nor a group are returned unchanged.
  */
 export function summarizeErrors(errors: readonly ValidationError[]): ValidationError[] {
   const similar = Map.groupBy(errors, similarityKey);

@@ -4,13 +4,13 @@ import type { Phase } from "./phase.ts";
 import type { JobRulesChange } from "./requests.ts";
 import type { NodeJobsResponse } from "./responses/jobs.ts";
 
-/** The administrator's rules for remote jobs on a node. Without rules, the node accepts as many as it has capacity for. */
+/** The administrator's rules for jobs from other nodes (remote jobs). A node without rules accepts as many as it has capacity for. */
 export type JobRules = Pick<NodeJobsResponse, "drained" | "rebooting" | "blocked" | "limit">;
 
-/** The largest number of remote jobs that fits in a gossip entry (agent/gossip/entry.ts). */
+/** The highest allowed limit on remote jobs, because the field in a gossip message (agent/gossip/entry.ts) holds no larger number. */
 export const mostGuestJobs = 1023;
 
-/** The job data in a node's latest report since its rules changed. `jobs` is absent if the agent does not run jobs. */
+/** The job data that a node has reported since its job rules last changed. `jobs` is absent if its agent does not run jobs. */
 export type HeardJobs = { jobs?: JobsReport };
 
 /** Returns the rules after a change, or the same object if nothing changes. */
@@ -25,7 +25,7 @@ export function changedRules(
       const rule = change.kind === "drain" ? "drained" : "rebooting";
       const before = rules[rule];
       if (before !== undefined && (before.evicts || !change.now)) return rules;
-      // Evicting the jobs of a node that is already drained keeps the original time and author.
+      // If the node was already drained, keep the time and author of the first request and update only `evicts`.
       return { ...rules, [rule]: { atMs, by, ...before, evicts: change.now } };
     }
     case "undrain":
@@ -82,8 +82,8 @@ export function checkChange(change: JobRulesChange): void {
 }
 
 /**
- * Returns a node's job status. A drained node is settled once it has acknowledged the drain and reports no remote jobs (a reserved
- * slot counts as a job). It is also settled if it cannot run jobs: it is not up, or its agent reports no job data.
+ * Returns a node's job status. `settled` is true when a drain is complete: the node has confirmed the drain and has no remote jobs or
+ * reserved slots. It is also true if the node cannot run jobs, because it is not up or its agent runs none.
  */
 export function nodeJobs(rules: JobRules, phase: Phase, heard: HeardJobs | undefined): NodeJobsResponse {
   const { drained } = rules;
@@ -96,7 +96,7 @@ export function nodeJobs(rules: JobRules, phase: Phase, heard: HeardJobs | undef
   return { ...rules, ...guests, ...reboot, settled: !isUp || (heard !== undefined && isEmpty) };
 }
 
-/** Adds the front end's open connections to the status of a draining or rebooting node. They keep it from being settled. */
+/** Adds a draining or rebooting node's open HTTP connections (from HAProxy) to its status. A drain is not complete while any are open. */
 export function withConnections(jobs: NodeJobsResponse, connections: number | undefined): NodeJobsResponse {
   if (connections === undefined || (jobs.drained ?? jobs.rebooting) === undefined) return jobs;
   return { ...jobs, connections, ...(jobs.drained === undefined ? {} : { settled: false }) };
@@ -124,7 +124,7 @@ export function jobsWord({
   return limit === undefined ? undefined : `at most ${limit}`;
 }
 
-/** Adds the Slurm jobs that a drain or reboot waits for. They keep the node from being settled. */
+/** Adds a node's running Slurm jobs to its status. A drain is not complete (`settled`) while any are running. */
 export function withSlurmJobs(
   jobs: NodeJobsResponse,
   slurmJobs: NodeJobsResponse["slurmJobs"],

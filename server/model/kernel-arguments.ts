@@ -1,9 +1,9 @@
 import { clipped, exceedsLimit, limits } from "../lib/limits.ts";
 
-/** `name="two words"` or `"name=two words"`, the forms in which the kernel removes the quotes (next_arg() in lib/cmdline.c). */
+/** Matches `name="two words"` and `"name=two words"`. The kernel removes the quotes from both forms (next_arg() in lib/cmdline.c). */
 const quoted = /^(?:[^ "=]+=)?"[^"]*"$/;
 
-/** Returns why the text is not one kernel argument that every loader passes on as such, or undefined if it is. */
+/** Checks that the text is exactly one kernel argument that no loader would alter. Returns the error, or undefined if it is valid. */
 export function kernelArgumentError(text: string): string | undefined {
   const reason = reasonAgainst(text);
   return reason === undefined ? undefined : `${JSON.stringify(clipped(text, 80))} ${reason}`;
@@ -17,7 +17,7 @@ function reasonAgainst(text: string): string | undefined {
   if (text.split('"').length % 2 === 0)
     return "has an unmatched double quote, which would swallow the following arguments";
   if (text === "--") return "would make the kernel ignore the following arguments";
-  // iPXE has no quoting: it splits a line at spaces, looks for operators and expands settings (core/exec.c).
+  // The remaining checks reject iPXE's script syntax, because iPXE has no way to quote or escape it (core/exec.c).
   if (text.includes("${")) return "must not contain ${…}, which iPXE would expand";
   if (text.includes("  ")) return "must not contain consecutive spaces, which iPXE would merge";
   const words = text.split(" ");
@@ -29,7 +29,7 @@ function reasonAgainst(text: string): string | undefined {
     : `must not have ${operator} as a word, which iPXE would read as the end of the command`;
 }
 
-/** Returns the errors of stored arguments, which an earlier release may have accepted. Boots omit these arguments. */
+/** Returns a warning for each invalid kernel argument that an earlier release stored. Such arguments are left out when a node boots. */
 export function ignoredArgumentErrors(stored: readonly string[]): string[] {
   return stored.flatMap((text) => kernelArgumentError(text) ?? []).map((error) => `${error}; it is ignored`);
 }

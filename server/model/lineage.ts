@@ -1,6 +1,6 @@
 import type { Group } from "./node.ts";
 
-/** A group that a node inherits from. `from` labels it as an origin: `group compute`, or `group compute > rack1` for a parent. */
+/** A group that a node inherits from. `from` describes how, for display: `group compute`, or `group compute > rack1` for a parent. */
 export type Ancestor = { group: Group; from: string };
 
 /** All groups that a node inherits from, the nearest first, each once. */
@@ -9,8 +9,8 @@ export type Lineage = readonly Ancestor[];
 const none: Lineage = [];
 
 /**
- * Returns a function that computes the inheritance chain of a list of groups: each group in order, followed by its parents. Equal
- * lists get the same object, so callers can use it as a cache key. Create a new function whenever a group changes.
+ * Returns a function that lists the given groups, each followed by the groups that it inherits from. The results are cached (equal input
+ * returns the same object), so call `lineagesOf` again whenever a group changes.
  */
 export function lineagesOf(
   group: (name: string) => Group | undefined,
@@ -62,8 +62,8 @@ export function loopFrom(
 }
 
 /**
- * Returns the number of levels of each group, which is 1 without parents, and whether any group inherits from itself. It takes
- * linear time and does not recurse, so it is safe for input that has not been validated.
+ * Returns each group's inheritance depth (1 for a group without parents), and whether any group inherits from itself. It runs in linear
+ * time without recursion, so that it is safe for input that has not been validated.
  */
 export function groupLevels(groups: readonly Group[]): {
   levels: ReadonlyMap<string, number>;

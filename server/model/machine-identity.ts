@@ -12,7 +12,7 @@ export type ClientId = string & { readonly __brand: "ClientId" };
 /** A switch port as a relay reports it in option 82: `REMOTE/CIRCUIT`, with both IDs in hexadecimal. */
 export type RelayPort = string & { readonly __brand: "RelayPort" };
 
-/** The three kinds have distinct formats, so values of different kinds are never equal. */
+/** Any machine identifier other than a MAC address. The three formats differ, so identifiers of different kinds are never equal. */
 export type Identifier = Uuid | ClientId | RelayPort;
 
 /** Parses a UUID with or without hyphens. Rejects all zeros and all ones, which boards without a UUID send. */
@@ -26,8 +26,8 @@ export function parseUuid(text: string): Uuid | undefined {
 }
 
 /**
- * Reverses the byte order of a UUID's first three fields. They are little-endian in SMBIOS (2.6, section 7.2.1) and DHCP, but not in
- * DUIDs (RFC 6355 section 4). Firmware often gets this wrong, so both forms identify the same machine.
+ * Reverses the byte order of a UUID's first three fields. Both orders must identify the same machine, because firmware often confuses
+ * little-endian (SMBIOS 2.6 section 7.2.1, DHCP) and big-endian (DUIDs, RFC 6355 section 4).
  */
 export function uuidTheOtherWayRound(uuid: Uuid): Uuid {
   const byte = (at: number): string => uuid.slice(at, at + 2);
@@ -84,7 +84,7 @@ export function relayPortText(port: RelayPort): string {
   return `${remoteText}/${idText(circuit, /^[!-~](?:[ -~]*[!-~])?$/)}`;
 }
 
-/** Adds `step` to the last number in the circuit ID and keeps its zero padding. Returns undefined if that is not possible. */
+/** Counts a switch port up by `step`, for example from `sw1/Gi0/09` to `sw1/Gi0/10`. Returns undefined if the port name has no number. */
 export function nextRelayPort(port: RelayPort, step: number): RelayPort | undefined {
   const counted = relayPortText(port).replace(/\d+(?=\D*$)/, (digits) =>
     String(Number(digits) + step).padStart(digits.length, "0"),
@@ -113,7 +113,7 @@ function hexDigits(text: string): string | undefined {
     .toLowerCase()
     .replace(/^0x/, "")
     .split(/[:. -]/);
-  // dhcpd omits the leading zero of a byte. In longer groups, an odd number of digits is ambiguous.
+  // Accept one-digit bytes (`1:a:ff`), because dhcpd omits leading zeros. Reject longer groups of odd length, which are ambiguous.
   const areBytes = groups.length > 1 && groups.every((group) => group.length === 1 || group.length === 2);
   if (!areBytes && groups.some((group) => group.length % 2 === 1)) return undefined;
   const digits = groups.map((group) => (areBytes ? group.padStart(2, "0") : group)).join("");

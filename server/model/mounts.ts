@@ -35,8 +35,8 @@ export function isMemoryType(type: string | undefined): boolean {
 }
 
 /**
- * Returns the mounts of a node by mount point: the head's exports, and the `mounts` setting. A setting with a source or
- * a type replaces the export at the same mount point; one without changes only its options.
+ * Returns a node's mounts by mount point: the head's NFS exports, combined with the node's `mounts` setting. A `mounts` entry that has a
+ * source or type replaces the export at the same mount point. An entry with neither only changes that export's options.
  */
 export function mountsOf(
   { mounts = {}, filesystems = {} }: EffectiveSettings,

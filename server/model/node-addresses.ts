@@ -9,11 +9,11 @@ import { parseLinkAddress } from "./settings/words.ts";
 
 /** The addresses that the head has seen a node use. They can differ from the inventory. */
 export type SeenAddresses = {
-  /** Assigned by DHCP or DHCPv6 since the last token exchange, newest first. */
+  /** The addresses that DHCP or DHCPv6 has assigned since `bootedAtMs`, newest first. */
   assigned: readonly { address: Ip; mac: Mac }[];
   /** Used by the initrd or the running system, newest first. */
   active: readonly Ipv4[];
-  /** Time of the last token exchange. */
+  /** When the node last exchanged its boot token for a credential, which happens once per boot. */
   bootedAtMs?: number;
 };
 

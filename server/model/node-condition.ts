@@ -29,7 +29,7 @@ export type ConditionFacts = {
   stalledAfterMs: number | undefined;
 };
 
-/** Summarizes a node. Equal issues have equal texts on all nodes, so that they can be grouped. */
+/** Summarizes a node's health. The issue texts contain nothing specific to the node, so that equal issues can be grouped. */
 export function conditionOf(facts: ConditionFacts): Condition {
   const { phase, problems, updates, restriction } = facts;
   if (phase === "lost") return failed(phase, "no heartbeat: powered off, crashed or disconnected");

@@ -8,7 +8,7 @@ export function nodesOfRange(range: string, directory: Directory): ClusterNode[]
   return selectNodes(range, directory, true);
 }
 
-/** Like `nodesOfRange`, for a stored range: nodes and groups that no longer exist are skipped. */
+/** Like `nodesOfRange`, but skips nodes and groups that do not exist. Use it for a stored range, whose nodes may have been removed. */
 export function existingNodesOfRange(range: string, directory: Directory): ClusterNode[] {
   return selectNodes(range, directory, false);
 }

@@ -9,8 +9,8 @@ import { parseLinkAddress } from "./settings/words.ts";
 export type NamedAddress = { name: string; ip: Ip };
 
 /**
- * Returns a node's names and addresses. The first is its own name with its inventory address. Each static address of an
- * interface follows as `NODE-INTERFACE`, unless that name is invalid or belongs to a node.
+ * Returns a node's host names with their addresses: first its own name, then `NODE-INTERFACE` for each static address of an interface. An
+ * interface is skipped if that name is invalid or is already the name of a node.
  */
 export function namedAddresses(
   node: ClusterNode,

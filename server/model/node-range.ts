@@ -73,7 +73,7 @@ export function expandNewNames(text: string): readonly string[] {
   return names;
 }
 
-/** Returns how many names a range spells out, including excluded ones, without expanding it. A malformed range has none. */
+/** Counts the node names in a range without expanding it. Names excluded with `!` also count. Returns 0 for a malformed range. */
 export function countNames(text: string): number {
   let count = 0;
   try {
@@ -138,7 +138,7 @@ function notFound(unknown: Unknown, lookup: RangeLookup): AppError {
 function nodeHint(unknown: Unknown, lookup: RangeLookup): string | undefined {
   const [first] = unknown.nodes;
   if (first === undefined) return undefined;
-  // A range in xCAT's notation is also a valid host name, so it is recognized only when no node has that name.
+  // Suggest brackets for xCAT's notation (`n001-n004`). The parser cannot detect that notation, because it is also a valid host name.
   const bracketed = bracketedRange(first);
   if (bracketed !== undefined) return `${bracketed} (ranges are written with brackets)`;
   if (lookup.group(first) !== undefined) return `@${first} (groups are written with @)`;

@@ -13,8 +13,8 @@ import {
   type WipeRequest,
 } from "../../common/contract.ts";
 
-// These schemas validate what agents send, and describe it in API responses. The agent cannot import zod, so the types are
-// in common/contract.ts, and the annotations check the schemas against them.
+// These schemas validate the agents' reports. Their types are declared separately in common/contract.ts, because the agent cannot import
+// zod. The `z.ZodType<…>` annotations make the compiler check that schemas and types agree.
 
 const count = z.int().min(0);
 const size = z.number().min(0);

@@ -1,6 +1,6 @@
 import type { NodeResponse } from "./responses/nodes.ts";
 
-/** How a running node differs from what the head would give it now. */
+/** The configuration changes that a running node has not applied yet. */
 export type NodeUpdates = NonNullable<NodeResponse["updates"]>;
 
 /** Summarizes the state for a table: `current`, or `behind, reboot needed (image)`. */

@@ -60,7 +60,7 @@ export type DiscoveredMachine = Omit<DiscoveredMachineResponse, "relayPort"> & {
 
 /** A DHCP lease or a declined address. Each address has at most one. */
 export type Lease = Omit<LeaseResponse, "node" | "origin" | "expired"> & {
-  /** The node's identifier, or `port` if it has only MACs. It is stored because the system may send fewer identifiers than firmware. */
+  /** The identifier that matched the node (`port`: a MAC address). Stored because later requests may lack it, for example the UUID. */
   knownBy?: Identifier | "port";
 };
 
@@ -86,7 +86,7 @@ const fixedHostNames: ReadonlySet<string> = new Set([
   "ip6-allrouters",
 ]);
 
-/** Returns why a host name would not resolve to the node that has it, or undefined if it would. */
+/** Returns why a name cannot be a node's host name although its syntax is valid, or undefined if it can. */
 export function nameClash(name: string, headName?: string): string | undefined {
   if (fixedHostNames.has(name))
     return `the name ${name} is reserved: /etc/hosts of every node already has it`;

@@ -23,7 +23,7 @@ export function stepIndex(phase: Phase): number {
   return (bootSteps as readonly string[]).indexOf(phase);
 }
 
-/** Returns the phase after an event. It never moves back within a boot, because files may be fetched twice or out of order. */
+/** Returns the phase after an event. A boot never returns to an earlier step, because files may be fetched twice or out of order. */
 export function nextPhase(phase: Phase, kind: BootEventKind): Phase {
   switch (kind) {
     case "offered":
@@ -35,7 +35,7 @@ export function nextPhase(phase: Phase, kind: BootEventKind): Phase {
     case "starting":
     case "root":
     case "up": {
-      // PXELINUX downloads further modules to start the disk.
+      // Stay in `local`: PXELINUX downloads more modules in order to boot from the disk, and that is not a new network boot.
       if (phase === "local" && kind === "loader") return phase;
       return stepIndex(kind) > stepIndex(phase) ? kind : phase;
     }

@@ -7,21 +7,21 @@ export type PowerState = (typeof powerStates)[number];
 export const powerChanges = ["on", "off", "cycle"] as const;
 export type PowerChange = (typeof powerChanges)[number];
 
-/** The machine that a driver acts on. */
+/** The machine that a power driver (such as IPMI or Redfish) acts on. */
 export type PowerTarget = {
   node: ClusterNode;
   bmc: Bmc;
   isUefi: boolean;
   /** Accepts a Redfish certificate that differs from the remembered one. */
   acceptCertificate: boolean;
-  /** Aborted when the time is up. Drivers then stop their programs and requests. */
+  /** Aborted on timeout. The driver must then stop the programs and requests that it started. */
   signal: AbortSignal;
 };
 
 /** One session with a BMC. Its methods throw AppError, and are called one at a time. */
 export type PowerControl = {
   state: () => Promise<PowerState>;
-  /** Requests a state. It may take effect later. */
+  /** Asks the BMC to switch the power on or off. The power may change only after the promise has resolved. */
   set: (state: "on" | "off") => Promise<void>;
   /** Absent if the driver cannot choose the boot device. */
   bootFromNetwork?: () => Promise<void>;

@@ -3,8 +3,8 @@ import { imageArchitectures } from "./image-architecture.ts";
 import { priorityNames } from "./node-log.ts";
 import { powerChanges } from "./power.ts";
 
-// These schemas check only the shape of a request. The use cases validate the values and report all errors together.
-// The requests that change nodes, groups and HTTP services are in change-requests.ts.
+// These schemas check only the structure of a request. Its values are validated later, so that all errors are reported together. The
+// requests that change nodes, groups and HTTP services are in change-requests.ts.
 
 const text = z.string().max(100_000);
 const optionalText = text.exactOptional();
@@ -73,7 +73,7 @@ export const collectImagesSchema = z.strictObject({
 export type CollectImagesRequest = z.output<typeof collectImagesSchema>;
 
 export const planRequestSchema = z.strictObject({
-  // The YAML parser checks the size.
+  // No length limit here, because the YAML parser checks the size.
   text: z.string().describe("The content of the cluster file."),
   file: text.describe("The name of the file in error messages."),
   merge: flag.describe("Keep the nodes, groups and fields that the file omits."),

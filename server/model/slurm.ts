@@ -8,7 +8,7 @@ const flag = z.boolean().exactOptional();
 
 export const enableSlurmSchema = z.strictObject({ range, dryRun: flag });
 
-/** Without `range`, Slurm is removed altogether. `force` proceeds although jobs exist. */
+/** Without `range`, Slurm is disabled for the whole cluster. `force` disables it even if jobs exist. */
 export const disableSlurmSchema = z.strictObject({ range: range.exactOptional(), force: flag, dryRun: flag });
 
 export type EnableSlurmRequest = z.output<typeof enableSlurmSchema>;

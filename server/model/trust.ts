@@ -6,8 +6,8 @@ import type { ClusterNode } from "./node.ts";
 export type Authority = { certificate: string; key: string };
 
 /**
- * Binds a node's certified public key to its credential. `boot` is the boot number in its certificate. `given` holds the name and
- * address of the running node, which can differ from the inventory. Bindings from older releases have no `given`.
+ * Records which public key the head has certified for a node, and for which credential. `boot` is the boot number in the certificate.
+ * `given` is the name and address that the running node uses, which can differ from the inventory; older releases did not store it.
  */
 export type MemberBinding = {
   nodeId: number;

@@ -1,14 +1,14 @@
 import type { Mac } from "../lib/mac.ts";
 import { isSameUuid, type Uuid } from "./machine-identity.ts";
 
-/** Two running machines send requests within this interval. Moving a NIC to another machine takes longer. */
+/** Two UUIDs with one MAC address within this time mean two running machines, because moving a NIC to another machine takes longer. */
 const aliveMs = 600_000;
 /** The maximum number of MAC addresses to remember. The least recently seen one is dropped first. */
 const portsKept = 200_000;
 
 type Sighting = { uuid: Uuid; atMs: number };
 
-/** The identifiers in a request. `isOwnUuid` marks a UUID that the firmware generated; later boot stages send the board's UUID. */
+/** The identifiers in a request. `isOwnUuid`: the firmware made up the UUID, so it is ignored because it differs from the board's. */
 type Shown = { mac: Mac | undefined; uuid: Uuid | undefined; isOwnUuid?: boolean };
 
 /** Remembers the UUIDs recently sent with each MAC address, to detect two running machines that use the same MAC. */

@@ -5,6 +5,6 @@ export type WipeState = WipeOrder & {
   orderedAtMs: number;
   /** SHA-256 of the token of the only boot that may perform the wipe. */
   boot?: string;
-  /** Identifies the run on the node that has claimed the request. */
+  /** A value that the node sends when it starts the wipe. Once it is set, only a retry with the same value is accepted. */
   nonce?: string;
 };

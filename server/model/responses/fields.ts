@@ -4,8 +4,8 @@ import type { Ipv6 } from "../../lib/ipv6.ts";
 import type { Mac } from "../../lib/mac.ts";
 import type { Uuid } from "../machine-identity.ts";
 
-// Each schema in this folder is the only definition of a response: its type and its part of the OpenAPI document derive
-// from it. Only the routes need the schemas. Other code imports the types, so that it starts without building them.
+// Each API response is defined once, by a schema in this folder; its type and its OpenAPI description are derived from the schema. Code
+// outside the routes should import only the types, because building the schemas slows down startup.
 
 export const list = <Item extends z.ZodType>(item: Item) => z.array(item).readonly();
 

@@ -91,7 +91,7 @@ const briefHardware = z.strictObject({
   nics: rows({ name: text, linkUp: flag }),
 });
 
-/** The fields that lists show. Full responses for 100,000 nodes would take 200 MB. */
+/** The subset of a node's fields that node lists show. All fields would take 200 MB for 100,000 nodes. */
 export const briefNodeSchema = z.strictObject({
   ...summary,
   storage: optionalText.describe("A summary of the disk problems, or `ok`. Absent without configured disks."),

@@ -1,6 +1,6 @@
 import type { BondMode } from "./settings.ts";
 
-/** The allowed values of an option. `words` are in the order of the driver's numbers for them, and the driver accepts either form. */
+/** The allowed values of a bond option. The driver also accepts a keyword's index in `words`, so their order matters. */
 export type ValueKind =
   | { kind: "number"; min: number; max: number }
   | { kind: "word"; words: readonly string[] }
@@ -89,7 +89,7 @@ export const bondOptionRows: readonly BondOptionRow[] = [
     modes: withArp,
     networkd: { key: "ARPMissedMax" },
   },
-  // The driver accepts only a current member as the primary, so the rendered files set this option when they add that NIC.
+  // The rendered files set `primary` only when they add that NIC to the bond, because the driver rejects a NIC that is not a member.
   { name: "primary", value: { kind: "port" }, modes: oneActive, ...everywhere },
   {
     name: "primary_reselect",
@@ -159,7 +159,7 @@ export const bondOptionRows: readonly BondOptionRow[] = [
   {
     name: "lp_interval",
     value: { kind: "number", min: 1, max: most },
-    // systemd's LearnPacketIntervalSec= works only together with ARPIntervalSec=, which the modes that send learning packets reject.
+    // No `networkd` key: LearnPacketIntervalSec= needs ARP monitoring, which the bond modes that use this option do not support.
     networkManager: true,
   },
   {

@@ -7,7 +7,7 @@ import type { Bond, BondMode } from "./settings.ts";
 /** The default bonding mode. It works without any configuration on the switches. */
 export const defaultBondMode: BondMode = "active-backup";
 
-/** The default link monitoring interval in milliseconds. The driver's own default is to never detect a failed link. */
+/** The default link monitoring interval in milliseconds. It is needed because the driver by default never detects a failed link. */
 const defaultMiimon = "100";
 
 /** An effective option of a bond, with the driver's name and value. The value is a list if the option takes several. */
@@ -56,8 +56,8 @@ export function bondOptionFaults(
 }
 
 /**
- * Adds the defaults for options that are not set: MII link monitoring, or the head as the target of ARP monitoring, and the first NIC
- * of the redundancy pairs as the primary.
+ * Adds defaults for unset bond options. With ARP monitoring, the target is the head; otherwise MII monitoring is enabled. The preferred NIC
+ * is `primary`.
  */
 export function withDefaults(
   settings: readonly BondSetting[],
@@ -138,7 +138,7 @@ function listOf(
   return list.length === parsed.length && list.length <= longest ? list : undefined;
 }
 
-/** Checks combinations: ARP and MII monitoring exclude each other, and the driver would round delays to multiples of miimon. */
+/** Checks for conflicting options: ARP together with MII monitoring, and delays that the driver would round to a multiple of miimon. */
 function faultsBetween(settings: readonly BondSetting[]): ValidationError[] {
   const number = (name: string): number =>
     Number(settings.find((setting) => setting.name === name)?.value ?? 0);

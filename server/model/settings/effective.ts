@@ -110,7 +110,7 @@ function namesOf(layers: readonly Said[]): Set<string> {
   return new Set(layers.toReversed().flatMap(({ value }) => Object.keys(value as object)));
 }
 
-/** Returns the values that the layers set for a key. A `null` hides the values of all farther layers. */
+/** Returns the value of `key` in each layer, in order of precedence. It stops at a `null`, which cancels inherited values. */
 function sayingOf(key: string, layers: readonly Said[]): Said[] {
   const found: Said[] = [];
   for (const { value, from } of layers) {
@@ -122,7 +122,7 @@ function sayingOf(key: string, layers: readonly Said[]): Said[] {
   return found;
 }
 
-/** Returns the layers that a field may come from: those up to the first layer that sets an alternative to the field. */
+/** Returns the layers that a field may be inherited from. A layer that sets an alternative (`pairs` for `ports`) is the last one. */
 function layersInForce(
   field: string,
   ways: readonly (readonly string[])[] | undefined,
@@ -131,6 +131,6 @@ function layersInForce(
   if (ways?.some((way) => way.includes(field)) !== true) return layers;
   const others = ways.filter((way) => !way.includes(field)).flat();
   const end = layers.findIndex(({ value }) => others.some((other) => Object.hasOwn(value as object, other)));
-  // A layer that sets both alternatives is included, so that validation reports it.
+  // Include the layer with the alternative, so that validation can report an error if that layer also sets `field`.
   return end === -1 ? layers : layers.slice(0, end + 1);
 }

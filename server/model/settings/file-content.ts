@@ -36,6 +36,6 @@ export function contentError(content: FileContent): string | undefined {
 
 /** Returns true for padded Base64 (RFC 4648), which may contain line breaks and spaces. */
 export function isBase64(text: string): boolean {
-  // Node's decoder skips invalid characters, so compare with the encoding of its result.
+  // Decode and encode again to detect invalid characters, because Node's decoder silently skips them.
   return Buffer.from(text, "base64").toString("base64") === text.replaceAll(/\s/g, "");
 }

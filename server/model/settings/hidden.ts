@@ -5,7 +5,7 @@ import type { Settings } from "./settings.ts";
 /** The placeholder that is displayed instead of a secret. */
 export const hiddenText = "(secret)";
 
-/** Returns the paths of the files that any layer marks as secret. The mark covers all layers, since any may supply the content. */
+/** Returns the paths of the files that the node or any of its groups marks as secret. One mark hides the content at every level. */
 export function secretFiles(own: Settings | undefined, lineage: Lineage): ReadonlySet<string> {
   const layers = [own, ...lineage.map(({ group }) => group.settings)];
   return new Set(

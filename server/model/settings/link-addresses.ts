@@ -44,7 +44,7 @@ export function nextLinkAddress(text: string, step: number): string | undefined 
     : BigInt(`0x${Buffer.from(ipv6ToBytes(ip)).toString("hex")}`);
   const hostBits = BigInt((isIpv4(ip) ? 32 : 128) - bits);
   const next = first + BigInt(step);
-  // A host route, /32 or /128, has no network to stay in.
+  // Skip the network check for /32 and /128, because every next address would be outside such a network.
   if (hostBits > 0n && next >> hostBits !== first >> hostBits) return undefined;
   if (next >> (hostBits + BigInt(bits)) !== 0n) return undefined;
   const digits = next.toString(16).padStart(32, "0");

@@ -2,8 +2,8 @@ import { orUndefined } from "../../lib/errors.ts";
 import { type Shape, settingsShape } from "./shape.ts";
 
 /**
- * Formats the path of a setting, such as `bonds.bond0.options.miimon`. Names may contain dots (`files./etc/motd.tail.mode`,
- * `vlans.bond0.100.id`): a name ends where the rest of the path is a field of its section. An ambiguous name is put in double quotes.
+ * Formats the path of a setting, such as `bonds.bond0.options.miimon`. Names may contain dots (`vlans.bond0.100.id`). If `parsePath` would
+ * split the result wrongly, these names are put in double quotes.
  */
 export function pathText(path: readonly string[]): string {
   const plain = path.join(".");

@@ -27,7 +27,7 @@ export const bondModes = [
 export const settingHints = z.registry<{
   /** The text notation of a value that is not a string, a number, a boolean or a list of strings (`text.ts`). */
   notation?: "pairs" | "routes" | "carrier" | "bond-option" | "content";
-  /** Sets of fields that exclude each other. Only the set that the nearest layer uses is inherited. */
+  /** Sets of fields that exclude each other, such as `ports` and `pairs`. Setting a field of one set stops inheritance of the others. */
   alternatives?: readonly (readonly string[])[];
 }>();
 

@@ -2,7 +2,7 @@ import type { Settings } from "./settings.ts";
 
 type Owner = { settings?: Settings };
 
-/** Stands for BMC passwords among the paths of secret files. */
+/** The entry that represents BMC passwords in a set of secret file paths. */
 const bmcPassword = "bmc.password";
 
 /** Returns the paths of the files that any node or group marks as secret, and `bmc.password` if any has a password. */
@@ -35,7 +35,7 @@ function withoutSecretFiles(settings: Settings, secretPaths: ReadonlySet<string>
   return { ...settings, files: Object.fromEntries(shown) };
 }
 
-/** Returns the settings with the secrets that they omit filled in from `before`. */
+/** Copies secrets from `before` into `settings` where they are missing, so that importing an export without secrets does not erase them. */
 export function withKeptSecrets(
   settings: Settings | undefined,
   before: Settings | undefined,

@@ -37,7 +37,7 @@ export type FileSystem = Entry<EffectiveSettings["filesystems"]>;
 export type NodeMount = Entry<EffectiveSettings["mounts"]>;
 export type NodeFile = Entry<EffectiveSettings["files"]>;
 
-/** Validates settings from outside. Error paths are relative to the settings: `["bonds", "bond0", "mode"]`. */
+/** Validates settings from a request or a file. Error paths are relative to the settings: `["bonds", "bond0", "mode"]`. */
 export function readSettings(value: unknown): { settings: Settings } | { faults: ValidationError[] } {
   const given = withoutByteArrays(value);
   const result = settingsSchema.safeParse(given);
@@ -45,7 +45,7 @@ export function readSettings(value: unknown): { settings: Settings } | { faults:
   return result.success && faults.length === 0 ? { settings: result.data } : { faults };
 }
 
-/** Converts file content that YAML's `!!binary` tag has decoded. */
+/** Converts the byte arrays that YAML's `!!binary` tag produces to `FileContent`, which the schema accepts. */
 function withoutByteArrays(settings: unknown): unknown {
   const { files } = Object(settings) as { files?: unknown };
   const entries = Object.entries(Object(files) as Record<string, { content?: unknown } | null>);

@@ -7,7 +7,7 @@ export type Shape =
   | { kind: "text" | "number" | "flag" | "list" | "pairs" | "routes" | "carrier" | "bond-option" | "content" }
   /** A map of entries, keyed by names that the user chooses. */
   | { kind: "named"; of: Shape }
-  /** A map with fixed fields. `ways` lists alternative sets of fields; only the set that the nearest layer uses is inherited. */
+  /** A map with fixed fields. `ways` lists sets of fields that exclude each other (`alternatives` in schema.ts). */
   | { kind: "fields"; fields: Readonly<Record<string, Shape>>; ways?: readonly (readonly string[])[] };
 
 /** The shape of all settings. */

@@ -20,7 +20,7 @@ export function countedAddress(text: string): string | undefined {
   return /^[^+]+\+(?:\/\d+)?$/.test(text) ? text.replace("+", "") : undefined;
 }
 
-/** Splits the name of an InfiniBand partition, such as `ib0.8001`. The kernel always sets the key's high bit. */
+/** Splits an InfiniBand partition name, such as `ib0.8001`. The key must be above 8000 (hex), because the kernel sets its high bit. */
 export function parsePartitionName(name: string): { parent: string; key: string } | undefined {
   const [, parent, key] = /^([^.]+)\.(?!8000)([89a-f][0-9a-f]{3})$/.exec(name) ?? [];
   return parent === undefined || key === undefined ? undefined : { parent, key: `0x${key}` };
