@@ -25,10 +25,10 @@ export const fieldBits: readonly number[] = [
 
 const ageUnitMs = 10;
 
-/** Older entries are encoded with this age. */
+/** The largest age that an entry can store. A larger age is clamped to this value. */
 export const oldestAgeMs = 0xffff * ageUnitMs;
 
-/** Offsets of the fields that the table reads; the others are decoded on demand. */
+/** Byte offsets of the fields that the load table reads without decoding the whole entry. */
 const at = { incarnation: 2, sequence: 6, age: 10, body: 12 };
 
 const limits = {
@@ -40,7 +40,7 @@ const limits = {
   pressure: 50,
 };
 
-/** Writes 28 bytes at `offset`. */
+/** Encodes a load entry into the 28 bytes that start at `offset`. */
 export function writeEntry(bytes: Buffer, offset: number, entry: LoadEntry, ageMs: number): void {
   bytes.writeUInt16BE(entry.id, offset);
   bytes.writeUInt32BE(entry.incarnation, offset + at.incarnation);

@@ -39,16 +39,16 @@ type Saying = { entries?: Buffer; verdicts?: readonly Verdict[]; answer?: boolea
 const nothing = Buffer.alloc(0);
 const beforeAll: Version = { incarnation: -1, sequence: 0 };
 
-/** Maximum number of verdicts per message. */
+/** Maximum number of verdicts (failure reports about members) per message. */
 const verdictLimit = 8;
-/** `suspectLimit` is the maximum number of suspects probed per round. `wayCount` is the number of relays for an indirect probe. */
+/** Per gossip round, at most `suspectLimit` silent members are probed. `wayCount` other members relay each indirect probe. */
 const suspectLimit = 8;
 const wayCount = 3;
-/** How long an indirect probe stays pending. During this time, a new entry of its target is forwarded to the requester. */
+/** After this member probes a target for another member, it forwards the target's next entry if that arrives within this time. */
 const askedForMs = 3000;
 /** Interval between handshakes with unknown members. Only one member is contacted each time. */
 const greetEveryMs = 1000;
-/** Maximum number of members scanned, from a random position in the list, to find one for a handshake. */
+/** Maximum number of members that are checked when searching for one to send a handshake to. */
 const greetLimit = 64;
 
 /**
@@ -60,14 +60,14 @@ export class Gossip {
   readonly #deps: GossipDeps;
   readonly #suspicions: Suspicions;
   readonly #acquaintances = new Acquaintances();
-  /** The requesters of pending indirect probes, by the ID of the probed member. */
+  /** The members that asked this member to probe a target for them and are waiting for the result, by the target's ID. */
   readonly #asked = new Map<number, { by: Peer; untilMs: number }[]>();
   #roster: Roster = rosterOf([], []);
   #plan: Plan;
   #counter = 0;
   #sequence = 0;
   #heads: readonly Peer[] = [];
-  /** Member IDs in random order, used as round-robin targets. `#queued` is the number that remain in this pass. */
+  /** The shuffled IDs of the members to send gossip to. The first `#queued` IDs have not been used since the last shuffle. */
   #queue = new Uint16Array();
   #queued = 0;
   #sentToHeadsAtMs = -Infinity;
@@ -134,7 +134,7 @@ export class Gossip {
     }
     const news = this.table.merge(message.entries, arrivedMs, this.#isMember);
     const outgoing = [...this.#tellAskers(news, nowMs), ...this.#hear(message, peer, nowMs)];
-    // Send all entries if the sender missed our last message or knows no other members. Otherwise an acknowledgement is enough.
+    // Send the freshest entries if the sender missed our last message or knows no other members. A probe gets only our own entry.
     if (unheard || (message.answer && message.entries.length > 0))
       outgoing.push(this.#say(peer, this.#news(nowMs), nowMs));
     else if (message.answer) outgoing.push(this.#sayOwn(peer, nowMs));
@@ -157,12 +157,12 @@ export class Gossip {
     this.table.setOwn({ ...own, ...this.#deps.own, sequence: this.#sequence }, nowMs);
   }
 
-  /** Returns the content sent to every target in this round. */
+  /** Returns the load entries and failure reports that every recipient gets in this gossip round. */
   #news(nowMs: number): Saying {
     const verdicts = this.#suspicions
       .verdicts(verdictLimit)
       .map(({ kind, id, version }) => ({ kind, id, ...version }));
-    // Request a reply while no other member is known.
+    // While no other member is known, request a reply so that the table fills quickly.
     return {
       entries: fittingEntries(this.table.freshest(this.#plan.window, nowMs), verdicts.length),
       verdicts,
@@ -170,7 +170,7 @@ export class Gossip {
     };
   }
 
-  /** Builds a message. If the recipient's session is unknown, it is an empty handshake, because any content would be ignored. */
+  /** Builds a message. If the recipient's session is unknown, the content is left out because the recipient would ignore it. */
   #say(to: Peer, { entries = nothing, verdicts = [], answer = false }: Saying, nowMs: number): Outgoing {
     const [key] = this.#roster.keys;
     if (key === undefined) throw new Error("the member list has no gossip key");
@@ -222,7 +222,7 @@ export class Gossip {
     return state === "alive" || state === "suspect";
   }
 
-  /** Returns the next members in a shuffled round-robin order. Unlike independent random picks, this reaches every member regularly. */
+  /** Returns the next recipients from a shuffled list, so that every member is reached regularly. Random picks could miss a member. */
   #targets(count: number): readonly Peer[] {
     const targets: Peer[] = [];
     for (let seen = 0; targets.length < count && seen <= this.#queue.length; seen += 1) {
@@ -238,7 +238,7 @@ export class Gossip {
     return targets;
   }
 
-  /** Probes a suspect directly. A new suspect is also probed indirectly, through other members. */
+  /** Probes a member that is suspected to be dead. If the suspicion is new, also asks other members to probe it. */
   #ask({ id, version, isNew }: Suspect, nowMs: number): readonly Outgoing[] {
     const peer = this.#roster.byId.get(id);
     if (peer === undefined) return [];
@@ -255,7 +255,7 @@ export class Gossip {
     for (const { kind, id, incarnation, sequence } of verdicts.slice(0, verdictLimit)) {
       const version = { incarnation, sequence };
       if (id === this.#deps.own.id) {
-        // Another member suspects this one or considers it dead, so refute that immediately.
+        // The sender suspects this member or considers it dead, so send our own entry at once to prove that we are alive.
         if (kind !== "ask") outgoing.push(this.#sayOwn(peer, nowMs));
       } else if (kind === "ask") {
         outgoing.push(...this.#askFor(peer, id, version, nowMs));
@@ -265,8 +265,8 @@ export class Gossip {
   }
 
   /**
-   * Handles an indirect probe: replies with a newer entry if there is one, otherwise probes the member for the
-   * requester.
+   * Handles a request from `by` to probe member `id`. If the table already has an entry newer than `version`, replies with that entry
+   * instead of probing.
    */
   #askFor(by: Peer, id: number, version: Version, nowMs: number): Outgoing[] {
     const entry = this.table.newerThan(id, version, nowMs);

@@ -1,4 +1,4 @@
-// An `import` would evaluate every export of the module, which slows startup (see session/head-client.ts).
+// Not an `import`, because importing evaluates every export of the module and slows startup (see session/head-client.ts).
 const { hash } = process.getBuiltinModule("node:crypto");
 
 const blockBytes = 64;
@@ -10,8 +10,8 @@ type Pads = { inner: Buffer; outer: Buffer };
 const padsOf = new WeakMap<Uint8Array, Pads>();
 
 /**
- * Returns the HMAC-SHA256 (RFC 2104) as a "latin1" byte string. `createHmac` creates a stream, a key and a native object for every message,
- * which costs an idle agent more than twice as much.
+ * Returns the HMAC-SHA256 (RFC 2104) as a "latin1" byte string. Node's `createHmac` is not used because it creates several objects per
+ * message, and so takes more than twice the CPU time in an idle agent.
  */
 export function hmacSha256(secret: Uint8Array, message: Uint8Array): string {
   let pads = padsOf.get(secret);

@@ -2,15 +2,15 @@ import { entryBytes, isEntry } from "./entry.ts";
 import { hmacSha256 } from "./mac.ts";
 import { countPacked, packEntries, unpackEntries } from "./packing.ts";
 
-// An `import` would evaluate every export of the module, which slows startup (see session/head-client.ts).
+// Not an `import`, because importing evaluates every export of the module and slows startup (see session/head-client.ts).
 const { timingSafeEqual } = process.getBuiltinModule("node:crypto");
 
 /** A shared key that authenticates the messages between members. */
 export type GossipKey = { id: number; secret: Uint8Array };
 
 /**
- * A message from one member to another. To detect replays, `to` and `toSession` bind it to one run of one receiver's agent, and `counter`
- * gives its position among all messages of the sender.
+ * A message from one member to another. Replays are detected in two ways: `to` and `toSession` make the message valid for only one agent
+ * process, and `counter` increases with each message of the sender.
  */
 export type GossipMessage = {
   from: number;
@@ -20,7 +20,7 @@ export type GossipMessage = {
   /** Microseconds since the sender's kernel started. The value increases with every message. */
   counter: number;
   to: number;
-  /** The receiver's last known session. It is 0 if unknown, and the message is then only a handshake. */
+  /** The receiver's session number as last seen by the sender. 0 means unknown; the message is then an empty handshake. */
   toSession: number;
   /** If true, the receiver must reply immediately. */
   answer: boolean;
@@ -76,7 +76,7 @@ export const decodeTexts: Readonly<Record<DecodeCode, string>> = {
   verdict: "unknown type of failure report",
 };
 
-/** Returns how many unpacked entries fit in a message with this many verdicts. A larger number must be packed. */
+/** Returns how many entries fit in a message without compression, next to this many verdicts (failure reports). */
 export function roomForEntries(verdicts: number): number {
   return Math.floor(roomBytes(verdicts) / entryBytes);
 }

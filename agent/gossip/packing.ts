@@ -22,7 +22,7 @@ const fields = fieldBits.map((bits, index): Field => {
 /** Returns how many of the leading entries `packEntries` can fit into `roomBytes`. */
 export function countPacked(entries: Buffer, roomBytes: number): number {
   const view = viewOf(entries);
-  // `bits[i]` is the packed size of one entry, in bits, if entries 0 to i are packed.
+  // `bits[i]` is the number of bits that each entry needs when entries 0 to i are packed together.
   const bits = new Uint16Array(entries.length / entryBytes);
   for (const field of fields) {
     let [least, most] = [Infinity, 0];
@@ -107,7 +107,7 @@ function addField(view: DataView, index: number, { at, below }: Field, value: nu
   view.setInt32(offset, view.getInt32(offset) + (value << below));
 }
 
-/** Padding at the end of a buffer. `readBits` and `addBits` always access five bytes, because an unaligned 32-bit value spans five. */
+/** Extra bytes after a buffer. `readBits` and `addBits` always access five bytes, and would otherwise run past the end. */
 const slackBytes = 4;
 
 function readBits(view: DataView, bit: number, width: number): number {

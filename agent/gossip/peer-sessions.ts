@@ -8,13 +8,13 @@ type Acquaintance = {
   sentAtMs: number;
 };
 
-/** If a peer ignored a message because it named the wrong session, the content is sent again, but only within this time. */
+/** A restarted peer ignores messages for its old session. Content is sent again if the new session is seen within this time. */
 const owedForMs = 1000;
 
 /**
- * Tracks the session and the latest message counter of each peer. A peer's incarnation and counter together only increase, across reboots
- * and agent restarts, so the latest values are enough to detect a replay. Reordered messages are dropped like replays, which is acceptable
- * because UDP can lose them anyway.
+ * Tracks the session and the latest message counter of each peer, to detect replays. The latest values are enough, because a peer's pair
+ * of incarnation (boot number) and counter only increases. A reordered message is dropped like a replay, which is acceptable because UDP
+ * can lose messages anyway.
  */
 export class Acquaintances {
   readonly #known = new Map<number, Acquaintance>();
@@ -28,8 +28,8 @@ export class Acquaintances {
   }
 
   /**
-   * Records a received message. Returns true if the sender's session is new and a message was just sent to its
-   * previous or unknown session, so that it missed that message.
+   * Records a received message. Returns true if the sender has ignored our recent message, because we did not know the sender's current
+   * session when we sent it.
    */
   heard({ from, fromIncarnation, fromSession, counter }: GossipMessage, nowMs: number): boolean {
     const known = this.#known.get(from);

@@ -2,25 +2,25 @@ import type { Peer } from "./membership.ts";
 
 /** The gossip parameters for a cluster size. The values were chosen with the simulator (test/simulate-cluster). */
 export type Plan = {
-  /** Interval between two gossip rounds. */
+  /** Interval between gossip rounds. In each round, a member sends the loads that it knows to a few other members. */
   periodMs: number;
   /** Number of members that receive a message in each round. */
   fanout: number;
-  /** Maximum number of entries per message. The most recent ones are sent, as far as they fit. */
+  /** Maximum number of load entries per message. The newest entries are sent first. */
   window: number;
   /** Maximum number of entries in the table. The oldest ones are evicted. */
   tableLimit: number;
   /** Interval at which each member reports directly to every head; 0: heads receive ordinary gossip only. */
   headEveryMs: number;
-  /** Whether this member detects failures. In large clusters only heads do, because they get direct reports and gossip can be stale. */
+  /** Whether this member detects dead members. In large clusters only heads do, because only they get regular direct reports. */
   watches: boolean;
   /** A member that is silent for this long is suspected and probed. */
   suspectAfterMs: number;
-  /** Time a suspect has to respond: `least` when other members confirm the suspicion, `most` when none does. */
+  /** Time until a silent suspect is declared dead: `least` if enough members confirm the suspicion, `most` if no member confirms it. */
   deadAfterMs: { least: number; most: number };
 };
 
-/** Maximum delay before a member reads a received message and replies. Every period is a multiple of it. */
+/** Longest interval between two polls of the socket. Every gossip period is a multiple of this value. */
 export const listenEveryMs = 250;
 
 /** Up to this cluster size, the entries of all members fit in every message. */

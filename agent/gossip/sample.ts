@@ -12,13 +12,13 @@ export type SamplerDeps = {
   /** Reads a file, given its path relative to `/`. Returns undefined if it does not exist. */
   read: (path: string) => string | undefined;
   jobs: () => OwnJobs;
-  /** Whether an HTTP service selects this machine. */
+  /** Returns true if this machine is a backend of an HTTP service. */
   isBackend?: () => boolean;
-  /** Control groups below /sys/fs/cgroup. The serving load is the CPU time of `serving` minus that of the `batch` groups. */
+  /** Control groups below /sys/fs/cgroup. The CPU time used by services is that of `serving` minus that of the `batch` groups. */
   groups?: { serving: string; batch: readonly string[] };
 };
 
-/** System services count as serving, except those that run batch jobs: the agent and Slurm. */
+/** The load of services is measured on system.slice. The agent and Slurm are subtracted because they run batch jobs. */
 const systemGroups = {
   serving: "system.slice",
   batch: ["provision-agent.service", "slurmd.service", "slurmstepd.scope"].map(
@@ -30,7 +30,7 @@ const systemGroups = {
 const slowMs = 990;
 const coresEveryMs = 60_000;
 
-/** A backend samples its CPU times in every gossip round, so that the front end can quickly lower its weight when batch work starts. */
+/** CPU sampling interval on an HTTP backend. It is short so that the load balancer can react quickly when a batch job starts. */
 const backendCpuMs = 200;
 
 type Slow = {

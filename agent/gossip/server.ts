@@ -7,7 +7,7 @@ import { RefusalLog } from "./refusal-log.ts";
 import { GossipSocket } from "./socket.ts";
 import type { LoadTable } from "./table.ts";
 
-// An `import` would evaluate every export of the module, which slows startup (see session/head-client.ts).
+// Not an `import`, because importing evaluates every export of the module and slows startup (see session/head-client.ts).
 const { randomInt } = process.getBuiltinModule("node:crypto");
 
 /** The UDP port on which every member listens. */
@@ -15,7 +15,7 @@ const gossipPort = 7946;
 
 export type GossipServerDeps = {
   membership: MembershipSource;
-  /** Returns this member's load. It is called once per period. */
+  /** Returns this member's load. It is called once per gossip round. */
   sample: (nowMs: number) => OwnLoad;
   /** Writes one line of plain text to the journal. */
   say: (line: string) => void;
@@ -24,7 +24,7 @@ export type GossipServerDeps = {
 const rebindMs = 2000;
 /** Maximum number of datagrams read in one batch, so that job handling can run between batches. */
 const batchDatagrams = 256;
-/** If a poll finds at least `datagrams`, as on the head of a large cluster, the next poll follows after `everyMs`. */
+/** If one poll reads at least `datagrams` datagrams, the socket is busy and is polled again after only `everyMs`. */
 const busy = { datagrams: 16, everyMs: 10 } as const;
 /** `table()` does not poll the socket again within this time, because placing one job calls it many times. */
 const freshForMs = 5;
@@ -52,7 +52,7 @@ export class GossipServer {
     this.#wake(bootClockMs());
   }
 
-  /** Reads pending datagrams and returns the table. Query it with `bootClockMs()`. The table's listeners must not call this. */
+  /** Reads pending datagrams and returns the load table. Pass `bootClockMs()` as the time in queries. Do not call from a table listener. */
   table(): LoadTable {
     if (bootClockMs() - this.#listenedAtMs > freshForMs) this.#listen();
     return this.#gossip.table;
@@ -99,7 +99,7 @@ export class GossipServer {
     this.#socket = undefined;
   }
 
-  /** Reads pending datagrams and runs a round if one is due. Node's timers can fire a millisecond early. */
+  /** Reads pending datagrams and runs a gossip round if one is due or almost due, because Node's timers can fire a millisecond early. */
   #wake(roundMs: number): void {
     const heard = this.#listen();
     const nextMs = bootClockMs() > roundMs - freshForMs ? this.#round(roundMs) : roundMs;
@@ -108,7 +108,7 @@ export class GossipServer {
     this.#timer = setTimeout(() => this.#wake(nextMs), waitMs);
   }
 
-  /** Runs a round and returns when the next is due. The period counts from the due time, so that the schedule does not drift. */
+  /** Runs a gossip round and returns when the next is due. The period counts from `dueMs`, so that the schedule does not drift. */
   #round(dueMs: number): number {
     const nowMs = bootClockMs();
     this.#send(this.#gossip.tick(this.#deps.sample(nowMs), nowMs));
@@ -151,7 +151,7 @@ export class GossipServer {
     }
   }
 
-  /** Logs a socket error unless it repeats the previous one. The error is not fatal. */
+  /** Logs a socket error, unless it is the same as the previous error. */
   #failed(error: unknown): void {
     const failure = messageOf(error);
     if (this.#failure !== failure) this.#deps.say(`gossip: ${failure}`);

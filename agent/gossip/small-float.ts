@@ -1,7 +1,7 @@
-/** The maximum of a 12-bit float (8 bits of mantissa, 4 of exponent). Values below 512 are exact, and others are within 0.4 %. */
+/** The largest value of the 12-bit float format (8 mantissa bits, 4 exponent bits). It is exact below 512 and within 0.4 % above. */
 export const smallFloatLimit = 511 * 2 ** 14;
 
-/** Encodes a value. It rounds down, so that free capacity is never overstated. */
+/** Encodes a value as a 12-bit float. It rounds down, so that free capacity is never overstated. */
 export function toSmallFloat(value: number): number {
   const whole = Math.floor(Math.min(Math.max(value, 0), smallFloatLimit));
   if (whole < 256) return whole;

@@ -2,7 +2,7 @@ import { closeSync } from "node:fs";
 import { bootClockMs } from "./clock.ts";
 import { messageLimitBytes } from "./message.ts";
 
-// An `import` would evaluate every export of the module, which slows startup (see session/head-client.ts).
+// Not an `import`, because importing evaluates every export of the module and slows startup (see session/head-client.ts).
 const { getSystemErrorMessage } = process.getBuiltinModule("node:util");
 
 // These Linux constants are the same on amd64 and arm64 (socket(2), socket(7)).
@@ -53,15 +53,15 @@ function openLibc() {
 let openedLibc: ReturnType<typeof openLibc> | undefined;
 
 /**
- * A polled UDP socket. Datagrams wait in the kernel, with their arrival time, until `receive` is called. Node's dgram wakes the process for
- * each datagram, which costs an idle agent more than processing the datagrams does.
+ * A polled UDP socket: datagrams wait in the kernel until `receive` is called. Node's dgram module is not used because it wakes the
+ * process for each datagram, and these wake-ups take more CPU time than handling the datagrams.
  */
 export class GossipSocket {
   readonly address: string;
   readonly #libc = (openedLibc ??= openLibc());
   readonly #port: number;
   readonly #fd: number;
-  /** This block contains pointers into itself, so it is allocated outside V8's heap, where it is never moved. */
+  /** Memory for the recvmsg(2) arguments. It holds pointers to itself, so it is allocated outside V8's heap, where it never moves. */
   readonly #memory = Buffer.from(new ArrayBuffer(at.bytes + roomBytes));
   readonly #pointer = this.#libc.getRawPointer(this.#memory);
   readonly #name = Buffer.from(new ArrayBuffer(nameBytes));
@@ -97,7 +97,7 @@ export class GossipSocket {
       return undefined;
     }
     const stampMs = memory.readUIntLE(at.seconds, 6) * 1000 + memory.readUInt32LE(at.microseconds) / 1000;
-    // The kernel's timestamp uses the wall clock, which may have been changed since, so clamp the result.
+    // The kernel's timestamp uses the wall clock, which can jump. So limit the result to the time since the queue was last empty.
     const arrivedMs = Math.min(nowMs, Math.max(this.#emptyAtMs, nowMs - (Date.now() - stampMs)));
     return { bytes: memory.subarray(at.bytes, at.bytes + length), arrivedMs };
   }
@@ -124,7 +124,7 @@ export class GossipSocket {
     closeSync(this.#fd);
   }
 
-  /** Fills in the pointer and length pairs of msghdr and iovec. Once is enough, because the kernel writes the same lengths back. */
+  /** Sets the pointers and lengths in msghdr and iovec. This is needed only once, because recvmsg(2) leaves the same values there. */
   #layOut(): void {
     const point = (from: number, to: number, length: number): void => {
       this.#memory.writeBigUInt64LE(this.#pointer + BigInt(to), from);

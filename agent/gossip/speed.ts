@@ -2,8 +2,8 @@
 const referenceMs = 0.7;
 
 /**
- * Delays between repeated measurements; the last delay is used indefinitely. Repeating helps because a measurement can be too low, while
- * the cluster boots or in a VM on a busy host, but never too high.
+ * Delays between speed measurements; the last delay repeats forever. The speed is measured again because one result can be too low, for
+ * example while the cluster boots or in a VM on a busy host.
  */
 export const measuredAgainMs: readonly number[] = [10_000, 20_000, 30_000, 600_000];
 
@@ -24,8 +24,8 @@ const turns = 12;
 const steps = 200_000;
 
 /**
- * Measures the speed of one core in percent of the reference. The benchmark uses integers and little memory, like a compiler. `pause`
- * yields between the runs, which take about 1 ms each. Only the fastest run counts, so other load has little effect.
+ * Measures the speed of one core, in percent of the reference core. Only the fastest of several 1 ms runs counts, so that other
+ * processes have little effect on the result. `pause` lets other work run in between.
  */
 export async function measureSpeed(nowMs: () => number, pause: () => Promise<unknown>): Promise<number> {
   let bestMs = Infinity;

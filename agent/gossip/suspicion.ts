@@ -3,41 +3,40 @@ import { compareVersions, type LoadTable, type Version } from "./table.ts";
 
 type Suspicion = {
   version: Version;
-  /** Duration of the suspicion, not counting the time in which this member itself was stalled. */
+  /** How long the member has been suspected, not counting the time in which the local agent was stalled. */
   awakeMs: number;
-  /** Other members that suspect it too. */
+  /** The IDs of the other members that have reported the same suspicion. */
   confirmedBy: Set<number>;
 };
 
 export type Suspect = { id: number; version: Version; isNew: boolean };
 
-/** Number of confirmations at which the timeout reaches its minimum. */
+/** Once this many other members confirm a suspicion, the suspect gets the shortest time to respond. */
 const enoughConfirmations = 3;
 
-/** If more than this many periods pass between two rounds, this member counts as having been stalled. */
+/** If a gossip round starts more than this many periods after the previous one, the local agent counts as stalled. */
 const lateAfterPeriods = 1.5;
 
 /** How long a death is announced to other members. */
 const announceForMs = 10_000;
 
 /**
- * When only heads detect failures, a death notice may reach few members or none, so a member silent for this long
- * counts as dead. Among 1,000 members, loads are seldom 10 s old.
+ * In large clusters only heads detect failures, and their reports may not reach every node. So a node also treats a member as dead after
+ * this much silence. A live member's entry is seldom 10 s old, even among 1,000 members.
  */
 const silentForMs = 60_000;
 
 /**
- * Detects dead members, following SWIM and Lifeguard (Dadgar, Phillips, Currey 2018). A silent member is suspected
- * and probed directly and through others; the fewer members confirm the suspicion, the longer it has to respond. A
- * member that was itself stalled, as on a node at 100 % CPU, extends its timeouts. There are no counters to raise:
- * any entry newer than the suspected one proves that the member is alive.
+ * Detects dead members, following SWIM and Lifeguard (Dadgar, Phillips, Currey 2018). A silent member becomes a suspect and is probed.
+ * It is declared dead unless a newer load entry from it arrives in time. The timeout is shorter when other members confirm the
+ * suspicion, and longer when the local agent was stalled, for example at 100 % CPU.
  */
 export class Suspicions {
   readonly #table: LoadTable;
   readonly #suspected = new Map<number, Suspicion>();
   readonly #dead = new Map<number, { version: Version; untilMs: number }>();
   #lastRoundMs: number | undefined;
-  /** The part of the entries' ages that may be due to this member's own stall. */
+  /** Extra time before a silent member is suspected, because the local agent was stalled and could not receive messages. */
   #asleepMs = 0;
 
   constructor(table: LoadTable) {
@@ -60,7 +59,7 @@ export class Suspicions {
       const suspicion = this.#suspected.get(id);
       const version = this.#table.version(id);
       if (version === undefined) continue;
-      // A newer entry arrived but was already stale: restart the suspicion.
+      // Start a suspicion. Restart it if a newer entry has arrived but is also too old.
       if (suspicion === undefined || compareVersions(version, suspicion.version) > 0) {
         asked.push(this.#suspect(id, version));
         continue;
@@ -73,7 +72,7 @@ export class Suspicions {
     return asked;
   }
 
-  /** Handles a verdict from another member. */
+  /** Handles another member's report that member `id` is suspected or dead. */
   hear(
     kind: "suspect" | "dead",
     { id, version, from }: { id: number; version: Version; from: number },
@@ -83,7 +82,7 @@ export class Suspicions {
     const known = this.#table.get(id, nowMs);
     if (known === undefined || compareVersions(known, version) > 0) return;
     this.#suspected.get(id)?.confirmedBy.add(from);
-    // A recent entry of the member outweighs a report of its death.
+    // A member that detects failures itself ignores the reported death if it has a recent entry from the reported member.
     if (kind === "dead" && (!plan.watches || known.ageMs > plan.suspectAfterMs / 2))
       this.#convict(id, version, nowMs);
   }
@@ -100,12 +99,12 @@ export class Suspicions {
     return [...suspected.slice(-limit), ...dead.slice(-limit)].slice(0, limit);
   }
 
-  /** Returns how much of the time since the last round this member was not stalled. */
+  /** Returns the time since the last gossip round, minus the time in which the local agent was stalled. */
   #awake(nowMs: number, { periodMs, suspectAfterMs }: Plan): number {
     const elapsedMs = nowMs - (this.#lastRoundMs ?? nowMs);
     this.#lastRoundMs = nowMs;
     const awakeMs = Math.min(elapsedMs, periodMs * lateAfterPeriods);
-    // Entries aged while this process was stalled; refreshing them takes as long again.
+    // No entries were received during a stall, so extend the timeout by the length of the stall.
     this.#asleepMs = Math.min(this.#asleepMs + elapsedMs - awakeMs, suspectAfterMs);
     if (elapsedMs === awakeMs) this.#asleepMs = Math.max(0, this.#asleepMs - elapsedMs / 2);
     return awakeMs;

@@ -11,7 +11,7 @@ import {
   writeEntry,
 } from "./entry.ts";
 
-/** Identifies one entry of a member. Verdicts refer to a version. */
+/** Identifies one load entry of a member. `incarnation` increases with each boot, and `sequence` with each entry. */
 export type Version = { incarnation: number; sequence: number };
 
 export type TableOptions = {
@@ -42,9 +42,8 @@ const ageStepMs = 10;
 const ageSteps = passedOnForMs / ageStepMs + 1;
 
 /**
- * One member's view of the load of all members. It reads no clock: every `nowMs` must come from the agent's `bootClockMs`. Of two entries
- * for a member, the one from the later boot wins, and within a boot the higher sequence wins. Entries carry their age, so members do not
- * need synchronized clocks.
+ * One member's view of the load of all members. It stores the newest entry of each member. Messages carry the age of an entry instead of
+ * a timestamp, so that members do not need synchronized clocks. Every `nowMs` argument must come from `bootClockMs`.
  */
 export class LoadTable {
   readonly own: number;
@@ -86,7 +85,7 @@ export class LoadTable {
     return this.#others.slice(0, drawn).map((slot) => known(slot, nowMs));
   }
 
-  /** Adds a listener and returns a function that removes it. The listener is called after each change, once per message. */
+  /** Adds a listener for changes and returns a function that removes it. All changes from one message cause only one call. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -255,7 +254,7 @@ function known(slot: Slot, nowMs: number): KnownLoad {
   return { ...slot.entry, ageMs: Math.max(0, nowMs - slot.bornMs), state: slot.state };
 }
 
-/** Returns the `count` newest slots, unordered, to a precision of `ageStepMs`. A histogram avoids sorting thousands in each round. */
+/** Returns the `count` newest slots, unordered. It counts the slots by age, because sorting thousands of slots would be too slow. */
 function freshestOf(slots: readonly Slot[], count: number, nowMs: number): Slot[] {
   if (count <= 0) return [];
   const stepsOf = ({ bornMs }: Slot): number =>
