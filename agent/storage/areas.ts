@@ -5,7 +5,7 @@ export type Area = { at: number; bytes: number };
 
 const mebibyte = 1024 * 1024;
 
-/** Every signature that libblkid knows is in the first 4 MiB (VMFS is the farthest), the last 4 MiB, or the btrfs superblock copy. */
+/** Size of the area that is checked at each end of a disk. All libblkid signatures lie there, except the btrfs superblock copy. */
 const edge = 4 * mebibyte;
 const btrfsCopy = 64 * mebibyte;
 
@@ -13,7 +13,7 @@ const btrfsCopy = 64 * mebibyte;
 const samples = 64;
 const sampleBytes = 4096;
 
-/** Returns the areas that must be zero for a disk to count as blank. `isZero` skips the two claim sectors in them. */
+/** Returns the areas that must be zero for a disk to count as blank. `isZero` can skip the ownership marker inside them. */
 export function blankAreas(bytes: number): Area[] {
   const spread = [...Array(samples).keys()].map((index) => Math.floor((bytes / samples) * index));
   const areas = [
@@ -36,7 +36,7 @@ export function signatureAreas(bytes: number): Area[] {
   return [{ at: 0, bytes: ends }, { at: bytes - ends, bytes: ends }, ...copy];
 }
 
-/** Returns the areas of the primary and backup partition tables, without the claim sectors. */
+/** Returns the areas of the primary and backup partition tables. They do not include the ownership marker. */
 export function tableAreas(bytes: number): Area[] {
   return [
     { at: 0, bytes: claimOffset },
@@ -44,7 +44,7 @@ export function tableAreas(bytes: number): Area[] {
   ];
 }
 
-/** Returns true if the data read at offset `at` is all zero. If `holes` is "claim", the claim sectors are ignored. */
+/** Returns true if the data read at offset `at` is all zero. If `holes` is "claim", the sectors of the ownership marker are ignored. */
 export function isZero(piece: Uint8Array, at: number, holes: "claim" | "none"): boolean {
   const skipped = holes === "claim" ? [claimOffset, madeOffset] : [];
   const bytes = Buffer.from(piece);

@@ -2,9 +2,8 @@ import type { ObservedDisk } from "./observed.ts";
 import type { DiskRef } from "./steps.ts";
 
 /**
- * Returns why this disk must not be formatted, or undefined if it may be. A disk may hold valuable data if it is
- * unreadable, is in use, has any signature, or has non-zero bytes in a sampled area. This node's `making` and
- * `wiped` markers show that it does not.
+ * Returns why this disk must not be formatted, or undefined if it may be. A readable, unused disk may be formatted if it is blank, or if
+ * this node has marked it as `making` (setup not finished) or `wiped`.
  */
 export function notBlank(disk: ObservedDisk): string | undefined {
   if (disk.readOnly) return "it is read-only";

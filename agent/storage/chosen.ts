@@ -6,7 +6,7 @@ import { diskText, type Selection, selectDisks } from "./selection.ts";
 export type Chosen = ReadonlyMap<
   string,
   Selection & {
-    /** Refusals for the disks that match more than one selector in use. No selector gets such a disk. */
+    /** An error for each disk that matches several selectors. Such a disk is removed from the result of every selector. */
     torn: readonly StorageRefusal[];
   }
 >;

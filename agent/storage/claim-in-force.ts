@@ -3,12 +3,12 @@ import { isOwnPartition } from "./marks.ts";
 import { identityOf } from "./layout.ts";
 import type { ObservedDisk } from "./observed.ts";
 
-/** Signatures of partition tables. A table does not show who owns the disk; only its partitions do. */
+/** Signatures of partition tables. They are allowed during setup, because only the partitions show who wrote to the disk. */
 const tables = new Set(["gpt", "PMBR", "dos"]);
 
 /**
- * Returns the claim if it is still valid. Installers do not overwrite the gap that holds it, so a wiped or partly
- * set up disk on which a system was installed later still has a marker that permits formatting.
+ * Returns the disk's ownership marker, or `used` if other software has written to the disk since. An OS installer leaves the marker
+ * intact, so trusting the marker alone could allow formatting an installed system.
  */
 export function claimInForce(disk: Omit<ObservedDisk, "uses" | "readOnly">, mark: string): FoundClaim {
   const { claim, signatures, partitions, content } = disk;

@@ -2,17 +2,15 @@ import { createHash } from "node:crypto";
 import { derived } from "./marks.ts";
 
 /**
- * The ownership marker, which shows that a disk belongs to this node. It is written before any other data, in the gap between the partition
- * table and the first partition. It fits in one sector, so the write is atomic.
- *
- * `making`: the disk was blank and holds no user data yet, so anything on it may be recreated. `wiped`: a wipe request emptied the disk, so
- * it counts as blank. `made`: all disks of the set are set up, and must not be formatted again. `made` goes in a second sector, before
- * first use.
+ * The ownership marker, which shows that a disk belongs to this node. It lies between the partition table and the first partition, and
+ * fits in one sector so that the write is atomic. Its states are: `making`: setup has begun and there is no user data yet. `wiped`: a
+ * wipe request has emptied the disk. `made`: setup is complete and the disk must not be formatted again. `made` is written to a second
+ * sector.
  */
 export type Claim = {
   state: "making" | "made" | "wiped";
   generation: string;
-  /** Disks of the set. */
+  /** The number of disks that are set up together with this one, including itself. */
   disks: number;
 };
 
@@ -22,10 +20,10 @@ export type Claim = {
  */
 export type FoundClaim = Claim | { state: "none" | "foreign" | "damaged" | "used" };
 
-/** Offsets in bytes from the start of the disk. They are 4096 bytes apart, so that each has its own block on a 4K disk. */
+/** Byte offsets of the ownership marker's sectors. They are 4096 bytes apart, so that each has its own block on a 4K disk. */
 export const claimOffset = 512 * 1024;
 export const madeOffset = claimOffset + 4096;
-/** Holds a copy of the `wiped` marker after the disk is claimed, because its unpartitioned space may still contain old data. */
+/** Offset of a copy of the `wiped` marker. The copy shows later that leftover data in unpartitioned space may be overwritten. */
 export const emptiedOffset = madeOffset + 4096;
 /** The offset of the first partition. The space before it holds only the partition table and the markers. */
 export const firstPartition = 1024 * 1024;
@@ -47,14 +45,14 @@ export function encodeClaim(mark: string, claim: Claim): Uint8Array {
   return sector;
 }
 
-/** Decodes the claim from its two sectors. `second` is the sector at `madeOffset`. */
+/** Decodes the ownership marker from its two sectors, `first` at `claimOffset` and `second` at `madeOffset`. */
 export function decodeClaim(mark: string, first: Uint8Array, second: Uint8Array): FoundClaim {
   const claim = decodeSector(mark, first);
   const made = decodeSector(mark, second);
   if (claim.state === "none") return made.state === "none" ? claim : { state: "damaged" };
   if (claim.state !== "making" && claim.state !== "wiped") return claim;
   if (made.state === "none") return claim;
-  // Only a `made` sector of the same generation is valid here; anything else must not permit formatting.
+  // The second sector must be `made` and from the same setup as the first. Otherwise report `damaged`, which prevents formatting.
   const fits = made.state === "made" && claim.state === "making" && made.generation === claim.generation;
   return fits ? made : { state: "damaged" };
 }

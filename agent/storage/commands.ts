@@ -45,7 +45,7 @@ export function createArgv(step: Extract<Step, { kind: "create" }>): string[] {
     ...(spares.length === 0 ? [] : [`--spare-devices=${spares.length}`]),
     ...(chunkBytes === undefined || level === 1 ? [] : [`--chunk=${chunkBytes / 1024}K`]),
     ...consistency(level),
-    // --force creates the array with all members active and resyncs it. A degraded array would not restart after a power cut.
+    // Without --force, mdadm creates the array degraded, and a degraded array would not restart after a power cut.
     ...(level === 5 || level === 6 ? ["--force"] : []),
     ...[...members, ...spares].map((name) => `/dev/${name}`),
   ];
@@ -60,7 +60,7 @@ function consistency(level: number): string[] {
   return level === 5 ? ["--consistency-policy=ppl"] : ["--bitmap=internal"];
 }
 
-/** Returns the commands that grow an array. RAID 5 cannot be reshaped with its parity log on; a later `log` step enables it again. */
+/** Returns the commands that grow an array. For RAID 5 they disable the parity log, which prevents a reshape; a `log` step restores it. */
 export function growArgvs({ device, level, devices }: Extract<Step, { kind: "grow" }>): string[][] {
   const grow = ["mdadm", "--grow", `/dev/${device}`];
   return [

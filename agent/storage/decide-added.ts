@@ -12,8 +12,9 @@ import { type Unit, unitSubject } from "./sets.ts";
 import { type Step, stepKey } from "./steps.ts";
 
 /**
- * Plans units that were configured after their disks were set up, using the blank free space. Their partitions have temporary GUIDs until
- * the unit is complete. Until then their contents may be recreated, because a power cut may have left them incomplete.
+ * Plans the units (arrays or single-disk file systems) that were added to the configuration after their disks were set up. Their
+ * partitions keep temporary GUIDs until the unit is complete, so that a unit left incomplete by a power cut can be recognized and
+ * recreated.
  */
 export function decideAdded(made: MadeSet, { chosen, scene }: { chosen: Chosen; scene: Scene }): Plan {
   const { mark } = scene.config;
@@ -22,7 +23,7 @@ export function decideAdded(made: MadeSet, { chosen, scene }: { chosen: Chosen; 
   const added = made.units
     .filter((unit) => !isMade(unit))
     .sort((one, other) => isRest(one) - isRest(other) || (one.name < other.name ? -1 : 1));
-  // Units are added one at a time, because each uses the space that the previous one has left.
+  // Add only one array or file system per plan, because the next one needs to know how much space is left.
   const plans: Plan[] = [];
   for (const unit of added) {
     const plan = decideUnit(unit, made, { chosen, scene });
@@ -32,7 +33,7 @@ export function decideAdded(made: MadeSet, { chosen, scene }: { chosen: Chosen; 
   return joinPlans(plans);
 }
 
-/** Finishes an interrupted rename: if one partition of a unit has its final GUID, the others get theirs too. */
+/** Finishes an interrupted GUID change: if one partition of an array has its final GUID, gives the remaining partitions theirs. */
 export function settleSteps(made: MadeSet, { config: { mark } }: Scene): Step[] {
   return made.units.flatMap(({ name }) => {
     const isMade = partitionsOf(made.disks, partitionPrefix(mark, made.generation, name)).length > 0;

@@ -18,7 +18,7 @@ type WantedContent = {
         busy: boolean;
       }
     | undefined;
-  /** True if the device holds the file system that this generation created. */
+  /** True if the device holds the file system that this disk setup created, as shown by its type and UUID. */
   isMade: boolean;
   make: Extract<Step, { kind: "mkfs" }>;
 };
@@ -60,7 +60,7 @@ export function wantedContent(
   };
 }
 
-/** Plans one file system of an existing set: mounts it if it has the configured type, else formats the device if blank or scratch. */
+/** Plans one file system on disks that are already set up. Mounts it, or first formats the device if that is blank or scratch space. */
 export function decideFiles(target: string, made: Made, scene: Scene): Plan {
   const content = wantedContent(target, made, scene);
   if (content?.device === undefined) return emptyPlan();
@@ -118,7 +118,7 @@ export function isEarly(step: Step, { config, observed }: Scene): step is Extrac
   );
 }
 
-/** Delays nested mounts until their parents are mounted, or until nothing else is left to do or to wait for. */
+/** Delays a nested mount until its parent is mounted. If no other step or disk is pending, the mount goes ahead without the parent. */
 export function mountsInOrder(plan: Plan, scene: Scene): Plan {
   const waiting = plan.steps.filter((step) => isEarly(step, scene));
   const others = plan.steps.filter((step) => !isEarly(step, scene));

@@ -15,7 +15,7 @@ import { type Unit, unitSubject } from "./sets.ts";
 import { type NewPartition, type Step, stepKey } from "./steps.ts";
 import { isInUse } from "./unfinished.ts";
 
-/** The state of one unit in an existing disk set. */
+/** The state of one array or single-disk file system on disks that are already set up. */
 type UnitState = {
   unit: Unit;
   places: readonly Place[];
@@ -37,7 +37,7 @@ export function decideMade(made: MadeSet, chosen: Chosen, scene: Scene): Plan {
     .filter(({ places }) => places.length > 0);
   const files = Object.keys(scene.config.filesystems).map((target) => decideFiles(target, made, scene));
   const plan = joinPlans([...units.map((unit) => unit.plan), ...files]);
-  // Arrays are started before disks are added. Failed steps are ignored, so that they do not block adding a disk to another array.
+  // Run these steps before adding disks. Failed steps do not count, so that one broken array does not block the repair of another.
   if (plan.steps.some((step) => !isEarly(step, scene) && !scene.failed.has(stepKey(step)))) return plan;
   const joining = decideJoining(made, units, { chosen, scene });
   if (joining.steps.some((step) => !scene.failed.has(stepKey(step)))) return joinPlans([plan, joining]);
@@ -130,7 +130,7 @@ function assemblePlan(
   return { ...emptyPlan(), steps: [{ kind: "assemble", array: unit.name, uuid, members: names, complete }] };
 }
 
-/** Explains why a dirty, degraded RAID 5 or 6 array did not start (md.rst, "dirty degraded"), because md gives no reason. */
+/** Returns an error for a RAID 5 or 6 array that did not start because it is "dirty degraded" (md.rst). md itself gives no reason. */
 function writeHole(
   unit: Unit,
   members: readonly Member[],
@@ -196,7 +196,7 @@ function growSteps(unit: Unit, running: ObservedArray, { config }: Scene): Step[
   return level === 5 && running.policy === "resync" ? [{ kind: "log", array: unit.name, device }] : [];
 }
 
-/** Plans to claim, partition and add replacement disks. Once they are in use, unfinished.ts marks them as `made`. */
+/** Plans to claim and partition replacement disks and to add them to their arrays. unfinished.ts later marks them as set up. */
 function decideJoining(
   made: MadeSet,
   units: readonly UnitState[],
@@ -234,7 +234,7 @@ function tableFor(
   return joiningTable({ mark, generation }, disk, own, finished);
 }
 
-/** Adds a disk's partitions to a running array, which may have started after the disk joined. Old members with data are skipped. */
+/** Adds a disk's partitions to a running array that lacks them. Former members that still hold data are skipped to protect that data. */
 function addSteps({ unit, places, running }: UnitState, disk: ObservedDisk, isNew: boolean): Step[] {
   if (running === undefined || running.level === 0) return [];
   return places
@@ -257,7 +257,7 @@ function decideReplacement(
   units: readonly UnitState[],
   { chosen, scene }: { chosen: Chosen; scene: Scene },
 ): Plan {
-  // Only the selectors of existing units count. A newly configured unit that also uses other disks must not pull them into this set.
+  // Use only the selectors of arrays and file systems that exist, so that a newly configured one cannot add unrelated disks to this set.
   const names = [...new Set(units.flatMap(({ unit }) => [...unit.disks, ...unit.spares]))];
   const described = names.map((name) => chosen.get(name)?.count);
   const extra = described.some((count) => count === undefined)

@@ -31,7 +31,7 @@ export function decideNew(set: DiskSet, chosen: Chosen, scene: Scene): Plan {
     return { steps: [], refusals: [...refusals, ...left], missing };
   }
   const { generation, patient } = scene;
-  // A selector without a count would also take disks that appear later.
+  // If a selector has no count, wait until the timeout, because more matching disks may still appear.
   const open = set.disks.some((name) => chosen.get(name)?.count === undefined);
   if (patient && open)
     return {
@@ -54,7 +54,7 @@ export function decideNew(set: DiskSet, chosen: Chosen, scene: Scene): Plan {
   };
 }
 
-/** Returns the disks of a unit, with the spares last. */
+/** Returns the disks of an array or single-disk file system, with the spares last. */
 function disksOf(unit: Unit, chosen: Chosen): ObservedDisk[] {
   return [...unit.disks, ...unit.spares].flatMap((name) => chosen.get(name)?.disks ?? []);
 }
@@ -98,7 +98,7 @@ function faultsOf(set: DiskSet, chosen: Chosen): { refusals: StorageRefusal[]; m
   return { refusals, missing };
 }
 
-/** Stops unused arrays left by an interrupted setup that is being restarted. */
+/** Returns steps that stop the arrays left on these disks by an interrupted setup, so that the setup can start again. */
 function strayArrays(
   disks: readonly ObservedDisk[],
   set: DiskSet,

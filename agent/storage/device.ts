@@ -47,7 +47,7 @@ export function ext4Bytes(descriptor: number): number {
   return blocks * 1024 * 2 ** superblock.readUInt32LE(0x18);
 }
 
-/** Writes a claim. Erases the partition tables first, so that partitions of an abandoned setup do not count as part of this one. */
+/** Writes the ownership marker. Erases the partition tables first, so that partitions of an abandoned setup are not reused. */
 export function writeClaim(
   descriptor: number,
   { bytes, mark, claim }: { bytes: number; mark: string; claim: Claim },
@@ -58,7 +58,7 @@ export function writeClaim(
   if (isWiped(before, mark)) writeAt(descriptor, emptiedOffset, before);
 }
 
-/** Returns true if a wipe request emptied the disk before it was claimed. */
+/** Returns true if a wipe request emptied the disk before this node began to set it up. */
 export function wasEmptied(descriptor: number, mark: string): boolean {
   return isWiped(readAt(descriptor, emptiedOffset, claimBytes), mark);
 }
@@ -89,7 +89,7 @@ function areasBetween({ startBytes, bytes }: Place): Area[] {
   return blankAreas(bytes).map((area) => ({ ...area, at: area.at + startBytes }));
 }
 
-/** Checks whether a disk is blank apart from its claim. On a wiped disk only the signature areas count, as old data stays elsewhere. */
+/** Checks whether a disk is blank apart from its ownership marker. After a wipe, checks only the areas that a wipe zeroes. */
 export function contentBeside(
   descriptor: number,
   bytes: number,

@@ -30,7 +30,7 @@ export type Tools = {
   spend: (order: string) => Promise<boolean>;
 };
 
-/** Executes one step. @throws Error on failure; the next scan detects partial results */
+/** Executes one step. @throws Error on failure. Nothing is undone, because the next scan detects partial results. */
 export async function execute(step: Step, tools: Tools): Promise<void> {
   switch (step.kind) {
     case "wipe": {
@@ -116,7 +116,7 @@ function sameDisk({ name, sequence, bytes }: DiskRef): void {
     throw new Error(`${name} was replaced or resized after it was scanned`);
 }
 
-/** Opens all disks exclusively and checks each again before it writes the first claim. */
+/** Writes the ownership markers, but only after all disks are opened exclusively and checked again for data. */
 async function claim(step: Extract<Step, { kind: "claim" }>, { mark, disks }: Tools): Promise<void> {
   const held = (rest: readonly DiskRef[], opened: readonly { descriptor: number; bytes: number }[]): void => {
     const [disk, ...others] = rest;
@@ -154,7 +154,7 @@ async function partition(step: Extract<Step, { kind: "partition" }>, { mark }: T
     sameDisk(step.disk);
     if (readClaim(descriptor, mark).state !== "making")
       throw new Error(`${name} does not have the expected Provision ownership marker`);
-    // A wiped disk keeps old data between its ends. Old RAID superblocks would otherwise reappear in the new partitions.
+    // A wipe leaves old data in the middle of the disk. Zero it here, so that no old RAID superblock appears in a new partition.
     for (const place of step.partitions) clearBetween(descriptor, place);
   });
   const sectorBytes = Number(readText(`/sys/block/${name}/queue/logical_block_size`) ?? 512);
@@ -162,7 +162,7 @@ async function partition(step: Extract<Step, { kind: "partition" }>, { mark }: T
   await settle();
 }
 
-/** The lock keeps udev away from the disk. The variable equals `--lock=yes`, which util-linux rejects before 2.36. */
+/** Runs sfdisk with the disk locked against udev. LOCK_BLOCK_DEVICE replaces `--lock=yes`, which util-linux before 2.36 rejects. */
 async function sfdisk(args: readonly string[], input = ""): Promise<void> {
   await must(["sfdisk", "--quiet", ...args], { input, env: { LOCK_BLOCK_DEVICE: "yes" } });
 }
@@ -261,7 +261,7 @@ async function wipe(disk: DiskRef, order: string, { mark, spend }: Tools): Promi
     );
   withDevice(disk.name, "exclusive", (descriptor) => {
     sameDisk(disk);
-    // The claim is erased first, so that an interrupted wipe leaves a disk that has no owner and is not formatted.
+    // Erase the ownership marker first, so that a partly wiped disk has no marker that would permit formatting.
     zero(descriptor, [{ at: claimOffset, bytes: claimBytes }]);
     zero(descriptor, signatureAreas(disk.bytes));
     writeAt(

@@ -4,23 +4,23 @@ import type { Observed, ObservedDisk } from "./observed.ts";
 import type { Scene } from "./plan.ts";
 import type { DiskSet, Unit } from "./sets.ts";
 
-/** The disks of one generation that are present, including replacement disks that are not marked `made` yet. */
+/** The present disks of one generation (one setup of a group of disks), including replacement disks that are still being added. */
 export type MadeSet = {
   generation: string;
   disks: readonly ObservedDisk[];
   count: number;
-  /** The units that are on these disks or will be added to them. */
+  /** The arrays and single-disk file systems that are on these disks or will be added to them. */
   units: readonly Unit[];
 };
 
-/** Returns the generation for a new disk set. Each set has its own, so that finishing one set does not mark another as finished. */
+/** Returns the generation (setup ID) for a new disk set. IDs differ between sets, so that finishing one set does not finish another. */
 export function newGeneration({ disks }: DiskSet, { config, generation }: Scene): string {
   return sealed(config.mark, derived(generation, ...disks.toSorted()));
 }
 
 /**
- * Returns true if the generation covers only one set; its last six digits are then a checksum of the others. Older versions shared one
- * generation among all sets of a run and used them once the first was finished, so their `making` disks may hold user data.
+ * Returns true if the generation (setup ID) belongs to only one disk set, which a checksum in its last six digits shows. Older versions
+ * shared one ID among several sets, so their disks may hold user data although they are still marked `making`.
  */
 export function isOfOneSet(generation: string, mark: string): boolean {
   return generation === sealed(mark, generation);
@@ -32,9 +32,9 @@ function sealed(mark: string, digits: string): string {
 }
 
 /**
- * Returns the generations that hold this set's units, or none if the set is new. A unit added later may span several generations. If disks
- * of an earlier setup have returned and hold the same unit, the complete generation wins. If that does not decide it, the result is an
- * error.
+ * Finds the generations (earlier setups) that hold this set's arrays and file systems. The list is empty for a new set. If two
+ * generations hold the same array or file system, the one with all its disks present is used. If both or neither are complete, returns
+ * an error.
  */
 export function makingsOf(
   set: DiskSet,
@@ -53,7 +53,7 @@ export function makingsOf(
       ({ claim }) => "generation" in claim && claim.state !== "wiped" && claim.generation === generation,
     );
     const units = set.units.filter(({ name }) => all.some((disk) => holds(disk, name)));
-    // Older versions used one generation for all sets of a run, so the disks of other sets must be filtered out.
+    // Leave out the disks of other sets. They can have the same generation (setup ID) if an older version set them up.
     const disks = all.filter(
       (disk) =>
         units.some(({ name }) => holds(disk, name)) ||
@@ -76,7 +76,7 @@ export function makingsOf(
   return meant.map((made) => ({ ...made, units: set.units.filter((unit) => makingOf(unit) === made) }));
 }
 
-/** Returns the generations that are marked `made` on at least one disk. */
+/** Returns the IDs of the finished setups: those with the `made` marker on at least one disk. */
 export function finishedGenerations({ disks }: Observed): Set<string> {
   return new Set(disks.flatMap(({ claim }) => (claim.state === "made" ? [claim.generation] : [])));
 }
@@ -85,7 +85,7 @@ function isWhole({ disks, count }: MadeSet): boolean {
   return disks.length >= count;
 }
 
-/** Returns the other generations that hold any of the same units. */
+/** Returns the other setups that hold an array or file system of the same name as one in `made`. */
 function rivalsOf(made: MadeSet, all: readonly MadeSet[]): MadeSet[] {
   return all.filter((other) => other !== made && other.units.some((unit) => made.units.includes(unit)));
 }

@@ -36,13 +36,13 @@ function endOf({ partitions }: ObservedDisk): number {
   return Math.ceil(end / mebibyte) * mebibyte;
 }
 
-/** Returns the partition size for a unit that is added to disks in use, or undefined if its configured size is invalid. */
+/** Returns the partition size for an array or file system that is added to disks in use, or undefined if its size is invalid. */
 export function sizeFor({ size }: Unit, disks: readonly ObservedDisk[]): number | undefined {
   const bytes = shareOf(size, Math.min(...disks.map(usableBytes)));
   return bytes === "rest" ? Math.min(...disks.map(freeBytes)) : bytes && wholeMebibytes(bytes);
 }
 
-/** Returns a partition to append to a disk. It has a temporary GUID until its unit is complete. */
+/** Returns a partition to append to a disk. It has a temporary GUID until its array or file system is complete. */
 export function addedPartition(
   { mark, generation }: { mark: string; generation: string },
   disk: ObservedDisk,
@@ -53,14 +53,14 @@ export function addedPartition(
   return { ...newPartition({ mark, generation }, disk, unit, { startBytes: endOf(disk), bytes }), guid };
 }
 
-/** Returns 1 for a unit that takes the remaining space and 0 otherwise, so that such a unit sorts last. */
+/** Returns a sort key that puts an array or file system last if it takes the remaining space of its disks. */
 export function isRest({ size }: Unit): number {
   return size === undefined || size === "rest" ? 1 : 0;
 }
 
 export type UnitOnDisks = { unit: Unit; disks: readonly ObservedDisk[] };
 
-/** Returns the partition size of each unit in bytes, or an error if a size is invalid or the units do not fit. */
+/** Returns the partition size in bytes for each array or file system, or an error if a size is invalid or the disks are too small. */
 export function unitSizes(units: readonly UnitOnDisks[]): Map<string, number> | { fault: string } {
   const sizes = new Map<string, number>();
   const takers = (disk: ObservedDisk): UnitOnDisks[] => units.filter(({ disks }) => disks.includes(disk));
@@ -102,7 +102,7 @@ function shareOf(size: string | undefined, usable: number): number | "rest" | un
   return percent === undefined ? parseSize(size) : (usable * Number(percent)) / 100;
 }
 
-/** Returns a disk's partitions, sorted by unit name so that the configuration order does not matter. A `rest` unit comes last. */
+/** Lays out a disk's partitions by name, so that the configuration order does not matter. The one that takes the rest comes last. */
 export function newTable(
   { mark, generation }: { mark: string; generation: string },
   disk: ObservedDisk,
@@ -124,8 +124,8 @@ export function newTable(
 }
 
 /**
- * Returns the partitions for a disk that joins an existing set, with the same sizes as on the other disks. Returns undefined if they do not
- * fit, or if there are none.
+ * Returns the partitions for a disk that joins an existing set, with the same sizes as on the other disks. Returns undefined if the disk
+ * is too small or needs no partitions.
  */
 export function joiningTable(
   key: { mark: string; generation: string },

@@ -27,7 +27,7 @@ function say(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
-/** Read by /usr/lib/provision/report-progress while this program delays the boot. */
+/** This file names the current step, so that /usr/lib/provision/report-progress can report why the boot is delayed. */
 const stepFile = "/run/provision/storage-step";
 
 function progress(activity: string): void {
@@ -66,8 +66,8 @@ async function run(): Promise<void> {
 }
 
 /**
- * Consumes a wipe request, at most once per boot even after a crash. The file is created before the head is contacted, and a process that
- * finds the file gives up. The head permanently removes the request before it responds.
+ * Asks the head to confirm and delete a wipe request, and returns true if the wipe may go ahead. A local file is created first, so that
+ * no later process in this boot can use the same request, even after a crash.
  */
 async function spend(order: string): Promise<boolean> {
   const file = orderFile(order);
@@ -115,7 +115,7 @@ async function scheduleScrubs({ scene }: Outcome): Promise<{ subject: string; re
     const when = calendarOf(scrub);
     try {
       if (when === undefined) throw new Error(`invalid schedule "${scrub}"`);
-      await runProgram(["systemctl", "stop", `${unit}.timer`], { limitMs }); // An earlier run may have started it.
+      await runProgram(["systemctl", "stop", `${unit}.timer`], { limitMs }); // An earlier run may have started the timer.
       const times = when.map((each) => `--on-calendar=${each}`);
       const check = ["mdadm", "--misc", "--action=check", `/dev/md/${name}`];
       // With default dependencies, the timer would wait for a boot stage that itself waits for this program.

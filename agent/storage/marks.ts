@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 
 /**
- * Derives an identifier from the node's mark, which the head derives from its own key. The node recognizes its disks by these identifiers.
- * Most include the generation (16 hex digits that identify one setup), so leftovers of an earlier setup never match the current one.
+ * Derives an identifier from `mark`, a value that the head generates for this node, so that the node can recognize its own disks. Most
+ * callers include the generation (the ID of one setup) in `words`, so that leftovers of an earlier setup never match.
  */
 export function derived(mark: string, ...words: readonly string[]): string {
   return createHash("sha256")
@@ -22,12 +22,12 @@ export function contentUuid(mark: string, generation: string, target: string): s
   return dashed(derived(mark, generation, "content", target).slice(0, 32));
 }
 
-/** Returns the GUID prefix that all partitions of one unit share. The rest of each GUID identifies the disk. */
+/** Returns the GUID prefix shared by all partitions of one array or file system. The rest of each GUID identifies the disk. */
 export function partitionPrefix(mark: string, generation: string, unit: string): string {
   return derived(mark, generation, "partition", unit).slice(0, 16);
 }
 
-/** Returns the temporary GUID prefix of a unit that is being added to disks in use. Such a partition holds no user data yet. */
+/** Returns the temporary GUID prefix for partitions that are being added to disks in use. It shows that they hold no user data yet. */
 export function addingPrefix(mark: string, generation: string, unit: string): string {
   return derived(mark, generation, "adding", unit).slice(0, 16);
 }
@@ -40,7 +40,7 @@ export function partitionGuid(mark: string, generation: string, unit: string, di
   return dashed(partitionPrefix(mark, generation, unit) + diskSuffix(mark, disk));
 }
 
-/** Returns true if this node created the partition on this disk, in any generation. */
+/** Returns true if this node created the partition on this disk, in the current setup or an earlier one. */
 export function isOwnPartition(guid: string, mark: string, disk: string): boolean {
   return guid.replaceAll("-", "").toLowerCase().endsWith(diskSuffix(mark, disk));
 }
@@ -53,7 +53,7 @@ export function tableGuid(mark: string, generation: string, disk: string): strin
   return partitionGuid(mark, generation, "table", disk);
 }
 
-/** Returns true if the partition belongs to the unit with this GUID prefix, on any disk. */
+/** Returns true if the partition's GUID has this prefix, which identifies one array or file system. */
 export function isPartitionOf(guid: string, prefix: string): boolean {
   return guid.replaceAll("-", "").toLowerCase().startsWith(prefix);
 }

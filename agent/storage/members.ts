@@ -16,7 +16,7 @@ export function startable(members: readonly Member[]): Startable {
   const apart = membersApart(members);
   if (apart.length > 0) return { kind: "apart", names: apart };
   const newest = Math.max(0, ...members.map(({ raid }) => raid.events));
-  // mdadm accepts members that are one event behind, because power may have failed between the superblock writes for one event.
+  // Like mdadm, accept a member whose event count is one behind, because power may have failed while the superblocks were being updated.
   const fresh = members.filter(({ raid }) => raid.events >= newest - 1);
   const roles = new Set(fresh.flatMap(({ raid }) => (raid.role === "spare" ? [] : [raid.role])));
   const [first] = fresh;
@@ -43,7 +43,7 @@ function neededDisks(level: number, devices: number): number {
     case 6: {
       return devices - 2;
     }
-    // This is only a minimum; mdadm checks that each mirror has a member.
+    // RAID 10 needs at least half of its disks. mdadm also checks that each mirror has one.
     case 10: {
       return Math.ceil(devices / 2);
     }

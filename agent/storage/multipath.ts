@@ -2,14 +2,14 @@ import { byPlace } from "./chosen.ts";
 import type { Observed, ObservedDisk } from "./observed.ts";
 
 /**
- * Merges the devices that are paths to the same disk, as with dual-ported SAS disks. The result uses one path of each
- * disk, and has the by-path names and the users of all its paths.
+ * Merges the devices that are paths to the same disk, as with dual-ported SAS disks. Each merged disk keeps the kernel name of one path,
+ * and lists the by-path names and the uses of all paths.
  */
 export function withoutExtraPaths(observed: Observed): Observed {
   const members = new Set(observed.arrays.flatMap((array) => array.members));
   const inUse = (disk: ObservedDisk): boolean =>
     disk.uses.length > 0 || disk.partitions.some(({ name }) => members.has(name));
-  // The choice must not depend on partitions: the kernel rereads the table only on the path that wrote it.
+  // Paths are not ranked by whether they show partitions, because the kernel rereads a new table only on the path that wrote it.
   const rank = (disk: ObservedDisk): number => (inUse(disk) ? 0 : disk.content === "unreadable" ? 2 : 1);
   const groups: ObservedDisk[][] = [];
   for (const disk of observed.disks) {
@@ -29,8 +29,8 @@ export function withoutExtraPaths(observed: Observed): Observed {
 }
 
 /**
- * Two devices are one disk if they share a serial number or WWID and nothing shows them to differ. NVMe namespaces and
- * the volumes of a RAID controller share a serial number, and some cheap disks share a WWID.
+ * Returns true if two devices are paths to one disk. One equal identifier is not enough, because NVMe namespaces and the volumes of a
+ * RAID controller share a serial number, and some cheap disks share a WWID.
  */
 function isSameDisk(one: ObservedDisk, other: ObservedDisk): boolean {
   const known = (["serial", "wwid"] as const).filter(

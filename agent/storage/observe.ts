@@ -77,10 +77,10 @@ async function look(mark: string): Promise<Observed> {
   };
 }
 
-/** Without this, a partition that could not be probed would look unused, and might be formatted. */
+/** Returns an error if a partition of the disk could not be probed. The partition would otherwise look unused and might be formatted. */
 function probeErrorOf({ partitions, claim }: ObservedDisk, { probed, unread }: Facts): string | undefined {
   for (const { name } of partitions) {
-    // Other disks may have RAID metadata of kinds that Provision does not parse.
+    // mdadm errors count only on disks that this node has set up, because foreign disks may have RAID formats that Provision cannot parse.
     const error = probed.get(name)?.error ?? (claim.state === "made" ? unread.get(name) : undefined);
     if (error !== undefined) return `${name}: ${error}`;
   }
@@ -180,7 +180,7 @@ function observeArray(name: string, facts: Facts): ObservedArray[] {
   ];
 }
 
-/** blkid reports the size of a file system only since util-linux 2.39, and without it a grown array is never filled. */
+/** Adds the size of an ext4 file system, which blkid omits before util-linux 2.39. The size shows whether ext4 must be grown. */
 function withSize(name: string, signature: Signature): Signature {
   if (signature.type !== "ext4" || signature.bytes !== undefined) return signature;
   try {

@@ -21,7 +21,7 @@ export type ObservedDisk = {
   uses: readonly string[];
   /** All signatures that wipefs(8) finds, including partition tables: `gpt`, `ext4`, `linux_raid_member`. */
   signatures: readonly string[];
-  /** The content of the signature areas and of samples across the disk, ignoring the claim. */
+  /** What the signature areas and samples across the disk contain, apart from the ownership marker. */
   content: "zero" | "data" | "unreadable";
   /** Why a partition could not be probed. The disk then counts as unreadable. */
   probeError?: string;

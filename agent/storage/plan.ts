@@ -6,9 +6,9 @@ import type { Step } from "./steps.ts";
 export type Scene = {
   config: StorageConfig;
   observed: Observed;
-  /** 16 random hexadecimal digits that identify this run. */
+  /** 16 random hexadecimal digits that identify this run. The IDs of new disk sets are derived from them. */
   generation: string;
-  /** True while more disks may appear. The planner then starts nothing that another disk could change. */
+  /** True while the run still waits for missing disks. The planner then postpones every decision that a late disk could change. */
   patient: boolean;
   /** The keys of the steps that failed in this run. */
   failed: ReadonlySet<string>;

@@ -2,7 +2,7 @@ import { failureText, type Run } from "./command.ts";
 import type { RaidMember, Signature } from "./observed.ts";
 import { parseBlkid, parseExamine, parseWipefs, signatureOf } from "./parse.ts";
 
-/** What a partition or array contains. With `error`, the contents are unknown, which is not the same as empty. */
+/** What a partition or array contains. If `error` is set, the contents are unknown and the device must not be treated as empty. */
 export type Probed = { guid: string; signature?: Signature; error?: string };
 
 const blkid = ["blkid", "--probe", "--output", "export"];
@@ -32,12 +32,12 @@ async function probeAlone(name: string, run: Run): Promise<Probed> {
   if (!probeStatuses.has(result.status)) return { guid: "", error: failureText("blkid", result) };
   const values = parseBlkid(result.stdout).get(name);
   if (values !== undefined) return resultOf(values);
-  // blkid also prints nothing and exits with 2 for a missing device and for some conflicting signatures. wipefs distinguishes them.
+  // No output can mean an empty device, a missing device or conflicting signatures, so run wipefs to find out which.
   const listed = await run(["wipefs", "--json", device]);
   if (listed.status !== 0) return { guid: "", error: failureText("wipefs", listed) };
   const types = [...new Set(parseWipefs(listed.stdout))];
   if (types.length === 0) return { guid: "" };
-  // With a filter that matches no file system, blkid still prints the partition table entry.
+  // Get the partition's GUID. A filter that matches no file system makes blkid skip the signatures and print only the table entry.
   const entry = await run([...blkid, "--match-types", "unmatched", device]);
   return {
     ...resultOf(parseBlkid(entry.stdout).get(name)),
@@ -54,8 +54,8 @@ function resultOf(values: ReadonlyMap<string, string> | undefined): Probed {
 }
 
 /**
- * Reads the RAID superblocks of partitions. The exit status is ignored, because mdadm continues after a device without a superblock and
- * then exits with 1. `unread` holds the error for each partition that blkid reports as a member but mdadm did not describe.
+ * Reads the RAID superblocks of partitions. mdadm's exit status is ignored, because it is 1 whenever a partition is not a RAID member.
+ * `unread` holds an error for each partition that blkid reports as a member but mdadm could not read.
  */
 export async function examineMembers(
   partitions: readonly string[],
@@ -65,7 +65,7 @@ export async function examineMembers(
   const unread = new Map<string, string>();
   if (partitions.length === 0) return { members: new Map(), unread };
   const result = await run(["mdadm", "--examine", ...partitions.map((name) => `/dev/${name}`)]);
-  // The output of a killed process may end in the middle of a device.
+  // Discard the output if mdadm was killed, because the last record may be incomplete.
   const members = parseExamine(result.status === undefined ? "" : result.stdout);
   for (const name of partitions) {
     if (members.has(name) || probed.get(name)?.signature?.type !== "linux_raid_member") continue;

@@ -30,7 +30,7 @@ export type Outcome = {
 /** The longest description of a disk's contents or of a finished step, in characters. */
 const summaryLimit = 500;
 
-/** The maximum JSON size of all refusals. The head rejects any report above 256 KiB, and the node would then count as lost. */
+/** Limits the total JSON size of the errors, because the head rejects a report above 256 KiB and would then consider the node lost. */
 const refusalsLimitBytes = 64 * 1024;
 
 export function statusOf({ scene: scanned, refusals, done, created }: Outcome): StorageStatus {

@@ -20,10 +20,10 @@ export type RunnerDeps = {
   progress?: (activity: string) => void;
 };
 
-/** Stops an endless loop caused by a planner bug. No configuration should need this many rounds. */
+/** Maximum number of scan, plan and execute cycles. It only stops an endless loop caused by a planner bug. */
 const mostRounds = 60;
 
-/** A scratch file system is formatted a second time if it does not mount. A third time means that the scan does not see the result. */
+/** Limits how often one run formats a device. Two attempts are allowed, because scratch space that fails to mount is formatted again. */
 const mostFormats = 2;
 
 /** Scans, plans and executes until no steps remain. Disk failures are returned as refusals, not thrown. */
@@ -58,7 +58,7 @@ export async function runStorage(deps: RunnerDeps): Promise<Outcome> {
         config =
           left.length === 0 || wipe === undefined ? rest : { ...config, wipe: { ...wipe, disks: left } };
       }
-      // Later steps may depend on the step that failed.
+      // Skip the rest of this plan after a failure, because later steps may depend on the failed step.
       if (!ok) break;
       done.push(stepText(step));
       if (step.kind === "create") created.add(step.array);

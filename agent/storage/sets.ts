@@ -9,7 +9,7 @@ export type Unit = {
   array: ArrayWanted | undefined;
 };
 
-/** Disks that are set up together because units share them. `disks` holds selector names. */
+/** Disks that are set up together because arrays or file systems share them. `disks` holds selector names. */
 export type DiskSet = { disks: readonly string[]; units: readonly Unit[] };
 
 export function diskSets(config: StorageConfig): DiskSet[] {

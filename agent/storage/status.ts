@@ -73,7 +73,7 @@ export function arrayNow(
   const devices = parseRaidDisks(files.devices) || before;
   if (files.state === undefined || files.state === "clear" || files.state === "inactive")
     return { state: "absent", working: 0, devices };
-  // The kernel marks a RAID 0 array as broken only after I/O to the lost disk, so the members that are present are counted too.
+  // For RAID 0, also count the disks that are present, because the kernel notices a lost disk only after I/O to it.
   const present = files.present ?? devices;
   if (files.state === "broken" || (level === 0 && present < devices))
     return { state: "failed", working: Math.min(present, devices - 1), devices };

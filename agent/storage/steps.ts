@@ -11,16 +11,16 @@ export type NewPartition = {
   use: "raid" | "files";
 };
 
-/** An idempotent step. The next scan detects an interrupted one. */
+/** One action on the disks. A step is safe to repeat, and the next scan detects whether it was interrupted. */
 export type Step =
   /** Wipes a disk, at most once per wipe request. */
   | { kind: "wipe"; disk: DiskRef; identity: DiskIdentity; order: string }
-  /** Writes the `making` marker. The step first opens all disks exclusively and checks again that each may be formatted. */
+  /** Marks the disks as being set up by this node (`making`), after checking again that each may be formatted. */
   | { kind: "claim"; disks: readonly DiskRef[]; generation: string; count: number }
   | { kind: "partition"; disk: DiskRef; table: string; partitions: readonly NewPartition[] }
-  /** Adds a partition to a disk that is in use, for a unit that was configured later. */
+  /** Adds a partition to a disk that is in use, for an array or file system that was configured later. */
   | { kind: "extend"; disk: DiskRef; unit: string; generation: string; partition: NewPartition }
-  /** Replaces the temporary GUID of an added partition with the final one, once its unit is complete. */
+  /** Replaces the temporary GUID of an added partition with the final one, once its array or file system is complete. */
   | { kind: "settle"; disk: DiskRef; unit: string; partition: string; guid: string }
   | { kind: "stop"; device: string; array: string }
   | {

@@ -10,8 +10,8 @@ export type Watched<T> = {
 const mostLooks = 8;
 
 /**
- * Repeats a scan until no device event occurs during it. Some time after a disk that was open for writing is closed, udevd (udev-watch)
- * makes the kernel reread its partition table. The disk then has no partitions for a few milliseconds, and a scan would not recognize it.
+ * Repeats a scan until no device event occurs during it. This is needed because udevd makes the kernel reread the partition table after
+ * a disk was written. A scan in those few milliseconds would see a disk without partitions.
  */
 export async function undisturbed<T>({ look, sequence, settle }: Watched<T>): Promise<T> {
   for (let looks = 1; ; looks++) {

@@ -5,8 +5,8 @@ import type { Scene } from "./plan.ts";
 import type { Step } from "./steps.ts";
 
 /**
- * Marks `making` disks as `made` if they are in use and another disk of their generation is `made`. This comes before any wipe or mount, as
- * they may soon hold the last copy of the data. Disks from older versions are marked even without a `made` disk, which may be absent.
+ * Returns steps that mark disks as set up (`made`) if they are in use but still marked `making`, so that their data is never formatted.
+ * Another disk of the same setup must already be `made`, unless an older version of Provision did the setup.
  */
 export function unfinishedSteps({ config, observed }: Scene): Step[] {
   const finished = finishedGenerations(observed);
@@ -19,8 +19,8 @@ export function unfinishedSteps({ config, observed }: Scene): Step[] {
 }
 
 /**
- * Returns true if a partition holds data or belongs to an array. A spare counts only while a running array includes it. The check uses
- * `blank` and not the signature, because blkid reports no signature for a partition that has two.
+ * Returns true if a partition of the disk holds data or belongs to an array. A spare counts only in a running array. Data is detected
+ * with `blank`, because blkid reports no signature at all when a partition has two.
  */
 export function isInUse({ partitions }: ObservedDisk, { arrays }: Observed): boolean {
   return partitions.some(({ name, raid, blank }) =>

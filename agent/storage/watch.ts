@@ -15,9 +15,8 @@ export type DisksSeen = {
 };
 
 /**
- * Returns a key if storage setup should run, otherwise undefined. Setup runs once per key, since repeating it
- * would give the same result. A run that did not finish, as on an overloaded machine, gets a new key and resumes
- * where it stopped.
+ * Returns a key if storage setup should run, otherwise undefined. The caller runs setup only once per key. While no run has finished,
+ * the key changes every `againMs`, so that setup is retried.
  */
 export function runWanted({ left, now, elapsedMs }: DisksSeen): string | undefined {
   if (left === now) return undefined;
