@@ -7,7 +7,7 @@
 /* Returns "amd64", "arm64" or "any". The names of uname -m are accepted too; anything else is a usage error of `program`. */
 const char *architecture_parse(const char *program, const char *text);
 
-/* Whether a job for this architecture cannot run on this machine. NULL stands for the default. */
+/* Returns true if a job for this architecture cannot run on this machine. NULL means this machine's architecture. */
 bool architecture_is_foreign(const char *architecture);
 
 #endif

@@ -13,7 +13,7 @@
 #include "client.h"
 
 int connect_agent(void) {
-  /* Tests and labs use this to select another agent. It gives a user no additional rights. */
+  /* Tests and labs set this variable to use another agent. That is safe, because it gives the user no additional rights. */
   const char *path = getenv("PROVISION_AGENT_SOCKET");
   struct sockaddr_un address = {.sun_family = AF_UNIX};
   if (path == NULL || path[0] == '\0') path = "/run/provision/agent.sock";
@@ -90,7 +90,7 @@ _Noreturn void usage_fault(const char *program, const char *format, ...) {
   exit(STATUS_USAGE);
 }
 
-/* Also handles a non-blocking descriptor, which an earlier user of the terminal may have left behind. */
+/* Writes all bytes. It waits on EAGAIN, because an earlier program may have left the terminal in non-blocking mode. */
 static bool write_all(int file, const void *bytes, size_t length) {
   const uint8_t *at = bytes;
   while (length > 0) {

@@ -21,7 +21,7 @@ struct run_options {
   const char *output;     /* output file of a detached command; NULL: mexec.out */
   const char *target;     /* the make target, or NULL */
   const char *command;    /* name under which the agent records memory use; NULL: derived from the first argument */
-  struct run_loss *loss;  /* receives node and agent failures, accumulated over several runs; may be NULL */
+  struct run_loss *loss;  /* output: collects the node and agent failures of all attempts; may be NULL */
   uint64_t memory_mib;    /* 0: not specified */
   unsigned cores;         /* 0: not specified */
   unsigned retries;

@@ -40,7 +40,7 @@ static void take_lost(struct run *run, const char *payload, size_t length) {
   run->outcome = OUTCOME_LOST;
 }
 
-/* `payload` is followed by a NUL. */
+/* Handles one frame from the agent. The caller puts a NUL after `payload`, so that it can be used as a string. */
 static void take_frame(struct run *run, uint8_t type, const uint8_t *payload, size_t length) {
   switch (type) {
     case FRAME_HOME:

@@ -29,7 +29,7 @@ void run_flush(struct run *run) {
   }
 }
 
-/* Returns how many bytes can be written without blocking. Blocking would delay signals and the other stream. */
+/* Returns how many bytes can be written without blocking. A blocked write would delay signals and the other output stream. */
 static size_t writable(int file, size_t wanted) {
   struct stat status;
   int waiting = 0;
@@ -55,7 +55,7 @@ void run_begin_outputs(struct run *run) {
 
 static void output_failed(struct run *run, int stream) {
   struct output *out = &run->out[stream];
-  /* The command learns of a closed reader through SIGPIPE. It cannot see other write errors, so mexec itself must fail. */
+  /* EPIPE reaches the command as SIGPIPE. Any other write error is invisible to the command, so mexec itself must fail. */
   if (errno != EPIPE) {
     run->write_failed = true;
     if (stream == 0) say("cannot write standard output: %s", strerror(errno));
@@ -94,7 +94,7 @@ static void end_input(struct run *run) {
 void run_read_input(struct run *run) {
   static uint8_t bytes[CHUNK];
   const ssize_t got = read(STDIN_FILENO, bytes, run->input_credit < CHUNK ? run->input_credit : CHUNK);
-  /* EIO occurs if mexec was moved to the background after the last check. */
+  /* Try again later. A terminal returns EIO if mexec has just been moved to the background. */
   if (got < 0 && (errno == EINTR || errno == EAGAIN || (errno == EIO && run->input_is_terminal && !terminal_is_ours()))) return;
   if (got <= 0) {
     end_input(run);

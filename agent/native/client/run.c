@@ -1,5 +1,5 @@
-/* The client side of a remote command. Its streams travel as frames between mexec and the job's node. The agents only forward them, so
- * the flow control windows of the two ends limit the data in transit. If the agent selects this machine, mexec execs the command. */
+/* The client side of a remote command: exchanges stdin, stdout and stderr with the job's node, as frames that the agents forward. If the
+ * agent selects this machine instead, mexec execs the command. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <poll.h>
@@ -54,7 +54,7 @@ static void take_signals(struct run *run) {
   }
 }
 
-/* The shell sends no signal when it moves a running job to the foreground, and background jobs get no SIGWINCH, so resend the size. */
+/* Switches the terminal to raw mode and sends its size again, because mexec gets no SIGWINCH while it is in the background. */
 static void come_to_foreground(struct run *run) {
   terminal_make_raw();
   if (terminal_is_raw()) send_window(run);
@@ -78,7 +78,7 @@ static void pump_once(struct run *run) {
     if (files[i + 2].revents != 0) run_write_output(run, i);
   const bool had_started = run->started;
   if (files[0].revents & (POLLIN | POLLHUP | POLLERR)) run_read_agent(run);
-  /* The terminal may have been resized since the request. */
+  /* Send the terminal size once the job has started, because it may have changed since the request. */
   if (!had_started) send_window(run);
   run_flush(run);
 }
@@ -97,7 +97,7 @@ static void drain_outputs(struct run *run) {
 
 static bool begin(struct run *run, uint64_t ignored, uint64_t blocked) {
   struct buffer request = {0}, process = {0};
-  /* Reset before connecting: if the agent is gone, the command runs locally and does not count as lost. */
+  /* Clear the previous attempt's failure first, because the command runs locally if the connection to the agent fails. */
   run->loss->lost = false;
   run->socket = connect_agent();
   if (run->socket < 0) return false;
@@ -158,7 +158,7 @@ int run_command(const struct run_options *options) {
     drain_outputs(&run);
     close(run.socket);
     terminal_restore();
-    /* If the user has interrupted the command, neither mexec nor mpmake may retry it. */
+    /* If the user has interrupted the command, exit with the same signal, so that neither mexec nor mpmake retries it. */
     if (run.outcome == OUTCOME_LOST && run.interrupted_by != 0) signals_die_by(run.interrupted_by);
   } while (may_retry(&run, &retries));
   if (run.outcome == OUTCOME_HOME) {

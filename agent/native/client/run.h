@@ -11,7 +11,7 @@ enum outcome { OUTCOME_NONE, OUTCOME_EXIT, OUTCOME_HOME, OUTCOME_LOST, OUTCOME_D
 struct output {
   int file;
   struct buffer pending;
-  uint32_t ungranted; /* bytes written for which the job has not yet received new credit */
+  uint32_t ungranted; /* bytes written to `file` but not yet acknowledged to the job with a GRANT frame */
   bool closed;
 };
 
@@ -53,7 +53,7 @@ void run_read_input(struct run *run);
 /* Seeks stdin back to the first byte that the command did not read, for the next reader (such as a `while read` loop). */
 void run_give_back_input(const struct run *run, uint64_t consumed);
 
-/* Called when the job starts or is retried. Resets the output credit and notifies the job of outputs that are already closed. */
+/* Called when the job starts or is retried. Resets flow control and notifies the job of outputs that are already closed. */
 void run_begin_outputs(struct run *run);
 /* Writes pending output without blocking. `stream` is 0 for stdout and 1 for stderr. */
 void run_write_output(struct run *run, int stream);

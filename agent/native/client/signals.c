@@ -43,7 +43,7 @@ void signals_catch(void) {
   for (size_t i = 0; i < FORWARDED; i++) {
     struct sigaction action = {0}, before;
     sigaction(forwarded[i], NULL, &before);
-    /* A signal that mexec was started to ignore (as with nohup) is not forwarded, because the job ignores it too. */
+    /* Do not forward a signal that was ignored when mexec started (as with nohup), because the job ignores it too. */
     if (before.sa_handler == SIG_IGN && forwarded[i] != SIGCONT && forwarded[i] != SIGWINCH) continue;
     action.sa_handler = on_signal;
     sigaction(forwarded[i], &action, NULL);
@@ -63,12 +63,12 @@ void signals_put_back(uint64_t ignored) {
     sigaction(forwarded[i], NULL, &action);
     if (action.sa_handler == on_signal) signal(forwarded[i], SIG_DFL);
   }
-  /* Signals received since the last check were meant for the command, which this process is about to exec. */
+  /* Act on the signals that were caught but not forwarded, because the exec of the command would lose them. */
   signals_suffer();
 }
 
 int signals_poll(struct pollfd *files, nfds_t count, int timeout) {
-  /* Blocks the signals until ppoll, so that one that arrives just after the check of any_arrived still interrupts the wait. */
+  /* Block the signals until ppoll starts, so that a signal that arrives just after the check of any_arrived is not missed. */
   sigset_t held, before;
   sigemptyset(&held);
   for (size_t i = 0; i < FORWARDED; i++) sigaddset(&held, forwarded[i]);
@@ -94,7 +94,7 @@ void signals_suffer(void) {
   any_arrived = 0;
   for (size_t i = 0; i < FORWARDED; i++) {
     if (!arrived[forwarded[i]] || forwarded[i] == SIGWINCH || forwarded[i] == SIGCONT) continue;
-    /* Clears the flag first, because raise returns when a stopped process is continued. */
+    /* Clear the flag so that the signal is not raised twice: after a stop signal, this process continues. */
     arrived[forwarded[i]] = 0;
     terminal_restore();
     signal(forwarded[i], SIG_DFL);

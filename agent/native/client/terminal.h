@@ -20,7 +20,7 @@ bool terminal_is_ours(void);
 
 /* Appends the window size: rows, columns, x pixels and y pixels, each as u16. */
 void terminal_add_window(struct buffer *words);
-/* Appends the window size and the terminal modes in the format of PROCESS. */
+/* Appends the window size and the terminal modes, in the format of the PROCESS frame (wire.h). */
 void terminal_add(struct buffer *words);
 
 #endif

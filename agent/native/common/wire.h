@@ -13,17 +13,17 @@
 #include <stdio.h>
 
 enum frame {
-  /* Client to agent. The agent forwards PROCESS through CLOSED to the job. */
+  /* From the client to the agent. The agent forwards every frame except FRAME_REQUEST to the job. */
   FRAME_REQUEST = 1,  /* JSON */
   FRAME_PROCESS = 2,  /* struct process, below */
   FRAME_STDIN = 3,    /* bytes */
   FRAME_STDIN_END = 4,
   FRAME_SIGNAL = 5,   /* u8 signal, for the job's process group */
   FRAME_WINDOW = 6,   /* u16 rows, columns, x pixels, y pixels */
-  FRAME_GRANT = 7,    /* u8 stream (1 or 2), u32 bytes: the client has consumed that much output, so the job may send as much again */
+  FRAME_GRANT = 7,    /* u8 stream (1 or 2), u32 bytes: flow control; allows the job to send that many more bytes of output */
   FRAME_CLOSED = 8,   /* u8 stream: the reader of this output has closed it */
 
-  /* Agent to client. STDOUT through EXIT come from the job. */
+  /* From the agent to the client. FRAME_STDOUT to FRAME_EXIT are forwarded from the job. */
   FRAME_HOME = 16,         /* the client must run the job locally; text: the reason */
   FRAME_STARTED = 17,      /* job ID, NUL, node name, NUL */
   FRAME_STDOUT = 18,
@@ -42,10 +42,10 @@ enum frame {
   FRAME_KILL = 129,       /* kill all processes of the job immediately */
   FRAME_HANG_UP = 130,    /* close the connection after sending its queued output */
   FRAME_ASK_USAGE = 131,
-  FRAME_SPAWN_MIGRATABLE = 132, /* as SPAWN; answered by LOCATED and RUNNING */
+  FRAME_SPAWN_MIGRATABLE = 132, /* same payload as SPAWN; mexecd replies with LOCATED and RUNNING */
   FRAME_RESTORE = 133,    /* u32 uid, u32 gid, u32 n, n NUL-terminated CRIU arguments, snapshot; answered by LOCATED and RESTORED */
-  FRAME_HOLD = 134,       /* stop the streams of a frozen job; answered by SNAPSHOT */
-  FRAME_RESUME = 135,     /* restart the streams; also lets a restored job run, which is answered by RUNNING */
+  FRAME_HOLD = 134,       /* pause the streams of a frozen job; mexecd replies with SNAPSHOT */
+  FRAME_RESUME = 135,     /* undo HOLD, or let a restored job run; in the second case mexecd replies with RUNNING */
 
   /* mexecd to agent. */
   FRAME_CONNECT = 160,    /* the client's credentials from the kernel: u32 pid, u32 uid, u32 gid, u32 n, n × u32 groups */
@@ -55,7 +55,7 @@ enum frame {
   FRAME_USAGE = 164,      /* u64 CPU time in µs, u64 bytes of memory */
   FRAME_LOCATED = 165,    /* 4 × u64 inodes of the pipes for stdin, stdout, stderr and status, text: directory of the control group */
   FRAME_RUNNING = 166,    /* u32 PID of the job's init */
-  FRAME_SNAPSHOT = 167,   /* see migratable-streams.c; empty if the job cannot be held */
+  FRAME_SNAPSHOT = 167,   /* state of the job's streams (migratable-streams.c); empty if HOLD failed */
   FRAME_RESTORED = 168,   /* CRIU has restored the job and waits for RESUME */
 };
 

@@ -15,7 +15,7 @@
 
 static uint64_t microseconds(struct timeval time) { return (uint64_t)time.tv_sec * 1000000u + (uint64_t)time.tv_usec; }
 
-/* PID 1 cannot kill itself with a signal, so its exit status cannot distinguish "exit 130" from SIGINT. It reports through a pipe. */
+/* Reports the command's exit status through a pipe. Init cannot pass on a fatal signal by dying from it, because it is PID 1. */
 static void report(int status, const struct rusage *usage) {
   const struct init_report words = {(uint64_t)status, microseconds(usage->ru_utime) + microseconds(usage->ru_stime), (uint64_t)usage->ru_maxrss};
   if (write(INIT_STATUS_FILE, &words, sizeof words) < 0) _exit(255);
@@ -45,7 +45,7 @@ int init_main(int argc, char **argv) {
     if (pid < 0 && errno == ECHILD) return 0;
     siginfo_t signal;
     if (sigwaitinfo(&awaited, &signal) != INIT_FORWARD_SIGNAL || !running) continue;
-    /* A command that has only just been forked may not have its session yet. */
+    /* Signal the command's process group, or only the command if it has not created the group (setsid) yet. */
     if (kill(-COMMAND_PID, signal.si_value.sival_int) != 0) kill(COMMAND_PID, signal.si_value.sival_int);
   }
 }

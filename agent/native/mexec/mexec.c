@@ -78,7 +78,7 @@ static const struct option mexec_options[] = {
     {"output", required_argument, NULL, 'o'},  {"verbose", no_argument, NULL, 'v'},
     {"migratable", no_argument, NULL, OPTION_MIGRATABLE}, {"migrate", no_argument, NULL, OPTION_MIGRATE},
     {"architecture", required_argument, NULL, OPTION_ARCHITECTURE},
-    /* These abbreviations of --memory and --all predate the three options above. */
+    /* Keep --m and --a working as --memory and --all. The --migrat* and --architecture options would make them ambiguous. */
     {"m", required_argument, NULL, 'm'},       {"a", no_argument, NULL, 'a'},
     {"help", no_argument, NULL, 'h'},          {NULL, 0, NULL, 0}};
 

@@ -19,16 +19,16 @@
 #define BUCKETS 4096u
 /* A client that leaves this much output unread is considered stuck and is disconnected. */
 #define CONNECTION_BEHIND_BYTES (64u << 20)
-/* Keeps one user from using up all descriptors. Root is exempt. One mpmake needs up to 2,049 connections. */
+/* Stops a non-root user from using up all descriptors. The limit is high because one mpmake needs up to 2,049 connections. */
 #define CONNECTIONS_OF_ONE_USER 4096
-/* Limit on the buffered bytes of incomplete frames. mexec's frames are incomplete only briefly. */
+/* Maximum bytes of partly received frames per user, so that one user cannot exhaust mexecd's memory. */
 #define UNFINISHED_OF_ONE_USER (128u << 20)
 
 /* Resource counts for a user who has open connections. */
 struct user {
   uint32_t uid;
   unsigned connections;
-  size_t unfinished; /* bytes */
+  size_t unfinished; /* buffered bytes of partly received frames */
   struct user *next;
 };
 
@@ -39,7 +39,7 @@ struct connection {
   struct buffer in, out;
   size_t unfinished;   /* bytes of `in` that are included in user->unfinished */
   uint32_t unreported; /* bytes written but not yet reported to the agent */
-  uint64_t written;    /* bytes written for which the client has not yet sent a GRANT */
+  uint64_t written;    /* bytes sent to the client that it has not yet acknowledged with a GRANT frame */
   bool hanging_up, dirty, gone;
   struct connection *next, *next_dirty;
 };
@@ -165,7 +165,7 @@ static void refuse(int file, const char *why) {
   close(file);
 }
 
-/* Uses the spare descriptor to reject a connection when no other is left. Otherwise the pending connection would wake epoll forever. */
+/* Rejects a connection when no descriptor is free, by briefly closing a spare one. A pending connection would wake epoll forever. */
 static void refuse_next(void) {
   close(spare);
   const int file = accept4(listener.file, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
@@ -213,7 +213,7 @@ static bool is_client_frame(uint8_t type, uint32_t length) {
   return type >= FRAME_REQUEST && type <= FRAME_CLOSED && length <= (type == FRAME_PROCESS ? FRAME_LIMIT : WINDOW_BYTES);
 }
 
-/* Returns false if the client grants more output than it has received. A job could otherwise fill mexecd's memory with unread output. */
+/* Returns false if the client acknowledges more output than it was sent, which would let unread output fill mexecd's memory. */
 static bool count_grant(struct connection *connection, const uint8_t *frame) {
   if (frame[4] != FRAME_GRANT || read32(frame) != 5) return true;
   const uint32_t granted = read32(frame + HEADER_BYTES + 1);

@@ -14,12 +14,12 @@ void control_begin(int file);
 /* Both functions queue a frame for the agent. control_flush sends it. */
 void tell(enum frame type, uint32_t stream, const void *payload, size_t length);
 void tell32(enum frame type, uint32_t stream, uint32_t value);
-/* Reads up to min(`most`, CHUNK) bytes directly into a new frame. Returns the result of read(2); queues no frame without data. */
+/* Reads up to min(`most`, CHUNK) bytes and queues them as a frame for the agent, if any were read. Returns the result of read(2). */
 ssize_t tell_from(int file, size_t most, enum frame type, uint32_t stream);
 
 /* Sends queued frames without blocking. Returns false if the agent has disconnected. */
 bool control_flush(void);
-/* Returns whether so much is queued for the agent that mexecd must read only from the agent. */
+/* Returns true if the queue for the agent is too long. mexecd then stops reading from jobs and clients. */
 bool control_is_behind(void);
 /* Waits up to `timeout` ms for the agent's socket to become readable or writable. Returns true if it is readable. */
 bool control_wait(int timeout);

@@ -57,7 +57,7 @@ static void bury_dead(void) {
 static bool round_once(void) {
   struct epoll_event events[128];
   const int timeout = jobs_check_ending();
-  /* This must precede control_flush, because it queues WRITTEN frames for the agent. */
+  /* Call this before control_flush, because it queues frames that control_flush must send to the agent. */
   connections_flush();
   if (!control_flush()) return false;
   if (control_is_behind()) return !control_wait(timeout) || control_read(take_frame);

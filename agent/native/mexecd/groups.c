@@ -23,7 +23,7 @@ static bool divided;
 #define IDLE_MOST 64
 #define KILL_PASSES_MOST 100
 
-/* Returns false with errno set on failure. Most callers ignore that: a missing controller only means missing accounting. */
+/* Writes to a cgroup file. Returns false with errno set on failure, which callers ignore if the setting is optional. */
 static bool write_to(const char *directory, const char *name, const char *text) {
   char path[PATH_MAX];
   snprintf(path, sizeof path, "%s/%s", directory, name);
@@ -52,7 +52,7 @@ static bool find_parent(void) {
   return true;
 }
 
-/* systemd's legacy mode, the default of EL 8, mounts only cgroup v1. A v2 hierarchy beside it has no controllers, but tracks processes and CPU time. */
+/* Mounts cgroup v2 if systemd has mounted only v1, as on EL 8. Even without controllers, v2 tracks a job's processes and CPU time. */
 static bool mount_beside_v1(void) {
   static const char path[] = "/run/provision-cgroup";
   struct statfs legacy;
@@ -60,7 +60,7 @@ static bool mount_beside_v1(void) {
   return (mkdir(path, 0755) == 0 || errno == EEXIST) && mount("cgroup2", path, "cgroup2", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) == 0;
 }
 
-/* Older versions of systemd do not mark a delegated group. The unit of a node's agent always has Delegate=yes. */
+/* Returns true if systemd lets us manage this cgroup. The agent's unit is matched by name, because old systemd sets no xattr on it. */
 static bool is_delegated(const char *path) {
   char mark[8] = "";
   const char *name = strrchr(path, '/');
@@ -68,7 +68,7 @@ static bool is_delegated(const char *path) {
   return getxattr(path, "trusted.delegate", mark, sizeof mark - 1) > 0 && mark[0] == '1';
 }
 
-/* A cgroup that enables controllers for its children cannot contain processes, so the unit's processes move to the child "agent". */
+/* Moves the unit's processes to a child cgroup, because a cgroup that enables controllers for its children must have no processes. */
 static void divide_unit(void) {
   char path[PATH_MAX], line[64];
   if (!is_delegated(parent)) return;
@@ -90,8 +90,8 @@ static void divide_unit(void) {
 }
 
 /*
- * Replaces cgroup.kill before Linux 5.14. A process with a pending SIGKILL cannot fork, so the group is finished when a pass finds the
- * same processes as the one before.
+ * Kills all processes of a cgroup on Linux before 5.14, which has no cgroup.kill. It repeats until the process list stops changing,
+ * because a process may fork before it is killed.
  */
 static void kill_members(const char *directory) {
   char path[PATH_MAX];
@@ -103,7 +103,7 @@ static void kill_members(const char *directory) {
     if (list == NULL) return;
     before = digest;
     digest = 0;
-    /* A process of another PID namespace is listed as 0. */
+    /* Skip PID 0, which stands for a process in another PID namespace. */
     for (int pid; fscanf(list, "%d", &pid) == 1; digest = 31 * digest + (uint64_t)pid)
       if (pid > 0) kill(pid, SIGKILL);
     fclose(list);
@@ -125,7 +125,7 @@ static void remove_tree(const char *path, bool kills) {
 
 static void kill_tree(const char *path) {
   const bool killed = write_to(path, "cgroup.kill", "1");
-  /* Killed processes exit almost immediately, unless they are blocked on a disk or a file server. */
+  /* Retry the removal for about 100 ms, because killed processes need a moment to exit. */
   for (int i = 0; i < 50; i++) {
     remove_tree(path, !killed);
     if (access(path, F_OK) != 0) return;
@@ -187,8 +187,8 @@ static uint64_t number_in(const struct group *group, const char *file, const cha
 
 void group_usage(const struct group *group, uint64_t *processor, uint64_t *memory) {
   *processor = number_in(group, "cpu.stat", "usage_usec ") - group->processor_before;
-  /* memory.current is not used, because it includes the page cache, even that of earlier jobs in this cgroup. tmpfs files count as
-   * memory, except those that earlier jobs left. */
+  /* Count anonymous memory and the tmpfs files that this job added. memory.current is not used because it includes the page cache, even
+   * that of earlier jobs in this cgroup. */
   const uint64_t shared = number_in(group, "memory.stat", "shmem ");
   *memory = number_in(group, "memory.stat", "anon ") + (shared > group->shared_before ? shared - group->shared_before : 0);
 }
@@ -277,7 +277,7 @@ void group_return(struct group *group, uint64_t processor) {
   const bool empty = is_empty(group);
   if (!empty) group_kill(group);
   sweep();
-  /* A process that is cloned into a group that was killed once is killed too (seen with Linux 6.18). */
+  /* Never reuse a cgroup that was killed, because the kernel also kills new processes in it (seen with Linux 6.18). */
   if (empty && !group->killed && idle_count < IDLE_MOST) {
     group->shared_before = number_in(group, "memory.stat", "shmem ");
     group->next = idle;
@@ -291,7 +291,7 @@ void group_return(struct group *group, uint64_t processor) {
 
 void groups_end(void) {
   if (base[0] != '\0') kill_tree(base);
-  /* The NFS server stays in the unit after the head has crashed, and systemd cannot start the next head there while
-   * controllers are enabled. The unit's ExecStopPost= covers the case that mexecd is killed too. */
+  /* Disable the controllers, or systemd could not restart a crashed head while its NFS server still runs in the unit. If mexecd is
+   * killed before it gets here, the unit's ExecStopPost= does the same. */
   if (divided) write_to(parent, "cgroup.subtree_control", "-cpu -memory -pids");
 }

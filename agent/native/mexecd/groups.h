@@ -5,8 +5,8 @@
 #include "../common/wire.h"
 
 struct group {
-  int directory; /* O_PATH, for clone3 */
-  int kill; /* cgroup.kill; -1 before Linux 5.14 */
+  int directory; /* O_PATH descriptor of the cgroup, which clone3 needs */
+  int kill; /* descriptor of cgroup.kill; -1 before Linux 5.14, which lacks that file */
   int events;
   char name[24];
   uint64_t processor_before; /* CPU time in µs that earlier jobs used in this group */

@@ -86,12 +86,13 @@ void job_close_streams(const int streams[3]) {
   }
 }
 
-/* Before Linux 5.7, a process cannot be created in a control group. The child waits until it has been moved there, so that nothing that it starts escapes. */
+/* Forks and then moves the child into the cgroup, because Linux before 5.7 cannot do both at once. The child waits for the move, so that
+ * every process it starts is in the cgroup too. */
 static pid_t fork_and_move(const struct group *group, uint64_t flags) {
   int gate[2];
   char go;
   if (pipe2(gate, O_CLOEXEC) != 0) return -1;
-  /* clone(2) cannot create a time namespace. */
+  /* CLONE_NEWTIME is removed because clone(2), unlike clone3, does not support it. */
   const pid_t pid = (pid_t)syscall(SYS_clone, (flags & ~(uint64_t)CLONE_NEWTIME) | SIGCHLD, NULL, NULL, NULL, NULL);
   const bool moved = pid > 0 && group_add_process(group, pid) && write(gate[1], "", 1) == 1;
   const int error = errno;
@@ -106,7 +107,7 @@ pid_t job_fork(const struct group *group, uint64_t flags) {
   struct clone_args arguments = {
       .flags = CLONE_INTO_CGROUP | flags, .exit_signal = SIGCHLD, .cgroup = (uint64_t)group->directory};
   const pid_t pid = (pid_t)syscall(SYS_clone3, &arguments, sizeof arguments);
-  /* Linux 5.3 to 5.6 have clone3, but reject the longer structure with E2BIG. */
+  /* Fall back on old kernels. Linux 5.3 to 5.6 have clone3, but return E2BIG because they do not know the `cgroup` field. */
   return pid < 0 && (errno == ENOSYS || errno == E2BIG) ? fork_and_move(group, flags) : pid;
 }
 

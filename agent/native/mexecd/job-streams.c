@@ -53,13 +53,13 @@ void job_write_input(struct job *job) {
     job->rest = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     close_endpoint(&job->in);
   } else {
-    /* epoll always reports EPOLLERR when the job closes its end, so no other event is needed. */
+    /* Watch only for the job closing its stdin. epoll reports that as EPOLLERR even if no event is requested. */
     watch(&job->in, job->terminal ? 0 : EPOLLET);
   }
 }
 
 void job_end_input(struct job *job) {
-  static const uint8_t end_of_file = 4; /* the terminal's VEOF, unless the job has set another */
+  static const uint8_t end_of_file = 4; /* Ctrl-D, the terminal's default end-of-file character (VEOF) */
   if (job->input_ends) return;
   job->input_ends = true;
   if (job->terminal) buffer_add(&job->input, &end_of_file, 1);
@@ -71,7 +71,7 @@ bool job_read_output(struct job *job, int stream) {
   const ssize_t got = tell_from(out->file, job->credit[stream], stream == 0 ? FRAME_STDOUT : FRAME_STDERR, job->id);
   if (got < 0 && (errno == EINTR || errno == EAGAIN)) return true;
   if (got <= 0) {
-    /* A terminal reports the end of its output as EIO. */
+    /* Errors count as end of output too, because a terminal returns EIO instead of 0. */
     close_endpoint(out);
     return false;
   }

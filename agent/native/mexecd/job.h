@@ -18,21 +18,21 @@ struct job {
   int rest; /* read end of the stdin pipe, opened when the input ends, to count the bytes that the job leaves unread */
   struct buffer input;
   bool input_ends, terminal, reaped, killed;
-  uint32_t taken;     /* bytes of stdin written to the job for which the client has not yet received new credit */
-  uint32_t credit[2]; /* bytes of output that may still be sent */
+  uint32_t taken;     /* bytes of stdin written to the job but not yet acknowledged to the client with STDIN_GRANT */
+  uint32_t credit[2]; /* flow control: bytes of stdout and stderr that may still be sent to the client */
   uint64_t consumed;  /* bytes of stdin that the job has read: all bytes written, minus those left in the pipe at the end */
   int status;
   struct rusage usage;
   int64_t deadline;
   struct job *next, *next_ending;
   bool ending;
-  struct migratable *migratable; /* NULL for other jobs */
+  struct migratable *migratable; /* state for moving the job to another node; NULL unless it was started with --migratable */
 };
 
 /* Starts the job's process and creates its streams. Returns false with errno set on failure. */
 bool job_start(struct job *job, const struct process *process, const struct owner *owner);
 
-/* The steps of job_start. Streams without a pipe use job_null_file(). `of_job` is the index of the job's end. Failures set errno. */
+/* Helpers of job_start, also used for migratable jobs. `of_job` is the job's end of the pipe (0: read, 1: write). Failures set errno. */
 int job_null_file(void);
 bool job_make_pipe(int ends[2], int of_job, const struct owner *owner);
 bool job_make_streams(struct job *job, const struct process *process, const struct owner *owner, int streams[3]);
@@ -50,7 +50,7 @@ void job_input_refused(struct job *job);
 
 /* Forwards output to the agent. `stream` is 0 for stdout and 1 for stderr. Returns false at the end of the stream. */
 bool job_read_output(struct job *job, int stream);
-/* Handles a GRANT frame: adds credit for an output stream. */
+/* Handles a GRANT frame, which allows the job to send more output to the client. */
 void job_grant_output(struct job *job, const uint8_t *payload, size_t length);
 /* Handles a WINDOW frame: resizes the job's terminal. */
 void job_resize(const struct job *job, const uint8_t *payload, size_t length);

@@ -31,7 +31,7 @@ static struct job *job_of(uint32_t id) {
   return job;
 }
 
-/* Skips reaped jobs: they stay in the table until their output is drained, and a new process may reuse their PID meanwhile. */
+/* Finds the running job with this PID. Jobs that have exited are skipped, because a new process may have reused their PID. */
 static struct job *job_of_pid(pid_t pid) {
   for (unsigned i = 0; i < BUCKETS; i++)
     for (struct job *job = jobs[i]; job != NULL; job = job->next)
@@ -81,7 +81,7 @@ static void add_job(struct job *job) {
 }
 
 static void remove_job(struct job *job, uint64_t processor) {
-  /* The agent may be about to freeze this group, so no other job must get it. */
+  /* Killing the cgroup prevents its reuse. The agent may be about to freeze it for a migration, and would then freeze another job. */
   if (job->migratable != NULL) group_kill(job->group);
   group_return(job->group, processor);
   struct job **place = &jobs[job->id % BUCKETS];
@@ -172,7 +172,7 @@ static void job_exited(struct job *job, int status, const struct rusage *usage) 
   else add_ending(job, now_ms() + LINGER_MS);
 }
 
-/* Returns false if no command has ended. May free the job. */
+/* Reports the exit or the failed restore of a migratable job, which may free the job. Returns false if `end` names no job. */
 static bool take_end(struct command_end end) {
   if (end.job == NULL) return false;
   if (end.error == NULL) job_exited(end.job, end.status, &end.usage);
@@ -214,7 +214,7 @@ int jobs_check_ending(void) {
         job->killed = true;
         group_kill(job->group);
       } else if (!has_unread(job)) {
-        /* A process outside the job keeps the output pipes open, but has written nothing. */
+        /* All processes of the job were killed, so stop waiting: only a process outside the job can still hold the pipes open. */
         end_job(job);
         continue;
       }
@@ -227,17 +227,17 @@ int jobs_check_ending(void) {
 
 static void signal_job(const struct job *job, const uint8_t *payload, size_t length) {
   if (length != 1 || payload[0] < 1 || payload[0] > 64 || job->reaped) return;
-  /* The job's process group is orphaned (it is alone in its session), and the kernel does not stop such a group on SIGTSTP. */
+  /* Send SIGSTOP instead of SIGTSTP, which the kernel ignores for an orphaned process group such as the job's. */
   const int number = payload[0] == SIGTSTP ? SIGSTOP : payload[0];
   if (job->migratable != NULL) migratable_signal(job, number);
-  /* A child that has only just been forked may not have called setsid yet. */
+  /* Signal the job's process group, or only its process if that has not created the group (setsid) yet. */
   else if (kill(-job->pid, number) != 0 && errno == ESRCH) kill(job->pid, number);
 }
 
 static void kill_job(struct job *job) {
   group_kill(job->group);
   job->killed = true;
-  /* No client reads the output any more. */
+  /* Close the output pipes, because no client reads the output of a killed job. */
   close_endpoint(&job->out[0]);
   close_endpoint(&job->out[1]);
   finish(job);
@@ -267,7 +267,7 @@ void job_take_frame(enum frame type, uint32_t id, const uint8_t *payload, size_t
   switch (type) {
     case FRAME_STDIN:
       if (job->in.file < 0 || job->input_ends) return;
-      /* mexec never exceeds its credit. Another client that does could exhaust mexecd's memory. */
+      /* Kill the job if its client sends more input than flow control allows, because that could exhaust mexecd's memory. */
       if (job->input.length + length > WINDOW_BYTES) {
         kill_job(job);
         return;

@@ -1,8 +1,7 @@
 /*
- * The state of a held job's streams, which moves with the job. CRIU does not restore the content of pipes that lead out of the job.
- *
- * Snapshot: u8 input ends, u32 taken, u32 credit of stdout, u32 of stderr, u64 consumed; for each stream u8 enum pipe_state, u32 capacity,
- * u32 n, n bytes in the pipe; then the input that has not been written yet.
+ * Saves and restores the streams of a job that moves to another node, because CRIU does not restore pipes that lead out of the job.
+ * Snapshot format: u8 input_ends, u32 taken, u32 credit[0], u32 credit[1], u64 consumed (all from struct job); for each stream, u8
+ * pipe_state, u32 capacity, u32 n, n bytes from the pipe; then the input that has not been written yet.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -15,10 +14,10 @@ enum pipe_state { PIPE_NONE, PIPE_OPEN, PIPE_CLOSED };
 
 #define HEAD_BYTES 21u
 #define PIPE_HEAD_BYTES 9u
-/* The default of fs.pipe-max-size. It keeps a snapshot below FRAME_LIMIT. */
+/* Largest pipe capacity that can be saved (the default of fs.pipe-max-size), so that a snapshot stays below FRAME_LIMIT. */
 #define CAPACITY_MOST (1 << 20)
 
-/* Appends capacity, length and content. tee(2) leaves the content in the pipe, for the case that the job stays. */
+/* Appends the pipe's capacity, length and content to the snapshot. tee(2) leaves the content in the pipe, in case the move fails. */
 static bool copy_pipe(int file, struct buffer *snapshot) {
   char path[32];
   int copy[2];

@@ -61,7 +61,7 @@ static bool add_status_pipe(struct migratable *migratable, int files[4]) {
   return true;
 }
 
-/* Closes the job's ends in mexecd. Returns `started`, and keeps errno. */
+/* Closes mexecd's copies of the descriptors that were passed to the job. Returns `started` and preserves errno. */
 static bool finish_start(struct job *job, const int files[4], bool started) {
   const int error = errno;
   job_close_streams(files);
@@ -82,8 +82,8 @@ static void tell_located(const struct job *job) {
 static void tell_running(const struct job *job) { tell32(FRAME_RUNNING, job->id, (uint32_t)job->migratable->init); }
 
 /*
- * Opens this program for init to run. It is a deleted copy, which CRIU moves with the job: the file itself differs on nodes that booted
- * with another release. CRIU 4.1 cannot restore a process that runs from a memfd.
+ * Opens a deleted copy of this program to run as the job's init. CRIU moves a deleted file with the job, so the move also works to a
+ * node with another release. A memfd is not used because CRIU 4.1 cannot restore a process that runs from one.
  */
 static int open_init_program(void) {
   static const char suffix[] = "-init-XXXXXX";
@@ -102,7 +102,7 @@ static int open_init_program(void) {
   return program;
 }
 
-/* Moves descriptors to first, first + 1 and so on, wherever they are now, and closes all higher ones. */
+/* Renumbers `files` as descriptors first, first + 1 and so on, and closes all higher descriptors. */
 static void arrange_files(const int *files, int count, int first) {
   int copies[8];
   for (int i = 0; i < count; i++) copies[i] = fcntl(files[i], F_DUPFD, first + count);
@@ -129,7 +129,7 @@ static _Noreturn void become_init(const struct process *process, const struct ow
 bool migratable_start(struct job *job, const struct process *process, const struct owner *owner) {
   struct migratable *migratable = attach(job);
   int files[4] = {job_null_file(), job_null_file(), job_null_file(), -1};
-  /* Init inherits the mask. The kernel would discard a signal that arrives before process 1 has blocked it. */
+  /* Block the signal before the fork, so that init starts with it blocked. The kernel discards unblocked signals for process 1. */
   sigset_t forwarded;
   sigemptyset(&forwarded);
   sigaddset(&forwarded, INIT_FORWARD_SIGNAL);
@@ -146,7 +146,7 @@ bool migratable_start(struct job *job, const struct process *process, const stru
   return finish_start(job, files, true);
 }
 
-/* Returns the offset after the arguments, or 0 if they are malformed. */
+/* Reads CRIU's arguments from a RESTORE payload. Returns the offset after them, or 0 if they are malformed. */
 static size_t take_arguments(uint8_t *payload, size_t length, char **arguments) {
   const uint32_t count = length < 12 ? 0 : read32(payload + 8);
   if (count == 0 || count > RESTORE_ARGUMENTS_MOST) return 0;
@@ -160,7 +160,7 @@ static size_t take_arguments(uint8_t *payload, size_t length, char **arguments) 
   return at;
 }
 
-/* CRIU gets the job's four pipes as descriptors 3 to 6. Its action script uses 0 and 7. */
+/* Execs CRIU with the job's four pipes as descriptors 3 to 6. CRIU's action script reads `release` as 0 and writes to `gate` as 7. */
 static _Noreturn void become_criu(char **arguments, int release, int gate, const int files[4]) {
   const int all_files[] = {release, job_null_file(), job_null_file(), files[0], files[1], files[2], files[3], gate};
   char *environment[] = {"PATH=/usr/sbin:/usr/bin:/sbin:/bin", NULL};
@@ -203,7 +203,7 @@ bool migratable_restore(struct job *job, uint8_t *payload, size_t length) {
 void migratable_hold(struct job *job) {
   struct buffer snapshot = {0};
   struct pollfd report = {.fd = job->migratable->status.file, .events = POLLIN};
-  /* An empty snapshot means that the job cannot be held, for example because its command has exited. */
+  /* Pause the streams and save them. If that fails or the command has exited, send an empty snapshot to report the failure. */
   if (!job->reaped && poll(&report, 1, 0) == 0 && snapshot_take(job, &snapshot)) {
     job->migratable->held = true;
     watch(&job->in, 0);
@@ -218,7 +218,7 @@ void migratable_resume(struct job *job) {
   struct migratable *migratable = job->migratable;
   if (!migratable->held) return;
   migratable->held = false;
-  /* If this fails, CRIU has exited, and its status is reported. */
+  /* Let CRIU continue. A write error is ignored because it means that CRIU has exited, which is reported separately. */
   if (migratable->release >= 0 && write(migratable->release, "\n", 1) < 0) errno = 0;
   close_gate(migratable);
   for (int i = 0; i < 2; i++)
@@ -274,10 +274,10 @@ struct command_end migratable_reaped(struct job *job, int status, const struct r
   struct migratable *migratable = job->migratable;
   const struct command_end reported = read_status(job);
   if (reported.job != NULL) return reported;
-  /* Init was killed, and the kernel has killed the command with it. */
+  /* Init has exited without a report, so it was killed, and the kernel has killed the command with it. */
   if (!migratable->restoring) return command_exited(job, status, usage);
   if (status == 0 && migratable->init > 0) {
-    /* CRIU has exited, so init is now a child of mexecd, the nearest subreaper. */
+    /* The restore has succeeded. Wait for the job's init from now on, which became mexecd's child when CRIU exited. */
     migratable->restoring = false;
     job->pid = migratable->init;
     tell_running(job);

@@ -1,4 +1,4 @@
-/* Jobs that CRIU can move: mexecd starts, holds and restores them. The agent decides when (agent/migration). */
+/* Starts, pauses and restores the jobs that CRIU can move between nodes. The agent decides when to move them (agent/migration). */
 #ifndef PROVISION_MIGRATABLE_H
 #define PROVISION_MIGRATABLE_H
 
@@ -8,9 +8,9 @@ struct migratable {
   struct job *job;
   struct endpoint status; /* pipe on which init reports the command's exit */
   struct endpoint gate;   /* during a restore, CRIU's action script writes init's PID to this pipe */
-  int release;            /* the action script then waits for a line from this pipe */
-  uint64_t inodes[4];     /* of the pipes for stdin, stdout, stderr and status; 0 where there is none */
-  pid_t init;             /* 0 until a restore has created it. job->pid is CRIU while `restoring` */
+  int release;            /* pipe on which mexecd writes a line to let CRIU's action script continue */
+  uint64_t inodes[4];     /* inode numbers of the stdin, stdout, stderr and status pipes; 0 for a stream without a pipe */
+  pid_t init;             /* PID of the job's init; during a restore, 0 until CRIU has created it */
   bool restoring, held;
   struct migratable *next;
 };
@@ -24,7 +24,7 @@ struct command_end {
 
 /* Like job_start, but under an init process in new PID and time namespaces. */
 bool migratable_start(struct job *job, const struct process *process, const struct owner *owner);
-/* Starts CRIU as the RESTORE payload specifies. The job stays held until RESUME. Returns false with errno set on failure. */
+/* Runs CRIU to restore a moved job, which stays paused until the RESUME frame. Returns false with errno set on failure. */
 bool migratable_restore(struct job *job, uint8_t *payload, size_t length);
 void migratable_free(struct job *job);
 
@@ -33,7 +33,7 @@ void migratable_hold(struct job *job);
 void migratable_resume(struct job *job);
 void migratable_signal(const struct job *job, int number);
 
-/* Reads the status pipes and gates of the jobs, until it finds a command that has ended. */
+/* Reads the pending reports from CRIU and from each job's init. Returns the first command that has ended, if any. */
 struct command_end migratable_poll(void);
 /* Handles the exit of job->pid, which is CRIU or the job's init. */
 struct command_end migratable_reaped(struct job *job, int status, const struct rusage *usage);

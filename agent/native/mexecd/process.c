@@ -140,7 +140,7 @@ static void write_file(const char *path, const char *text) {
   close(file);
 }
 
-/* Uses raw system calls: the libc wrappers would signal the other threads, and this child has only one. */
+/* Switches to the job's user and groups. Raw system calls are enough, because this child has no other threads for libc to update. */
 static void take_identity(const struct owner *owner) {
   gid_t *groups = must(calloc((size_t)owner->group_count + 1, sizeof *groups));
   for (uint32_t i = 0; i < owner->group_count; i++) groups[i] = read32(owner->groups + 4 * (size_t)i);
@@ -152,7 +152,7 @@ static void take_identity(const struct owner *owner) {
 
 void process_close_files(int first) {
   if (syscall(SYS_close_range, (unsigned)first, ~0u, 0u) == 0) return;
-  /* Linux has close_range since 5.9. A job must never start with mexecd's files. */
+  /* Linux before 5.9 has no close_range, so close each descriptor. Exit on failure, because a job must never get mexecd's files. */
   DIR *files = opendir("/proc/self/fd");
   if (files == NULL) _exit(255);
   for (const struct dirent *entry; (entry = readdir(files)) != NULL;) {
@@ -169,8 +169,8 @@ static void take_streams(const struct process *process, const int streams[3]) {
   process_close_files(3);
 }
 
-/* Any process that holds the agent's systemd keyring can read all its keys, so each job gets a new one. It is created as root, because a
- * user may own only 200 keys but may run more jobs than that. */
+/* Gives the job a new session keyring, so that it cannot read the keys in the agent's keyring. The keyring is created as root, because a
+ * user may own only 200 keys but may run more than 200 jobs. */
 void process_leave_keyring(void) { syscall(SYS_keyctl, KEYCTL_JOIN_SESSION_KEYRING, NULL); }
 
 /* Drops mexecd's higher priority, its protection from the OOM killer and its keyring, which a job must not inherit. */
@@ -180,7 +180,7 @@ static void leave_privileges(void) {
   process_leave_keyring();
 }
 
-/* Runs as the user, so limits and a priority that the client has forged cannot exceed what this node allows. */
+/* Applies the client's resource limits and priority. It runs as the user, so that the client cannot exceed this node's limits. */
 static void take_limits(const struct process *process) {
   for (uint32_t i = 0; i < process->limit_count; i++) {
     const __rlimit_resource_t resource = (__rlimit_resource_t)process->limits[i].resource;

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Short options of GNU make 4.4 that take an argument. -l takes the next argument only if it is a number. */
+/* Short options of GNU make 4.4 that take an argument. The argument of -l is optional and must be a number. */
 static const char with_argument[] = "CEfIloW";
 
 static bool is_number(const char *text) {

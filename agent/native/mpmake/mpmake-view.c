@@ -9,7 +9,7 @@
 #include "../client/client.h"
 #include "mpmake.h"
 
-/* Maximum number of remote slots. It is limited because each remote recipe keeps a waiting process on this machine. */
+/* Maximum number of recipes that run on other nodes at once, because each keeps a waiting process on this machine. */
 #define PLACES_MOST 2048
 
 int view_begin(bool any_architecture) {
@@ -28,7 +28,7 @@ int view_begin(bool any_architecture) {
   return -1;
 }
 
-/* The agent puts this key first if no node has the architecture of this machine. */
+/* Warns once if no node has this machine's architecture. The agent reports that case with "nodeArchitecture" as the first JSON key. */
 static void warn_of_architecture(struct driver *driver, const char *json, size_t length) {
   static const char key[] = "{\"nodeArchitecture\":\"";
   const size_t at = sizeof key - 1;

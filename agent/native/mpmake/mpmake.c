@@ -66,7 +66,7 @@ static void adjust_tokens(struct driver *driver) {
   for (; driver->tokens < wanted; driver->tokens++)
     if (write(driver->token_pipe[1], "+", 1) != 1) return;
   while (driver->tokens > wanted) {
-    /* make may take the token first, so the read must not block. The pipe is reopened, or O_NONBLOCK would affect make too. */
+    /* Take a token back without blocking, as make may take it first. Reopen the pipe so that O_NONBLOCK does not affect make. */
     struct pollfd ready = {.fd = driver->token_pipe[0], .events = POLLIN};
     char token;
     if (poll(&ready, 1, 0) != 1) return;
@@ -103,7 +103,7 @@ static void count_line(struct driver *driver, const struct running *line, int by
   if (line->choice == CHOICE_AWAY) driver->slots.away_busy = (unsigned)((int)driver->slots.away_busy + by);
 }
 
-/* Frees the remote slot of a line that a node could not run. Its first entry remains, uncounted, until the process ends. */
+/* Frees the remote slot of a recipe line that came back because the node lacks a program, and prints a warning once. */
 static void line_returned(struct driver *driver, pid_t pid, const struct recipe_question *question) {
   for (struct running *line = driver->running; line < driver->running + driver->running_count; line++) {
     if (line->pid != pid || line->choice != CHOICE_AWAY) continue;
@@ -133,7 +133,7 @@ static void line_accept(struct driver *driver) {
       driver->running[driver->running_count++] = line;
       return;
     }
-    /* The process has already exited. A RECIPE_AT_ONCE line does not wait for a response. */
+    /* The line cannot be tracked, usually because its process has already exited, so record its changed directories now. */
     news_add(&driver->news, line.touched, line.touched_length, now_seconds());
   }
   /* When the connection closes without a response, the shell runs the line locally. */
@@ -142,7 +142,7 @@ static void line_accept(struct driver *driver) {
   free(line.touched);
 }
 
-/* Responds to each waiting line for which a slot is free, oldest first. */
+/* Assigns free slots to the waiting recipe lines, oldest first, and replies to each line's shell with where to run it. */
 static void lines_answer(struct driver *driver) {
   static char answer[NEWS_BYTES];
   for (unsigned i = 0; i < driver->running_count; i++) {
@@ -162,7 +162,7 @@ static void lines_answer(struct driver *driver) {
   }
 }
 
-/* Releases the slot of a line whose process has exited, and records its duration and the directories that it may have changed. */
+/* Releases the slot of a finished recipe line, and records its duration and the directories that it may have changed. */
 static void line_end(struct driver *driver, unsigned index) {
   struct running *line = &driver->running[index];
   news_add(&driver->news, line->touched, line->touched_length, now_seconds());
@@ -246,7 +246,7 @@ static void set_environment(const struct driver *driver, const char *socket_name
   setenv("MAKEFLAGS", text, 1);
 }
 
-/* mpmake needs a descriptor for each running line. `before` receives the original limit, which is restored for make. */
+/* Raises the limit on open files, because each running recipe line needs one. Saves the old limit in `before`, to restore for make. */
 static void raise_file_limit(struct rlimit *before) {
   if (getrlimit(RLIMIT_NOFILE, before) != 0 || before->rlim_cur >= 2 * RUNNING_MOST) return;
   const rlim_t wanted = before->rlim_max < 2 * RUNNING_MOST ? before->rlim_max : 2 * RUNNING_MOST;
@@ -267,8 +267,8 @@ static void start_make(struct driver *driver, char **words, const sigset_t *befo
   become_make(words);
 }
 
-/* Returns true when make has exited. Forwards only signals sent by a process: make receives the terminal's Ctrl-C directly, and a second
- * signal would kill it before it has cleaned up. */
+/* Handles one signal and returns true if make has exited. Signals from the terminal (Ctrl-C) are not forwarded, because make has
+ * received them too, and a second one would kill it before it has cleaned up. */
 static bool take_signal(struct driver *driver, int *status) {
   struct signalfd_siginfo signal_info;
   if (read(driver->signals, &signal_info, sizeof signal_info) != sizeof signal_info) return false;
@@ -291,7 +291,7 @@ static int serve(struct driver *driver) {
     if (poll(files, 3 + count, count > 0 && driver->running[0].process < 0 ? PROCESS_POLL_MS : -1) < 0) continue;
     if (files[1].revents != 0) {
       line_accept(driver);
-      /* The new line's prerequisites may have exited since the last poll. Poll again, so that the response lists their directories. */
+      /* Check again for finished recipe lines, so that the reply to the new line lists the directories that its prerequisites changed. */
       if (count > 0) poll(files + 3, count, 0);
     }
     for (unsigned i = count; i-- > 0;)
@@ -314,7 +314,7 @@ static bool shell_path(char *path, size_t size) {
   return access(path, X_OK) == 0 && strpbrk(path, " \t$#\\'\"") == NULL;
 }
 
-/* Removes mpmake's own option from the arguments, and returns its value or NULL. No option of make begins with --ar. */
+/* Removes --architecture from the arguments and returns its value, or NULL. Abbreviations down to --ar work, as make has none like it. */
 static const char *take_architecture(int *argc, char **argv) {
   const char *architecture = NULL;
   int kept = 1, at = 1;
@@ -332,7 +332,7 @@ static const char *take_architecture(int *argc, char **argv) {
   return architecture;
 }
 
-/* Runs the whole build on a node: $(shell …) and the recipes that stay with make would otherwise run on the wrong architecture. */
+/* Runs mpmake itself on a node of the given architecture, because $(shell …) calls and local recipes must run on it too. */
 static int build_elsewhere(const char *architecture, char **argv) {
   if (getenv(RECIPE_SOCKET) != NULL) usage_fault("mpmake", "--architecture %s cannot be used in a recipe of another mpmake", architecture);
   size_t count = 0, kept = 0;
@@ -358,7 +358,7 @@ int mpmake_main(int argc, char **argv) {
   arguments.words[0] = getenv("MPMAKE_MAKE") != NULL ? getenv("MPMAKE_MAKE") : "make";
   driver.slots.here = processors();
   driver.limit = arguments.jobs;
-  /* Runs plain make with options such as -n, with -j1, or inside another mpmake, which already distributes the recipes. */
+  /* Run plain make if there is nothing to distribute: with options such as -n or -j1, or inside another mpmake. */
   if (arguments.passive || driver.limit == 1 || getenv(RECIPE_SOCKET) != NULL) {
     argv[0] = arguments.words[0];
     become_make(argv);

@@ -15,15 +15,15 @@
 #define RUNNING_MOST 4096
 
 struct running {
-  int connection; /* -1 once answered */
-  int process;    /* pidfd; -1 if the kernel has none */
+  int connection; /* socket to the recipe line's shell; -1 after mpmake has replied */
+  int process;    /* pidfd of the shell; -1 if the kernel does not support pidfds */
   enum recipe_place place;
   bool held;
   pid_t pid;
   char command[32];
   enum slots_choice choice;
   double since;
-  char *touched; /* directories that the line may change */
+  char *touched; /* directories that the recipe line may change */
   size_t touched_length;
 };
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The default acdirmax (nfs(5)) plus a margin. Builds on mounts with a longer cache time are not supported. */
+/* Changes older than this are forgotten, because NFS caches have expired by then: the default acdirmax (nfs(5)) plus a margin. */
 #define OLDEST_SECONDS 62
 
 void news_add(struct news *news, const char *directories, size_t length, double now) {

@@ -1,4 +1,4 @@
-/* The list of directories that the build has recently written to. Does no I/O. */
+/* Lists the directories that the build has recently changed, so that nodes can refresh their NFS caches for them. Does no I/O. */
 #ifndef PROVISION_NEWS_H
 #define PROVISION_NEWS_H
 
@@ -14,10 +14,10 @@ struct news {
   size_t count, capacity;
 };
 
-/* Records the directories that a finished recipe line may have changed. Each path is NUL-terminated. */
+/* Records that a recipe line may have changed these directories. `directories` is a sequence of NUL-terminated paths. */
 void news_add(struct news *news, const char *directories, size_t length, double now);
 
-/* Writes one line "AGE_MS PATH" per directory, parents first, and a NUL. Drops entries that are older than any node's NFS cache. */
+/* Writes one line "AGE_MS PATH" per changed directory to `text`, parents first. Omits changes that every node already sees. */
 void news_tell(struct news *news, char *text, size_t size, double now);
 
 #endif

@@ -68,7 +68,7 @@ static bool takes_jobs(const char *member, const char *self) {
   return !flag(member, "blocked") && !flag(member, "draining") && !flag(member, "drained") && !flag(member, "leaving");
 }
 
-/* Each member is an object at depth 2 of the JSON. Braces inside strings are skipped. */
+/* Scans the agent's JSON load report, in which each object at depth 2 describes one cluster member. */
 unsigned slots_away_in(const char *json, size_t length, unsigned busy) {
   char self[256] = "";
   unsigned depth = 0, total = busy, most = 0;

@@ -1,4 +1,4 @@
-/* Counts the local and remote slots and chooses where each recipe line runs. Does no I/O. */
+/* Counts the local and remote job slots, and chooses on which kind of slot each line of a make recipe runs. Does no I/O. */
 #ifndef PROVISION_SLOTS_H
 #define PROVISION_SLOTS_H
 
@@ -16,14 +16,14 @@ struct slots {
   unsigned known_count;
 };
 
-enum slots_choice { CHOICE_WAIT, CHOICE_HERE, CHOICE_HERE_FREE /* without a slot */, CHOICE_AWAY };
+enum slots_choice { CHOICE_WAIT, CHOICE_HERE, CHOICE_HERE_FREE /* run locally without taking a slot */, CHOICE_AWAY };
 
-/* `held` is set if the request comes from inside a line that already holds a slot. */
+/* Chooses where a recipe line runs. `held` means that an enclosing recipe line already has a slot, so this line needs none. */
 enum slots_choice slots_choose(const struct slots *slots, enum recipe_place place, const char *command, bool held);
 void slots_learn(struct slots *slots, const char *command, double seconds);
 
-/* Returns the number of remote slots from a LoadView in JSON: the free slots of the other live members, plus the `busy` ones that this
- * build holds. The result is limited to two per remote CPU, because an outdated view still shows this build's slots as free. */
+/* Returns how many recipes this build may run on other nodes: the free slots in the agent's load report, plus the `busy` slots that the
+ * build already uses. The limit is two per remote CPU, because an outdated report would count the busy slots twice. */
 unsigned slots_away_in(const char *json, size_t length, unsigned busy);
 
 #endif

@@ -26,12 +26,12 @@
 #include "recipe.h"
 
 #define NFS_MAGIC 0x6969
-/* A linker line may name thousands of files. Only this many are handled individually; the others only through their directories. */
+/* Maximum number of files per recipe line that are refreshed or flushed one by one, because a linker command may name thousands. */
 #define FILES_MOST 24
 #define DIRECTORIES_MOST 256
 /* The default time for which an NFS mount caches directory attributes (nfs(5)). */
 #define ACDIRMAX_SECONDS 60
-/* Allows for the delay until the next line reads the directory list, and for rounding to milliseconds. */
+/* Added to the NFS cache time, because the ages of changed directories are slightly out of date when a node reads them. */
 #define MARGIN_MS 1000
 /* Maximum expected difference between the clocks of a node and the NFS server. */
 #define CLOCKS_APART_SECONDS 60
@@ -54,7 +54,7 @@ struct cache_times {
   struct { char path[256]; long ms; } mounts[NFS_MOUNTS_MOST];
 };
 
-/* Leaves the list empty if it would be incomplete, so that every directory gets the longest time. */
+/* Reads the cache time of each NFS mount. If any mount cannot be stored, empties the list so that the default time applies to all. */
 static void read_cache_times(struct cache_times *times) {
   static char line[8192];
   FILE *mounts = fopen("/proc/self/mounts", "re");
@@ -93,7 +93,7 @@ static void ask_file(const char *path) {
   statx(AT_FDCWD, path, AT_STATX_FORCE_SYNC, STATX_BASIC_STATS, &status);
 }
 
-/* The directories already revalidated in this call. Parents go first, because a recreated directory is found through its parent. */
+/* The directories whose NFS cache was already refreshed for this recipe line, so that none is refreshed twice. */
 struct asked {
   unsigned count;
   char names[DIRECTORIES_MOST][256];
@@ -118,7 +118,7 @@ static void ask_way(struct asked *asked, const char *file) {
   }
 }
 
-/* Returns the possible path in an argument (-Ifoo, --out=foo, foo.c), or NULL. Skips system paths, which are equal on all nodes. */
+/* Returns the part of an argument that may be a path (-Ifoo, --out=foo, foo.c), or NULL. System paths such as /usr are skipped. */
 static const char *file_part(const char *word) {
   if (word[0] == '-') {
     const char *equals = strchr(word, '=');
@@ -131,7 +131,7 @@ static const char *file_part(const char *word) {
   return strpbrk(word, "./") == NULL ? NULL : word;
 }
 
-/* Revalidates the directories in `news` that may still be cached. `news` has one line "AGE_MS PATH" each, parents first. */
+/* Refreshes the NFS cache of the directories that the build has recently changed. `news` has one line "AGE_MS PATH" for each. */
 static void ask_news(struct asked *asked, const char *news) {
   char path[PATH_MAX];
   static struct cache_times times;
@@ -171,7 +171,7 @@ void coherence_before(const char *target, const char *script, const char *news) 
   ask_named(&asked, target, script);
 }
 
-/* Flushes a regular file to the server. With `recent`, skips the file unless it was modified recently. */
+/* Flushes a regular file to the NFS server. If `recent` is true, does so only if the file was modified recently. */
 static void flush_file(const char *path, bool recent) {
   struct statx status;
   /* Cached attributes are sufficient, because only this node's own writes matter. */

@@ -108,7 +108,7 @@ static bool is_pipe(int file, unsigned long inode) {
   return fstat(file, &status) == 0 && S_ISFIFO(status.st_mode) && status.st_ino == inode;
 }
 
-/* Returns whether make has passed the jobserver to this line, which marks it as recursive. */
+/* Returns true if make has passed its jobserver pipe to this recipe line, which it does only for lines that run make recursively. */
 static bool has_jobserver(unsigned long inode) {
   const char *flags = getenv("MAKEFLAGS");
   int from, to;
@@ -167,7 +167,7 @@ static void pass_on(int number) {
   if (waited_for > 0) kill(waited_for, number);
 }
 
-/* Runs the line in a child and forwards signals to it, because make signals only this process. NULL `options` runs it locally. */
+/* Runs a recipe line in a child process and forwards make's signals to it. The line runs locally if `options` is NULL. */
 static int run_and_wait(char **words, const struct run_options *options) {
   static const int passed[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
   struct sigaction action = {.sa_handler = pass_on}, before[4];
@@ -194,7 +194,7 @@ static int run_and_wait(char **words, const struct run_options *options) {
   return status;
 }
 
-/* Whether a program is installed on this machine. A relative path is part of the build, which may not have made it yet. */
+/* Returns true if a program is installed on this machine. Returns false for a relative path, because the build creates such programs. */
 static bool is_installed(const char *program) {
   if (strchr(program, '/') != NULL) return program[0] == '/' && access(program, X_OK) == 0;
   char file[PATH_MAX];
@@ -205,7 +205,7 @@ static bool is_installed(const char *program) {
   return false;
 }
 
-/* Lists for the node those programs of the line that are installed here. Other commands may be shell builtins or functions. */
+/* Lists in RECIPE_PROGRAMS the programs that the node must have. Commands not installed here are omitted, as they may be builtins. */
 static void name_programs(const struct recipe *recipe) {
   char all[sizeof recipe->programs], installed[sizeof recipe->programs] = "";
   strcpy(all, recipe->programs);
@@ -214,7 +214,7 @@ static void name_programs(const struct recipe *recipe) {
   setenv(RECIPE_PROGRAMS, installed, 1);
 }
 
-/* Checked before the line runs, because a pipeline or `||` would hide the failure. */
+/* Returns true if this node lacks a program that the recipe line needs. A pipeline or `||` could hide that failure at run time. */
 static bool lacks_program(void) {
   char *programs = getenv(RECIPE_PROGRAMS);
   for (const char *program = programs == NULL ? NULL : strtok(programs, "\n"); program != NULL; program = strtok(NULL, "\n"))
@@ -266,17 +266,17 @@ static void clean_environment(void) {
   unsetenv(RECIPE_NODE_SHELL);
 }
 
-/* Deletes the target if the failed attempt created or changed it, as make does after an interrupted recipe. */
+/* Deletes the target if a failed remote attempt created or changed it, as make does. Returns false if it cannot be deleted. */
 static bool undo(const char *target, bool was_there, const struct stat *before) {
   struct stat now;
   if (stat(target, &now) != 0 || !S_ISREG(now.st_mode)) return true;
   if (!was_there) return unlink(target) == 0;
   const bool same = now.st_ino == before->st_ino && now.st_size == before->st_size && now.st_mtim.tv_sec == before->st_mtim.tv_sec && now.st_mtim.tv_nsec == before->st_mtim.tv_nsec;
-  /* Lines that modify a file in place always run locally, so this line recreates the whole target. */
+  /* Deleting is safe because the retry recreates the whole target. Recipe lines that edit a file in place never run remotely. */
   return same || unlink(target) == 0;
 }
 
-/* Returns only if the node lacks a program that the line needs. */
+/* Runs the recipe line on another node and exits with its status. Returns only if the node lacks a program that the line needs. */
 static void run_away(const struct line *line, const struct recipe *recipe, const char *news) {
   const char *there = getenv(RECIPE_NODE_SHELL);
   char *before[8];
@@ -285,7 +285,7 @@ static void run_away(const struct line *line, const struct recipe *recipe, const
   before[count++] = "--mpmake-node";
   before[count++] = (char *)line->target;
   before[count++] = (char *)news;
-  /* The shell on the node parses these arguments with take_apart too. */
+  /* Build the arguments in the same form that make uses, so that the shell on the node can parse them with take_apart. */
   char **words = calloc((size_t)(count + line->flag_count + line->shell_count + 4), sizeof *words);
   if (words == NULL) abort();
   int at = 0;
@@ -303,7 +303,7 @@ static void run_away(const struct line *line, const struct recipe *recipe, const
   /* Shared memory, so that the child can report a lost job. */
   struct run_loss *loss = mmap(NULL, sizeof *loss, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   if (loss == MAP_FAILED) abort();
-  /* Remote lines get no stdin: it is unknown which recipe should read it, and mexec would consume more than the line reads. */
+  /* Remote recipes get no stdin, because mexec reads ahead and would take input that is meant for another recipe. */
   const struct run_options options = {.arguments = words, .architecture = architecture, .target = line->target, .command = recipe->command, .loss = loss, .recipe = true, .no_stdin = true};
   for (int tries = 0; tries < TRIES_AWAY; tries++) {
     status = run_and_wait(NULL, &options);
@@ -335,7 +335,7 @@ int mpsh_main(int argc, char **argv) {
   if (has_jobserver(strtoul(inode == NULL ? "0" : inode + 1, NULL, 10))) recipe.place = RECIPE_AT_ONCE;
   const char *answer = ask(name, &recipe, &line, false);
   if (answer[0] == ANSWER_AWAY) {
-    /* run_away removes it from the environment. */
+    /* Copy the socket name, because run_away removes its variable from the environment. */
     name = strdup(name);
     if (name == NULL) abort();
     run_away(&line, &recipe, answer + 1);

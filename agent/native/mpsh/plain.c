@@ -1,5 +1,5 @@
-/* Recognizes the lines that make runs without a shell, by the rules of construct_command_argv_internal for /bin/sh (job.c, make 4.3 and
- * 4.4.1). This affects results, not only speed: for `echo 'a\tb'`, /bin/echo and the shell's builtin print different bytes. */
+/* Recognizes the recipe lines that make runs without a shell (construct_command_argv_internal in job.c, make 4.3 and 4.4.1). mpmake must
+ * do the same to get the same output: for `echo 'a\tb'`, /bin/echo and the shell's builtin print different bytes. */
 #define _GNU_SOURCE
 #include "plain.h"
 
@@ -21,7 +21,7 @@ static bool is_of_the_shell(const char *word) {
 
 static const char *behind_blanks(const char *at) { return at + strspn(at, " \t"); }
 
-/* Copies one unquoted word to `to`. Returns its end, or NULL if it needs a shell. If `assigns` is set, "=" needs a shell too. */
+/* Copies one word to `to` without its quotes. Returns the word's end, or NULL if it needs a shell ("=" does if `assigns` is set). */
 static const char *take_word(const char *at, char **to, bool assigns) {
   for (; *at != '\0' && *at != ' ' && *at != '\t'; at++) {
     if (*at == '\'') {

@@ -21,10 +21,10 @@ static const char *const cheap[] = {
     "eval", "exit", "expr", "export", "false", "fi", "for", "grep", "head", "if", "in", "install", "ln", "ls", "mkdir", "mv", "printf", "pwd", "read",
     "rm", "rmdir", "sed", "set", "sort", "tail", "test", "then", "touch", "tr", "trap", "true", "umask", "uname", "unset", "until", "wc", "while", "{", "}", "!"};
 
-/* Programs that modify an existing file, so a retry could apply the change twice. */
+/* Programs that modify an existing file. They run locally, because retrying a lost remote job could apply the change twice. */
 static const char *const in_place[] = {"ar", "patch", "ranlib", "strip", "truncate", "dd", "git", "ed", "objcopy"};
 
-/* Programs that act on this machine or interact with its user. */
+/* Programs that must run locally, because they act on this machine or interact with its user. */
 static const char *const of_here[] = {"sudo", "su", "mount", "umount", "systemctl", "service", "docker", "podman", "ldconfig", "depmod", "mknod", "chown", "ssh", "gdb", "vi", "less"};
 
 static const char *last_part(const char *path) {
@@ -32,7 +32,7 @@ static const char *last_part(const char *path) {
   return slash == NULL ? path : slash + 1;
 }
 
-/* Ignores a tool's prefix and version suffix: x86_64-linux-gnu-ar and gcc-ar-12 both match "ar". */
+/* Returns true if the program is in the list, ignoring a prefix and a version: x86_64-linux-gnu-ar and gcc-ar-12 both match "ar". */
 static bool is_tool(const char *word, const char *const *list, size_t count) {
   char name[64];
   snprintf(name, sizeof name, "%s", last_part(word));
@@ -52,7 +52,7 @@ static bool is_assignment(const char *word) {
   return c > word && *c == '=';
 }
 
-/* Returns whether the word is a path in a machine-local directory. /usr, /bin and /etc are only read and are assumed equal everywhere. */
+/* Returns true if the word is a path whose contents differ between machines, such as /tmp. /usr, /bin and /etc count as identical. */
 static bool of_one_machine(const char *word, const char *top) {
   static const char *const roots[] = {"/tmp/", "/var/", "/run/", "/dev/", "/proc/", "/sys/", "/root/", "/mnt/", "/media/"};
   const char *path = strchr(word, '/');

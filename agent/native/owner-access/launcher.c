@@ -9,7 +9,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-/* The library is part of this program, so that nodes need no second file. */
+/* Embeds owner-access.so (built from preload.c) in this program, so that nodes need no second file. */
 __asm__(".pushsection .rodata\nowner_library: .incbin \"owner-access.so\"\nowner_library_end:\n.popsection");
 extern const char owner_library[], owner_library_end[];
 

@@ -5,7 +5,7 @@
 #define OWNER_UID "PROVISION_OWNER_UID"
 #define OWNER_GID "PROVISION_OWNER_GID"
 
-/* mexec --owner-access UID GID GROUPS PROGRAM ARGUMENT…; GROUPS is a list with commas. Only root can use it. */
+/* Runs `mexec --owner-access UID GID GROUPS PROGRAM ARGUMENT…`. GROUPS is a comma-separated list. Only root can use it. */
 int owner_access_main(int argc, char **argv);
 
 #endif

@@ -33,7 +33,7 @@ __attribute__((constructor)) static void read_owner(void) {
 static int call(long number, long a, long b, long c, long d) {
   long result = syscall(number, a, b, c, d);
   if (result >= 0 || errno != EACCES || uid == 0) return (int)result;
-  /* The kernel clears this signal when the IDs change. */
+  /* Save the parent-death signal (PR_SET_PDEATHSIG), because the kernel clears it when the file system IDs change. */
   int death_signal = 0;
   syscall(SYS_prctl, PR_GET_PDEATHSIG, &death_signal);
   const long former_gid = syscall(SYS_setfsgid, gid), former_uid = syscall(SYS_setfsuid, uid);
