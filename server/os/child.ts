@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
 import { z } from "zod";
-import { AppError } from "../lib/errors.ts";
+import { AppError, orUndefined } from "../lib/errors.ts";
 import { readJson, replaceFile, rotateLog } from "./files.ts";
 import {
   endGroup,
@@ -33,6 +33,8 @@ export const children = { startAttached, startSurvivor, findSurvivor, forgetSurv
 const maxLogBytes = 8 * 1024 * 1024;
 const keptOutputBytes = 8192;
 const pollMs = 200;
+/** How long the output of a process is read after its exit. */
+const lastOutputMs = 2000;
 
 /** Runs "$@" and terminates it when standard input closes, which it also does when the head is killed. */
 const whileInputIsOpen = 'exec 3<&0; (read -r _ <&3; kill $$) >/dev/null 2>&1 & exec "$@" </dev/null 3<&-';
@@ -64,6 +66,11 @@ async function startAttached(launch: Launch): Promise<Child> {
     });
   }
   running.stdin.on("error", () => undefined); // The exit is reported instead.
+  // Execa also waits for the end of the output, which a hung child of the process can keep open.
+  running.nodeChildProcess.once("exit", () => {
+    for (const stream of [running.stdout, running.stderr])
+      setTimeout(() => stream.destroy(), lastOutputMs).unref();
+  });
   const exited = running.then((result) => exitOf(result, output));
   const process = await identifyStarted(file, running.pid, exited);
   const life = new AbortController();
@@ -95,7 +102,8 @@ async function startSurvivor(launch: Launch, { record, logFile }: Survival, dige
   running.nodeChildProcess.unref();
   const exited = running.then(async (result) => exitOf(result, await newOutput()));
   const process = await identifyStarted(file, running.pid, exited);
-  write({ digest, command: { file, args }, process });
+  // The process runs, so it must be supervised even if the disk is full now. The next head can find it by its command.
+  orUndefined(() => write({ digest, command: { file, args }, process }));
   return { process, exited, end: (patienceMs) => endGroup(process, patienceMs) };
 }
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { type Child, children, readRecord } from "../../../server/os/child.ts";
-import { identify, isRunning } from "../../../server/os/processes.ts";
+import { identify, isRunning, signalProcess } from "../../../server/os/processes.ts";
 import type { Launch } from "../../../server/os/program.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
 import { until } from "../../support/until.ts";
@@ -118,4 +118,24 @@ test("an attached process is stopped by the end of its input, with SIGTERM unles
   });
   await reading.end(patienceMs);
   assert.deepEqual(await reading.exited, { status: "exit status 0", output: "hello\n" });
+});
+
+test("a process is supervised and found even if its PID cannot be recorded", async (t) => {
+  const { survivor, find, survival } = scene(t);
+  const directory = dirname(survival.record);
+  const starting = survivor("sleep 5; exit");
+  // The first record has been written by now. The second write fails, as it can on a full disk.
+  renameSync(directory, `${directory}.away`);
+  const child = await starting;
+  renameSync(`${directory}.away`, directory);
+  assert.equal(readRecord(survival.record)?.process, undefined);
+  assert.deepEqual(find()?.child.process, child.process);
+});
+
+test("the exit of an attached process is noticed although its own child keeps the output open", async (t) => {
+  const child = await scene(t).attached("sleep 20 & echo $!; exit 3", { exitsAtEndOfInput: true });
+  const { status, output } = await child.exited;
+  const grandchild = identify(Number(output)) ?? assert.fail("the exit was noticed only after the child's");
+  signalProcess(grandchild, "SIGKILL");
+  assert.equal(status, "exit status 3");
 });
