@@ -129,11 +129,15 @@ export class Supervisor<Configuration = void> {
     this.#hasInherited = true;
     this.#child = found.child;
     this.#set({ state: "starting", pid });
-    const reason =
+    const exit = new AbortController();
+    void found.child.exited.then(() => exit.abort());
+    const over = AbortSignal.any([signal, exit.signal]);
+    const failure =
       found.digest === wanted.digest || reload !== undefined
-        ? await this.#repeat(checkHealth, this.#limits.hangMs, () => adoptionIntervalMs, signal)
+        ? await this.#repeat(checkHealth, this.#limits.hangMs, () => adoptionIntervalMs, over)
         : "its configuration has changed";
     if (signal.aborted) return;
+    const reason = exit.signal.aborted ? "it has exited" : failure;
     if (reason !== undefined) return this.#log.warn({ pid, reason }, `cannot adopt ${name}; restarting it`);
     this.#log.info({ pid }, `adopted ${name} from a previous head process`);
     this.#set({ state: "running" });

@@ -373,6 +373,17 @@ describe("a process of a previous head", () => {
     assert.deepEqual(bench.events, ["end 7", "start 100"]);
   });
 
+  it("is replaced at once if it exits during the adoption", async () => {
+    const bench = new Bench({ limits: { hangMs: 60_000 } });
+    const old = bench.inherit("new");
+    bench.sickness = "no response";
+    void bench.supervisor.apply("new");
+    await bench.advance(1000);
+    old.exit("unknown");
+    await bench.advance(0);
+    assert.deepEqual(bench.events, ["end 7", "start 100"]);
+  });
+
   it("is left running by leave, even in the middle of the adoption", async () => {
     for (const sickness of [undefined, "no response"]) {
       const bench = new Bench();
