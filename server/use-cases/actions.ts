@@ -157,9 +157,10 @@ export class ActionUseCases {
     for (const node of nodes) series.nodes.set(node.name, node);
     const report = nodesReport(verb, [...series.nodes.values()], namesInSeries);
     if (report === undefined) return;
-    if (series.sequence === undefined)
-      await (series.sequence = history.addAction({ ...author, ...report, atMs }));
-    else await history.updateAction(await series.sequence, report);
+    if (series.sequence !== undefined) return await history.updateAction(await series.sequence, report);
+    series.sequence = history.addAction({ ...author, ...report, atMs });
+    // If the entry cannot be written, the next request of the series tries again.
+    await series.sequence.catch(() => delete series.sequence);
   }
 }
 

@@ -188,6 +188,18 @@ test("a power request for each of 2,000 nodes makes one short entry, although an
   assert.deepEqual(await summariesOf(core), ["power on n[1-500] and 1500 more", "power on gpu1"]);
 });
 
+test("power works while the history cannot be written, and its entry is made once it can", async (t) => {
+  const { core } = await serveHead(t);
+  const change = async ({ range }: { range: string }) => ({ nodes: [{ name: range, changed: true }] });
+  const actions = new ActionUseCases({ history: core.history, power: { change } } as never);
+  t.mock.method(core.history, "addAction", () => Promise.reject(new Error("disk is full")), { times: 1 });
+  for (const name of ["n1", "n2"]) {
+    const { nodes } = await actions.changePower({ range: name, action: "off" }, anna);
+    assert.deepEqual(nodes, [{ name, changed: true }]);
+  }
+  assert.deepEqual(await summariesOf(core), ["power off n[1-2]"]);
+});
+
 test("the history keeps the newest 10,000 actions, and shortens long texts", async (t) => {
   const { core } = await serveHead(t);
   const rows = Array.from({ length: 10_000 }, (_, index) => [index + 1]);
