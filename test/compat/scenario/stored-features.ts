@@ -71,7 +71,7 @@ export const storedFeatures: Step[] = [
 ];
 
 /** While the account source is damaged, nodes get the accounts that the release cached. An earlier start would rewrite the cache. */
-export const storedAccounts: Step[] = [write({ [`${etc}/passwd`]: "" }), start(), boot(6)];
+export const storedAccounts: Step[] = [write({ [`${etc}/passwd`]: "" }), start(), boot(3)];
 
 /** Restores the backup on a head that has lost its configuration, its templates and its database. */
 export const storedBackup: Step[] = [
