@@ -42,7 +42,8 @@ export function ownFileFaults(
   const own = ownView(settings, view);
   return Object.entries(settings.files ?? {}).flatMap(([path, file]) => {
     try {
-      bytesOf(file, own, templates);
+      // Only the administrator who makes a change reads these errors, so they keep their details.
+      bytesOf({ ...file, secret: false }, own, templates);
       return [];
     } catch (error) {
       if (!(error instanceof AppError)) throw error;
@@ -71,10 +72,31 @@ export function ownView(
   };
 }
 
-function bytesOf({ template, content }: NodeFile, view: OwnView, templates: Templates | undefined): Buffer {
+function bytesOf(
+  { template, content, secret }: NodeFile,
+  view: OwnView,
+  templates: Templates | undefined,
+): Buffer {
   if (template === undefined) return sharedBytes(content ?? "");
-  if (templates !== undefined) return Buffer.from(templates.render(template, view));
+  if (templates !== undefined) return Buffer.from(renderOwnTemplate(templates, { template, secret }, view));
   throw noTemplateDirectory(template);
+}
+
+/** Renders a file's template. For a secret file, errors give only the line, because a name between braces may be part of the secret. */
+export function renderOwnTemplate(
+  templates: Templates,
+  { template, secret }: { template: string; secret: boolean | undefined },
+  view: OwnView,
+): string {
+  try {
+    return templates.render(template, view);
+  } catch (error) {
+    if (secret !== true || !(error instanceof AppError) || error.faults.length === 0) throw error;
+    const message = "the template has an error; the details are not shown for a secret file";
+    throw new AppError(error.code, error.message, {
+      faults: error.faults.map((fault) => ({ ...fault, message })),
+    });
+  }
 }
 
 export function noTemplateDirectory(template: string): AppError {

@@ -19,7 +19,12 @@ import { ClusterFiles } from "../nodeconfig/cluster-files.ts";
 import { contributedFiles, type FileSource, type RenderedFiles } from "../nodeconfig/file-sources.ts";
 import { nativeProgram } from "../nodeconfig/native-program.ts";
 import type { OverlayFile } from "../nodeconfig/overlay-file.ts";
-import { noTemplateDirectory, ownFileFaults, ownView } from "../nodeconfig/custom-files.ts";
+import {
+  noTemplateDirectory,
+  ownFileFaults,
+  ownView,
+  renderOwnTemplate,
+} from "../nodeconfig/custom-files.ts";
 import { commonTemplates, overlayFiles } from "../nodeconfig/overlay.ts";
 import { storageConfig } from "../nodeconfig/storage.ts";
 import { listedNodes, nodeView, type NodeView, type OverlayInput } from "../nodeconfig/view.ts";
@@ -301,8 +306,10 @@ function renderOwnTemplates(
   view: NodeView,
   templates: Templates | undefined,
 ): void {
-  for (const { template } of Object.values(settings.files ?? {}))
-    if (template !== undefined) templates?.render(template, ownView(settings, view));
+  for (const { template, secret } of Object.values(settings.files ?? {})) {
+    if (template !== undefined && templates !== undefined)
+      renderOwnTemplate(templates, { template, secret }, ownView(settings, view));
+  }
 }
 
 function errorMessages({ message, faults }: AppError): string[] {

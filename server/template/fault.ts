@@ -16,10 +16,9 @@ export function templateFault(error: unknown, place: string): AppError {
 }
 
 function readMessage(text: string): { line?: number; message: string } {
-  const parse = /^Parse error on line (\d+):\n(?<source>[^\n]*)/.exec(text);
-  if (parse) {
-    return { line: Number(parse[1]), message: `Handlebars syntax error near: ${parse.groups?.["source"]}` };
-  }
+  // The rest of these messages quotes the template, which viewers must not read.
+  const syntax = /^(?:Parse|Lexical) error on line (\d+)/.exec(text);
+  if (syntax) return { line: Number(syntax[1]), message: "Handlebars syntax error" };
   const located = /^(?<what>.*) - (?<line>\d+):\d+$/s.exec(text);
   const what = located?.groups?.["what"] ?? text;
   const missing = /^"(?<name>.*)" not defined in /s.exec(what);

@@ -85,3 +85,23 @@ test("a template sees nothing that is secret, and none comes from outside its di
     /no template directory is configured/,
   );
 });
+
+test("an error in the template of a secret file gives the line and none of its text", (t) => {
+  const directory = temporaryDirectory(t);
+  for (const [index, text] of [
+    "hunter2 {{node.name}",
+    "a{{hunter2}}",
+    "{{hunter2 x}}",
+    "{{#hunter2}}{{/if}}",
+  ].entries()) {
+    writeFileSync(join(directory, `db${index}.hbs`), `\npassword=${text}`);
+    const files = { "/etc/db": { template: `db${index}`, secret: true } };
+    assert.throws(
+      () => ownFiles({ files }, view, createTemplates(directory, "mine")),
+      ({ message, faults }: AppError) =>
+        faults.map(errorLocation)[0] === `mine/db${index}.hbs:2` &&
+        !JSON.stringify([message, faults]).includes("hunter"),
+      text,
+    );
+  }
+});

@@ -69,7 +69,8 @@ describe("template engine", () => {
   });
 
   it("names file and line of a text that is no template", () => {
-    assert.equal(faultOf("a\n\n{{{\n"), ":3 Handlebars syntax error near: a{{{");
+    assert.equal(faultOf("a\n\n{{{\n"), ":3 Handlebars syntax error");
+    assert.equal(faultOf("\nhunter2 {{!-- x"), ":2 Handlebars syntax error");
     assert.match(faultOf("\n{{#if x}}{{/each}}", { x: 1 }), /^:2 if doesn't match each$/);
     assert.equal(faultOf("\n{{upper x}}", { x: 1 }), ':2 unknown helper "upper"');
     assert.match(faultOf("\n{{> other}}"), /^:2 partials .* are not supported/);
