@@ -112,9 +112,10 @@ export const settingDescriptions: Readonly<Record<string, string>> = {
     "systemd units to start or to keep from starting, by full name, such as `services.ssh.service=off`.",
 
   bmc: "The machine's management controller; see [Power and console](power.md).",
-  "bmc.driver": "How the head switches the power. `wol` is Wake-on-LAN. Default: `ipmi`.",
+  "bmc.driver":
+    "How the head switches the power. `wol` is Wake-on-LAN. Default: `ipmi`, or `redfish` if the address is a URL.",
   "bmc.address":
-    "The BMC's address or host name. `{name}` is the node's name, and `{ip3}` and `{ip4}` are the third and fourth number of its address.",
+    "The BMC's address or host name, with an optional port, or the `https://` URL of a Redfish BMC. `{name}` is the node's name, and `{ip3}` and `{ip4}` are the third and fourth number of its address.",
   "bmc.port": "The port. Default: 623 for IPMI, 443 for Redfish, 9 for Wake-on-LAN.",
   "bmc.mac":
     "The BMC's MAC address, for a node only. With an IPv4 `address`, DHCP gives the BMC that address.",
@@ -122,6 +123,10 @@ export const settingDescriptions: Readonly<Record<string, string>> = {
   "bmc.password": "The password, which is never shown. On the command line, give it as `@FILE`.",
   "bmc.system": "For Redfish, the ID of the system if the BMC manages several. For a command, any text.",
   "bmc.cipher": "The IPMI cipher suite. By default, 17 is tried and then 3.",
+  "bmc.privilege":
+    "The IPMI privilege level. `operator` can switch the power, and `user` can only read it. Default: `administrator`.",
+  "bmc.kgKey":
+    "The IPMI BMC key (Kg): up to 20 characters, or `0x` and hexadecimal digits. It is never shown. On the command line, give it as `@FILE`.",
   "bmc.command": "The name of a program in the directory `power` beside the configuration file.",
   "bmc.firmware":
     "The firmware type for a one-time network boot. Default: that of the last boot, otherwise `uefi`.",

@@ -27,6 +27,8 @@ type Access = {
   localOnly?: true;
   /** Exempts the route from the log and the rate limit. For the traffic of a session, such as the keys typed into a console. */
   interactive?: true;
+  /** Keeps the connection open for as long as the handler runs. For a request that may rightly take many minutes. */
+  slow?: true;
 };
 
 type Definition<Request, Response, Result> = Access & {

@@ -1,4 +1,5 @@
 import express, { type Express, type Request, type RequestHandler, type Response, Router } from "express";
+import { withoutIdleLimit } from "../http/idle-limit.ts";
 import { errorHandler, problemHandler } from "../http/problem.ts";
 import { AppError } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
@@ -102,7 +103,8 @@ async function handle(
   switch (route.kind) {
     case "json": {
       const pause = pacer();
-      const value = await route.handler(fields, context);
+      const run = () => route.handler(fields, context);
+      const value = await (route.slow === true ? withoutIdleLimit(response, run) : run());
       await pause();
       return sendJson(response, value);
     }

@@ -294,6 +294,7 @@ async function compose(config: Config, database: Database, log: Log, searchPath:
     running: () => running,
     setRunning: (value) => void (running = value),
     close: async () => {
+      await useCases.power.stop();
       await tracker.flush();
       await credentials.stop();
       await addresses.stop();
@@ -301,7 +302,8 @@ async function compose(config: Config, database: Database, log: Log, searchPath:
       await database.close();
     },
   };
-  return Object.assign(core, { useCases: createUseCases(core) });
+  const useCases: UseCases = createUseCases(core);
+  return Object.assign(core, { useCases });
 }
 
 /** Loads stored state in order. An unexpected error means that the database is damaged. */

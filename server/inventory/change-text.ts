@@ -2,7 +2,7 @@ import { optionText } from "../dhcp/option-text.ts";
 import { clientIdText, relayPortText } from "../model/machine-identity.ts";
 import type { Group } from "../model/node.ts";
 import type { PlannedChange } from "../model/responses/changes.ts";
-import { hiddenText } from "../model/settings/hidden.ts";
+import { bmcSecrets, hiddenText } from "../model/settings/hidden.ts";
 import { type OwnSetting, ownSettings } from "../model/settings/own.ts";
 import { parsePath, shapeAt } from "../model/settings/path.ts";
 import { settingText } from "../model/settings/text.ts";
@@ -99,7 +99,7 @@ function settingTexts(settings: Settings | undefined): string[] {
 function valueText({ path, value }: OwnSetting): string {
   if (value === null) return "null";
   if (path[0] === "files" && path[2] === "content") return "(text)";
-  if (path[0] === "bmc" && path[1] === "password") return hiddenText;
+  if (path[0] === "bmc" && bmcSecrets.some((field) => field === path[1])) return hiddenText;
   const shape = shapeAt(path);
   return (shape === undefined ? JSON.stringify(value) : settingText(value, shape)) || "none";
 }

@@ -77,8 +77,10 @@ export const limits = {
   workbookCells: 10_000_000,
   /** Nodes in one power request to the API. The command line sends one request per node. */
   powerNodes: 1024,
-  /** BMCs that the head talks to at once. */
+  /** BMCs that the head switches at once. It reads the state of as many more. */
   powerConnections: 64,
+  /** The time between the starts for two nodes in a power request. */
+  staggerSeconds: 10_000,
   /** Serial consoles that are connected at once. */
   consoles: 256,
   consoleLogBytes: mebibyte,

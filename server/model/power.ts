@@ -4,6 +4,9 @@ import type { Bmc } from "./settings/bmc.ts";
 export const powerStates = ["on", "off", "unknown"] as const;
 export type PowerState = (typeof powerStates)[number];
 
+/** A power state as a BMC reports it. Responses show the three additional ones as `on`. */
+export type PowerReading = PowerState | "powering-on" | "powering-off" | "paused";
+
 export const powerChanges = ["on", "off", "cycle"] as const;
 export type PowerChange = (typeof powerChanges)[number];
 
@@ -11,20 +14,26 @@ export type PowerChange = (typeof powerChanges)[number];
 export type PowerTarget = {
   node: ClusterNode;
   bmc: Bmc;
-  isUefi: boolean;
+  /** The firmware type of the machine, or undefined if it is neither set nor has been seen. */
+  firmware: Bmc["firmware"];
   /** Accepts a Redfish certificate that differs from the remembered one. */
   acceptCertificate: boolean;
   /** Aborted on timeout. The driver must then stop the programs and requests that it started. */
   signal: AbortSignal;
 };
 
-/** One session with a BMC. Its methods throw AppError, and are called one at a time. */
+/**
+ * One session with a BMC. Its methods are called one at a time, and may be repeated. They throw the errors of
+ * `server/power/failures.ts`, whose kind decides whether a request is repeated.
+ */
 export type PowerControl = {
-  state: () => Promise<PowerState>;
-  /** Asks the BMC to switch the power on or off. The power may change only after the promise has resolved. */
+  state: () => Promise<PowerReading>;
+  /** Requests a state. It may take effect later. */
   set: (state: "on" | "off") => Promise<void>;
-  /** Absent if the driver cannot choose the boot device. */
+  /** Sets the device of the next boot, and reads it back. Absent if the driver cannot choose the boot device. */
   bootFromNetwork?: () => Promise<void>;
+  /** Returns whether the BMC still has what `bootFromNetwork` has set. Absent if the driver cannot read that. */
+  willBootFromNetwork?: () => Promise<boolean>;
   close?: () => Promise<void>;
 };
 
@@ -44,6 +53,8 @@ export type ConsoleOptions = {
 
 export type PowerDriver = {
   control: (target: PowerTarget) => PowerControl;
+  /** What to check if the BMC does not respond at all. */
+  silenceHint?: string;
   /** Absent if the driver has no console. `target.signal` limits only the time to connect. */
   console?: (target: PowerTarget, options: ConsoleOptions) => Promise<ConsoleLink>;
 };

@@ -45,6 +45,10 @@ export const powerRequestSchema = z.strictObject({
   range: z.string().min(1).describe("The nodes, as a range such as `n[001-004],@gpu`."),
   action: z.enum(powerChanges),
   networkBoot: flag.describe("Make the next boot, and only that one, a network boot."),
+  staggerSeconds: z
+    .number()
+    .exactOptional()
+    .describe("The least time between the starts for two nodes. It also holds across requests."),
   dryRun,
 });
 export type PowerRequest = z.output<typeof powerRequestSchema>;

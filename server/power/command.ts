@@ -1,14 +1,14 @@
 import { join } from "node:path";
-import { AppError } from "../lib/errors.ts";
 import type { PowerDriver, PowerTarget } from "../model/power.ts";
-import { consoleProgram, type Program, runProgram } from "./program.ts";
+import { noResponse, quoted, refused } from "./failures.ts";
+import { consoleProgram, lastLine, type Program, runProgram } from "./program.ts";
 import { required } from "./required-setting.ts";
 
 /**
  * Runs a site's own program, such as one for a switched PDU. Only programs in `directory` can be named, so that the right
- * to change settings is not the right to run any command on the head.
+ * to change settings is not the right to run any command on the head. A `status` that hangs fails after `statusMs`.
  */
-export function commandDriver(directory: string): PowerDriver {
+export function commandDriver(directory: string, statusMs: number): PowerDriver {
   const program = (target: PowerTarget, action: string): Program => {
     const { address = "", port = "", user = "", password = "", system = "" } = target.bmc;
     return {
@@ -23,21 +23,27 @@ export function commandDriver(directory: string): PowerDriver {
       },
     };
   };
-  const run = async (target: PowerTarget, action: string): Promise<string> => {
-    const { ok, output, error } = await runProgram(program(target, action), target.signal);
-    if (!ok) throw new AppError("unavailable", `${target.bmc.command} ${action} failed: ${error}`);
-    return output.trim().toLowerCase();
+  const run = async (target: PowerTarget, action: string, signal = target.signal): Promise<string> => {
+    const { ok, output, errors } = await runProgram(program(target, action), signal);
+    if (ok) return output.trim().toLowerCase();
+    const message = `${target.bmc.command} ${action} failed: ${quoted(lastLine(errors), target.bmc)}`;
+    throw action === "status" ? noResponse(message) : refused(message);
   };
   return {
     control: (target) => ({
       state: async () => {
-        const state = await run(target, "status");
+        const timeout = AbortSignal.timeout(statusMs);
+        const state = await run(target, "status", AbortSignal.any([target.signal, timeout])).catch(
+          (error: unknown) => {
+            throw timeout.aborted ? noResponse(`${target.bmc.command} status did not finish`) : error;
+          },
+        );
         if (state === "on" || state === "off" || state === "unknown") return state;
-        throw new AppError("unavailable", `${target.bmc.command} status must print on, off or unknown`);
+        throw noResponse(`${target.bmc.command} status must print on, off or unknown`);
       },
       set: async (state) => void (await run(target, state)),
       bootFromNetwork: async () => void (await run(target, "network-boot")),
     }),
-    console: async (target, { onData }) => consoleProgram(program(target, "console"), onData),
+    console: async (target, { onData }) => consoleProgram(program(target, "console"), target.bmc, onData),
   };
 }

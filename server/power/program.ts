@@ -1,12 +1,14 @@
 import { execa } from "execa";
 import { AppError } from "../lib/errors.ts";
-import { clipped } from "../lib/limits.ts";
 import type { ConsoleLink } from "../model/power.ts";
+import type { Bmc } from "../model/settings/bmc.ts";
+import { quoted } from "./failures.ts";
 
 /** A command line. Passwords go in `env`, because every user of the head can read the arguments of a process. */
 export type Program = { file: string; args: readonly string[]; env: Readonly<Record<string, string>> };
 
-export type ProgramResult = { ok: boolean; output: string; error: string };
+/** `errors` is all of standard error, or the exit status if that is empty. It may contain secrets. */
+export type ProgramResult = { ok: boolean; output: string; errors: string };
 
 const maxOutputBytes = 64 * 1024;
 
@@ -27,12 +29,16 @@ export async function runProgram({ file, args, env }: Program, signal: AbortSign
   signal.throwIfAborted();
   if (child.pid === undefined)
     throw new AppError("environment", `cannot start ${file}: ${result.code ?? "unknown error"}`);
-  const error = lastLine(result.stderr) || `exit status ${result.exitCode ?? result.signal}`;
-  return { ok: !result.failed, output: result.stdout, error };
+  const errors = result.stderr.trim() || `exit status ${result.exitCode ?? result.signal}`;
+  return { ok: !result.failed, output: result.stdout, errors };
 }
 
-/** Starts a program whose standard input and output are a serial console. */
-export function consoleProgram({ file, args, env }: Program, onData: (bytes: Buffer) => void): ConsoleLink {
+/** Starts a program whose standard input and output are a serial console. Its errors are shown without the secrets of `bmc`. */
+export function consoleProgram(
+  { file, args, env }: Program,
+  bmc: Bmc,
+  onData: (bytes: Buffer) => void,
+): ConsoleLink {
   const child = execa(file, args, { env, reject: false, buffer: false, detached: true });
   let errors = "";
   child.stdout.on("data", onData);
@@ -41,7 +47,7 @@ export function consoleProgram({ file, args, env }: Program, onData: (bytes: Buf
   const ended = child.then(({ code }) =>
     child.pid === undefined
       ? `cannot start ${file}: ${code}`
-      : lastLine(errors) || "the connection was closed",
+      : quoted(lastLine(errors), bmc) || "the connection was closed",
   );
   return {
     ended,
@@ -56,8 +62,8 @@ export function consoleProgram({ file, args, env }: Program, onData: (bytes: Buf
   };
 }
 
-function lastLine(text: string): string {
-  return clipped(text.trim().split("\n").at(-1)?.trim() ?? "", 300);
+export function lastLine(text: string): string {
+  return text.trim().split("\n").at(-1)?.trim() ?? "";
 }
 
 function killGroup(pid: number | undefined): void {

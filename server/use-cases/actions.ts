@@ -74,8 +74,12 @@ export class ActionUseCases {
   }
 
   /** The CLI sends one request for each node, so consecutive requests of a user for the same action share one entry. */
-  async changePower(request: requests.PowerRequest, author: Author): Promise<PowerResponse> {
-    const response = await this.#deps.power.change(request, author.user);
+  async changePower(
+    request: requests.PowerRequest,
+    author: Author,
+    signal?: AbortSignal,
+  ): Promise<PowerResponse> {
+    const response = await this.#deps.power.change(request, author.user, signal);
     const nodes = response.nodes.filter(({ changed, error }) => changed || error !== undefined);
     if (request.dryRun !== true && nodes.length > 0)
       await this.#addToSeries(`power ${request.action}`, nodes, author).catch(keepResult);

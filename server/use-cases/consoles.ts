@@ -3,11 +3,14 @@ import { AppError, messageOf } from "../lib/errors.ts";
 import { exceedsLimit, limits } from "../lib/limits.ts";
 import { reconcile } from "../lib/reconcile.ts";
 import type { ClusterNode } from "../model/node.ts";
+import type { ConsoleLink, ConsoleOptions } from "../model/power.ts";
 import type { ConsoleOutput } from "../model/responses/power.ts";
 import { appendConsoleLog, readConsoleLog } from "../power/console-log.ts";
 import { ConsoleSession } from "../power/console-session.ts";
+import { noResponse } from "../power/failures.ts";
+import { TimeLimit } from "../power/timing.ts";
 import type { UseCaseDeps } from "./deps.ts";
-import { type PowerTargets, withoutPassword } from "./power-targets.ts";
+import type { PowerTargets } from "./power-targets.ts";
 
 const connectLimitMs = 20_000;
 const readWaitMs = 10_000;
@@ -109,16 +112,24 @@ export class ConsoleUseCases {
         // A full disk must not take away the console that is needed to repair a node.
       }
     };
-    const opened = this.#targets.withDriver(node, { limitMs: connectLimitMs }, async (driver, target) => {
-      if (driver.console === undefined)
-        throw new AppError("invalid", `the driver of ${node.name} has no console`);
-      const link = await driver.console(target, { onData, force });
-      session.attach({ ...link, ended: link.ended.then((reason) => withoutPassword(reason, target.bmc)) });
-    });
+    const opened = this.#link(node, { onData, force }).then((link) => session.attach(link));
     void opened.catch((error: unknown) => session.close(messageOf(error)));
     const connection = { session, opened, startedAtMs: performance.now(), bmc: this.#bmcKey(node) };
     this.#connections.set(node.id, connection);
     return connection;
+  }
+
+  async #link(node: ClusterNode, options: ConsoleOptions): Promise<ConsoleLink> {
+    using limit = new TimeLimit(connectLimitMs);
+    const { driver, target } = await this.#targets.open(node, {
+      signal: limit.signal,
+      acceptCertificate: false,
+    });
+    if (driver.console === undefined)
+      throw new AppError("invalid", `the driver of ${node.name} has no console`);
+    return await driver.console(target, options).catch((error: unknown) => {
+      throw limit.signal.aborted ? noResponse(limit.message(), driver.silenceHint) : error;
+    });
   }
 
   async #close(id: number, reason: string): Promise<void> {

@@ -1,8 +1,10 @@
-import { AppError, messageOf } from "../lib/errors.ts";
+import { AppError } from "../lib/errors.ts";
 import { namesText } from "../model/names-text.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { PowerDriver, PowerTarget } from "../model/power.ts";
 import { type Bmc, bmcOf } from "../model/settings/bmc.ts";
+import { parseBmcAddress, systemId } from "../model/settings/bmc-address.ts";
+import { powerTiming } from "../power/timing.ts";
 import type { UseCaseDeps } from "./deps.ts";
 
 export type PowerDeps = Pick<UseCaseDeps, "config" | "directory" | "tracker" | "labDriver">;
@@ -23,38 +25,33 @@ export class PowerTargets {
 
   /** Returns undefined if the node has no BMC. */
   driverName(node: ClusterNode): string | undefined {
-    const { driver, address } = this.bmcOf(node);
-    if (driver !== undefined) return driver;
-    if (address !== undefined) return "ipmi";
-    return this.#deps.labDriver === undefined ? undefined : "lab";
+    return this.bmcOf(node).driver ?? (this.#deps.labDriver === undefined ? undefined : "lab");
   }
 
-  /**
-   * Calls `use` with the node's driver, and aborts the target's signal after `limitMs`.
-   * @throws AppError, whose text never contains the password
-   */
-  async withDriver<T>(
+  /** Returns a text that is the same for all nodes behind one BMC or PDU. */
+  bmcKey(node: ClusterNode): string {
+    const { address, port } = this.bmcOf(node);
+    if (address === undefined) return `node ${node.id}`;
+    const place = parseBmcAddress(address);
+    return `${place?.host} ${place?.port ?? port}`;
+  }
+
+  /** Returns the node's driver and its target. @throws AppError if the node has no BMC, or shares it with another */
+  async open(
     node: ClusterNode,
-    { limitMs, acceptCertificate = false }: { limitMs: number; acceptCertificate?: boolean },
-    use: (driver: PowerDriver, target: PowerTarget) => Promise<T>,
-  ): Promise<T> {
+    options: Pick<PowerTarget, "signal" | "acceptCertificate">,
+  ): Promise<{ driver: PowerDriver; target: PowerTarget }> {
     const bmc = this.bmcOf(node);
     const driver = await this.#driverOf(node);
-    const signal = AbortSignal.timeout(limitMs);
-    try {
-      return await use(driver, { node, bmc, isUefi: this.#isUefi(node, bmc), acceptCertificate, signal });
-    } catch (error) {
-      if (signal.aborted)
-        throw new AppError("unavailable", `the BMC did not finish within ${limitMs / 1000} s`);
-      const { code = "unavailable", hint } = error instanceof AppError ? error : {};
-      throw new AppError(code, withoutPassword(messageOf(error), bmc), hint === undefined ? {} : { hint });
-    }
+    return { driver, target: { node, bmc, firmware: bmc.firmware ?? this.#seenFirmware(node), ...options } };
   }
 
   async #driverOf(node: ClusterNode): Promise<PowerDriver> {
     const { config, labDriver } = this.#deps;
     const name = this.driverName(node) ?? "";
-    this.#drivers ??= import("../power/drivers.ts").then((module) => module.createPowerDrivers(config));
+    this.#drivers ??= import("../power/drivers.ts").then((module) =>
+      module.createPowerDrivers(config, powerTiming),
+    );
     const driver = name === "lab" ? await labDriver?.() : (await this.#drivers)[name];
     if (driver === undefined) {
       throw new AppError("invalid", "no BMC is set", {
@@ -74,25 +71,28 @@ export class PowerTargets {
   #sharingWith(node: ClusterNode): ClusterNode[] {
     const { directory } = this.#deps;
     const keyOf = (each: ClusterNode): string | undefined => {
-      const { driver = "ipmi", address, port, system } = this.bmcOf(each);
-      if (address === undefined || (driver !== "ipmi" && driver !== "redfish")) return undefined;
-      return [address.toLowerCase(), port, driver === "redfish" ? system : ""].join(" ");
+      const { driver } = this.bmcOf(each);
+      return driver === "ipmi" || driver === "redfish" ? this.bmcKey(each) : undefined;
+    };
+    const systemOf = (each: ClusterNode): string | undefined => {
+      const { driver, system } = this.bmcOf(each);
+      return driver === "redfish" && system !== undefined ? systemId(system).toLowerCase() : undefined;
     };
     const key = keyOf(node);
     if (key === undefined) return [];
     const revision = directory.revision();
     if (this.#sharing?.revision !== revision)
       this.#sharing = { revision, nodes: Map.groupBy(directory.nodes(), keyOf) };
-    return (this.#sharing.nodes.get(key) ?? []).filter(({ id }) => id !== node.id);
+    const system = systemOf(node);
+    // A node that names no system gets the BMC's only one, which another node may name.
+    return (this.#sharing.nodes.get(key) ?? []).filter(
+      (other) => other.id !== node.id && (system === undefined || (systemOf(other) ?? system) === system),
+    );
   }
 
-  #isUefi(node: ClusterNode, { firmware }: Bmc): boolean {
-    const seen = node.macs.map((mac) => this.#deps.tracker.firmwareOf(node, mac));
-    return firmware === undefined ? !seen.includes("bios") : firmware === "uefi";
+  #seenFirmware(node: ClusterNode): Bmc["firmware"] {
+    const seen = node.macs.flatMap((mac) => this.#deps.tracker.firmwareOf(node, mac) ?? []);
+    if (seen.includes("bios")) return "bios";
+    return seen.some((name) => name.startsWith("uefi")) ? "uefi" : undefined;
   }
-}
-
-/** A BMC or a site's program may repeat the password in an error. */
-export function withoutPassword(text: string, { password }: Bmc): string {
-  return password === undefined ? text : text.replaceAll(password, "(secret)");
 }

@@ -1,18 +1,15 @@
-import pLimit from "p-limit";
-import { AppError, messageOf } from "../lib/errors.ts";
+import { AppError } from "../lib/errors.ts";
 import { exceedsLimit, limits } from "../lib/limits.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { nodesOfRange } from "../model/node-lookup.ts";
-import type { PowerControl } from "../model/power.ts";
 import type { PowerRequest } from "../model/requests.ts";
-import type { PowerResponse, PowerResult } from "../model/responses/power.ts";
 import type { WhyResponse } from "../model/responses/boots.ts";
-import { switchPower } from "../power/switching.ts";
+import type { PowerResponse, PowerResult } from "../model/responses/power.ts";
+import { BmcQueue, type Turn } from "../power/bmc-queue.ts";
+import { errorFields, type PowerOutcome, PowerSwitch } from "../power/switching.ts";
+import { powerTiming, TimeLimit } from "../power/timing.ts";
 import type { PowerDeps, PowerTargets } from "./power-targets.ts";
 import { narrowedByPower } from "../tracker/silent-node.ts";
-
-const statusLimitMs = 20_000;
-const changeLimitMs = 90_000;
 
 /** `why` waits this long for a BMC, and reuses its answer for as long. */
 const diagnosisMs = 5000;
@@ -20,16 +17,19 @@ const diagnosisMs = 5000;
 /** Returns the power state of a node, or undefined if it is not known yet. */
 export type PowerLookup = (node: ClusterNode) => Promise<PowerResult | undefined>;
 
-type Outcome = Pick<PowerResult, "state" | "changed">;
-type Limits = Parameters<PowerTargets["withDriver"]>[1];
+type StatusOptions = {
+  acceptCertificate?: boolean;
+  /** Aborted when the caller has gone. */
+  signal?: AbortSignal | undefined;
+};
+
+type Talk = StatusOptions & Pick<Turn, "kind" | "staggerMs"> & { onSwitched?: (state: "on" | "off") => void };
 
 /** Reads and switches the power of nodes. A BMC that fails or hangs affects only the result of its own node. */
 export class PowerUseCases {
   readonly #deps: PowerDeps;
   readonly #targets: PowerTargets;
-  readonly #limit = pLimit(limits.powerConnections);
-  /** The latest request to each BMC. Many cannot handle two at once. */
-  readonly #queues = new Map<string, Promise<unknown>>();
+  readonly #queue = new BmcQueue(limits.powerConnections);
   readonly #recent = new Map<number, Promise<PowerResult>>();
 
   constructor(deps: PowerDeps, targets: PowerTargets) {
@@ -42,24 +42,51 @@ export class PowerUseCases {
     return this.#targets.driverName(node);
   }
 
-  async status(range: string, acceptCertificate: boolean = false): Promise<PowerResponse> {
+  async status(range: string, options: StatusOptions = {}): Promise<PowerResponse> {
     const nodes = this.#select(range);
-    return { nodes: await Promise.all(nodes.map((node) => this.#status(node, acceptCertificate))) };
+    return { nodes: await Promise.all(nodes.map((node) => this.#status(node, options))) };
   }
 
-  /** `by` is recorded in the events of each node that is switched. */
-  async change(request: PowerRequest, by: string): Promise<PowerResponse> {
+  /**
+   * `by` is recorded in the events of each node that is switched. After `signal` aborts, no further node is switched, but a
+   * cycle that has cut the power restores it.
+   */
+  async change(request: PowerRequest, by: string, signal?: AbortSignal): Promise<PowerResponse> {
     if (request.action === "off" && request.networkBoot === true) {
       throw new AppError("invalid", "a network boot cannot be combined with powering off", {
         faults: [{ path: ["networkBoot"], message: "only for the actions on and cycle" }],
       });
     }
+    const { dryRun = false, staggerSeconds = 0 } = request;
+    if (!(staggerSeconds >= 0 && staggerSeconds <= limits.staggerSeconds)) {
+      throw new AppError("invalid", "the time between two nodes is not valid", {
+        faults: [
+          {
+            path: ["staggerSeconds"],
+            message: `expected a number of seconds from 0 to ${limits.staggerSeconds}`,
+          },
+        ],
+      });
+    }
+    const pace = dryRun || staggerSeconds === 0 ? {} : { staggerMs: staggerSeconds * 1000 };
     const results = this.#select(request.range).map((node) =>
-      this.#talk(node, { limitMs: changeLimitMs }, (control, signal) =>
-        switchPower(control, { ...request, signal, onSwitched: (state) => this.#record(node, state, by) }),
+      this.#talk(
+        node,
+        {
+          kind: dryRun ? "read" : "change",
+          signal,
+          ...pace,
+          onSwitched: (state) => this.#record(node, state, by),
+        },
+        (power) => power.change(request),
       ),
     );
     return { nodes: await Promise.all(results) };
+  }
+
+  /** Cancels the requests that have not started, and waits until each cycle that has cut the power has restored it. */
+  stop(): Promise<void> {
+    return this.#queue.stop();
   }
 
   /** Adds the power state to the diagnosis of a node that has a BMC and is not up. */
@@ -88,10 +115,10 @@ export class PowerUseCases {
 
   #recentStatus(node: ClusterNode): Promise<PowerResult> {
     // A lab's machines are switched behind the head's back, and asking costs nothing.
-    if (this.driverOf(node) === "lab") return this.#status(node, false);
+    if (this.driverOf(node) === "lab") return this.#status(node);
     let status = this.#recent.get(node.id);
     if (status === undefined) {
-      this.#recent.set(node.id, (status = this.#status(node, false)));
+      this.#recent.set(node.id, (status = this.#status(node)));
       void status.then(() => setTimeout(() => this.#recent.delete(node.id), diagnosisMs).unref());
     }
     const error = `the BMC did not respond within ${diagnosisMs / 1000} s`;
@@ -114,46 +141,36 @@ export class PowerUseCases {
     );
   }
 
-  #status(node: ClusterNode, acceptCertificate: boolean): Promise<PowerResult> {
-    return this.#talk(node, { limitMs: statusLimitMs, acceptCertificate }, async (control) => ({
-      state: await control.state(),
-      changed: false,
-    }));
+  #status(node: ClusterNode, options: StatusOptions = {}): Promise<PowerResult> {
+    return this.#talk(node, { ...options, kind: "read" }, (power) => power.status());
   }
 
   /** Never rejects. */
   async #talk(
     node: ClusterNode,
-    options: Limits,
-    use: (control: PowerControl, signal: AbortSignal) => Promise<Outcome>,
+    { signal = new AbortController().signal, acceptCertificate = false, onSwitched, ...turn }: Talk,
+    use: (power: PowerSwitch) => Promise<PowerOutcome>,
   ): Promise<PowerResult> {
-    const driver = this.driverOf(node);
-    const subject = { name: node.name, ...(driver === undefined ? {} : { driver }) };
-    const converse = (): Promise<Outcome> =>
-      this.#targets.withDriver(node, options, async (chosen, target) => {
-        const control = chosen.control(target);
-        try {
-          return await use(control, target.signal);
-        } finally {
-          await control.close?.();
-        }
-      });
+    const name = this.driverOf(node);
+    const subject = { name: node.name, ...(name === undefined ? {} : { driver: name }) };
+    const converse = async (abandoned: AbortSignal): Promise<PowerOutcome> => {
+      using limit = new TimeLimit(turn.kind === "read" ? powerTiming.statusMs : powerTiming.changeMs);
+      const { driver, target } = await this.#targets.open(node, { signal: limit.signal, acceptCertificate });
+      const control = driver.control(target);
+      const { silenceHint } = driver;
+      try {
+        return await use(
+          new PowerSwitch(control, { timing: powerTiming, limit, abandoned, silenceHint, onSwitched }),
+        );
+      } finally {
+        await control.close?.();
+      }
+    };
     try {
-      const { address = node.name, port } = this.#targets.bmcOf(node);
-      return { ...subject, ...(await this.#inTurn(`${address} ${port}`, () => this.#limit(converse))) };
+      const bmc = this.#targets.bmcKey(node);
+      return { ...subject, ...(await this.#queue.run({ ...turn, bmc, abandoned: signal }, converse)) };
     } catch (error) {
-      const hint = error instanceof AppError && error.hint !== undefined ? { hint: error.hint } : {};
-      return { ...subject, state: "unknown", changed: false, error: messageOf(error), ...hint };
-    }
-  }
-
-  async #inTurn<T>(key: string, work: () => Promise<T>): Promise<T> {
-    const turn = (this.#queues.get(key) ?? Promise.resolve()).then(work, work);
-    this.#queues.set(key, turn);
-    try {
-      return await turn;
-    } finally {
-      if (this.#queues.get(key) === turn) this.#queues.delete(key);
+      return { ...subject, state: "unknown", changed: false, ...errorFields(error) };
     }
   }
 

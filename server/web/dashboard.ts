@@ -3,6 +3,7 @@ import express, { type Request, type RequestHandler, Router } from "express";
 import { ipKeyGenerator } from "express-rate-limit";
 import { limiter } from "../api/network-app.ts";
 import { errorHandler } from "../http/problem.ts";
+import { withoutIdleLimit } from "../http/idle-limit.ts";
 import { AppError, httpStatusOf } from "../lib/errors.ts";
 import { clipped, limits } from "../lib/limits.ts";
 import type { Log } from "../lib/log.ts";
@@ -150,7 +151,11 @@ function actionRoutes({ useCases, sessions, live, log }: Deps): Router {
         requireRole(caller, roleFor(action), name);
         const values = valuesOf(request.query, request.body);
         const author = { user: caller.name, command: `dashboard ${name}` };
-        const { template, data, error } = await runStep(step, { name, action, values, useCases, author });
+        const closed = new AbortController();
+        response.once("close", () => closed.abort());
+        const { template, data, error } = await withoutIdleLimit(response, () =>
+          runStep(step, { name, action, values, useCases, author, signal: closed.signal }),
+        );
         if (error !== undefined) response.status(httpStatusOf[error.code]);
         if (template === "notice") response.set({ "hx-retarget": "#notices", "hx-reswap": "beforeend" });
         sendTemplate(response, template, data);

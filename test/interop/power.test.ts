@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -57,11 +57,15 @@ test("a head controls machines by IPMI and Wake-on-LAN", { timeout: 300_000 }, a
   const chassis = `cd ${directory}
 case "$1 $2" in
   "get power") echo "power:$(cat power 2>/dev/null || echo 0)" ;;
-  "get boot") echo boot:default ;;
+  "get boot") echo "boot:$(cat boot 2>/dev/null || echo default)" ;;
+  "set boot") [ ! -e refuse ] || { echo refused; exit 1; }; [ -e forget ] || echo "$3" >boot; echo "$*" >>calls ;;
   "set power") echo "$3" >power; echo "$*" >>calls ;;
   *) echo "$*" >>calls ;;
 esac`;
-  const bmc = await startIpmiSimulator(t, { namespace: rack.head.namespace, chassis, serialSocket });
+  // The key is not UTF-8, and has bytes that a shell treats specially.
+  const kgKey = "ff255c2d80270a22245f6162c328fe0a";
+  const bmc = await startIpmiSimulator(t, { namespace: rack.head.namespace, chassis, serialSocket, kgKey });
+  bmc.push("--setting", "bmc.privilege=operator");
   await provision("add-node", "n1", "--mac", "52:54:00:00:00:01", ...bmc);
 
   await t.test("on, cycle with a network boot, and status", async () => {
@@ -72,6 +76,21 @@ esac`;
     assert.equal(calls, "set power 1\nset boot pxe\nset power 0\nset power 1\n");
   });
 
+  for (const [habit, error] of [
+    ["refuse", /Set Chassis Boot Parameter 5 failed/],
+    ["forget", /has not kept it/],
+  ] as const) {
+    await t.test(`a BMC that would ${habit} the boot device leaves the machine running`, async () => {
+      rmSync(join(directory, "boot"), { force: true });
+      for (const name of ["calls", habit]) writeFileSync(join(directory, name), "");
+      const { stderr, exitCode } = await head.provision("power", "cycle", "n1", "--network-boot");
+      rmSync(join(directory, habit));
+      assert.match(stderr, error);
+      assert.equal(exitCode, 1);
+      assert.doesNotMatch(readFileSync(join(directory, "calls"), "utf8"), /set power/);
+    });
+  }
+
   await t.test("the console carries bytes both ways, and Ctrl-] detaches", async () => {
     const attached = execa(provisionCommand, ["--config", head.config, "console", "n1"]);
     let shown = "";
@@ -80,8 +99,8 @@ esac`;
     attached.stdin.write("\r~.hello\r");
     await until("the typed line", () => shown.includes("~.HELLO"));
     const { stdout: processes } = await execa("ps", ["-eo", "args"]);
-    assert.match(processes, /ipmitool .*sol activate/);
-    assert.doesNotMatch(processes, /s3cret-pw/);
+    assert.match(processes, /ipmitool .*-L OPERATOR .*sol activate/);
+    assert.doesNotMatch(processes, new RegExp(`s3cret-pw|${kgKey}`));
     attached.stdin.write("\u001D");
     await attached;
     assert.match(await provision("console", "n1", "--log"), /^X+~\.HELLO/);

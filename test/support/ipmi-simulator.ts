@@ -23,11 +23,16 @@ net.createServer((client) => {
 
 /**
  * Runs OpenIPMI's simulated BMC on the loopback of a network namespace until the test ends. `chassis` is a shell script
- * that gets `get power`, `set power 1` and so on. Returns the arguments of `set-node` that describe the BMC.
+ * that gets `get power`, `set power 1` and so on. `kgKey` is 16 bytes in hexadecimal. Returns the arguments of `set-node` that describe the BMC.
  */
 export async function startIpmiSimulator(
   t: TestContext,
-  { namespace, chassis, serialSocket }: { namespace: string; chassis: string; serialSocket: string },
+  {
+    namespace,
+    chassis,
+    serialSocket,
+    kgKey,
+  }: { namespace: string; chassis: string; serialSocket: string; kgKey?: string },
 ): Promise<string[]> {
   const directory = temporaryDirectory(t);
   const write = (name: string, lines: readonly string[]): string => {
@@ -42,6 +47,7 @@ export async function startIpmiSimulator(
     "priv_limit admin",
     "allowed_auths_admin md5",
     `guid ${"5a".repeat(16)}`,
+    ...(kgKey === undefined ? [] : [`bmc_key ${kgKey}`]),
     "endlan",
     `chassis_control "${write("chassis", ["#!/bin/sh", chassis])}"`,
     'sol "tcp:127.0.0.1:9003" 115200',
@@ -72,5 +78,6 @@ export async function startIpmiSimulator(
     "-n",
   );
   const settings = ["address=127.0.0.1", "user=admin", `password=@${write("password", [password])}`];
+  if (kgKey !== undefined) settings.push(`kgKey=@${write("key", [`0x${kgKey}`])}`);
   return settings.flatMap((setting) => ["--setting", `bmc.${setting}`]);
 }

@@ -33,10 +33,32 @@ export const quirks = {
   "expiring-session": "expires the session once",
   "weak-server": "fails on reused and parallel connections",
   "two-systems": "manages two systems",
-  hangs: "never responds",
+  "resets-mode": "falls back to legacy boot unless the request names the mode",
+  "read-only-mode": "refuses any request that names the boot mode",
+  "applies-and-refuses": "applies the boot device, but responds with an error",
+  "in-post": "refuses a boot device during the self-test",
+  "forgets-when-off": "forgets the boot device when the power is cut",
+  "late-boot-device": "shows a new boot device late",
+  "unlisted-settings": "names its resource of pending settings only in a refusal",
+  "useless-settings": "lists the boot device in @Redfish.Settings, but takes it only in the system",
+  "root-needs-login": "wants a login for the service root",
+  "root-needs-session": "wants a session for the service root",
+  "no-free-session": "has no free session",
+  paged: "lists the system on a second page, which links to itself",
+  "force-on": "knows only ForceOn, and does not list the reset types",
+  "ignores-on": "accepts the first On after ForceOff and does nothing",
+  "task-resource": "links to a task instead of its monitor",
+  "deleted-task": "deletes the monitor of a task at once",
+  "upper-case": "reports the state in upper case",
 } as const;
 
-export type Quirk = keyof typeof quirks;
+/** Deviations with which a cycle into one network boot is not possible. */
+type Defect = "hangs" | "forgets" | "continuous" | "stuck-mode";
+
+export type Quirk = keyof typeof quirks | Defect;
+
+/** A response in place of the usual one. `reset` closes the connection, and `hang` never responds. */
+export type Fault = Reply | "reset" | "hang";
 
 type Reply = { status: number; body?: object; headers?: Record<string, string> };
 type Fields = { UserName?: string; Password?: string; ResetType?: string; Boot?: Record<string, string> };
@@ -46,7 +68,7 @@ const reset = `${system}/Actions/ComputerSystem.Reset`;
 const sessions = "/redfish/v1/SessionService/Sessions";
 const link = (path: string) => ({ "@odata.id": path });
 
-function refusal(status: number, id: string, isList = true): Reply {
+export function refusal(status: number, id: string, isList = true): Reply {
   const message = { MessageId: id, Message: `Refused: ${id}` };
   const details = { "@Message.ExtendedInfo": isList ? [message] : message };
   return {
@@ -56,8 +78,8 @@ function refusal(status: number, id: string, isList = true): Reply {
 }
 
 /** Returns a PEM file with a new key and a self-signed certificate. */
-export function selfSigned(): string {
-  const words = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bmc -keyout -";
+export function selfSigned(key = "ec -pkeyopt ec_paramgen_curve:P-256"): string {
+  const words = `req -x509 -newkey ${key} -nodes -subj /CN=bmc -keyout -`;
   return execFileSync("openssl", words.split(" "), { encoding: "utf8", stdio: "pipe" });
 }
 
@@ -74,9 +96,13 @@ export class RedfishMock {
   };
   /** Each change of the power, with the device that the machine boots from. */
   readonly switches: string[] = [];
+  /** The boot mode of the latest start. */
+  bootedMode: string | undefined;
   readonly tokens = new Set<string>();
   readonly requests: string[] = [];
   readonly server = createServer();
+  /** Runs before each request, such as `POST /redfish/v1/…`, and may replace the response. */
+  intercept: (route: string, fields: Fields) => Fault | undefined = () => undefined;
   readonly #quirk: Quirk | undefined;
   readonly #counts = new Map<string, number>();
   readonly #sockets = new WeakSet<object>();
@@ -93,16 +119,18 @@ export class RedfishMock {
     this.server.setSecureContext({ key: pem, cert: pem });
   }
 
-  async listen(t: TestContext): Promise<this> {
+  async listen(t: TestContext, host = "127.0.0.1"): Promise<this> {
     this.useCertificate((firstCertificate ??= selfSigned()));
     this.server.on("request", (request: IncomingMessage, response) => {
       if (this.#quirk === "hangs") return;
       this.#active += 1;
       void text(request).then((sent) => {
-        const { status, body, headers } = this.#respond(
-          request,
-          sent === "" ? {} : (JSON.parse(sent) as Fields),
-        );
+        const fields = sent === "" ? {} : (JSON.parse(sent) as Fields);
+        const route = `${request.method} ${request.url?.replace(/\/$/, "")}`;
+        this.requests.push(route);
+        const reply = this.intercept(route, fields) ?? this.#respond(route, request, fields);
+        if (typeof reply === "string") return reply === "reset" ? response.destroy() : response;
+        const { status, body, headers } = reply;
         const json = body === undefined ? "" : JSON.stringify(body);
         const compresses = this.#compresses(request) && json !== "";
         const encoding = compresses ? { "Content-Encoding": "gzip" } : {};
@@ -111,7 +139,7 @@ export class RedfishMock {
         return response.end(compresses ? gzipSync(json) : json);
       });
     });
-    await once(this.server.listen(0, "127.0.0.1"), "listening");
+    await once(this.server.listen(0, host), "listening");
     this.port = (this.server.address() as AddressInfo).port;
     t.after(() => this.server.close().closeAllConnections());
     return this;
@@ -129,22 +157,22 @@ export class RedfishMock {
     return (this.#counts.get(quirk) ?? 0) <= times;
   }
 
-  #respond(request: IncomingMessage, fields: Fields): Reply {
+  #respond(route: string, request: IncomingMessage, fields: Fields): Reply {
     const { headers, socket } = request;
-    const route = `${request.method} ${request.url?.replace(/\/$/, "")}`;
-    this.requests.push(route);
     if (this.#quirk === "weak-server" && (this.#active > 1 || this.#sockets.has(socket)))
       return { status: 500 };
     this.#sockets.add(socket);
     if (this.#quirk === "no-identity" && headers["accept-encoding"] === "identity") return { status: 406 };
     if (route === "GET /redfish") return { status: 200, body: { v1: "/redfish/v1/" } };
-    if (route === "GET /redfish/v1") return { status: 200, body: this.#root() };
+    const isRootOpen = this.#quirk?.startsWith("root-needs") !== true;
+    if (route === "GET /redfish/v1" && isRootOpen) return { status: 200, body: this.#root() };
     if (route === `POST ${sessions}`) return this.#logIn(fields);
     const token = String(headers["x-auth-token"]);
     if (route === `POST ${reset}` && this.#shows("expiring-session", 1)) this.tokens.clear();
     const basic = `Basic ${Buffer.from(`admin:${RedfishMock.password}`).toString("base64")}`;
-    if (!this.tokens.has(token) && headers.authorization !== basic)
+    if (!this.tokens.has(token) && (headers.authorization !== basic || this.#quirk === "root-needs-session"))
       return refusal(401, "Base.1.0.NoValidSession");
+    if (route === "GET /redfish/v1") return { status: 200, body: this.#root() };
     if (route === `DELETE ${sessions}/${token}`) return { status: this.tokens.delete(token) ? 204 : 404 };
     return this.#resource(route, request, fields);
   }
@@ -162,7 +190,8 @@ export class RedfishMock {
   #logIn({ UserName, Password }: Fields): Reply {
     if (UserName !== "admin" || Password !== RedfishMock.password)
       return refusal(401, "Base.1.0.InsufficientPrivilege");
-    if (this.tokens.size >= 2) return refusal(503, "Base.1.0.SessionLimitExceeded");
+    if (this.tokens.size >= 2 || this.#quirk === "no-free-session")
+      return refusal(503, "Base.1.0.SessionLimitExceeded");
     const token = randomUUID();
     this.tokens.add(token);
     const path = `${sessions}/${token}`;
@@ -171,7 +200,11 @@ export class RedfishMock {
   }
 
   #resource(route: string, request: IncomingMessage, fields: Fields): Reply {
-    const bootPath = this.#quirk === "settings-resource" ? `${system}/Settings` : system;
+    const bootPath = this.#quirk?.includes("settings") === true ? `${system}/Settings` : system;
+    if (this.#quirk === "paged" && route.startsWith("GET /redfish/v1/Systems") && !route.includes(system)) {
+      const page = { Members: [link(route.endsWith("?$skip=1") ? system : "/redfish/v1/Systems/0")] };
+      return { status: 200, body: { ...page, "Members@odata.nextLink": "/redfish/v1/Systems?$skip=1" } };
+    }
     if (route === "GET /redfish/v1/Systems") {
       const paths = [...(this.#quirk === "two-systems" ? ["/redfish/v1/Systems/0"] : []), system];
       const members = { Members: paths.map(link), "Members@odata.count": paths.length };
@@ -181,29 +214,41 @@ export class RedfishMock {
       const suffix = this.#compresses(request) ? "-gzip" : "";
       const headers: Record<string, string> = this.#quirk === "no-etag" ? {} : { ETag: `W/"7${suffix}"` };
       const reply = { status: 200, headers, body: this.#system(bootPath) };
-      if (this.#quirk === "slow-power") this.#finish();
+      if (this.#quirk === "slow-power" || this.#quirk === "late-boot-device") this.#finish();
       return reply;
     }
-    if (route === `PATCH ${bootPath}`) return this.#patch(request.headers["if-match"], fields.Boot ?? {});
+    if (route === `PATCH ${system}` && this.#quirk === "unlisted-settings") {
+      const text = `Support of this Operation for Boot Properties is moved to FutureState URI(${bootPath})`;
+      return { status: 400, body: { error: { "@Message.ExtendedInfo": [{ Message: text }] } } };
+    }
+    if (route === `PATCH ${this.#quirk === "useless-settings" ? system : bootPath}`)
+      return this.#patch(request.headers["if-match"], fields.Boot ?? {});
     if (route === `POST ${reset}`) return this.#reset(fields.ResetType);
     if (route !== "GET /redfish/v1/TaskMonitors/1") return refusal(404, "Base.1.0.ResourceMissingAtURI");
     if (this.#shows("tasks", 2)) return { status: 202 };
+    if (this.#shows("task-resource", 2)) return { status: 200, body: { TaskState: "Running" } };
     this.#finish();
+    if (this.#quirk === "deleted-task") return refusal(404, "Base.1.0.ResourceMissingAtURI");
     return { status: 204 };
   }
 
   #system(bootPath: string): object {
-    const allowed = { "ResetType@Redfish.AllowableValues": ["On", "ForceOff", "GracefulShutdown"] };
+    const allowed = { "ResetType@Redfish.AllowableValues": ["On", "ForceOff", "GracefulShutdown", "Resume"] };
     return {
       ...link(system),
       Id: "1",
       Name: "System",
-      PowerState: this.power,
+      PowerState: this.#quirk === "upper-case" ? this.power.toUpperCase() : this.power,
       Boot: { ...this.boot, "BootSourceOverrideTarget@Redfish.AllowableValues": ["None", "Pxe", "Hdd"] },
       Actions: {
-        "#ComputerSystem.Reset": { target: reset, ...(this.#quirk === "no-allowed-values" ? {} : allowed) },
+        "#ComputerSystem.Reset": {
+          target: reset,
+          ...(this.#quirk === "no-allowed-values" || this.#quirk === "force-on" ? {} : allowed),
+        },
       },
-      ...(bootPath === system ? {} : { "@Redfish.Settings": { SettingsObject: link(bootPath) } }),
+      ...(bootPath === system || this.#quirk === "unlisted-settings"
+        ? {}
+        : { "@Redfish.Settings": { SettingsObject: link(bootPath) } }),
     };
   }
 
@@ -223,17 +268,42 @@ export class RedfishMock {
     const refusedBy: Partial<Record<Quirk, boolean>> = {
       "two-boot-fields": count > 2,
       "all-boot-fields": count < 3,
+      "read-only-mode": "BootSourceOverrideMode" in boot,
       "unchanged-enabled": enabled === this.boot["BootSourceOverrideEnabled"],
     };
     if (this.#quirk !== undefined && refusedBy[this.#quirk] === true)
       return refusal(400, "Base.1.0.PropertyValueError");
-    if (this.#quirk === "always-enabled") this.boot["BootSourceOverrideEnabled"] = "Disabled";
-    Object.assign(this.boot, boot);
-    return { status: 204 };
+    if (this.#quirk === "in-post" && this.power === "On")
+      return refusal(400, "iLO.2.37.UnableToModifyDuringSystemPOST");
+    const defaults: Partial<Record<Quirk, object>> = {
+      "always-enabled": { BootSourceOverrideEnabled: "Disabled" },
+      "resets-mode": { BootSourceOverrideMode: "Legacy" },
+    };
+    const overrides: Partial<Record<Quirk, object>> = {
+      forgets: { BootSourceOverrideEnabled: "Disabled" },
+      continuous: enabled === "Once" ? { BootSourceOverrideEnabled: "Continuous" } : {},
+      "stuck-mode": { BootSourceOverrideMode: "Legacy" },
+    };
+    this.#pending = () =>
+      void Object.assign(
+        this.boot,
+        this.#quirk && defaults[this.#quirk],
+        boot,
+        this.#quirk && overrides[this.#quirk],
+      );
+    if (this.#quirk !== "late-boot-device") this.#finish();
+    return this.#quirk === "applies-and-refuses" ? refusal(400, "IDRAC.1.6.SYS444") : { status: 204 };
   }
 
   /** Like many BMCs, it knows neither `PowerCycle` nor a restart of a machine that is off. */
-  #reset(type: string | undefined): Reply {
+  #reset(requested: string | undefined): Reply {
+    if (this.power === "Paused" && requested !== "ForceOff") {
+      if (requested === "Resume") this.power = "On";
+      return { status: 204 };
+    }
+    const aliases: Record<string, string> = this.#quirk === "force-on" ? { ForceOn: "On", On: "" } : {};
+    const type = aliases[requested ?? ""] ?? requested;
+    if (type === "On" && this.#shows("ignores-on", 1)) return { status: 204 };
     if (type !== "On" && type !== "ForceOff") return refusal(400, "Base.1.0.ActionParameterNotSupported");
     if (this.#shows("busy-sys518", 3)) return refusal(500, "IDRAC.2.8.SYS518");
     if (this.#shows("busy-state", 3)) return refusal(400, "iLO.2.14.InvalidOperationForSystemState", false);
@@ -242,9 +312,12 @@ export class RedfishMock {
       const { BootSourceOverrideEnabled: enabled, BootSourceOverrideTarget: device } = this.boot;
       this.power = type === "On" ? "On" : "Off";
       this.switches.push(type === "On" ? `on from ${enabled === "Disabled" ? "None" : device}` : "off");
-      if (type === "On" && enabled === "Once") this.boot["BootSourceOverrideEnabled"] = "Disabled";
+      if (type === "On") this.bootedMode = this.boot["BootSourceOverrideMode"];
+      if (type === "On" ? enabled === "Once" : this.#quirk === "forgets-when-off")
+        this.boot["BootSourceOverrideEnabled"] = "Disabled";
     };
-    if (this.#quirk === "tasks") return { status: 202, headers: { Location: "/redfish/v1/TaskMonitors/1" } };
+    if (this.#quirk?.includes("task") === true)
+      return { status: 202, headers: { Location: "/redfish/v1/TaskMonitors/1" } };
     if (this.#quirk !== "slow-power") this.#finish();
     return this.#quirk === "already-there" ? refusal(409, "Base.1.0.NoOperation") : { status: 204 };
   }

@@ -13,21 +13,22 @@ export const powerRoutes = {
     role: "viewer",
     request: z.strictObject({ range }),
     response: powerSchema,
-    handler: (request, { power }) => power.status(request.range),
+    handler: (request, { power, signal }) => power.status(request.range, { signal }),
   }),
   "POST /api/v1/power": jsonRoute({
     summary: "Power nodes on or off, or power-cycle them",
     role: "operator",
+    slow: true,
     request: powerRequestSchema,
     response: powerSchema,
-    handler: (request, { actions, author }) => actions.changePower(request, author),
+    handler: (request, { actions, author, signal }) => actions.changePower(request, author, signal),
   }),
   "POST /api/v1/power/certificates": jsonRoute({
     summary: "Accept the current certificates of the nodes' Redfish services, and return the power states",
     role: "admin",
     request: z.strictObject({ range }),
     response: powerSchema,
-    handler: (request, { power }) => power.status(request.range, true),
+    handler: (request, { power, signal }) => power.status(request.range, { acceptCertificate: true, signal }),
   }),
   // A console can have a root shell, and shows what was typed into it.
   "POST /api/v1/nodes/:name/console": jsonRoute({

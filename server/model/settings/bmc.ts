@@ -2,21 +2,34 @@ import { type Ipv4, parseIpv4 } from "../../lib/ipv4.ts";
 import type { Mac } from "../../lib/mac.ts";
 import type { Directory } from "../directory.ts";
 import type { ClusterNode } from "../node.ts";
+import { parseBmcAddress } from "./bmc-address.ts";
 import { effectiveSettings } from "./effective.ts";
 import type { EffectiveSettings } from "./settings.ts";
 
 export type Bmc = NonNullable<EffectiveSettings["bmc"]>;
 
-/** Returns a node's `bmc` setting after inheritance, with the placeholders in `address` filled in. */
+const defaultPorts = { ipmi: 623, redfish: 443 } as const;
+
+/**
+ * Returns a node's `bmc` setting after inheritance, with the placeholders in `address` filled in. For IPMI and Redfish, all
+ * spellings of a BMC give the same result: `driver` is set, `address` is a canonical host, and a default `port` is absent.
+ */
 export function bmcOf(node: ClusterNode, directory: Pick<Directory, "lineage">): Bmc {
   const { bmc = {} } = effectiveSettings(node, directory);
-  if (bmc.address?.includes("{") !== true) return bmc;
+  if (bmc.address === undefined) return bmc;
   const [, , ip3 = "", ip4 = ""] = node.ip.split(".");
   const address = bmc.address
     .replaceAll("{name}", node.name)
     .replaceAll("{ip3}", ip3)
     .replaceAll("{ip4}", ip4);
-  return { ...bmc, address };
+  const place = parseBmcAddress(address) ?? { host: address, port: undefined, isUrl: false };
+  const { driver = place.isUrl ? "redfish" : "ipmi", port: portSetting, ...rest } = bmc;
+  // A site's program gets the address as it was typed.
+  if (driver !== "ipmi" && driver !== "redfish") return { ...bmc, address };
+  // The port of a URL is that of HTTPS.
+  const port = (place.isUrl && driver === "ipmi" ? undefined : place.port) ?? portSetting;
+  const isDefault = port === undefined || port === defaultPorts[driver];
+  return { ...rest, driver, address: place.host, ...(isDefault ? {} : { port }) };
 }
 
 /** Returns the address that DHCP gives a node's BMC, if the node itself sets both `bmc.mac` and an IPv4 `bmc.address`. */

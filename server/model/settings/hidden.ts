@@ -5,7 +5,10 @@ import type { Settings } from "./settings.ts";
 /** The placeholder that is displayed instead of a secret. */
 export const hiddenText = "(secret)";
 
-/** Returns the paths of the files that the node or any of its groups marks as secret. One mark hides the content at every level. */
+/** The fields of the `bmc` setting that are secrets. */
+export const bmcSecrets = ["password", "kgKey"] as const;
+
+/** Returns the paths of the files that any layer marks as secret. The mark covers all layers, since any may supply the content. */
 export function secretFiles(own: Settings | undefined, lineage: Lineage): ReadonlySet<string> {
   const layers = [own, ...lineage.map(({ group }) => group.settings)];
   return new Set(
@@ -15,10 +18,12 @@ export function secretFiles(own: Settings | undefined, lineage: Lineage): Readon
   );
 }
 
-/** Returns settings for display, without the content of secret files and the BMC password. */
+/** Returns settings for display, without the content of secret files and the BMC's secrets. */
 export function withoutSecrets(all: Settings, secret: ReadonlySet<string>): Settings {
-  const settings =
-    all.bmc?.password === undefined ? all : { ...all, bmc: { ...all.bmc, password: hiddenText } };
+  let settings = all;
+  for (const field of bmcSecrets)
+    if (all.bmc?.[field] !== undefined)
+      settings = { ...settings, bmc: { ...settings.bmc, [field]: hiddenText } };
   if (secret.size === 0 || settings.files === undefined) return settings;
   const files = Object.entries(settings.files).map(([path, file]) => [
     path,
@@ -27,12 +32,12 @@ export function withoutSecrets(all: Settings, secret: ReadonlySet<string>): Sett
   return { ...settings, files: Object.fromEntries(files) as NonNullable<Settings["files"]> };
 }
 
-/** Returns true if the setting at this path is the BMC password or the content of a secret file. */
+/** Returns true if the setting at this path is a secret of the BMC or the content of a secret file. */
 export function isSecret(
   { path }: Pick<SettingOrigin, "path">,
   secret: Pick<ReadonlySet<string>, "has">,
 ): boolean {
   const [section, name = "", field] = path;
-  if (section === "bmc") return name === "password";
+  if (section === "bmc") return bmcSecrets.some((each) => each === name);
   return section === "files" && field === "content" && secret.has(name);
 }

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { readMac } from "../../lib/read-address.ts";
+import { parseBmcAddress } from "./bmc-address.ts";
 import { contentError } from "./file-content.ts";
 import {
   countedAddress,
@@ -309,17 +310,26 @@ const file = thing({
   reload: unit.exactOptional(),
 }).register(settingHints, { alternatives: [["template"], ["content"]] });
 
+const bmcAddressForms =
+  "an address, a host name or an https URL, such as 10.0.9.11, 10.0.9.{ip4} or {name}-bmc";
+
 const bmc = thing({
   /** How the head switches the power: `ipmi`, `redfish`, `wol` (Wake-on-LAN) or `command`. Default: `ipmi`. */
   driver: choice(["ipmi", "redfish", "wol", "command"]).exactOptional(),
   /**
-   * The address or host name of the BMC. `{name}` stands for the node's name, and `{ip3}` and `{ip4}` for the third and fourth
+   * The address, host name or URL of the BMC. `{name}` stands for the node's name, and `{ip3}` and `{ip4}` for the third and fourth
    * number of the node's address.
    */
-  address: read(
-    (text) => /^[a-z\d:][\w.:-]{0,252}$/i.test(text.replaceAll(/\{(?:name|ip3|ip4)\}/g, "1")) || undefined,
-    "an address or a host name, such as 10.0.9.11, 10.0.9.{ip4} or {name}-bmc",
-  ).exactOptional(),
+  address: z
+    .string({ error: `expected ${bmcAddressForms}` })
+    .refine((text) => parseBmcAddress(text.replaceAll(/\{(?:name|ip3|ip4)\}/g, "1")) !== undefined, {
+      // A URL with an @ contains a password, which the message must not repeat.
+      error: ({ input }) =>
+        String(input).includes("@")
+          ? "must not contain a user or a password; set bmc.user and bmc.password"
+          : `${JSON.stringify(input)} is not ${bmcAddressForms}`,
+    })
+    .exactOptional(),
   /** The port. Default: 623 for IPMI, 443 for Redfish, 9 for Wake-on-LAN. */
   port: whole(1, 65_535, "a port").exactOptional(),
   /** The MAC address of the BMC. If the node itself also sets an IPv4 `address`, DHCP gives the BMC that address. */
@@ -334,6 +344,13 @@ const bmc = thing({
   system: oneLine.exactOptional(),
   /** For IPMI: the cipher suite. By default, 17 is tried and then 3. */
   cipher: whole(1, 17, "a cipher suite").exactOptional(),
+  /** For IPMI: the privilege level of the session. Default: `administrator`. */
+  privilege: choice(["user", "operator", "administrator"]).exactOptional(),
+  /** For IPMI: the BMC key (Kg), as text or in hexadecimal. It is a secret like the password. */
+  kgKey: words(
+    /^(?:(?:0x)?[\da-f]{40}|0x(?:[\da-f]{2}){1,20}|(?!\(secret\)$|0x)[ -~]{1,20})$/i,
+    "up to 20 ASCII characters, or 0x and up to 20 bytes in hexadecimal",
+  ).exactOptional(),
   /** For the driver `command`: the name of a program in the directory `power` beside the configuration file. */
   command: words(/^\w[\w.-]{0,63}$/, "the name of a program, without a directory").exactOptional(),
   /** The firmware type to request for a one-time network boot. Default: that of the node's last boot, otherwise `uefi`. */

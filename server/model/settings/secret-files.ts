@@ -1,15 +1,13 @@
+import { bmcSecrets } from "./hidden.ts";
 import type { Settings } from "./settings.ts";
 
 type Owner = { settings?: Settings };
 
-/** The entry that represents BMC passwords in a set of secret file paths. */
-const bmcPassword = "bmc.password";
-
-/** Returns the paths of the files that any node or group marks as secret, and `bmc.password` if any has a password. */
+/** Returns the paths of the files that any node or group marks as secret, and of the BMC secrets that any has, such as `bmc.password`. */
 export function secretPathsOf(owners: Iterable<Owner>): ReadonlySet<string> {
   const paths = new Set<string>();
   for (const { settings } of owners) {
-    if (settings?.bmc?.password !== undefined) paths.add(bmcPassword);
+    for (const field of bmcSecrets) if (settings?.bmc?.[field] !== undefined) paths.add(`bmc.${field}`);
     for (const [path, file] of Object.entries(settings?.files ?? {}))
       if (file?.secret === true) paths.add(path);
   }
@@ -18,10 +16,13 @@ export function secretPathsOf(owners: Iterable<Owner>): ReadonlySet<string> {
 
 /** Returns the settings without the secrets in `secretPaths`. */
 export function withoutSecrets(settings: Settings, secretPaths: ReadonlySet<string>): Settings {
-  const shown = withoutSecretFiles(settings, secretPaths);
-  if (shown.bmc?.password === undefined || !secretPaths.has(bmcPassword)) return shown;
-  const { password: _password, ...bmc } = shown.bmc;
-  return { ...shown, bmc };
+  let shown = withoutSecretFiles(settings, secretPaths);
+  for (const field of bmcSecrets) {
+    if (shown.bmc?.[field] === undefined || !secretPaths.has(`bmc.${field}`)) continue;
+    const { [field]: _secret, ...bmc } = shown.bmc;
+    shown = { ...shown, bmc };
+  }
+  return shown;
 }
 
 function withoutSecretFiles(settings: Settings, secretPaths: ReadonlySet<string>): Settings {
@@ -41,10 +42,13 @@ export function withKeptSecrets(
   before: Settings | undefined,
   secretPaths: ReadonlySet<string>,
 ): Settings | undefined {
-  const kept = withKeptFiles(settings, before, secretPaths);
-  const password = secretPaths.has(bmcPassword) ? before?.bmc?.password : undefined;
-  if (password === undefined || kept?.bmc === undefined || kept.bmc.password !== undefined) return kept;
-  return { ...kept, bmc: { ...kept.bmc, password } };
+  let kept = withKeptFiles(settings, before, secretPaths);
+  for (const field of bmcSecrets) {
+    const secret = secretPaths.has(`bmc.${field}`) ? before?.bmc?.[field] : undefined;
+    if (secret === undefined || kept?.bmc === undefined || kept.bmc[field] !== undefined) continue;
+    kept = { ...kept, bmc: { ...kept.bmc, [field]: secret } };
+  }
+  return kept;
 }
 
 function withKeptFiles(

@@ -1,5 +1,6 @@
-import { AppError } from "../../lib/errors.ts";
-import { clipped } from "../../lib/limits.ts";
+import type { AppError } from "../../lib/errors.ts";
+import type { Bmc } from "../../model/settings/bmc.ts";
+import { busy, quoted, refused } from "../failures.ts";
 import type { HttpReply } from "./transport.ts";
 
 /** Returns the value at a path in JSON from a BMC, which may have any shape. */
@@ -18,23 +19,42 @@ export function isSuccess({ status }: HttpReply): boolean {
   return status >= 200 && status < 300;
 }
 
-/** Returns true if the BMC is busy and the same request may succeed later. */
+/** Returns true if the ID of one of the reply's messages matches. */
+export function hasMessage(reply: HttpReply, id: RegExp): boolean {
+  const ids = [...messagesOf(reply).map(idOf), textAt(reply.body, "error", "code")];
+  return ids.some((each) => id.test(each ?? ""));
+}
+
+/** Returns true if the BMC is busy and the same request may succeed later. 501 means that it lacks the function. */
 export function isBusy(reply: HttpReply): boolean {
-  const isTransient = (message: unknown): boolean =>
-    /SYS518|InvalidOperationForSystemState/.test(textAt(message, "MessageId") ?? "");
-  return reply.status === 503 || (!isSuccess(reply) && messagesOf(reply).some(isTransient));
+  const { status } = reply;
+  if ((status >= 500 && status !== 501) || [408, 409, 429].includes(status)) return true;
+  return !isSuccess(reply) && hasMessage(reply, /SYS518|InvalidOperationForSystemState|ResourceNotReady/);
 }
 
-export function failure(what: string, reply: HttpReply): AppError {
-  const details = messagesOf(reply).flatMap(
-    (each) => textAt(each, "Message") ?? textAt(each, "MessageId") ?? [],
+/** Returns the BMC's own explanation of a reply. It may contain secrets. */
+export function reasonOf(reply: HttpReply): string {
+  const details = messagesOf(reply).flatMap((each) => textAt(each, "Message") ?? idOf(each) ?? []);
+  return details.join("; ") || (textAt(reply.body, "error", "message") ?? "");
+}
+
+export function failure(what: string, reply: HttpReply, bmc: Bmc): AppError {
+  const reason = reasonOf(reply);
+  const message = `the BMC refused to ${what} (HTTP ${reply.status})${reason === "" ? "" : `: ${quoted(reason, bmc)}`}`;
+  if (isBusy(reply)) return busy(message);
+  const mustChange = hasMessage(reply, /PasswordChangeRequired/);
+  return refused(
+    message,
+    mustChange ? "change the account's password on the BMC, then set bmc.password" : undefined,
   );
-  const reason = details.join("; ") || textAt(reply.body, "error", "message");
-  const suffix = reason === undefined ? "" : `: ${clipped(reason, 300)}`;
-  return new AppError("unavailable", `the BMC refused to ${what} (HTTP ${reply.status})${suffix}`);
 }
 
-/** Some BMCs send one message instead of a list. */
+/** Some BMCs send one message instead of a list. A task has its messages at the top level. */
 function messagesOf({ body }: HttpReply): unknown[] {
-  return [valueAt(body, "error", "@Message.ExtendedInfo") ?? []].flat();
+  return [valueAt(body, "error", "@Message.ExtendedInfo") ?? valueAt(body, "Messages") ?? []].flat();
+}
+
+/** HPE iLO 4 spells the key `MessageID`. */
+function idOf(message: unknown): string | undefined {
+  return textAt(message, "MessageId") ?? textAt(message, "MessageID");
 }

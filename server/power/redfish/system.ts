@@ -1,118 +1,122 @@
 import { AppError } from "../../lib/errors.ts";
-import type { PowerControl, PowerState, PowerTarget } from "../../model/power.ts";
-import { failure, isSuccess, textAt, valueAt } from "./replies.ts";
-import { busyRetries, type RedfishSession } from "./session.ts";
+import type { PowerControl, PowerReading, PowerTarget } from "../../model/power.ts";
+import { systemId } from "../../model/settings/bmc-address.ts";
+import { noResponse, refused } from "../failures.ts";
+import { BootOverride } from "./boot-override.ts";
+import { isBusy, isSuccess, textAt, valueAt } from "./replies.ts";
+import type { RedfishSession } from "./session.ts";
 import type { HttpReply } from "./transport.ts";
 
 /** The `ResetType`s that reach each state, in order of preference. */
 const resetTypes = { on: ["On", "ForceOn"], off: ["ForceOff"] } as const;
+
+/** The values of `PowerState`, in lower case because some BMCs write `ON`. */
+const readings: ReadonlyMap<string, PowerReading> = new Map([
+  ["on", "on"],
+  ["off", "off"],
+  ["poweringon", "powering-on"],
+  ["poweringoff", "powering-off"],
+  ["paused", "paused"],
+]);
+
+const maxPages = 100;
 
 /** Controls the power and the boot device of a Redfish `ComputerSystem`. */
 export class RedfishSystem implements PowerControl {
   readonly #target: PowerTarget;
   readonly #session: RedfishSession;
   #path: string | undefined;
+  #override: BootOverride | undefined;
+  /** The system as it was last read. Powering on then needs only one request to succeed. */
+  #system: unknown;
 
   constructor(target: PowerTarget, session: RedfishSession) {
     this.#target = target;
     this.#session = session;
   }
 
-  async state(): Promise<PowerState> {
-    const state = textAt((await this.#read()).body, "PowerState");
-    // A machine that is powering off is still on, and one that is powering on needs no further request.
-    if (state === "On" || state === "PoweringOn" || state === "PoweringOff" || state === "Paused")
-      return "on";
-    return state === "Off" ? "off" : "unknown";
+  async state(): Promise<PowerReading> {
+    const wasKnown = readingOf(this.#system) !== "unknown";
+    const system = await this.#read();
+    if (wasKnown && readingOf(system) === "unknown")
+      throw noResponse("the BMC no longer reports a power state");
+    this.#system = system;
+    return readingOf(system);
   }
 
   async set(state: "on" | "off"): Promise<void> {
-    const action = valueAt((await this.#read()).body, "Actions", "#ComputerSystem.Reset");
+    this.#system ??= await this.#read();
+    const action = valueAt(this.#system, "Actions", "#ComputerSystem.Reset");
     const path = textAt(action, "target");
-    if (path === undefined) throw new AppError("unavailable", "the BMC offers no action to switch the power");
+    if (path === undefined) throw refused("the BMC offers no action to switch the power");
+    const isResumed = state === "on" && readingOf(this.#system) === "paused";
+    const types = [...(isResumed ? ["Resume"] : []), ...resetTypes[state]];
+    // The list may be absent, or depend on the present state.
     const allowed = new Set([valueAt(action, "ResetType@Redfish.AllowableValues")].flat());
-    const type = resetTypes[state].find((each) => allowed.has(each)) ?? resetTypes[state][0];
-    for (let retry = 0; ; retry += 1) {
+    const listed = types.filter((type) => allowed.has(type));
+    let first: HttpReply | undefined;
+    for (const type of listed.length > 0 ? listed : types) {
       const reply = await this.#session.call({ method: "POST", path, body: { ResetType: type } });
       if (isSuccess(reply)) return;
-      // Some BMCs refuse the state that the machine is already in, and some refuse `On` just after `ForceOff`.
-      if ([400, 409].includes(reply.status) && (await this.state()) === state) return;
-      if (reply.status !== 409 || retry === busyRetries) throw failure(`power ${state}`, reply);
-      await this.#session.pause();
+      first ??= reply;
+      if (reply.status !== 400 || isBusy(reply)) break;
     }
+    if (first !== undefined) throw this.#session.failure(`power ${state}`, first);
   }
 
-  /** Vendors disagree on the fields that must and must not be sent, so the known combinations are tried in turn. */
   async bootFromNetwork(): Promise<void> {
-    const path = await this.#bootResource();
-    const device = { BootSourceOverrideTarget: "Pxe" };
-    const once = { ...device, BootSourceOverrideEnabled: "Once" };
-    const boot = valueAt((await this.#session.get(path)).body, "Boot");
-    const mode = textAt(boot, "BootSourceOverrideMode") ?? (this.#target.isUefi ? "UEFI" : "Legacy");
-    const alternatives = [
-      ...(textAt(boot, "BootSourceOverrideEnabled") === "Once" ? [device] : []),
-      { ...once, BootSourceOverrideMode: mode },
-    ];
-    const first = await this.#patch(path, { Boot: once });
-    if (isSuccess(first)) return;
-    for (const fields of first.status === 400 ? alternatives : [])
-      if (isSuccess(await this.#patch(path, { Boot: fields }))) return;
-    throw failure("set the boot device", first);
+    this.#override ??= new BootOverride(this.#session, await this.#systemPath(), this.#target.firmware);
+    await this.#override.set();
+  }
+
+  async willBootFromNetwork(): Promise<boolean> {
+    return (await this.#override?.isSet()) ?? false;
   }
 
   close(): Promise<void> {
     return this.#session.close();
   }
 
-  async #read(): Promise<HttpReply> {
-    this.#path ??= await this.#find();
-    return this.#session.get(this.#path);
+  async #read(): Promise<unknown> {
+    return (await this.#session.get(await this.#systemPath())).body;
   }
 
-  async #find(): Promise<string> {
-    const collection = textAt(await this.#session.root(), "Systems", "@odata.id") ?? "/redfish/v1/Systems";
-    const members = [valueAt((await this.#session.get(collection)).body, "Members")].flat();
-    const paths = members.flatMap((member) => textAt(member, "@odata.id") ?? []);
-    const idOf = (path: string): string => path.replace(/\/$/, "").split("/").at(-1) ?? "";
+  async #systemPath(): Promise<string> {
+    if (this.#path !== undefined) return this.#path;
+    const paths = await this.#listSystems();
     const { system } = this.#target.bmc;
-    const [path, other] = paths.filter((each) => system === undefined || idOf(each) === system);
-    if (path !== undefined && other === undefined) return path;
-    if (paths.length === 0) throw new AppError("unavailable", "the BMC lists no system");
+    const [path, other] = paths.filter((each) => system === undefined || systemId(each) === systemId(system));
+    if (path !== undefined && other === undefined) return (this.#path = path);
+    if (paths.length === 0) throw noResponse("the BMC lists no system");
     const problem =
       system === undefined ? "the BMC manages several systems" : `the BMC has no system ${system}`;
     throw new AppError(
       "invalid",
-      `${problem}; set bmc.system to one of ${paths.slice(0, 20).map(idOf).join(", ")}`,
+      `${problem}; set bmc.system to one of ${paths.slice(0, 20).map(systemId).join(", ")}`,
     );
   }
 
-  /** Some BMCs accept the boot device only in a separate resource of pending settings. */
-  async #bootResource(): Promise<string> {
-    const pending = textAt((await this.#read()).body, "@Redfish.Settings", "SettingsObject", "@odata.id");
-    const settings =
-      pending === undefined ? undefined : await this.#session.call({ method: "GET", path: pending });
-    const hasBoot = valueAt(settings?.body, "Boot", "BootSourceOverrideTarget") !== undefined;
-    return (hasBoot ? pending : this.#path) ?? "";
-  }
-
-  /** Some BMCs refuse their own ETag. Tries each form that one is known to want, and at last no condition at all. */
-  async #patch(path: string, body: object): Promise<HttpReply> {
-    const current = await this.#session.get(path);
-    const tag = current.headers.etag ?? textAt(current.body, "@odata.etag") ?? "";
-    const uncompressed = tag.replace(/-gzip("?)$/, "$1");
-    const strong = uncompressed.replace(/^W\//, "");
-    const forms = tag === "" ? [] : new Set([tag, uncompressed, strong, strong.replaceAll('"', "")]);
-    const patch = (condition?: string): Promise<HttpReply> =>
-      this.#session.call({
-        method: "PATCH",
-        path,
-        body,
-        headers: condition === undefined ? {} : { "If-Match": condition },
-      });
-    for (const condition of [...forms, undefined]) {
-      const reply = await patch(condition);
-      if (reply.status !== 412 && reply.status !== 428) return reply;
+  /** Reads all pages of the collection. A link back to an earlier page ends it. */
+  async #listSystems(): Promise<string[]> {
+    const pages = new Set([
+      textAt(await this.#session.root(), "Systems", "@odata.id") ?? "/redfish/v1/Systems",
+    ]);
+    const paths = new Set<string>();
+    for (const page of pages) {
+      const { body } = await this.#session.get(page);
+      for (const member of [valueAt(body, "Members")].flat()) {
+        const path = textAt(member, "@odata.id");
+        if (path !== undefined) paths.add(path);
+      }
+      // Early versions of the specification named the link without the prefix.
+      const next = textAt(body, "Members@odata.nextLink") ?? textAt(body, "@odata.nextLink");
+      if (next !== undefined) pages.add(next);
+      if (pages.size > maxPages) throw refused(`the BMC's list of systems has more than ${maxPages} pages`);
     }
-    return patch("*");
+    return [...paths];
   }
+}
+
+function readingOf(system: unknown): PowerReading {
+  return readings.get(textAt(system, "PowerState")?.toLowerCase() ?? "") ?? "unknown";
 }

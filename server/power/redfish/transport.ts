@@ -3,8 +3,10 @@ import { type IncomingHttpHeaders, type IncomingMessage, request } from "node:ht
 import { isIP } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
 import { unzipSync } from "node:zlib";
-import { AppError, messageOf } from "../../lib/errors.ts";
+import { AppError, errnoOf, messageOf } from "../../lib/errors.ts";
 import type { PowerTarget } from "../../model/power.ts";
+import { endpointOf } from "../../model/settings/bmc-address.ts";
+import { busy, noResponse } from "../failures.ts";
 import { required } from "../required-setting.ts";
 import type { KnownCertificates } from "./certificates.ts";
 
@@ -23,13 +25,18 @@ export type Transport = (call: HttpCall, signal: AbortSignal) => Promise<HttpRep
 
 const maxResponseBytes = 2 * 1024 * 1024;
 
-/** Sends each request over a connection of its own, because the web servers of some BMCs mishandle reused ones. */
-export function httpsTransport(target: PowerTarget, known: KnownCertificates): Transport {
+/**
+ * Sends each request over a connection of its own, because the web servers of some BMCs mishandle reused ones. A request
+ * fails after `requestMs`, so that one lost response does not use up the time for a change.
+ */
+export function httpsTransport(target: PowerTarget, known: KnownCertificates, requestMs: number): Transport {
   const host = required(target, "address");
   const port = target.bmc.port ?? 443;
-  const endpoint = `${isIP(host) === 6 ? `[${host}]` : host}:${port}`;
-  return async (call, signal) => {
-    signal.throwIfAborted();
+  const endpoint = endpointOf(host, port);
+  return async (call, outer) => {
+    outer.throwIfAborted();
+    const timeout = AbortSignal.timeout(requestMs);
+    const signal = AbortSignal.any([outer, timeout]);
     const name = isIP(host) === 0 ? { servername: host } : {};
     const socket = connect({ host, port, ...name, rejectUnauthorized: false });
     try {
@@ -37,12 +44,28 @@ export function httpsTransport(target: PowerTarget, known: KnownCertificates): T
       checkCertificate(socket, endpoint, target, known);
       return await exchange(socket, endpoint, call, signal);
     } catch (error) {
-      if (error instanceof AppError || signal.aborted) throw error;
-      throw new AppError("unavailable", `cannot reach https://${endpoint}: ${messageOf(error)}`);
+      if (error instanceof AppError || outer.aborted) throw error;
+      if (timeout.aborted)
+        throw noResponse(`https://${endpoint} did not respond within ${requestMs / 1000} s`);
+      throw connectionFailure(endpoint, error);
     } finally {
       socket.on("error", () => undefined).destroy();
     }
   };
+}
+
+function connectionFailure(endpoint: string, error: unknown): AppError {
+  const code = errnoOf(error) ?? "";
+  if (code.startsWith("ERR_SSL_")) {
+    const reason = code.slice("ERR_SSL_".length).replaceAll("_", " ").toLowerCase();
+    return noResponse(
+      `cannot set up TLS with ${endpoint}: ${reason}`,
+      "Redfish needs HTTPS with TLS 1.2 or later; check bmc.port, update the BMC's firmware, or set bmc.driver=ipmi",
+    );
+  }
+  const message = `cannot reach https://${endpoint}: ${messageOf(error)}`;
+  // A BMC that accepts a connection and then drops it is overloaded or restarting.
+  return code === "ECONNRESET" || code === "EPIPE" ? busy(message) : noResponse(message);
 }
 
 /** Runs before anything is sent. A certificate must be signed by a trusted authority or be the one seen first. */

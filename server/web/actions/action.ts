@@ -27,6 +27,8 @@ export type ActionContext = {
   useCases: UseCases;
   author: Author;
   dryRun: boolean;
+  /** Aborted when the browser has closed the connection. */
+  signal: AbortSignal;
   hash?: string | undefined;
 };
 
@@ -47,8 +49,8 @@ export type Action = {
   fields?: readonly Field[];
   /** Returns the current values of the fields. The action then receives each as `was.NAME` too. */
   current?: (values: Values, useCases: UseCases) => Promise<Readonly<Record<string, string>>>;
-  /** Check boxes next to the plan. */
-  options?: readonly { name: string; label: string }[];
+  /** Check boxes next to the plan. With `isNumber`, an input for a number that does not change the plan. */
+  options?: readonly { name: string; label: string; isNumber?: boolean }[];
   /** Set if pages show the plan next to the button, so that it is applied without a dialog. */
   isPlannedInline?: boolean;
   /** Set if the plan is slow to make and cannot affect other nodes when it is out of date. It is then not made again. */

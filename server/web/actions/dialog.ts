@@ -17,7 +17,11 @@ export type Step = (typeof steps)[number];
 /** The next content of the dialog, or a notice that replaces it. `error` sets the status of the response. */
 export type Reply = { template: "form" | "plan" | "result" | "notice"; data: object; error?: AppError };
 
-type Request = Pick<ActionContext, "useCases" | "author"> & { name: string; action: Action; values: Values };
+type Request = Pick<ActionContext, "useCases" | "author" | "signal"> & {
+  name: string;
+  action: Action;
+  values: Values;
+};
 
 const maxLines = 50;
 
@@ -37,12 +41,12 @@ export async function runStep(step: Step, given: Request): Promise<Reply> {
   }
 }
 
-function plan({ action, values, useCases, author }: Request): Promise<Outcome> {
-  return action.run(values, { useCases, author, dryRun: true });
+function plan({ action, values, useCases, author, signal }: Request): Promise<Outcome> {
+  return action.run(values, { useCases, author, signal, dryRun: true });
 }
 
 async function apply(request: Request): Promise<Reply> {
-  const { action, values, useCases, author } = request;
+  const { action, values, useCases, author, signal } = request;
   const planned = action.skipsRecheck === true ? undefined : await plan(request);
   const wasInline = action.isPlannedInline === true && values("plan") === "";
   if (planned !== undefined && !wasInline && values("plan") !== digestOf(planned)) {
@@ -50,7 +54,7 @@ async function apply(request: Request): Promise<Reply> {
     const reply = planReply(request, planned);
     return { ...reply, data: { ...reply.data, problem: problemView(error) }, error };
   }
-  const outcome = await action.run(values, { useCases, author, dryRun: false, hash: planned?.hash });
+  const outcome = await action.run(values, { useCases, author, signal, dryRun: false, hash: planned?.hash });
   if (outcome.failed.length > 0) return resultReply(request, outcome);
   const lines = foldLines(outcome.lines);
   const text =
@@ -136,7 +140,12 @@ function planReply(request: Request, outcome: Outcome): Reply {
     ),
     ...outcomeView(outcome),
     notes: outcome.lines.length === 0 ? [] : outcome.notes?.map((note) => clipped(note)),
-    options: action.options?.map(({ name, label }) => ({ name, label, isSet: values(name) !== "" })),
+    options: action.options?.map(({ name, label, isNumber = false }) => ({
+      name,
+      label,
+      isNumber,
+      value: values(name),
+    })),
     digest: digestOf(outcome),
   };
   return { template: "plan", data };

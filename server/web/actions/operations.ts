@@ -32,13 +32,18 @@ function power(verb: string, action: PowerChange): Action {
     subject: "range",
     isDestructive: action !== "on",
     skipsRecheck: true,
-    options: action === "off" ? [] : [{ name: "networkBoot", label: "Make the next boot a network boot" }],
-    run: async (values, { useCases, author, dryRun }) => {
-      const request = { range: values("range"), action, networkBoot: values("networkBoot") !== "", dryRun };
-      const { nodes } = await useCases.actions.changePower(request, author);
+    options: [
+      ...(action === "off" ? [] : [{ name: "networkBoot", label: "Make the next boot a network boot" }]),
+      { name: "staggerSeconds", label: "Seconds between two nodes", isNumber: true },
+    ],
+    run: async (values, { useCases, author, dryRun, signal }) => {
+      const networkBoot = values("networkBoot") !== "";
+      const staggerSeconds = Number(values("staggerSeconds"));
+      const request = { range: values("range"), action, networkBoot, staggerSeconds, dryRun };
+      const { nodes } = await useCases.actions.changePower(request, author, signal);
       return {
         lines: nodes.flatMap((node) =>
-          node.changed ? `${node.name}: ${dryRun ? plannedFor(node) : done}` : [],
+          node.changed && node.error === undefined ? `${node.name}: ${dryRun ? plannedFor(node) : done}` : [],
         ),
         failed: nodes.flatMap(({ name, error, hint }) =>
           error === undefined ? [] : { name, message: hint === undefined ? error : `${error}; try: ${hint}` },

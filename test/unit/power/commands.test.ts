@@ -1,55 +1,10 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { test, type TestContext } from "node:test";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
 import { limits } from "../../../server/lib/limits.ts";
-import { serveHead } from "../../support/served-head.ts";
 import { until } from "../../support/until.ts";
-import { provisionInProcess } from "../cli/in-process.ts";
-
-/** A switched PDU. Each outlet is a file. */
-const pdu = `#!/bin/sh
-cd "$(dirname "$0")"
-[ "$BMC_PASSWORD" = hunter2 ] || { echo "bad password $BMC_PASSWORD" >&2; exit 1; }
-case $1 in
-  status) cat "$2" 2>/dev/null || echo off ;;
-  console) echo "console of $2"; while read -r line; do eval "$line"; done ;;
-  network-boot) echo "$1 $2" >>calls ;;
-  *) mkdir busy 2>/dev/null || touch overlap; echo "$1 $2" >>calls; echo "$1" >"$2"; sleep 0.1; rmdir busy; true ;;
-esac
-`;
-
-async function rack(t: TestContext) {
-  const head = await serveHead(t);
-  const { config } = head.core;
-  const directory = join(dirname(config.file), "power");
-  mkdirSync(directory);
-  writeFileSync(join(directory, "pdu"), pdu, { mode: 0o755 });
-  writeFileSync(join(directory, "calls"), "");
-  const settings = ["driver=command", "command=pdu", `password=@${head.write("password", "hunter2\n")}`];
-  const added = await head.run(
-    "add-group",
-    "rack",
-    ...settings.flatMap((each) => ["--setting", `bmc.${each}`]),
-  );
-  await head.run("add-node", "n[1-3]", "--group", "rack", "--mac", "52:54:00:00:00:01+");
-  const running = {
-    startedAtMs: 0,
-    hasStarted: () => true,
-    components: () => [],
-    leases: () => [],
-    faults: () => [],
-  };
-  head.core.setRunning(running);
-  t.after(() => head.core.useCases.consoles.stop());
-  return {
-    ...head,
-    added,
-    directory,
-    calls: () => readFileSync(join(directory, "calls"), "utf8").split("\n").slice(0, -1),
-    provision: (...words: string[]) => provisionInProcess([...words, "--config", config.file]),
-  };
-}
+import { rack } from "./power-fixture.ts";
 
 test("power switches only what differs, and reports failures per node", async (t) => {
   const { run, provision, calls, directory } = await rack(t);

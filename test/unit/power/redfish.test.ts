@@ -1,67 +1,112 @@
 import assert from "node:assert/strict";
-import { describe, it, type TestContext } from "node:test";
-import { createPowerDrivers } from "../../../server/power/drivers.ts";
-import { switchPower } from "../../../server/power/switching.ts";
-import { nodeOf, ownNetwork } from "../../support/dhcp-scene.ts";
-import { type Quirk, quirks, RedfishMock, selfSigned } from "../../support/redfish-mock.ts";
-import { type ServedHead, serveHead } from "../../support/served-head.ts";
-import { temporaryDirectory } from "../../support/temporary.ts";
+import { describe, it } from "node:test";
+import { type Quirk, quirks, RedfishMock, refusal, selfSigned } from "../../support/redfish-mock.ts";
+import { headWith, switchMock } from "./power-fixture.ts";
 
-async function cycle(t: TestContext, mock: RedfishMock): Promise<void> {
-  const site = { file: "/nowhere", stateDirectory: temporaryDirectory(t), networks: [ownNetwork] } as const;
-  const signal = AbortSignal.timeout(120_000);
-  const bmc = {
-    address: "127.0.0.1",
-    port: mock.port,
-    user: "admin",
-    password: RedfishMock.password,
-    system: "1",
-  };
-  const target = {
-    node: nodeOf("n1", "10.77.0.11", []),
-    bmc,
-    isUefi: true,
-    acceptCertificate: false,
-    signal,
-  };
-  const control = createPowerDrivers(site, 10).redfish.control(target);
-  const result = await switchPower(control, {
-    action: "cycle",
-    networkBoot: true,
-    signal,
-    onSwitched: () => {},
-  });
-  await control.close?.();
-  assert.deepEqual(result, { state: "on", changed: true });
-}
-
-async function headWith(t: TestContext, ...mocks: RedfishMock[]): Promise<ServedHead> {
-  const head = await serveHead(t);
-  const password = head.write("password", `${RedfishMock.password}\r\n`);
-  const settings = ["driver=redfish", "address=127.0.0.1", "user=admin", `password=@${password}`];
-  await head.run("add-group", "rack", ...settings.flatMap((each) => ["--setting", `bmc.${each}`]));
-  for (const [index, mock] of mocks.entries()) {
-    await mock.listen(t);
-    await head.run("add-node", `n${index + 1}`, "--group", "rack", "--setting", `bmc.port=${mock.port}`);
-  }
-  return head;
-}
+const networkCycle = { action: "cycle", networkBoot: true } as const;
 
 describe("Redfish", { concurrency: true }, () => {
-  for (const [quirk, description] of Object.entries(quirks).filter(([name]) => name !== "hangs")) {
+  for (const [quirk, description] of Object.entries(quirks)) {
     it(`power-cycles into one network boot on a BMC that ${description}`, async (t) => {
       const mock = await new RedfishMock(quirk as Quirk).listen(t);
-      await cycle(t, mock);
+      const timing = quirk === "ignores-on" ? { settleMs: 100 } : {};
+      assert.deepEqual(await switchMock(t, mock, networkCycle, { timing }), { state: "on", changed: true });
       assert.deepEqual(mock.switches, ["off", "on from Pxe"]);
       assert.equal(mock.boot["BootSourceOverrideEnabled"], "Disabled");
+      assert.equal(mock.bootedMode, "UEFI");
       assert.equal(mock.tokens.size, 0, "it has logged out");
     });
   }
 
   it("powers on a machine that is off instead of restarting it", async (t) => {
     const mock = Object.assign(await new RedfishMock().listen(t), { power: "Off" });
-    await cycle(t, mock);
+    assert.deepEqual(await switchMock(t, mock, networkCycle), { state: "on", changed: true });
     assert.deepEqual(mock.switches, ["on from Pxe"]);
+  });
+
+  for (const quirk of [undefined, "two-boot-fields", "all-boot-fields", "unchanged-enabled"] as const) {
+    it(`changes the boot mode to that of the firmware (${quirk ?? "no quirk"})`, async (t) => {
+      const mock = await new RedfishMock(quirk).listen(t);
+      mock.boot["BootSourceOverrideMode"] = "Legacy";
+      assert.equal((await switchMock(t, mock, networkCycle, { firmware: "uefi" })).error, undefined);
+      assert.deepEqual([mock.switches, mock.bootedMode], [["off", "on from Pxe"], "UEFI"]);
+    });
+  }
+
+  it("keeps the BMC's boot mode if the firmware is not known", async (t) => {
+    const mock = await new RedfishMock().listen(t);
+    mock.boot["BootSourceOverrideMode"] = "Legacy";
+    await switchMock(t, mock, networkCycle);
+    assert.equal(mock.bootedMode, "Legacy");
+  });
+
+  for (const [quirk, error] of [
+    ["forgets", /has not kept it/],
+    ["continuous", /every time instead of once/],
+    ["stuck-mode", /keeps the legacy boot mode/],
+  ] as const) {
+    it(`leaves the machine running without an override if the device is read back wrong (${quirk})`, async (t) => {
+      const mock = await new RedfishMock(quirk).listen(t);
+      assert.match((await switchMock(t, mock, networkCycle, { firmware: "uefi" })).error ?? "", error);
+      assert.deepEqual([mock.switches, mock.boot["BootSourceOverrideEnabled"]], [[], "Disabled"]);
+    });
+  }
+
+  it("recognizes the self-test in iLO 4's spelling of a message", async (t) => {
+    const mock = await new RedfishMock().listen(t);
+    const messages = [{ MessageID: "iLO.0.10.UnableToModifyDuringSystemPOST" }];
+    const reply = { status: 400, body: { error: { "@Message.ExtendedInfo": messages } } };
+    mock.intercept = (route) => (route.startsWith("PATCH") && mock.power === "On" ? reply : undefined);
+    await switchMock(t, mock, networkCycle);
+    assert.deepEqual(mock.switches, ["off", "on from Pxe"]);
+  });
+
+  it("does not cut the power of a machine in its self-test for power on", async (t) => {
+    const mock = await new RedfishMock("in-post").listen(t);
+    const { hint } = await switchMock(t, mock, { action: "on", networkBoot: true });
+    assert.deepEqual([hint, mock.switches], ["power-cycle the node with a network boot instead", []]);
+  });
+
+  it("reports the message of a task that has failed", async (t) => {
+    const mock = await new RedfishMock().listen(t);
+    const task = { TaskState: "Exception", Messages: [{ Message: "A firmware update is running" }] };
+    mock.intercept = (route) => {
+      if (route.endsWith("Reset")) return { status: 202, headers: { Location: "/task" } };
+      return route === "GET /task" ? { status: 200, body: task } : undefined;
+    };
+    assert.match((await switchMock(t, mock, { action: "off" })).error ?? "", /firmware update is running/);
+  });
+
+  it("does not blame the password when only a session is accepted and none is free", async (t) => {
+    const mock = await new RedfishMock("no-free-session").listen(t);
+    mock.intercept = (route) =>
+      route.includes("Systems") ? refusal(401, "Base.1.0.NoValidSession") : undefined;
+    assert.match(
+      (await switchMock(t, mock, { action: "off" })).error ?? "",
+      /create a session.*SessionLimitExceeded/,
+    );
+  });
+
+  it("explains a password that must be changed", async (t) => {
+    const mock = await new RedfishMock().listen(t);
+    mock.intercept = (route) =>
+      route.includes("Systems") ? refusal(403, "Base.1.5.PasswordChangeRequired") : undefined;
+    assert.match((await switchMock(t, mock, { action: "off" })).hint ?? "", /change the account's password/);
+  });
+
+  it("works with RSA key exchange, and explains a BMC that has only TLS 1.0", async (t) => {
+    const mock = await new RedfishMock().listen(t);
+    const pem = selfSigned("rsa:2048");
+    mock.server.setSecureContext({
+      key: pem,
+      cert: pem,
+      ciphers: "AES256-GCM-SHA384",
+      maxVersion: "TLSv1.2",
+    });
+    assert.equal((await switchMock(t, mock, { action: "off" })).state, "off");
+    const old = { ciphers: "DEFAULT:@SECLEVEL=0", minVersion: "TLSv1", maxVersion: "TLSv1" } as const;
+    mock.server.setSecureContext({ key: pem, cert: pem, ...old });
+    assert.match((await switchMock(t, mock, { action: "on" })).hint ?? "", /TLS 1\.2 or later/);
   });
 
   it("sends one request at a time to a BMC", async (t) => {
@@ -87,6 +132,7 @@ describe("Redfish", { concurrency: true }, () => {
       ["unknown", "on", "unknown", "unknown"],
     );
     assert.match(nodes[0]?.error ?? "", /did not finish within 20 s/);
+    assert.match(nodes[0]?.hint ?? "", /check that the BMC is reachable/);
     assert.match(nodes[2]?.error ?? "", /cannot reach https:\/\/127\.0\.0\.1:\d+/);
     assert.match(nodes[3]?.error ?? "", /several systems; set bmc\.system to one of 0, 1/);
     assert.match(await why, /power state is unknown: the BMC did not respond within 5 s/);

@@ -182,6 +182,22 @@ test("a power action on a node without a BMC plans nothing and names the remedy"
   assert.doesNotMatch(text, /class="button danger"/);
 });
 
+test("a power action spaces the nodes by the seconds in its dialog", async (t) => {
+  const { logIn, run } = await serveDashboard(t);
+  await run("set-node", "n[1-3]", "--setting", "bmc.driver=command", "--setting", "bmc.command=missing");
+  const operator = await logIn("operator");
+  const apply = (staggerSeconds: string) =>
+    operator.post("/actions/power-on/apply", { range: "n[1-3]", staggerSeconds });
+  assert.match(
+    (await operator.post("/actions/power-on/open", { range: "n1" })).text,
+    /name="staggerSeconds"/,
+  );
+  assert.match((await apply("soon")).text, /expected a number of seconds from 0 to 10000/);
+  const startedAtMs = performance.now();
+  await apply("0.3");
+  assert.ok(performance.now() - startedAtMs >= 600);
+});
+
 test("an HTTP service is added, edited and removed", async (t) => {
   const { logIn, core } = await serveDashboard(t);
   const admin = await logIn();

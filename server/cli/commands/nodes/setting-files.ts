@@ -2,21 +2,29 @@ import { closeSync, openSync, readSync } from "node:fs";
 import { decodeText } from "../../../lib/decode-text.ts";
 import { AppError, messageOf } from "../../../lib/errors.ts";
 import { maxContentLength } from "../../../model/settings/file-content.ts";
+import { bmcSecrets } from "../../../model/settings/hidden.ts";
 
-/** Reads a BMC password from its file. Other users of the machine can read a command line, and shells save it. */
-function withPassword(setting: string): string {
-  const file = /^bmc\.password=@(.+)$/s.exec(setting)?.[1];
+/** Reads a secret of a BMC from its file. Other users of the machine can read a command line, and shells save it. */
+function withBmcSecret(setting: string, field: string): string {
+  const file = /^bmc\.\w+=@(.+)$/s.exec(setting)?.[1];
   if (file === undefined) {
-    throw new AppError("invalid", "a BMC password must not be on the command line", {
-      hint: "--setting bmc.password=@FILE, or --setting bmc.password=@/dev/stdin",
-    });
+    throw new AppError(
+      "invalid",
+      `a BMC ${field === "password" ? field : "key"} must not be on the command line`,
+      {
+        hint: `--setting bmc.${field}=@FILE, or --setting bmc.${field}=@/dev/stdin`,
+      },
+    );
   }
-  return `bmc.password=${decodeText(readContent(file), file, { exact: true }).replace(/\r?\n$/, "")}`;
+  return `bmc.${field}=${decodeText(readContent(file), file, { exact: true }).replace(/\r?\n$/, "")}`;
 }
 
 /** Replaces `@FILE` in a setting such as `files./etc/motd.content=@FILE` with the content of that file on this machine. */
 export function withFile(setting: string): string {
-  if (/^bmc(?:\.password=|=.*"password")/s.test(setting)) return withPassword(setting);
+  const secret = bmcSecrets.find((field) =>
+    new RegExp(`^bmc(?:\\.${field}=|=.*"${field}")`, "s").test(setting),
+  );
+  if (secret !== undefined) return withBmcSecret(setting, secret);
   const { place, value = "" } =
     /^(?<place>files\.(?:"(?:[^"\\]|\\.)*"|[^"]*?)\.content)=(?<value>.*)$/s.exec(setting)?.groups ?? {};
   if (place === undefined) return setting;

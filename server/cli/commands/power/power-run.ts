@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import pLimit from "p-limit";
 import { foldNames } from "../../../../common/fold-names.ts";
 import { messageOf } from "../../../lib/errors.ts";
@@ -7,7 +6,7 @@ import type { PowerResponse, PowerResult } from "../../../model/responses/power.
 import { renderTable } from "../../output/table.ts";
 import type { Run } from "../../run.ts";
 
-export type Pace = { parallel?: number; stagger?: number };
+export type Pace = { parallel?: number };
 
 /** Sends one request per node, so that there is progress to show and Ctrl-C spares the nodes that have not had their turn. */
 export async function askEach(
@@ -15,31 +14,31 @@ export async function askEach(
   names: readonly string[],
   ask: (name: string) => Promise<PowerResponse>,
 ): Promise<PowerResult[]> {
-  const { parallel = 32, stagger = 0, dryRun = false } = run.options;
+  const { parallel = 32 } = run.options;
   const { progress, err } = run.terminal;
   const signal = run.context.interrupt();
   const limit = pLimit(parallel);
-  const started: string[] = [];
-  let done = 0;
-  let startAtMs = 0;
+  const done: string[] = [];
+  const open = new Set<string>();
   const askOne = async (name: string): Promise<readonly PowerResult[]> => {
-    const nowMs = performance.now();
-    const waitMs = Math.max(0, startAtMs - nowMs);
-    startAtMs = nowMs + waitMs + (dryRun ? 0 : stagger * 1000);
-    await sleep(waitMs, undefined, { signal });
-    started.push(name);
-    try {
-      return (await ask(name)).nodes;
-    } catch (error) {
-      if (signal.aborted) throw error;
-      return [{ name, state: "unknown", changed: false, error: messageOf(error) }];
-    } finally {
-      progress?.show(`${(done += 1)} of ${names.length} nodes done`);
-    }
+    signal.throwIfAborted();
+    open.add(name);
+    const results = await ask(name).then(
+      ({ nodes }) => nodes,
+      (error: unknown): PowerResult[] => {
+        if (signal.aborted) throw error;
+        return [{ name, state: "unknown", changed: false, error: messageOf(error) }];
+      },
+    );
+    open.delete(name);
+    progress?.show(`${done.push(name)} of ${names.length} nodes done`);
+    return results;
   };
   const outcomes = await Promise.allSettled(names.map((name) => limit(askOne, name)));
   progress?.show("");
-  if (signal.aborted && started.length > 0) err(`requests were sent for ${foldNames(started)}`);
+  if (signal.aborted && done.length > 0) err(`requests were completed for ${foldNames(done)}`);
+  if (open.size > 0)
+    err(`requests for ${foldNames([...open])} were cancelled, unless the switching had begun`);
   signal.throwIfAborted();
   return outcomes.flatMap((outcome) => (outcome.status === "fulfilled" ? outcome.value : []));
 }

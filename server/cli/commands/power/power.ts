@@ -21,7 +21,7 @@ Describe each node's BMC with the bmc setting. For example, for BMCs whose addre
 
   provision set-group compute --setting 'bmc.address=10.0.9.{ip4}' --setting bmc.user=admin --setting bmc.password=@password.txt
 
-A BMC that fails affects only its own node. It has 20 seconds to report the state, and 90 seconds to complete a change.`,
+A BMC that fails affects only its own node. It has 20 seconds to report the state, and 90 seconds to complete a change. Requests that fail are repeated within that time.`,
   examples: [],
 };
 
@@ -98,15 +98,23 @@ function addChange(power: Command, action: PowerChange, context: CliContext): vo
     parseStagger,
   );
   if (action !== "off") command.option("--network-boot", "boot from the network, for the next boot only");
-  act<Pace & { networkBoot?: boolean }>(command, text, "changes", context, async (run, range = "") => {
-    const { networkBoot = false, dryRun = false } = run.options;
-    const results = await run.head(async (head) =>
-      askEach(run, await namesIn(head, range), (name) =>
-        head.call("POST /api/v1/power", { range: name, action, networkBoot, dryRun }),
-      ),
-    );
-    return reportPower(run, results, action);
-  });
+  act<Pace & { networkBoot?: boolean; stagger?: number }>(
+    command,
+    text,
+    "changes",
+    context,
+    async (run, range = "") => {
+      const { networkBoot = false, dryRun = false, stagger } = run.options;
+      // An older remote head does not know this field.
+      const pace = stagger === undefined ? {} : { staggerSeconds: stagger };
+      const results = await run.head(async (head) =>
+        askEach(run, await namesIn(head, range), (name) =>
+          head.call("POST /api/v1/power", { range: name, action, networkBoot, dryRun, ...pace }),
+        ),
+      );
+      return reportPower(run, results, action);
+    },
+  );
 }
 
 async function namesIn(head: HeadClient, range: string): Promise<string[]> {

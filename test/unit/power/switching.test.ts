@@ -1,0 +1,189 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import type { PowerControl } from "../../../server/model/power.ts";
+import { noResponse, refused } from "../../../server/power/failures.ts";
+import { type Fault, RedfishMock, refusal } from "../../support/redfish-mock.ts";
+import { switchMock, switchWith } from "./power-fixture.ts";
+
+const cycle = { action: "cycle" } as const;
+const cycled = { state: "on", changed: true };
+const system = "GET /redfish/v1/Systems/1";
+const short = { changeMs: 600, powerOnMs: 300 };
+
+/** Returns a machine whose BMC responds at once. `fail` can throw in place of a request. */
+function machine(fail: (request: string, power: string) => void, more: Partial<PowerControl> = {}) {
+  const state = { power: "on" as "on" | "off", calls: [] as string[] };
+  const control: PowerControl = {
+    state: async () => {
+      fail("read", state.power);
+      return state.power;
+    },
+    set: async (wanted) => {
+      state.calls.push(wanted);
+      fail(wanted, state.power);
+      state.power = wanted;
+    },
+    ...more,
+  };
+  return { state, driver: { control: () => control } };
+}
+
+describe("a cycle", { concurrency: 4 }, () => {
+  const faults: Record<string, Fault> = {
+    "a closed connection": "reset",
+    "no response": "hang",
+    "HTTP 500": refusal(500, "Base.1.0.InternalError"),
+    "HTTP 404": refusal(404, "Base.1.0.ResourceMissingAtURI"),
+    "HTTP 401": refusal(401, "Base.1.0.NoValidSession"),
+    "an empty body": { status: 200 },
+  };
+  for (const [name, fault] of Object.entries(faults)) {
+    for (const method of ["GET", "POST"]) {
+      it(`ends with the machine on after ${name} for ${method} while it is off`, async (t) => {
+        const mock = await new RedfishMock().listen(t);
+        let left = fault === "hang" ? 1 : 4;
+        mock.intercept = (route) =>
+          mock.power === "Off" && route.startsWith(method) && left-- > 0 ? fault : undefined;
+        const timing = { settleMs: 100, ...(fault === "hang" ? { requestMs: 4000 } : {}) };
+        assert.deepEqual(await switchMock(t, mock, cycle, { timing }), cycled);
+        assert.deepEqual(mock.switches, ["off", "on from None"]);
+      });
+    }
+  }
+
+  it("repeats a first request that the BMC has failed", async (t) => {
+    const mock = await new RedfishMock().listen(t);
+    mock.intercept = () =>
+      (["reset", refusal(500, "Base.1.0.InternalError")] as const)[mock.requests.length - 1];
+    assert.deepEqual(await switchMock(t, mock, cycle), cycled);
+  });
+
+  it("goes on when the power is cut but the response is lost", async (t) => {
+    const mock = await new RedfishMock().listen(t);
+    mock.intercept = (_route, { ResetType }) => {
+      if (ResetType !== "ForceOff") return undefined;
+      mock.power = "Off";
+      return "reset";
+    };
+    assert.deepEqual(await switchMock(t, mock, cycle), cycled);
+  });
+
+  it("says that the machine was left off when the BMC refuses to power on until the time is up", async () => {
+    const { driver, state } = machine((request) => assert.ok(request !== "on", refused("no power supply")));
+    const { error, ...outcome } = await switchWith(driver, cycle, { timing: short });
+    assert.match(
+      error ?? "",
+      /^the machine was left off: the BMC did not finish within \d+ s: no power supply/,
+    );
+    assert.deepEqual([outcome, state.power], [{ state: "off", changed: true }, "off"]);
+  });
+
+  it("says that the machine may be off when the BMC never responds again", async () => {
+    const { driver } = machine((_request, power) => assert.ok(power === "on", noResponse("silence")));
+    const { error, state } = await switchWith(driver, cycle, { timing: short });
+    assert.match(error ?? "", /^the machine may have been left off: .*silence/);
+    assert.equal(state, "unknown");
+  });
+
+  it("powers on even if the state cannot be read while the machine is off", async () => {
+    const { driver, state } = machine((request, power) =>
+      assert.ok(request !== "read" || power === "on", noResponse("500")),
+    );
+    const { error } = await switchWith(driver, cycle, { timing: { changeMs: 20_000, powerOnMs: 19_800 } });
+    assert.match(error ?? "", /is on, but the BMC did not confirm that it was off/);
+    assert.equal(state.power, "on");
+  });
+
+  it("powers on after a program has cut the power and then failed for a while", async () => {
+    let failures = 12;
+    const { driver, state } = machine((request) => {
+      if (request === "off") state.power = "off";
+      if (state.power === "off" && failures-- > 0)
+        throw request === "read" ? noResponse("lost") : refused("lost");
+    });
+    assert.deepEqual(await switchWith(driver, cycle), cycled);
+  });
+
+  it("gives up soon when the BMC refuses to power off", async () => {
+    const { driver, state } = machine((request) => assert.ok(request !== "off", refused("locked")));
+    assert.deepEqual(await switchWith(driver, cycle), { state: "unknown", changed: false, error: "locked" });
+    assert.deepEqual(state.calls, ["off", "off", "off"]);
+  });
+
+  it("fails when the BMC accepts to power off and does not", async () => {
+    const { driver } = machine(() => undefined, { set: async () => undefined });
+    assert.match(
+      (await switchWith(driver, cycle, { timing: short })).error ?? "",
+      /^the machine has not powered off/,
+    );
+  });
+
+  it("powers on and fails when the boot device is lost while the machine is off", async (t) => {
+    const mock = await new RedfishMock("forgets-when-off").listen(t);
+    mock.intercept = (route) =>
+      route.startsWith("PATCH") && mock.power === "Off" ? refusal(403, "Locked") : undefined;
+    const { error, state } = await switchMock(t, mock, { ...cycle, networkBoot: true });
+    assert.match(error ?? "", /^the machine was powered on without a network boot: .*Locked/);
+    assert.deepEqual([state, mock.switches], ["on", ["off", "on from None"]]);
+  });
+
+  it("does not cut the power later when its caller leaves while the BMC is busy", async (t) => {
+    const mock = await new RedfishMock().listen(t);
+    const caller = new AbortController();
+    mock.intercept = (route) => {
+      if (!route.endsWith("Reset") || caller.signal.aborted) return undefined;
+      caller.abort();
+      return refusal(503, "Base.1.0.ServiceTemporarilyUnavailable");
+    };
+    assert.match(
+      (await switchMock(t, mock, cycle, { abandoned: caller.signal, timing: { settleMs: 100 } })).error ?? "",
+      /cancelled/,
+    );
+    assert.deepEqual(mock.switches, []);
+  });
+});
+
+describe("transitional states", { concurrency: 4 }, () => {
+  const cases = [
+    // The state, what it becomes by itself, the action, the switches that follow, and whether that is a change.
+    ["PoweringOff", "Off", "on", ["on from None"], true],
+    ["PoweringOff", "PoweringOff", "off", ["off"], true],
+    ["PoweringOff", "PoweringOff", "cycle", ["off", "on from None"], true],
+    ["PoweringOn", "On", "on", [], false],
+    ["PoweringOn", "PoweringOn", "off", ["off"], true],
+    ["Paused", "Paused", "on", [], true],
+    ["Paused", "Paused", "cycle", ["off", "on from None"], true],
+  ] as const;
+  for (const [power, next, action, switches, changed] of cases) {
+    it(`power ${action} reaches its state from ${power}`, async (t) => {
+      const mock = Object.assign(await new RedfishMock().listen(t), { power });
+      let reads = 0;
+      mock.intercept = (route) => {
+        if (route === system && (reads += 1) === 3 && mock.power === power) mock.power = next;
+        return undefined;
+      };
+      const outcome = await switchMock(t, mock, { action });
+      assert.deepEqual(outcome, { state: action === "off" ? "off" : "on", changed });
+      assert.deepEqual([mock.switches, mock.power], [switches, action === "off" ? "Off" : "On"]);
+    });
+  }
+
+  it("power on tries again when a start falls back to off", async (t) => {
+    const mock = Object.assign(await new RedfishMock().listen(t), { power: "PoweringOn" });
+    let reads = 0;
+    mock.intercept = (route) => {
+      if (route === system && (reads += 1) === 2) mock.power = "Off";
+      return undefined;
+    };
+    await switchMock(t, mock, { action: "on" });
+    assert.equal(mock.power, "On");
+  });
+
+  it("power on accepts a machine that stays in PoweringOn", async (t) => {
+    const mock = Object.assign(await new RedfishMock().listen(t), { power: "PoweringOn" });
+    assert.deepEqual(await switchMock(t, mock, { action: "on" }, { timing: { settleMs: 100 } }), {
+      state: "on",
+      changed: false,
+    });
+  });
+});
