@@ -2,6 +2,7 @@ import { execa } from "execa";
 import { AppError } from "../lib/errors.ts";
 import type { ConsoleLink } from "../model/power.ts";
 import type { Bmc } from "../model/settings/bmc.ts";
+import { signalGroup } from "../os/processes.ts";
 import { quoted } from "./failures.ts";
 
 /** A command line. Passwords go in `env`, because every user of the head can read the arguments of a process. */
@@ -22,7 +23,7 @@ export async function runProgram({ file, args, env }: Program, signal: AbortSign
     detached: true,
     maxBuffer: maxOutputBytes,
   });
-  const kill = (): void => killGroup(child.pid);
+  const kill = (): void => signalGroup(child.pid, "SIGKILL");
   signal.addEventListener("abort", kill);
   const result = await child;
   signal.removeEventListener("abort", kill);
@@ -56,7 +57,7 @@ export function consoleProgram(
       if (child.stdin.writableLength < maxOutputBytes) child.stdin.write(bytes);
     },
     close: async () => {
-      killGroup(child.pid);
+      signalGroup(child.pid, "SIGKILL");
       await ended;
     },
   };
@@ -64,12 +65,4 @@ export function consoleProgram(
 
 export function lastLine(text: string): string {
   return text.trim().split("\n").at(-1)?.trim() ?? "";
-}
-
-function killGroup(pid: number | undefined): void {
-  try {
-    if (pid !== undefined) process.kill(-pid, "SIGKILL");
-  } catch {
-    // It has already ended.
-  }
 }
