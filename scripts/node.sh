@@ -16,6 +16,10 @@ if [ -z "$provision_node" ]; then
   echo "provision: the pinned Node.js is not installed in $provision_home/.node; $provision_fix" >&2
   exit 1
 fi
-export PATH="$provision_node:$PATH"
+# scripts/install and scripts/test would hide the system's programs of those names.
+PATH=:$PATH:
+PATH=${PATH//":$provision_home/scripts:"/:}
+PATH=${PATH//":$provision_home/scripts/:"/:}
+export PATH=$provision_node${PATH%:}
 # SQLite and FFI carry an "experimental" note in Node 26; both are pinned with the runtime.
 export NODE_OPTIONS="${NODE_OPTIONS:+$NODE_OPTIONS }--disable-warning=ExperimentalWarning"
