@@ -58,7 +58,7 @@ async function natWarning(config: Config, searchPath: string): Promise<Check | u
   // Only root can list the firewall's chains.
   const chains = nft === undefined ? [] : await droppingChains(nft).catch(() => []);
   if (chains.length === 0) return undefined;
-  const detail = `the firewall drops forwarded packets by default (chain ${chains.join(", ")})`;
+  const detail = `the firewall blocks forwarded packets by default (chain ${chains.join(", ")})`;
   return warn(
     "nat",
     detail,

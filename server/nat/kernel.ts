@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { execa } from "execa";
 import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
 import { readOrEmpty } from "../os/files.ts";
-import { natTable, parseDroppingChains, parseTable, type TableState } from "./ruleset.ts";
+import { blocksByDefault, natTable, parseForwardChains, parseTable, type TableState } from "./ruleset.ts";
 
 // The nftables table and the forwarding settings of this process's network namespace. `nft` is the program's path.
 
@@ -27,9 +27,13 @@ export async function loadRuleset(nft: string, script: string): Promise<void> {
   await runNft(nft, ["--file", "-"], script);
 }
 
-/** Returns the firewall chains that drop forwarded packets unless one of their rules accepts them. */
+/** Returns the firewall chains that drop or reject forwarded packets unless one of their rules accepts them. */
 export async function droppingChains(nft: string): Promise<string[]> {
-  return parseDroppingChains(await runNft(nft, ["--json", "list", "chains"]));
+  const found: string[] = [];
+  for (const chain of parseForwardChains(await runNft(nft, ["--json", "list", "chains"])))
+    if (blocksByDefault(await runNft(nft, ["--json", "list", "chain", ...chain])))
+      found.push(chain.join(" "));
+  return found;
 }
 
 /** Disables forwarding where Provision enabled it, then deletes the table. */

@@ -67,6 +67,7 @@ type Listing = {
     set?: { name: string; elem?: string[] };
     counter?: { name: string; packets: number };
     chain?: { family: string; table: string; name: string; hook?: string; policy?: string };
+    rule?: { expr: Record<string, { name?: string } | null>[] };
   }[];
 };
 
@@ -84,11 +85,26 @@ export function parseTable(json: string): TableState {
   };
 }
 
-/** Returns the chains in the output of `nft --json list chains` that drop forwarded IPv4 packets by default. */
-export function parseDroppingChains(json: string): string[] {
+/** Returns the chains in the output of `nft --json list chains` that see forwarded IPv4 packets, as family, table and name. */
+export function parseForwardChains(json: string): string[][] {
   return (JSON.parse(json) as Listing).nftables.flatMap(({ chain }) =>
-    chain?.hook === "forward" && chain.policy === "drop" && ["ip", "inet"].includes(chain.family)
-      ? [`${chain.family} ${chain.table} ${chain.name}`]
+    chain?.hook === "forward" && ["ip", "inet"].includes(chain.family)
+      ? [[chain.family, chain.table, chain.name]]
       : [],
   );
+}
+
+/** Returns true if the chain in the output of `nft --json list chain` blocks the packets that none of its conditional rules accepts. */
+export function blocksByDefault(json: string): boolean {
+  const { nftables: items } = JSON.parse(json) as Listing;
+  const verdicts = items.flatMap(({ rule }) => {
+    // iptables-nft stores REJECT as an `xt` statement.
+    const statements = (rule?.expr ?? []).flatMap(
+      (each) => each["xt"]?.name?.toLowerCase() ?? Object.keys(each),
+    );
+    const [first = ""] = statements.filter((name) => !["counter", "log", "comment"].includes(name));
+    return ["accept", "drop", "reject"].includes(first) ? [first] : [];
+  });
+  // firewalld keeps the policy `accept`, and ends its chain with a rule that rejects everything.
+  return (verdicts[0] ?? items.find(({ chain }) => chain)?.chain?.policy ?? "accept") !== "accept";
 }

@@ -247,6 +247,13 @@ test("NAT returns after a firewall reload, and doctor names a firewall that bloc
   const { dns, nat, ntp, logs } = await doctor();
   assert.deepEqual([dns?.state, nat?.state, ntp?.state, logs?.state], ["ok", "warn", "ok", "ok"]);
   assert.match(nat?.detail ?? "", /inet site out/);
+  await sh(
+    rack.head,
+    `nft 'chain inet site out { policy accept; }; add rule inet site out tcp dport 25 reject'`,
+  );
+  assert.equal((await doctor())["nat"]?.state, "ok");
+  await sh(rack.head, "nft add rule inet site out counter reject with icmpx admin-prohibited");
+  assert.match((await doctor())["nat"]?.detail ?? "", /inet site out/, "a final reject, as firewalld has");
   await sh(rack.head, "nft delete table inet site");
   assert.equal(await seenBy("192.0.2.53", node, 30), "192.0.2.1");
 });
