@@ -125,6 +125,14 @@ describe("mpmake", { timeout: 120_000 }, () => {
     assert.equal(jobs.length, 0);
   });
 
+  it("runs in parallel below a make that was given variables, however long they are", async () => {
+    const long = "x".repeat(10_000);
+    const makefile = `outer:\n\t@${mpmake} all\nall: a b c d\n\t@echo $(CC) $(LONG)\na b c d:\n\t@${told}\n`;
+    const result = await make(makefile, ["-s", "CC=gcc", `LONG=${long}`], {}, ["make"]);
+    assert.deepEqual([result.exitCode, result.stdout], [0, `gcc ${long}`], result.stderr);
+    assert.ok(["a", "b", "c", "d"].map(where).includes("away"));
+  });
+
   it("uses the makefile's SHELL and .SHELLFLAGS for local lines, remote lines and $(shell)", async () => {
     const result = await make(
       `SHELL := /bin/bash\n.SHELLFLAGS := -eu -c\nLAZY = $(shell [[ x == x ]] && echo $@)\nall: a b c\n` +

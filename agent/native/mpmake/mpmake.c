@@ -231,6 +231,18 @@ static int listen_for_lines(char *name, size_t size) {
   return file;
 }
 
+/* A parent make puts the variables of its command line after " -- " in MAKEFLAGS, so options must come before that. */
+static void add_jobserver_flags(const struct driver *driver, const char *flags) {
+  const char *variables = strncmp(flags, "-- ", 3) == 0 ? flags : strstr(flags, " -- ");
+  if (variables == NULL) variables = flags + strlen(flags);
+  char *text;
+  if (asprintf(&text, "%.*s -j --jobserver-auth=%d,%d%s%s", (int)(variables - flags), flags, driver->token_pipe[0], driver->token_pipe[1],
+               variables[0] == '-' ? " " : "", variables) < 0)
+    abort();
+  setenv("MAKEFLAGS", text, 1);
+  free(text);
+}
+
 static void set_environment(const struct driver *driver, const char *socket_name, const char *first) {
   char text[PATH_MAX + 64];
   struct stat status;
@@ -242,8 +254,7 @@ static void set_environment(const struct driver *driver, const char *socket_name
   setenv(RECIPE_MAKEFILES, files == NULL ? "" : files, 1);
   snprintf(text, sizeof text, "%s%s%s", first, files == NULL ? "" : " ", files == NULL ? "" : files);
   setenv("MAKEFILES", text, 1);
-  snprintf(text, sizeof text, "%s -j --jobserver-auth=%d,%d", flags == NULL ? "" : flags, driver->token_pipe[0], driver->token_pipe[1]);
-  setenv("MAKEFLAGS", text, 1);
+  add_jobserver_flags(driver, flags == NULL ? "" : flags);
 }
 
 /* Raises the limit on open files, because each running recipe line needs one. Saves the old limit in `before`, to restore for make. */
