@@ -96,6 +96,19 @@ export function nodeJobs(rules: JobRules, phase: Phase, heard: HeardJobs | undef
   return { ...rules, ...guests, ...reboot, settled: !isUp || (heard !== undefined && isEmpty) };
 }
 
+/** This allows for the reset of a shutdown that hangs (nodeconfig/shutdown.ts), and for the self-test of a large server. */
+const rebootPatienceMs = 15 * 60_000;
+
+/** Returns true if a node has stopped for a requested reboot, and should have sent a boot request by now. */
+export function isRebootOverdue(
+  { rebooting }: JobRules,
+  { phase, phaseSinceMs }: { phase: Phase; phaseSinceMs: number },
+  nowMs: number,
+): boolean {
+  if (rebooting === undefined || (phase !== "down" && phase !== "lost")) return false;
+  return nowMs - phaseSinceMs > rebootPatienceMs;
+}
+
 /** Adds a draining or rebooting node's open HTTP connections (from HAProxy) to its status. A drain is not complete while any are open. */
 export function withConnections(jobs: NodeJobsResponse, connections: number | undefined): NodeJobsResponse {
   if (connections === undefined || (jobs.drained ?? jobs.rebooting) === undefined) return jobs;
@@ -113,7 +126,9 @@ export function jobsWord({
   connections = 0,
   settled,
   slurmJobs,
+  overdue,
 }: NodeJobsResponse): string | undefined {
+  if (overdue) return "rebooting, has not come back";
   if (connections > 0)
     return `${rebooting === undefined ? "draining" : "rebooting"}, ${connectionsText(connections)} left`;
   if (slurmJobs !== undefined)

@@ -1,7 +1,7 @@
 import type { Ipv4 } from "../lib/ipv4.ts";
 import type { ImageSystem } from "../model/image-system.ts";
 import type { Templates } from "../template/engine.ts";
-import { type OverlayFile, publicFile, symbolicLink } from "./overlay-file.ts";
+import { type OverlayFile, symbolicLink, textFile } from "./overlay-file.ts";
 
 /** How a node reaches the head's network servers. A server that is off is absent. */
 export type HeadServers = {
@@ -21,25 +21,21 @@ export function headServerFiles(
   if (ntpServers !== undefined && system?.timeService === "chrony") {
     // The image's chrony.conf includes this directory (server/image/adapt/system.ts).
     const text = ntpServers.map((server) => `server ${server} iburst\n`).join("");
-    files.push(file("/etc/chrony/provision.d/head.conf", text));
+    files.push(textFile("/etc/chrony/provision.d/head.conf", text));
   } else if (ntpServers !== undefined) {
     // Replaces the image's file of this name.
     const text = `[Time]\n# For nodes that do not receive NTP servers by DHCP.\nFallbackNTP=\nFallbackNTP=${ntpServers.join(" ")}\n`;
-    files.push(file("/etc/systemd/timesyncd.conf.d/provision.conf", text));
+    files.push(textFile("/etc/systemd/timesyncd.conf.d/provision.conf", text));
   }
   if (logs !== undefined) {
     const environment = `HEAD=${logs.address}\nPORT=${logs.port}\nNODE_ID=${logs.nodeId}\nTOKEN=${logs.token}\n`;
     const unit = `/usr/lib/systemd/system/${logUnit}`;
     files.push(
-      { ...file("/etc/provision/logs.env", environment), mode: 0o600, secret: true },
-      file("/usr/lib/provision/send-journal", templates.render("send-journal", {})),
-      file(unit, templates.render(logUnit, {})),
+      { ...textFile("/etc/provision/logs.env", environment), mode: 0o600, secret: true },
+      textFile("/usr/lib/provision/send-journal", templates.render("send-journal", {})),
+      textFile(unit, templates.render(logUnit, {})),
       symbolicLink(`/etc/systemd/system/sysinit.target.wants/${logUnit}`, unit),
     );
   }
   return files;
-}
-
-function file(path: string, text: string): OverlayFile {
-  return publicFile(path, Buffer.from(text));
 }

@@ -20,6 +20,10 @@ export function publicFile(path: string, content: Uint8Array): OverlayFile {
   return { place: "root", path, mode: 0o644, content, secret: false };
 }
 
+export function textFile(path: string, text: string): OverlayFile {
+  return publicFile(path, Buffer.from(text));
+}
+
 export function symbolicLink(path: string, link: string): OverlayFile {
   return { ...publicFile(path, new Uint8Array()), link };
 }

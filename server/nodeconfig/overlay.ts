@@ -4,8 +4,9 @@ import { ClusterFiles } from "./cluster-files.ts";
 import { type CpioEntry, newcArchive } from "../lib/cpio.ts";
 import { headServerFiles } from "./head-servers.ts";
 import { networkFiles } from "./network/files.ts";
-import { enablingLink, type OverlayFile, publicFile, symbolicLink } from "./overlay-file.ts";
+import { enablingLink, type OverlayFile, publicFile, symbolicLink, textFile } from "./overlay-file.ts";
 import { ownersList, ownFiles } from "./custom-files.ts";
+import { shutdownFiles } from "./shutdown.ts";
 import { type NodeView, nodeView, type OverlayInput } from "./view.ts";
 
 type Row = {
@@ -124,10 +125,10 @@ export function overlayFiles(
     command("/usr/bin/mon", "/usr/lib/provision/mon.mjs"),
     ...(input.programs.mexec === undefined ? [] : nativeFiles(input.programs.mexec)),
     // Systemd leaves the control groups below the agent's to it, and kills what is left in them when the agent ends.
-    publicFile(
-      "/etc/systemd/system/provision-agent.service.d/jobs.conf",
-      Buffer.from("[Service]\nDelegate=yes\n"),
-    ),
+    textFile("/etc/systemd/system/provision-agent.service.d/jobs.conf", "[Service]\nDelegate=yes\n"),
+    // PAM logs an error at every login if the image has no locale. This creates the file only if it is missing.
+    textFile("/usr/lib/tmpfiles.d/provision-locale.conf", "f /etc/locale.conf - - - - LANG=C.UTF-8\\n\n"),
+    ...shutdownFiles,
     ...headServerFiles(templates, input.headServers ?? {}, input.image?.system),
     ...(input.storage === undefined
       ? []

@@ -3,6 +3,7 @@ import type { WhyResponse } from "../model/responses/boots.ts";
 import type { BootEvent } from "../model/boot-event.ts";
 import type { Contact } from "../model/contact.ts";
 import type { HeadFault } from "../model/head-fault.ts";
+import { isRebootOverdue, type JobRules } from "../model/job-rules.ts";
 import type { ClusterNode, DiscoveredMachine } from "../model/node.ts";
 import { type Phase, stepIndex } from "../model/phase.ts";
 import { lastEventOf, stepsOf } from "./boot-steps.ts";
@@ -23,6 +24,7 @@ export type Case = {
   before?: number;
   /** The link problems that the node reports, such as `bond bond0: no link on zn2`. */
   linkTroubles?: readonly string[];
+  rules?: JobRules;
   /** The events of the last boot, oldest first. */
   events: readonly BootEvent[];
   /** The machine's latest request of each protocol, oldest first. */
@@ -252,12 +254,29 @@ function isLost(given: Case): Verdict {
 
 function isDown(given: Case): Verdict {
   const switched = given.events.findLast(({ kind }) => kind === "powered-off" || kind === "powered-on");
-  const what = switched === undefined ? "shut down cleanly" : textOf(switched);
+  if (switched === undefined && given.rules?.rebooting !== undefined) return isRebooting(given, given.rules);
+  // The agent reports the start of a shutdown, and cannot report its end.
+  const what = switched === undefined ? "began to shut down" : textOf(switched);
   return {
     summary: `${given.subject} ${what} ${ago(switched?.atMs ?? given.phaseSinceMs, given)}`,
     findings: [],
-    tryNext: switched?.kind === "powered-on" ? [] : ["power on the node; it boots automatically"],
+    tryNext: switched?.kind === "powered-on" ? [] : [powerOnAdvice],
     stuck: false,
+  };
+}
+
+function isRebooting(given: Case, rules: JobRules): Verdict {
+  const { subject, phaseSinceMs, nowMs } = given;
+  const stuck = isRebootOverdue(rules, given, nowMs);
+  const check = [`provision console ${subject}`, `provision power cycle ${subject} --network-boot`];
+  return {
+    summary: `${subject} began to shut down for a reboot ${ago(phaseSinceMs, given)}, and has not come back${stuck ? "" : " yet"}`,
+    findings: ["it has sent no boot request since, so it is still shutting down, or is in its firmware"],
+    tryNext: [
+      `provision logs ${subject}`,
+      ...(stuck ? check : ["wait: a shutdown that hangs ends in a reset"]),
+    ],
+    stuck,
   };
 }
 

@@ -28,6 +28,7 @@ type Deps = Pick<
   | "catalog"
   | "directory"
   | "tracker"
+  | "jobRules"
   | "bootStore"
   | "bootScripts"
   | "storage"
@@ -78,6 +79,7 @@ export class DiagnoseUseCases {
       ...(machine === undefined ? {} : { machine }),
       ...(state?.lastHeartbeatMs === undefined ? {} : { lastHeartbeatMs: state.lastHeartbeatMs }),
       ...(before === undefined ? {} : { before }),
+      ...(node === undefined ? {} : { rules: deps.jobRules.of(node.id) }),
       events: timeline.filter((event) => !isAccessRefusal(event)),
       contacts: this.#contactsOf(node, mac),
       bootsLocally: node !== undefined && bootsLocally(node, directory),

@@ -5,6 +5,7 @@ import {
   changedRules,
   changeText,
   checkChange,
+  isRebootOverdue,
   nodeJobs,
   withConnections,
   withSlurmJobs,
@@ -88,10 +89,12 @@ export function jobsOfNode(
   node: ClusterNode,
 ): NodeJobsResponse {
   const rules = jobRules.of(node.id);
-  const { phase } = tracker.stateOf(node);
+  const state = tracker.stateOf(node);
+  const { phase } = state;
   const jobs = withConnections(
     nodeJobs(rules, phase, tracker.statusOf(node).jobs),
     frontend.connectionsOf(node.id),
   );
+  if (isRebootOverdue(rules, state, systemClock.nowMs())) return { ...jobs, overdue: true };
   return withSlurmJobs(jobs, phase === "up" ? slurm.jobsOn(node, rules) : undefined);
 }

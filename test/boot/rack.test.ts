@@ -142,6 +142,15 @@ test("root is NFS from the head, read-only, below an overlay in RAM", async () =
   }
 });
 
+test("the root's mount keeps its order at shutdown when systemd has unmounted its top layer", async () => {
+  const order = "systemd-analyze dump run-rootfsbase.mount | grep 'After: local-fs-pre.target'";
+  assert.match(await on("n001", order), /origin-file/);
+});
+
+test("a login has a UTF-8 locale", async () => {
+  assert.equal(await on("n001", "cat /etc/default/locale; locale charmap"), "LANG=C.UTF-8\nUTF-8");
+});
+
 test("hostname, hosts, machine identity and host keys are a node's own", async () => {
   const { nodes: known } = await json<NodesResponse>("list-nodes");
   const seen = new Set<string>();

@@ -124,6 +124,15 @@ describe("reboot", () => {
     assert.equal(status, 1);
   });
 
+  it("stops waiting when only nodes that have not come back are left", async (context) => {
+    const gone = { phase: "down", rebooting: drained, overdue: true } as const;
+    const steps = [rack({}, {}), rack(gone, { ...back, phase: "root" }), rack(gone, back)];
+    const { status, stdout, stderr } = await reboot(context, steps);
+    assert.match(stderr, /reboot not finished: n001 \(has not come back\)\ntry: provision why n001\n$/);
+    assert.match(stdout, /^rebooted: n002$/m);
+    assert.equal(status, 1);
+  });
+
   it("reports a cancelled reboot as a failure", async (context) => {
     const { status, stderr } = await reboot(context, [rack({}, {}), rack({}, back)]);
     assert.equal(stderr, "not rebooted because the reboot was cancelled: n001\n");

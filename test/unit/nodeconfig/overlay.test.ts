@@ -122,6 +122,12 @@ describe("files of a node", () => {
       "root 644 /usr/bin/mpmake",
       "root 644 /usr/lib/provision/mpmake/sh",
       "root 644 /etc/systemd/system/provision-agent.service.d/jobs.conf",
+      "root 644 /usr/lib/tmpfiles.d/provision-locale.conf",
+      "root 644 /usr/lib/systemd/system/run-rootfsbase.mount.d/provision.conf",
+      "root 644 /usr/lib/systemd/system/reboot.target.d/provision.conf",
+      "root 644 /usr/lib/systemd/system/poweroff.target.d/provision.conf",
+      "root 644 /usr/lib/systemd/system/provision-reboot-watchdog.service",
+      "root 644 /usr/lib/systemd/system/reboot.target.wants/provision-reboot-watchdog.service",
     ]);
   });
 
@@ -168,8 +174,11 @@ describe("files of a node", () => {
 
   // UPDATE_GOLDEN=1 writes them anew; read the difference before committing it.
   for (const { path, content } of overlayFiles(templates, inputOf())) {
-    // What comes from no template: the programs and the keys.
-    if (/\.mjs$|ssh_host_|\/(?:mexec|mps|mkill|mpmake|mpmake\/sh)$/.test(path)) continue;
+    // The programs, the keys and the fixed systemd files come from no template.
+    if (
+      /^\/usr\/lib\/(?:systemd|tmpfiles)|\.mjs$|ssh_host_|\/(?:mexec|mps|mkill|mpmake|mpmake\/sh)$/.test(path)
+    )
+      continue;
     it(`${path} is as agreed`, () => {
       const golden = join(goldenDirectory, path.slice(1).replaceAll("/", "+"));
       if (process.env["UPDATE_GOLDEN"] === "1") writeFileSync(golden, content);

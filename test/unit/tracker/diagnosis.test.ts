@@ -165,7 +165,7 @@ test("for a failed root mount, the summary prefers the head's problem and the fi
   assert.match(without.summary, /: mount\.nfs4: Connection refused$/);
 });
 
-test("a lost node is distinguished from one that shut down cleanly", () => {
+test("a lost node is distinguished from one that reported a shutdown", () => {
   const lost = diagnose(
     caseOf("lost", timeline(9, { kind: "lost", silentMs: 9000 }), 30_000, { lastHeartbeatMs: 81_000 }),
   );
@@ -174,8 +174,17 @@ test("a lost node is distinguished from one that shut down cleanly", () => {
     /last heartbeat was 39 s ago: it is powered off, has crashed, or is disconnected/,
   );
   const down = diagnose(caseOf("down", timeline(9, { kind: "stopping" }), 30_000));
-  assert.match(down.summary, /shut down cleanly 30 s ago/);
+  assert.match(down.summary, /began to shut down 30 s ago$/);
   assert.deepEqual(down.findings, []);
+});
+
+test("a node that shut down for a reboot is reported as not back, and as stuck after 15 minutes", () => {
+  const rules = { rebooting: { atMs: 0, by: "anna", evicts: false } };
+  const after = (ms: number) => diagnose(caseOf("down", timeline(9, { kind: "stopping" }), ms, { rules }));
+  assert.match(after(30_000).summary, /for a reboot 30 s ago, and has not come back yet$/);
+  assert.doesNotMatch(after(30_000).tryNext.join(), /power/);
+  assert.match(after(16 * 60_000).summary, /and has not come back$/);
+  assert.match(after(16 * 60_000).tryNext.join(), /provision power cycle/);
 });
 
 test("a stopped head is reported as the cause", () => {

@@ -15,6 +15,8 @@ export type JobStatus = JobStatusResponse["nodes"][number];
 type Waiting = {
   range: string;
   isLeft: (node: JobStatus) => boolean;
+  /** Returns true for a node that is left, but that only an explicit `--timeout` keeps waiting for. */
+  isHopeless?: (node: JobStatus) => boolean;
   /** Returns the line of progress. */
   leftText: (left: readonly JobStatus[]) => string;
   /** The message after Ctrl-C, which says what continues in the background. */
@@ -53,7 +55,7 @@ export async function isHeadRunning(head: HeadClient): Promise<boolean> {
 export async function followJobStatus(
   run: Run<DrainOptions>,
   head: HeadClient,
-  { range, isLeft, leftText, interrupted }: Waiting,
+  { range, isLeft, isHopeless = () => false, leftText, interrupted }: Waiting,
 ): Promise<JobStatusResponse> {
   const { timeout = Infinity } = run.options;
   const { terminal } = run;
@@ -65,7 +67,8 @@ export async function followJobStatus(
     for (;;) {
       const nodes = await head.list("GET /api/v1/job-rules", { range });
       const left = nodes.filter(isLeft);
-      if (!running || left.length === 0 || Date.now() >= endMs) return { running, nodes };
+      const isOver = timeout === Infinity ? left.every(isHopeless) : left.length === 0 || Date.now() >= endMs;
+      if (!running || isOver) return { running, nodes };
       const line = leftText(left);
       if (line !== shown) {
         if (terminal.progress === undefined) terminal.err(line);

@@ -20,7 +20,7 @@ const text: CommandText = {
   summary: "drain nodes, reboot them, and wait until they are up",
   description: `Stops placing remote jobs on the given nodes. Each node reboots as soon as all jobs that run on it or were submitted from it have finished; jobs started with mexec --migratable are moved to other nodes instead. It boots with its current image and settings and then accepts jobs again, unless it was drained before. Only jobs started with mexec or by Slurm and open connections of HTTP services delay the reboot; all other processes are stopped by it.
 
-Ctrl-C and --timeout only stop the wait; the reboot stays pending. --cancel cancels it on nodes that have not started to reboot. A node that is not up cannot receive the request; --power-cycle restarts such nodes through their BMCs.`,
+Without --timeout, the wait ends for a node that sends no boot request within 15 minutes of its shutdown. Ctrl-C and --timeout only stop the wait; the reboot stays pending. --cancel cancels it on nodes that have not started to reboot. A node that is not up cannot receive the request; --power-cycle restarts such nodes through their BMCs.`,
   examples: [
     ["provision reboot n003", "reboot n003 when its jobs have finished, and wait until it is up"],
     [
@@ -34,7 +34,7 @@ Ctrl-C and --timeout only stop the wait; the reboot stays pending. --cancel canc
   ],
   exitStatus: [
     "0  all nodes have rebooted and are up",
-    "1  a node was not up, --timeout expired, a reboot was cancelled, or no head is running",
+    "1  a node was not up or did not come back, --timeout expired, a reboot was cancelled, or no head is running",
     "2  usage error or invalid value; nothing was changed",
   ],
 };
@@ -93,7 +93,13 @@ async function waitUntilUp(
   const isLeft = ({ name, phase, rebooting }: JobStatus): boolean =>
     ordered.has(name) && (rebooting !== undefined || (phase !== "up" && phase !== "local"));
   const interrupted = `the reboot is still pending; to cancel it: provision reboot '${range}' --cancel`;
-  const statuses = await followJobStatus(run, head, { range, isLeft, leftText, interrupted });
+  const statuses = await followJobStatus(run, head, {
+    range,
+    isLeft,
+    isHopeless: ({ overdue = false }) => overdue,
+    leftText,
+    interrupted,
+  });
   const {
     left,
     spared,
@@ -114,7 +120,9 @@ const namesOf = (nodes: readonly JobStatus[]): string => foldNames(nodes.map(({ 
 
 /** Describes what the nodes wait for, such as `n001 (3 jobs left), n[002-003] (phase kernel)`. */
 function leftText(left: readonly JobStatus[]): string {
-  const steps = Map.groupBy(left, ({ phase, reboot, connections = 0, slurmJobs }) => {
+  const steps = Map.groupBy(left, ({ phase, overdue, reboot, connections = 0, slurmJobs }) => {
+    if (overdue) return "has not come back";
+    if (phase === "down") return "no boot request yet";
     if (phase !== "up") return `phase ${phase}`;
     if (connections > 0) return `${connectionsText(connections)} left`;
     if (slurmJobs !== undefined) return slurmJobsText(slurmJobs);
