@@ -31,7 +31,7 @@ export function renderConfigurationPage(): string {
     "The [head configuration](#head-configuration) is a YAML file. [Node settings](#node-settings) are stored in the inventory.",
     "## Head configuration",
     codeBlock("yaml", example),
-    "`provision init` writes `/etc/provision/provision.yaml`. Check your changes with `provision doctor`, then restart the head to apply them.\nIn the table, a dot denotes a nested key, `[]` an item of a list, and `NAME` a name of your choice.",
+    "`provision init` writes `/etc/provision/provision.yaml`. Check your changes with `provision doctor`, then restart the head to apply them.\nValues can be [written in several ways](import.md#values-in-yaml-files).\nIn the table, a dot denotes a nested key, `[]` an item of a list, and `NAME` a name of your choice.",
     configTable(configReference()),
     "## Node settings",
     codeBlock(

@@ -1,6 +1,7 @@
 import type { Request } from "express";
 import { z } from "zod";
 import { AppError, limitErrors, type ValidationError } from "../lib/errors.ts";
+import { plainMessages } from "../lib/schema-messages.ts";
 import type { ParsedRouteKey } from "./route-key.ts";
 
 const noFields = z.strictObject({});
@@ -30,7 +31,7 @@ export function requestFields(
     fieldsIn === "query"
       ? converted({ ...given, ...params }, schema)
       : { ...given, ...converted(params, schema) };
-  const result = schema.safeParse(fields);
+  const result = schema.safeParse(fields, plainMessages);
   if (result.success && faults.length === 0) return result.data;
   const all = [...faults, ...(result.error?.issues ?? []).flatMap((issue) => issueErrors(issue, fields))];
   throw new AppError("invalid", "the request is malformed", { faults: limitErrors(all) });

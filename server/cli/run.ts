@@ -91,6 +91,7 @@ export class Run<Options = object> {
       this.terminal.err(`provision: warning: ${error.message}; continuing without the invalid keys`);
       for (const fault of error.faults) this.terminal.err(`  ${formatError(fault)}`);
     }
+    for (const warning of config.warnings ?? []) this.log().warn({}, formatError(warning));
     for (const ignored of ignoredArgumentErrors(config.kernelArguments))
       this.log().warn({}, `${config.file}: kernelArguments: ${ignored}`);
     return config;

@@ -1,4 +1,5 @@
 import type { UserRule } from "../../common/membership.ts";
+import type { ValidationError } from "../lib/errors.ts";
 import type { Ipv4, Subnet } from "../lib/ipv4.ts";
 import type { Ip, Ipv6 } from "../lib/ipv6.ts";
 import type { LoaderKind } from "../model/arch.ts";
@@ -75,6 +76,8 @@ export type Config = {
   raspberryPiDirectory?: string;
   /** A public key a line, put into every node's root account. */
   authorizedKeys: readonly string[];
+  /** Mistakes in the file that an earlier release accepted, and that therefore do not stop the head. */
+  warnings?: readonly ValidationError[];
   kernelArguments: readonly string[];
   /** The administrator's own templates, `NAME.hbs`, for the files of nodes and groups; absent: there are none. */
   templates?: string;

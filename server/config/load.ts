@@ -2,6 +2,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { decodeText } from "../lib/decode-text.ts";
 import { AppError, errnoOf, messageOf, type ValidationError } from "../lib/errors.ts";
 import { newerFormatError } from "../lib/newer-format.ts";
+import { authorizedKeyError } from "../lib/ssh-keys.ts";
 import { parseConfigYaml } from "./syntax.ts";
 import type { Config } from "./config.ts";
 import { salvageConfig } from "./salvage.ts";
@@ -61,7 +62,7 @@ function readConfigFile(file: string): Buffer {
 
 /** Parses and validates a configuration. `file` is the name used in error locations. */
 export function parseConfig(text: string, file: string): Config {
-  const { value, faults, positionOf } = parseConfigYaml(text, file);
+  const { value, faults, unclear, positionOf } = parseConfigYaml(text, file);
   if (faults.length > 0) throw invalid(file, faults);
   if (typeof value !== "object" || value === null || Array.isArray(value)) {
     throw invalid(file, [
@@ -71,9 +72,15 @@ export function parseConfig(text: string, file: string): Config {
   const { version } = value as { version?: unknown };
   if (typeof version === "number" && version > configVersion)
     throw newerFormatError(file, `version ${version}`);
-  // Removing the only key that `init` writes under `nfs` leaves an empty section.
-  const checked = checkConfig("nfs" in value && value.nfs === null ? { ...value, nfs: {} } : value);
-  if ("value" in checked) return Object.freeze({ ...checked.value, file });
+  const checked = checkConfig(value);
+  if ("value" in checked) {
+    const keys = checked.value.authorizedKeys.flatMap((key, index) => {
+      const [path, message] = [["authorizedKeys", String(index)], authorizedKeyError(key)];
+      return message === undefined ? [] : [{ source: `${file}:${positionOf(path).line}`, path, message }];
+    });
+    const warnings = [...unclear, ...keys];
+    return Object.freeze({ ...checked.value, file, ...(warnings.length === 0 ? {} : { warnings }) });
+  }
   const placed = checked.issues.map((issue) => ({
     ...positionOf(issue.path),
     ...issue,

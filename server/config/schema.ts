@@ -3,8 +3,12 @@ import type { ValidationError } from "../lib/errors.ts";
 import { parseIpv4, parseIpv4Range, parseSubnet } from "../lib/ipv4.ts";
 import { isLinkLocal, parseIpv6 } from "../lib/ipv6.ts";
 import { plainValue, readIpv4 } from "../lib/read-address.ts";
-import { readOptionValue } from "../dhcp/option-text.ts";
+import { readOptionItems } from "../dhcp/option-text.ts";
 import { protoKeyErrors } from "../lib/reserved-keys.ts";
+import { plainMessages } from "../lib/schema-messages.ts";
+import { authorizedKeyError, authorizedKeyLines, containsKey } from "../lib/ssh-keys.ts";
+import { listSyntax } from "../lib/yaml-by-schema.ts";
+import { kernelArgumentSyntax } from "../model/kernel-argument-list.ts";
 import { kernelArgumentError } from "../model/kernel-arguments.ts";
 import type { DhcpOption } from "../model/node.ts";
 import { loaderKinds } from "../model/arch.ts";
@@ -63,12 +67,21 @@ const kernelArgument = z.string().superRefine((text, context) => {
   const message = /^[!-~]+$/.test(text) ? undefined : kernelArgumentError(text);
   if (message !== undefined) context.addIssue({ code: "custom", message });
 });
-const publicKey = z
-  .string()
-  .regex(
-    /^(?:ssh-|ecdsa-|sk-)[a-z0-9@.-]+ [A-Za-z0-9+/]+={0,3}(?: [^\n\r]*)?$/,
-    "expected an OpenSSH public key on one line",
-  );
+/** Also accepts a damaged key that has the right outline, as an earlier release did. `parseConfig` warns about it. */
+const publicKey = z.string("expected an OpenSSH public key").superRefine((text, context) => {
+  const hasOutline = /^(?:ssh-|ecdsa-|sk-)[a-z0-9@.-]+ [A-Za-z0-9+/]+={0,3}(?: [^\n\r]*)?$/.test(text);
+  const message = hasOutline ? undefined : authorizedKeyError(text);
+  if (message !== undefined) context.addIssue({ code: "custom", message });
+});
+const authorizedKeys = z.array(publicKey).register(listSyntax, {
+  split: authorizedKeyLines,
+  splitsItems: true,
+  // A comma in the options comes before the key, and a comma in the comment is not followed by another key.
+  comma: (item, next) =>
+    containsKey(item) && (containsKey(next) || /^[\w-]+="|^no-|^restrict$|^cert-authority$/.test(next))
+      ? "separates"
+      : "joins",
+});
 
 /** `1000-60000`. */
 function parseUserRule(text: string): UserRule | undefined {
@@ -102,15 +115,14 @@ const leaseSeconds = z
   .min(60, "must be at least 60 seconds")
   .max(31_536_000, "must be at most 31536000 seconds (one year)");
 
-const optionItem = z.union([z.string(), z.number(), z.boolean()]);
-/** Options by name or number; a list as YAML has it is the same as one with commas. */
+/** DHCP options by name or number. */
 const dhcpOptions = z
-  .record(z.string(), z.union([optionItem, z.array(optionItem)]), {
+  .record(z.string(), z.union([z.string(), z.array(z.string())], "expected a value or a list"), {
     error: "expected options such as ntp-servers: 10.0.1.1",
   })
   .transform((given, context) =>
     Object.entries(given).flatMap(([name, value]): DhcpOption[] => {
-      const read = readOptionValue(name, [value].flat().map(String).join(","));
+      const read = readOptionItems(name, [value].flat());
       if ("option" in read) return [read.option];
       context.addIssue({ code: "custom", path: [name], message: read.fault });
       return [];
@@ -220,8 +232,8 @@ export const configSchema = z.strictObject({
   loader: z.enum(loaderKinds).default("ipxe"),
   loaderDirectory: absolutePath.default("/usr/lib/ipxe"),
   raspberryPiDirectory: absolutePath.exactOptional(),
-  authorizedKeys: z.array(publicKey).default([]),
-  kernelArguments: z.array(kernelArgument).default([]),
+  authorizedKeys: authorizedKeys.default([]),
+  kernelArguments: z.array(kernelArgument).register(listSyntax, kernelArgumentSyntax).default([]),
   templates: absolutePath.exactOptional(),
   boot: z
     .strictObject({
@@ -338,7 +350,7 @@ export function checkConfig(
   input: unknown,
   { needsPool = true }: { needsPool?: boolean } = {},
 ): { value: Omit<Config, "file"> } | { issues: readonly ValidationError[] } {
-  const result = configSchema.safeParse(input);
+  const result = configSchema.safeParse(input, plainMessages);
   const issues = result.success ? [] : result.error.issues.flatMap((issue) => issuesOf(issue, input));
   issues.push(...protoKeyErrors(input).filter(({ path }) => path.length > 1));
   const sound = result.success ? result.data : soundFields(input);

@@ -62,6 +62,22 @@ export function readOptionValue(name: string, value: string): ReadOption {
   return fault === undefined ? { option } : { fault };
 }
 
+/**
+ * Parses an option whose value is a list in a YAML file. An option that does not accept the text as it is written also accepts
+ * YAML's other spellings of numbers and booleans, such as 0x5dc and True.
+ */
+export function readOptionItems(name: string, items: readonly string[]): ReadOption {
+  const read = readOptionValue(name, items.join(","));
+  if ("option" in read) return read;
+  const plain = items.map((item) =>
+    /^[+.\d]/.test(item) && Number.isFinite(Number(item))
+      ? Number(item)
+      : item.replace(/^(?:true|false)$/i, (word) => word.toLowerCase()),
+  );
+  const again = readOptionValue(name, plain.join(","));
+  return "option" in again ? again : read;
+}
+
 /** Returns why an administrator cannot set this option to this value, or undefined if it is valid. */
 export function optionError({ code, value }: DhcpOption): string | undefined {
   const row = rowOf(code);

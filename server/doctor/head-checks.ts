@@ -1,4 +1,5 @@
 import type { Config } from "../config/config.ts";
+import { formatError } from "../lib/errors.ts";
 import { debianLoaderDirectories, grub, loaderImage, placesOfLoader, pxelinux, shim } from "../model/arch.ts";
 import { addressCommand, type MachineNetwork, machineFaults } from "../config/machine.ts";
 import { type AppError, type ErrorDetail, messageOf } from "../lib/errors.ts";
@@ -50,6 +51,7 @@ export function headChecks(config: Config, facts: HeadFacts): readonly Check[] {
     ok("configuration", config.file),
     interfaceCheck(config, facts),
     ...loaderChecks(config, facts),
+    ...(config.warnings ?? []).map((each) => warn("configuration", formatError(each), `edit ${config.file}`)),
     ...kernelArgumentChecks(config, "images" in facts.store ? facts.store.images : []),
     nfsCheck(facts),
     ...exportChecks(config),

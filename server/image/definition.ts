@@ -4,7 +4,10 @@ import { z } from "zod";
 import { decodeText } from "../lib/decode-text.ts";
 import { AppError, errnoOf, messageOf, type ValidationError } from "../lib/errors.ts";
 import { parsePlacedYaml } from "../lib/placed-yaml.ts";
+import { plainMessages } from "../lib/schema-messages.ts";
+import { listSyntax } from "../lib/yaml-by-schema.ts";
 import { type ImageArchitecture, imageArchitectures } from "../model/image-architecture.ts";
+import { kernelArgumentSyntax } from "../model/kernel-argument-list.ts";
 import { kernelArgumentError } from "../model/kernel-arguments.ts";
 
 /** The contents of `image.yaml` in an image definition directory. */
@@ -39,10 +42,11 @@ export const customizeScript = "customize.sh";
 
 /** All of these end up as arguments of programs, most of them in lists separated by commas or spaces. */
 const word = (pattern: RegExp, what: string) => z.string().regex(pattern, `expected ${what}`);
-export const kernelArgument = z.string().superRefine((text, context) => {
+const kernelArgument = z.string().superRefine((text, context) => {
   const message = kernelArgumentError(text);
   if (message !== undefined) context.addIssue({ code: "custom", message });
 });
+export const kernelArguments = z.array(kernelArgument).register(listSyntax, kernelArgumentSyntax).default([]);
 const debianPackage = word(/^[a-z0-9][a-z0-9+.-]+(?::[a-z0-9]+)?$/, "a Debian package name");
 const pathPattern = word(/^\/[^\s,'"\\]*$/, "an absolute path pattern");
 export const initrdName = word(
@@ -78,7 +82,7 @@ const fields = z.strictObject({
   packagesByArchitecture: z.partialRecord(architecture, z.array(debianPackage)).default({}),
   dpkgExclude: z.array(pathPattern).default([]),
   dpkgInclude: z.array(pathPattern).default([]),
-  kernelArguments: z.array(kernelArgument).default([]),
+  kernelArguments,
   init: word(/^(?:\/(?!\.\.?(?:\/|$))[^\s/]+)+$/, "the absolute path of a program").default(systemdInit),
   dracut: z
     .strictObject({ modules: z.array(initrdName).min(1), drivers: z.array(initrdName) })
@@ -137,9 +141,10 @@ export function parseDefinition(text: string, file: string): ImageDefinition {
 
 /** Parses `image.yaml` with a schema. Throws one error that lists every validation error with its line. */
 export function parseDefinitionWith<Value>(shape: z.ZodType<Value>, text: string, file: string): Value {
-  const yaml = parsePlacedYaml(text, file);
-  if (yaml.faults.length > 0) throw invalid(file, yaml.faults);
-  const result = shape.safeParse(yaml.value ?? {});
+  const yaml = parsePlacedYaml(text, file, { schema: shape });
+  const textErrors = [...yaml.faults, ...yaml.unclear];
+  if (textErrors.length > 0) throw invalid(file, textErrors);
+  const result = shape.safeParse(yaml.value ?? {}, plainMessages);
   if (result.success) return result.data;
   // A missing key has the line of what should hold it, or none at the top level.
   const sourceOf = (keys: readonly PropertyKey[]): string =>

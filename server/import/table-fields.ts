@@ -4,7 +4,7 @@ import { plainValue, readIpv4, readMac } from "../lib/read-address.ts";
 import { loaderKinds, parseLoaderKind } from "../model/arch.ts";
 import { parseRelayPort, parseUuid } from "../model/machine-identity.ts";
 import { readSettings } from "../model/settings/settings.ts";
-import { sshHostKeySchema } from "../inventory/file/read-cluster.ts";
+import { sshHostKeySchema } from "../inventory/file/cluster-schema.ts";
 import { type Draft, itemOf, type Machine, type SharedValues, splitWords } from "./draft.ts";
 import { changed, lost, type Place } from "./report.ts";
 import { isPlaceholder } from "./table-cells.ts";

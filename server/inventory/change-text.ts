@@ -75,10 +75,19 @@ export function updateLines({ before, after }: NodeUpdate, { values }: PlannedCh
     ...settings.map((setting) => {
       const label = setting.path.slice("settings.".length);
       const path = parsePath(label) ?? [];
-      const text = (value: unknown): string => (value === undefined ? "" : valueText({ path, value }));
-      return line(label, text(setting.before), text(setting.after));
+      // The diff hides the content of files, so the settings must tell text from binary content.
+      const text = (value: unknown, { settings: own }: NodeValues): string =>
+        value === undefined ? "" : valueText({ path, value: fileContent(own, path) ?? value });
+      return line(label, text(setting.before, before), text(setting.after, after));
     }),
   ];
+}
+
+function fileContent(
+  settings: Settings | undefined,
+  [section, name = "", field]: readonly string[],
+): unknown {
+  return section === "files" && field === "content" ? settings?.files?.[name]?.content : undefined;
 }
 
 function fieldText(value: unknown): string {
@@ -98,8 +107,8 @@ function settingTexts(settings: Settings | undefined): string[] {
 /** Formats a value. File content is never shown, because another level may mark the file as secret. */
 function valueText({ path, value }: OwnSetting): string {
   if (value === null) return "null";
-  if (path[0] === "files" && path[2] === "content") return "(text)";
   if (path[0] === "bmc" && bmcSecrets.some((field) => field === path[1])) return hiddenText;
+  if (path[0] === "files" && path[2] === "content") return typeof value === "string" ? "(text)" : "(binary)";
   const shape = shapeAt(path);
   return (shape === undefined ? JSON.stringify(value) : settingText(value, shape)) || "none";
 }

@@ -22,6 +22,8 @@ export type YamlError = { offset: number; message: string };
 export type YamlOptions = {
   /** Accepts a top-level key several times if each value is a map, and joins the maps. A key within them must still be unique. */
   joinSections?: boolean;
+  /** Reads `<<: *anchor` as the keys of that map. */
+  merge?: boolean;
 };
 
 class LimitError extends Error {
@@ -46,7 +48,7 @@ export function parseBoundedYaml(
     if (Buffer.byteLength(text) > limits.inputFileBytes)
       throw new LimitError(0, `the file ${exceedsLimit(limits.inputFileBytes, "bytes")}`);
     if (text.length > limits.yamlEntries) checkCounts(text);
-    const composer = new Composer({ uniqueKeys: false, logLevel: "error" });
+    const composer = new Composer({ uniqueKeys: false, logLevel: "error", merge: options.merge === true });
     const [document, second] = composer.compose(syntaxOf(text, lines), true, text.length);
     if (document === undefined) return { errors: [] };
     const errors = document.errors.map(({ pos, message }) => ({ offset: pos[0], message }));

@@ -1,24 +1,42 @@
-import { isMap, isNode, isSeq, LineCounter, type Node, type Pair } from "yaml";
+import { Document, isMap, isNode, isSeq, LineCounter, type Node, type Pair } from "yaml";
+import type { z } from "zod";
 import { parseBoundedYaml, type YamlOptions } from "./bounded-yaml.ts";
 import { messageOf, type ValidationError } from "./errors.ts";
+import { readBySchema, type UnclearComma } from "./yaml-by-schema.ts";
 
 /** A position in a text. `line` and `column` count from 1. */
 export type TextPosition = { offset: number; line: number; column: number };
 
 /** A parsed YAML document that can report the source position of each value. */
 export type PlacedYaml = {
-  /** As JavaScript has it; undefined where there are faults. */
+  /** The content of the document. It is undefined if there are errors. */
   value: unknown;
-  /** Of the text itself, `place` being `FILE:LINE`. */
+  /** The syntax tree of `value`. A program that rewrites the file must start from this tree, or the meaning of values may change. */
+  document: Document;
+  /** Syntax errors, each with `FILE:LINE` as its source. */
   faults: readonly ValidationError[];
-  /** Of the key or item at a path of keys, or of the deepest above it that there is. */
+  /** Commas in lists that may or may not separate items. In `value`, they do. */
+  unclear: readonly ValidationError[];
+  /** Returns the position of the key or item at a path, or of its nearest parent that exists. */
   positionOf: (path: readonly string[]) => TextPosition;
+  /** Returns the line of a node of `document`. */
+  lineOf: (node: unknown) => number;
 };
 
-/** Parses one YAML document within the limits on size and nesting. `file` is the name used in error locations. */
-export function parsePlacedYaml(text: string, file: string, options: YamlOptions = {}): PlacedYaml {
+/**
+ * Parses one YAML document within the limits on size and nesting. `file` is the name used in error locations. With `schema`,
+ * values are read as the types that it expects; the caller still has to validate them.
+ */
+export function parsePlacedYaml(
+  text: string,
+  file: string,
+  { schema, ...options }: Pick<YamlOptions, "joinSections"> & { schema?: z.ZodType } = {},
+): PlacedYaml {
   const lines = new LineCounter();
-  const { document, errors } = parseBoundedYaml(text, lines, options);
+  const { document, errors } = parseBoundedYaml(text, lines, { ...options, merge: true });
+  const commas: UnclearComma[] = [];
+  if (schema !== undefined && errors.length === 0 && isMap(document?.contents))
+    document.contents = readBySchema(document.contents, schema, commas) as Node;
   const position = (offset: number): TextPosition => {
     const { line, col } = lines.linePos(offset);
     return { offset, line: Math.max(1, line), column: Math.max(1, col) };
@@ -50,9 +68,19 @@ export function parsePlacedYaml(text: string, file: string, options: YamlOptions
         [nearest, inside] = [pair.key, pair.value];
       } else break;
     }
-    return position((isNode(nearest) ? (nearest as Node).range?.[0] : undefined) ?? 0);
+    return position(offsetOf(nearest));
   };
-  return { value, faults, positionOf };
+  const lineOf = (node: unknown): number => position(offsetOf(node)).line;
+  const unclear = commas.map(({ offset, message }) => ({
+    source: `${file}:${position(offset).line}`,
+    path: [],
+    message,
+  }));
+  return { value, document: document ?? new Document(), faults, unclear, positionOf, lineOf };
+}
+
+function offsetOf(node: unknown): number {
+  return (isNode(node) ? node.range?.[0] : undefined) ?? 0;
 }
 
 function lineAt(text: string, offset: number): number {
@@ -68,7 +96,7 @@ function pasteHint(text: string, offset: number): string {
   return line.includes("\u00A0") ? "; this line has a no-break space, which is not a space in YAML" : "";
 }
 
-/** The pairs of maps by their keys, made when first asked for: a map of a thousand nodes is asked for each of them. */
+/** Indexes the pairs of a map on first use, because a map of many nodes is searched once for each of them. */
 class PairIndex {
   readonly #made = new WeakMap<object, Map<string, Pair>>();
 

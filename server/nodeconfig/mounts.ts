@@ -10,6 +10,7 @@ import {
   mountType,
   parseNfsSource,
 } from "../model/mounts.ts";
+import { unclosedOption } from "../model/settings/mount-options.ts";
 import type { EffectiveSettings, NodeMount } from "../model/settings/settings.ts";
 
 /** The first four fields of a line of fstab(5), escaped. */
@@ -55,7 +56,10 @@ export function fstabEntries(settings: EffectiveSettings, head: ExportingHead): 
       // An incomplete entry remains when the export that it modified is removed from the configuration.
       if (type === undefined) return [];
       const { source, defaults } = sourceOf(mount, type, head);
-      const { options = [], required = true } = mount;
+      const { options: given = [], required = true } = mount;
+      // An earlier release may have stored an unclosed quote, which would hide nosuid and nofail from mount(8).
+      const unclosed = unclosedOption(given);
+      const options = given.filter((_, index) => index !== unclosed);
       // nofail: without it, a failed mount would stop the boot before SSH and the agent start.
       const all = [
         ...withDefaults(options, defaults),

@@ -1,6 +1,6 @@
 import type { Config } from "../config/config.ts";
 import { loadConfig } from "../config/load.ts";
-import { messageOf } from "../lib/errors.ts";
+import { formatError, messageOf } from "../lib/errors.ts";
 import { fileVersion } from "../os/file-version.ts";
 import type { Templates } from "../template/engine.ts";
 
@@ -14,7 +14,7 @@ export class RenderInputs {
   readonly #used = new Map<string, unknown>();
   #configVersion: string;
   #authorizedKeys: readonly string[];
-  #configError: string | undefined;
+  #errors: string[] = [];
   #checkedAtMs = 0;
   #revision = 0;
 
@@ -52,7 +52,7 @@ export class RenderInputs {
   }
 
   errors(): string[] {
-    return this.#configError === undefined ? [] : [`cannot reload authorizedKeys: ${this.#configError}`];
+    return this.#errors;
   }
 
   #stateOf(name: string): unknown {
@@ -69,10 +69,11 @@ export class RenderInputs {
     this.#configVersion = version;
     this.#revision += 1;
     try {
-      this.#authorizedKeys = loadConfig(this.#config.file).authorizedKeys;
-      this.#configError = undefined;
+      const { authorizedKeys, warnings = [] } = loadConfig(this.#config.file);
+      this.#authorizedKeys = authorizedKeys;
+      this.#errors = warnings.map(formatError);
     } catch (error) {
-      this.#configError = messageOf(error);
+      this.#errors = [`cannot reload authorizedKeys: ${messageOf(error)}`];
     }
   }
 }

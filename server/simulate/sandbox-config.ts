@@ -1,4 +1,4 @@
-import { parseDocument } from "yaml";
+import { parseConfigYaml } from "../config/syntax.ts";
 import { renderConfigFile } from "../config/template.ts";
 
 /** Paths that the sandbox head does not share with the real head. */
@@ -18,7 +18,7 @@ export const inventedLimit = 60_000;
 
 /** Returns the head's configuration adapted for the sandbox: separate paths, and no IPv6, NFS server, agent, network services or API port. */
 export function sandboxConfig(text: string, places: SandboxPaths): string {
-  const document = parseDocument(text);
+  const { document } = parseConfigYaml(text, "");
   for (const [key, value] of Object.entries(places)) document.set(key, value);
   // The simulated machines boot over IPv4, and the sandbox interface has no IPv6 address.
   document.delete("ipv6");
@@ -44,7 +44,7 @@ export function inventedConfig(
 ): string {
   const values = { ...inventedNetwork, ...places };
   if (text === undefined) return renderConfigFile({ ...values, nfsBackend: "none", headAgent: false });
-  const document = parseDocument(text);
+  const { document } = parseConfigYaml(text, "");
   for (const key of networkSettings) document.delete(key);
   for (const [key, value] of Object.entries(values)) document.set(key, value);
   document.set("api", { enabled: false });

@@ -1,4 +1,4 @@
-import { isMap, parseDocument } from "yaml";
+import { type Document, isMap } from "yaml";
 import { machineMac, machineName } from "../lab/addresses.ts";
 import { ipv4FromNumber, ipv4ToNumber } from "../lib/ipv4.ts";
 import type { Description } from "../model/description.ts";
@@ -10,9 +10,7 @@ const firstPoolHost = 200;
  * Returns the cluster file with nodes added until it has `count`. They get the groups and the number of NICs of the
  * last node, and the addresses after the highest one.
  */
-export function withNodeCount(text: string, { nodes }: Description, count: number): string {
-  if (nodes.length >= count) return text;
-  const document = parseDocument(text);
+export function withNodeCount(document: Document, { nodes }: Description, count: number): string {
   if (!isMap(document.get("nodes"))) document.set("nodes", document.createNode({}));
   const { groups = [], macs: { length: nics } = [] } = nodes.at(-1) ?? {};
   const taken = new Set<string>(nodes.flatMap(({ name, macs }) => [name, ...macs]));

@@ -4,8 +4,9 @@ import { resolve } from "node:path";
 import { test } from "node:test";
 import { differences, knownFields } from "./compare.ts";
 import { listCommands } from "./describe-interface.ts";
-import { describeStep, isObject, readReleases } from "./fixtures.ts";
+import { describeStep, isObject, readReleases, type Step } from "./fixtures.ts";
 import { runInSandbox } from "./sandbox/run.ts";
+import { authorizedKey, wholeKey } from "./scenario/setup.ts";
 
 const checkout = resolve(import.meta.dirname, "../..");
 
@@ -14,6 +15,19 @@ const nowAccepted = new Set([
   // The format is detected.
   "import nodes.csv",
 ]);
+
+/**
+ * Completes the truncated key, which the releases accepted, in each `init` and in the file that is read after it. Other steps
+ * keep it, because a head whose configuration has it must still work.
+ */
+function withWholeKey<T extends { step: Step }>(steps: readonly T[]): T[] {
+  const isInit = (step?: Step): boolean => step?.kind === "cli" && step.argv[0] === "init";
+  return steps.map((each, index) =>
+    isInit(each.step) || (each.step.kind === "read" && isInit(steps[index - 1]?.step))
+      ? (JSON.parse(JSON.stringify(each).replaceAll(authorizedKey, wholeKey)) as T)
+      : each,
+  );
+}
 
 for (const release of readReleases()) {
   test(`${release.name}: every command and flag exists and takes the same arguments`, async () => {
@@ -31,7 +45,9 @@ for (const release of readReleases()) {
 
   test(`${release.name}: recorded steps give the same results`, async (context) => {
     assert.equal(process.getuid?.(), 0, "the compatibility tests need root");
-    const recorded = Object.entries(release.suites);
+    const recorded = Object.entries(release.suites).map(
+      ([name, steps]) => [name, withWholeKey(steps)] as const,
+    );
     const suites = Object.fromEntries(recorded.map(([name, steps]) => [name, steps.map(({ step }) => step)]));
     const { results } = await runInSandbox({
       checkout,

@@ -10,7 +10,7 @@ import {
   definitionFile,
   imageName,
   initrdName,
-  kernelArgument,
+  kernelArguments,
   parseDefinitionWith,
   readDefinitionText,
 } from "../definition.ts";
@@ -123,7 +123,7 @@ function schemaFor(directory: string, name: string) {
     repositories: z.array(repository).default([]),
     files: checked((entry) => entryError(directory, entry, "directory")).exactOptional(),
     script: checked((entry) => entryError(directory, entry, "file")).exactOptional(),
-    kernelArguments: z.array(kernelArgument).default([]),
+    kernelArguments,
     dracut: z.strictObject({ drivers: z.array(initrdName) }).exactOptional(),
   });
 }

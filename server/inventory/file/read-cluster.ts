@@ -1,10 +1,10 @@
 import { z } from "zod";
-import { readOptionValue } from "../../dhcp/option-text.ts";
+import { readOptionItems } from "../../dhcp/option-text.ts";
 import { AppError, messageOf, type ValidationError } from "../../lib/errors.ts";
 import { exceedsLimit, limits } from "../../lib/limits.ts";
-import { type PlacedYaml, parsePlacedYaml } from "../../lib/placed-yaml.ts";
+import type { PlacedYaml } from "../../lib/placed-yaml.ts";
 import { protoKeyErrors } from "../../lib/reserved-keys.ts";
-import { loaderKinds, parseLoaderKind } from "../../model/arch.ts";
+import { plainMessages } from "../../lib/schema-messages.ts";
 import type { DescribedNode, Description } from "../../model/description.ts";
 import type { DescribedService } from "../../model/http-service.ts";
 import { naturalOrder } from "../../../common/natural-order.ts";
@@ -21,7 +21,14 @@ import {
   type PerNodeText,
 } from "../per-node.ts";
 import { ErrorList, type Report } from "../validate/report.ts";
-import { clusterFileVersion, unknownAddress } from "./write-cluster.ts";
+import {
+  entries,
+  fileSchema,
+  groupSchema,
+  nodeSchema,
+  parseClusterYaml,
+  serviceSchema,
+} from "./cluster-schema.ts";
 
 /** A parsed cluster file. If there are errors, `description` holds only the valid parts. */
 export type ReadCluster = {
@@ -32,21 +39,10 @@ export type ReadCluster = {
   placed: (error: ValidationError) => ValidationError;
 };
 
-const entries = z.record(z.string(), z.unknown(), "expected a map keyed by name");
-const fileSchema = z.strictObject({
-  version: z.literal(
-    clusterFileVersion,
-    `expected version: ${clusterFileVersion} (the version of the cluster file format)`,
-  ),
-  groups: entries.nullable().exactOptional(),
-  nodes: entries.nullable().exactOptional(),
-  services: entries.nullable().exactOptional(),
-});
-
 /** Parses a cluster file. `file` is the name used in error locations. */
 export function readCluster(text: string, file: string): ReadCluster {
-  const yaml = parsePlacedYaml(text, file);
-  const faults: ValidationError[] = [...yaml.faults];
+  const yaml = parseClusterYaml(text, file);
+  const faults: ValidationError[] = [...yaml.faults, ...yaml.unclear];
   const add = (path: readonly string[], message: string): void =>
     void faults.push(placedAt(yaml, file, path, message));
   const entryOf = new Map<string, string>();
@@ -170,88 +166,6 @@ function placedAt(yaml: PlacedYaml, file: string, path: readonly string[], messa
   return { source: `${file}:${line}:${column}`, path, message };
 }
 
-const text = z.string("expected text; put it in quotes if it looks like a number");
-const word = z.union([text, z.number(), z.boolean()], "expected text").transform(String);
-/** A list, or a single value in place of a list of one. */
-const texts = z.preprocess(
-  (value) => (typeof value === "string" ? [value] : value),
-  z.array(text, "expected a list"),
-);
-/** A list, or text that is split at `separator`. */
-const separated = <T>(item: z.ZodType<T>, separator: RegExp) =>
-  z.preprocess(
-    (value) => (typeof value === "string" ? value.split(separator).filter((part) => part !== "") : value),
-    z.array(item, "expected a list"),
-  );
-const optionValue = z
-  .union([word, z.array(word)], "expected a value or a list")
-  .transform((value) => [value].flat().join(","));
-
-const shared = {
-  groups: separated(text, /[\s,]+/).exactOptional(),
-  image: text.exactOptional(),
-  loader: z
-    .preprocess(
-      (value) => (typeof value === "string" ? parseLoaderKind(value) : value),
-      z.enum(loaderKinds, `expected one of ${loaderKinds.join(", ")}`),
-    )
-    .exactOptional(),
-  kernelArguments: separated(word, /\s+/).exactOptional(),
-  options: z
-    .record(z.string(), optionValue, "expected options such as ntp-servers: 10.0.1.1")
-    .exactOptional(),
-  settings: z.unknown().optional(),
-};
-export const sshHostKeySchema = z.strictObject({
-  privateKey: z
-    .string()
-    .regex(
-      /^-----BEGIN OPENSSH PRIVATE KEY-----\n[A-Za-z0-9+/=\n]+-----END OPENSSH PRIVATE KEY-----\n?$/,
-      "expected an OpenSSH private key",
-    ),
-  publicKey: z
-    .string()
-    .regex(
-      /^ssh-ed25519 [A-Za-z0-9+/]+=*(?: [^\n]*)?\n?$/,
-      "expected an OpenSSH public key of type ssh-ed25519",
-    ),
-});
-const groupSchema = z.strictObject(shared, "expected a map of group fields, such as image or settings");
-const nodeSchema = z.strictObject(
-  {
-    ...shared,
-    macs: texts.exactOptional(),
-    ip: text
-      .refine(
-        (value) => value !== unknownAddress,
-        "the import could not read this node's address; enter it, or delete this line to keep the current address or get a free one",
-      )
-      .exactOptional(),
-    uuid: text.exactOptional(),
-    clientIds: texts.exactOptional(),
-    relayPort: text.exactOptional(),
-    machineId: z
-      .string()
-      .regex(/^[0-9a-f]{32}$/, "expected 32 hexadecimal digits")
-      .exactOptional(),
-    sshHostKey: sshHostKeySchema.exactOptional(),
-  },
-  "expected a map of node fields, such as macs or ip",
-);
-
-const serviceSchema = z.strictObject(
-  {
-    nodes: texts.transform((ranges) => ranges.join(",")).exactOptional(),
-    port: z.number("expected a port number").exactOptional(),
-    listen: word.exactOptional(),
-    check: text.exactOptional(),
-    certificate: text.exactOptional(),
-    key: text.exactOptional(),
-    timeoutSeconds: z.number("expected a number of seconds").exactOptional(),
-  },
-  "expected a map of service fields, such as nodes, port and listen",
-);
-
 type NodeEntry = Partial<z.output<typeof nodeSchema>>;
 type SharedEntry = Partial<z.output<typeof groupSchema>>;
 
@@ -323,10 +237,13 @@ function sharedValues(
   };
 }
 
-function readOptions(given: Readonly<Record<string, string>>, report: Report): readonly DhcpOption[] {
+function readOptions(
+  given: Readonly<Record<string, readonly string[]>>,
+  report: Report,
+): readonly DhcpOption[] {
   const found = new Map<number, DhcpOption>();
   for (const [name, value] of Object.entries(given)) {
-    const read = readOptionValue(name, value);
+    const read = readOptionItems(name, value);
     if ("fault" in read) report(["options", name], read.fault);
     else if (found.has(read.option.code)) report(["options", name], "is set twice, by name and by number");
     else found.set(read.option.code, read.option);
@@ -350,7 +267,7 @@ function readEntry<Shape extends z.ZodRawShape>(
 ): Partial<z.output<z.ZodObject<Shape>>> {
   const { options } = Object(value) as { options?: unknown };
   for (const { path, message } of protoKeyErrors({ options })) report(path, message);
-  const result = schema.safeParse(value ?? {});
+  const result = schema.safeParse(value ?? {}, plainMessages);
   if (result.success) return result.data;
   for (const issue of result.error.issues) {
     const path = issue.path.map(String);

@@ -1,6 +1,5 @@
-import type { ValidationError } from "../../lib/errors.ts";
+import { formatError, type ValidationError } from "../../lib/errors.ts";
 import { exceedsLimit, limits } from "../../lib/limits.ts";
-import { inheritedKeyErrors } from "../../lib/reserved-keys.ts";
 import { eachInSteps, type Steps } from "../../lib/steps.ts";
 import type { Directory } from "../../model/directory.ts";
 import { argumentsLength, ignoredArgumentErrors, kernelArgumentError } from "../../model/kernel-arguments.ts";
@@ -8,8 +7,9 @@ import { type ClusterNode, type Group, nameClash } from "../../model/node.ts";
 import type { Settings } from "../../model/settings/settings.ts";
 import { asNode, type Change, type InventoryView } from "../change.ts";
 import { below, ErrorList, type Report } from "./report.ts";
+import { settingTextErrors } from "./setting-text.ts";
 
-// Validates the text that ends up in boot scripts and on nodes: names, kernel arguments and the keys of settings. An earlier
+// Validates the text that ends up in boot scripts and on nodes: names, kernel arguments and settings. An earlier
 // release accepted more, so a change is refused only for what it introduces, and `storedTextErrors` lists the rest.
 
 /** Validates the text that a change introduces. `lineage` is that of the inventory after the change. */
@@ -67,7 +67,7 @@ export function* storedTextErrors(view: InventoryView): Steps<ValidationError[]>
   const errors = new ErrorList();
   const checkOwner = ({ kernelArguments, settings }: Group, report: Report): void => {
     for (const message of ignoredArgumentErrors(kernelArguments)) report(["kernelArguments"], message);
-    validateSettingKeys(undefined, settings, report);
+    validateSettingText(undefined, settings, report);
   };
   yield* eachInSteps(directory.groups(), (group) =>
     checkOwner(group, below(errors.report, ["group", group.name])),
@@ -87,10 +87,10 @@ export function* storedTextErrors(view: InventoryView): Steps<ValidationError[]>
 
 function validateOwner(before: Group | undefined, after: Group, report: Report): void {
   validateKernelArguments(after.kernelArguments, before?.kernelArguments ?? [], report);
-  validateSettingKeys(before?.settings, after.settings, report);
+  validateSettingText(before?.settings, after.settings, report);
 }
 
-function validateSettingKeys(
+function validateSettingText(
   before: Settings | undefined,
   after: Settings | undefined,
   report: Report,
@@ -98,9 +98,9 @@ function validateSettingKeys(
   if (after === undefined || after === before) return;
   if (entryCount(after) > Math.max(limits.settingEntries, entryCount(before)))
     return report(["size"], `the number of settings ${exceedsLimit(limits.settingEntries, "named entries")}`);
-  const known = new Set(inheritedKeyErrors(before).map(({ path }) => JSON.stringify(path)));
-  for (const { path, message } of inheritedKeyErrors(after))
-    if (!known.has(JSON.stringify(path))) report(["settings", ...path], message);
+  const known = new Set(settingTextErrors(before).map(formatError));
+  for (const error of settingTextErrors(after))
+    if (!known.has(formatError(error))) report(["settings", ...error.path], error.message);
 }
 
 function entryCount(settings: Settings = {}): number {

@@ -1,5 +1,6 @@
 import { type Ipv4, parseIpv4 } from "../../lib/ipv4.ts";
 import type { Mac } from "../../lib/mac.ts";
+import { readIpv4 } from "../../lib/read-address.ts";
 import type { Directory } from "../directory.ts";
 import type { ClusterNode } from "../node.ts";
 import { parseBmcAddress } from "./bmc-address.ts";
@@ -39,4 +40,13 @@ export function bmcReservation({
   const { mac, address } = settings?.bmc ?? {};
   const ip = address === undefined ? undefined : parseIpv4(address);
   return mac === undefined || ip === undefined ? undefined : { mac: mac as Mac, ip };
+}
+
+/** Returns why an address of only digits and dots cannot be that of a BMC. Resolvers read `0` as the head itself. */
+export function bmcAddressError(address: string): string | undefined {
+  if (!/^[\d.]+$/.test(address)) return undefined;
+  const { value } = readIpv4(address);
+  return value === undefined || value.startsWith("0.")
+    ? `${address} is not the address of a BMC; expected an address such as 10.0.9.11, or a host name`
+    : undefined;
 }

@@ -1,7 +1,9 @@
 import { z } from "zod";
 import { readMac } from "../../lib/read-address.ts";
 import { parseBmcAddress } from "./bmc-address.ts";
+import { listSyntax } from "../../lib/yaml-by-schema.ts";
 import { contentError } from "./file-content.ts";
+import { mountOptionSyntax } from "./mount-options.ts";
 import {
   countedAddress,
   isCleanPath,
@@ -71,7 +73,17 @@ const linkName = z.string("expected a name").superRefine((text, context) => {
   if (fault !== undefined) context.addIssue({ code: "custom", message: fault });
 });
 const list = <T>(item: z.ZodType<T>, what: string) => z.array(item, `expected a list of ${what}`).max(256);
-const octal = words(/^[0-7]{3,4}$/, "permissions in octal such as 0644");
+const octalText = "expected permissions in octal such as 0644";
+const octal = z
+  .string(octalText)
+  .overwrite((text) =>
+    text.replace(/^(?:0o|0(?=\d{4}$))([0-7]{3,4})$/, (_, digits: string) => digits.padStart(4, "0")),
+  )
+  .regex(/^[0-7]{3,4}$/, octalText);
+const mountOptions = list(
+  words(/^(?=[^\s\p{Cc}]{1,256}$)(?:[^,"]|"[^"]*"|"(?=[^"]*$))+$/u, "a mount option"),
+  "mount options",
+).register(listSyntax, mountOptionSyntax);
 const oneLine = words(/^[^\p{Cc}]{1,256}$/u, "one line of text");
 const pciAddress = words(
   /^[0-9a-f]{4}:[0-9a-f]{2}:[01][0-9a-f]\.[0-7]$/,
@@ -248,7 +260,7 @@ const filesystem = thing({
     "a label of at most 16 letters, digits, dots, hyphens and underscores",
   ).exactOptional(),
   /** Mount options, one per list item. */
-  options: list(words(/^[^\s,]{1,256}$/, "a mount option"), "mount options").exactOptional(),
+  options: mountOptions.exactOptional(),
   /** The permissions of the mounted directory, in octal, such as `1777`. Not for swap. */
   mode: octal.exactOptional(),
   /**
@@ -273,7 +285,7 @@ const mount = thing({
     "a file system type such as nfs, lustre or tmpfs",
   ).exactOptional(),
   /** Mount options, one per list item. */
-  options: list(words(/^[^\s,\p{Cc}]{1,256}$/u, "a mount option"), "mount options").exactOptional(),
+  options: mountOptions.exactOptional(),
   /** Whether the node is up only once this is mounted. Default: true. */
   required: flag.exactOptional(),
   /** False leaves out the mount, also one of the head's exports. Default: true. */
@@ -432,6 +444,10 @@ export const settingsSchema = z.strictObject(
           "expected a list of node parameters",
         )
         .max(32)
+        .register(listSyntax, {
+          split: (text) => text.match(/\S+/g) ?? [],
+          comma: (_, next) => (/^[a-z]+=/i.test(next) ? "separates" : "joins"),
+        })
         .exactOptional(),
     }).exactOptional(),
     /** systemd units to enable (`on`) or mask (`off`), keyed by unit name, such as `ssh.service`. */

@@ -1,6 +1,7 @@
 import type { z } from "zod";
 import type { ValidationError } from "../../lib/errors.ts";
 import { protoKeyErrors } from "../../lib/reserved-keys.ts";
+import { plainMessages } from "../../lib/schema-messages.ts";
 import { contentOf } from "./file-content.ts";
 import { settingsSchema } from "./schema.ts";
 
@@ -40,7 +41,7 @@ export type NodeFile = Entry<EffectiveSettings["files"]>;
 /** Validates settings from a request or a file. Error paths are relative to the settings: `["bonds", "bond0", "mode"]`. */
 export function readSettings(value: unknown): { settings: Settings } | { faults: ValidationError[] } {
   const given = withoutByteArrays(value);
-  const result = settingsSchema.safeParse(given);
+  const result = settingsSchema.safeParse(given, plainMessages);
   const faults = [...protoKeyErrors(given), ...(result.error?.issues.flatMap(issueErrors) ?? [])];
   return result.success && faults.length === 0 ? { settings: result.data } : { faults };
 }

@@ -2,7 +2,7 @@
 import type { Step } from "../fixtures.ts";
 import { root } from "../sandbox/layout.ts";
 import {
-  authorizedKey,
+  wholeKey,
   clusterFile,
   configuration,
   credential,
@@ -63,7 +63,7 @@ colour: red
 const initFlags = [
   "--interface eth0 --address 10.77.0.2 --subnet 10.77.0.0/24 --pool 10.77.0.100-10.77.0.110 --domain init.test",
   "--router 10.77.0.254 --dns 10.77.0.253,10.77.0.252 --dns 10.77.0.251 --lease-seconds 600 --image other",
-  `--authorized-key '${authorizedKey}' --nfs-backend none --tftp-single-port --socket ${root}/init/api.sock`,
+  `--authorized-key '${wholeKey}' --nfs-backend none --tftp-single-port --socket ${root}/init/api.sock`,
   "--dhcp-port 1067 --boot-server-port 4013 --tftp-port 1069 --http-port 8280 --nfs-port 2051",
   ...["image-store", "state-directory", "shared-directory", "loader-directory", "raspberry-pi-directory"].map(
     (flag) => `--${flag} ${root}/init/${flag}`,

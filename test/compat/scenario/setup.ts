@@ -5,8 +5,10 @@ import { httpPort, root, socket } from "../sandbox/layout.ts";
 import { featureFiles, featureKeys, installFeatures, storeFeatures, testPem } from "./setup-features.ts";
 import { boot, change, cli, node, start, stop, write } from "./steps.ts";
 
+/** This key lacks three bytes. A configuration may have it, but `init` refuses it. */
 export const authorizedKey =
   "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHRlc3Qta2V5LXRlc3Qta2V5LXRlc3Qta2V5LTAw admin@test";
+export const wholeKey = authorizedKey.replace(" admin", "AAAA admin");
 
 /** Leaves the optional features off. Many recorded steps contain this text, so add new keys to `fullConfiguration`. */
 export const configuration = `interface: eth0

@@ -24,6 +24,8 @@ function machine(interfaces: Readonly<Record<string, readonly string[]>>): Machi
   };
 }
 
+const key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIO2F+WE/zjXh/GJPpI5B7UUSy/Kz3VaNm/qlEYSwHTmW";
+
 describe("proposals of init", () => {
   it("are private addresses of interfaces that may lead to a rack", () => {
     const found = proposals(
@@ -63,7 +65,7 @@ describe("values of init", () => {
       {
         pool: "10.0.1.100-10.0.1.110",
         httpPort: 8000,
-        authorizedKey: ["k"],
+        authorizedKey: [key],
         nfsBackend: "ganesha",
         tftpSinglePort: true,
       },
@@ -73,7 +75,7 @@ describe("values of init", () => {
       ...proposal,
       pool: "10.0.1.100-10.0.1.110",
       ports: { http: 8000 },
-      authorizedKeys: ["k"],
+      authorizedKeys: [key],
       nfsBackend: "ganesha",
       tftpSinglePort: true,
     });

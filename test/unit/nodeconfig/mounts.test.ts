@@ -85,3 +85,10 @@ for (const [settings, error] of invalid) {
     assert.match(errors.join(), error);
   });
 }
+
+test("a stored option with an unclosed quote is left out, so that it hides no other option", () => {
+  const mount = (...options: string[]): string =>
+    lineOf({ mounts: { "/data": { source: "files:/data", options } } }, "/data");
+  assert.match(mount("ro", 'context="abc'), / nfs ro,nosuid,/);
+  assert.match(mount('context="a:c1', 'c2"'), / nfs context="a:c1,c2",nosuid,/);
+});

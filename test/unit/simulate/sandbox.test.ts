@@ -106,3 +106,9 @@ test("the sandbox head has no IPv6 address, so its configuration has none", () =
   for (const own of [sandboxConfig(text, places), inventedConfig(text, { ...places, ...files, image: "a" })])
     assert.equal(parseConfig(own, "sandbox.yaml").ipv6, undefined);
 });
+
+test("the sandbox's configuration keeps a comma in a kernel argument, and joins repeated sections", () => {
+  const text = `${ours.replace(/^kernelArguments:.*(?:\n +- .*)*/m, "kernelArguments: [console=ttyS0,115200]")}boot: {concurrent: 5}\nboot: {cacheMebibytes: 6}\n`;
+  const { kernelArguments, boot } = parseConfig(sandboxConfig(text, places), "sandbox.yaml");
+  assert.deepEqual([kernelArguments, boot.concurrent, boot.cacheMebibytes], [["console=ttyS0,115200"], 5, 6]);
+});

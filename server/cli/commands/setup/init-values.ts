@@ -1,6 +1,7 @@
 import type { ConfigValues } from "../../../config/template.ts";
 import { AppError } from "../../../lib/errors.ts";
 import { parseIpv4, parseSubnet } from "../../../lib/ipv4.ts";
+import { authorizedKeyError, authorizedKeyLines } from "../../../lib/ssh-keys.ts";
 import { poolOf, type Proposal } from "./proposal.ts";
 
 /** Flags of `provision init`, as commander names them. */
@@ -68,10 +69,26 @@ export function valuesOf(flags: InitFlags, proposal: Proposal | undefined): Conf
     ...(known as Record<(typeof network)[number], string>),
     ...(flags.proxy === true ? { dhcpMode: "proxy" } : {}),
     ...pick(flags, optional),
-    ...(authorizedKey === undefined ? {} : { authorizedKeys: authorizedKey }),
+    ...(authorizedKey === undefined ? {} : { authorizedKeys: keysOf(authorizedKey) }),
     ...(flags.export === undefined ? {} : { exports: Object.fromEntries(flags.export.map(exportEntry)) }),
     ...(Object.keys(ports).length === 0 ? {} : { ports }),
   };
+}
+
+/** Returns the keys in the values of --authorized-key. Each value may be a whole authorized_keys file. */
+function keysOf(values: readonly string[]): string[] {
+  const faults = values.flatMap((value) => {
+    const lines = authorizedKeyLines(value);
+    // The further lines of a key in another format would only repeat the error.
+    const errors = (/^-{4}/.test(lines[0] ?? "-----") ? [lines[0] ?? ""] : lines).map(authorizedKeyError);
+    return errors.flatMap((error, index) =>
+      error === undefined
+        ? []
+        : [{ path: ["--authorized-key"], message: errors.length > 1 ? `key ${index + 1}: ${error}` : error }],
+    );
+  });
+  if (faults.length === 0) return values.flatMap(authorizedKeyLines);
+  throw new AppError("invalid", "cannot create the configuration: some values are invalid", { faults });
 }
 
 /** Parses `DIRECTORY`, `DIRECTORY:ro` or `DIRECTORY:rw`. */

@@ -127,7 +127,7 @@ function addFlags(command: Command): void {
     .option("--socket <path>", "Unix socket of the API (default: /run/provision/api.sock)")
     .option(
       "--authorized-key <key>",
-      "SSH public key that can log in as root on every node; repeatable",
+      "SSH public keys that can log in as root on every node, as in authorized_keys; repeatable",
       appendKey,
     )
     .option(

@@ -1,5 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { totalmem } from "node:os";
+import { parseClusterYaml } from "../../../inventory/file/cluster-schema.ts";
 import { checkFaults, readCluster } from "../../../inventory/file/read-cluster.ts";
 import { maxMachines } from "../../../lab/addresses.ts";
 import type { Firmware } from "../../../lab/firmware.ts";
@@ -27,7 +28,10 @@ export function planMachines(original: string, file: string, flags: MachineFlags
   const count = /^\d+$/.test(flags.nodes ?? "") ? Number(flags.nodes) : 0;
   if (count > maxMachines) throw usageError("--nodes", `${count}: at most ${maxMachines} nodes are possible`);
   const described = descriptionOf(original, file);
-  const text = withNodeCount(original, described, count);
+  const text =
+    described.nodes.length >= count
+      ? original
+      : withNodeCount(parseClusterYaml(original, file).document, described, count);
   const lab = planClusterLab(text, file, {
     ...flags,
     memoryMiB: flags.memory,

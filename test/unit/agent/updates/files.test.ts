@@ -61,6 +61,7 @@ test("host names, host keys and the configuration's authorized keys reach a runn
   write("provision.yaml", `${config}authorizedKeys: [ssh-ed25519 AAAA new]\n`);
   const keys = (): string | undefined => node.read("/root/.ssh/authorized_keys");
   await until("the key arrives", () => node.sync().then(() => keys() === "ssh-ed25519 AAAA new\n"));
+  assert.match((await core.useCases.diagnose.why("n1")).findings.join(), /the key is incomplete/);
   write("provision.yaml", `${config}authorizedKeys: [oops]\n`);
   await until("why shows the error", async () =>
     /cannot reload authorizedKeys/.test((await core.useCases.diagnose.why("n1")).findings.join()),

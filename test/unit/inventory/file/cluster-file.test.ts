@@ -66,7 +66,7 @@ describe("a cluster file", () => {
 const faulty = `version: 2
 colour: blue
 groups:
-  Compute: {image: 5}
+  Compute: {image: [5]}
   gpu:
     loader: lilo
     kernelArgument: [quiet]
@@ -89,7 +89,7 @@ const told = [
   "c.yaml:1:1: version: expected version: 1 (the version of the cluster file format)",
   "c.yaml:2:1: colour: unknown key; valid keys are version, groups, nodes and services",
   `c.yaml:4:3: groups.Compute: "Compute" is not a valid group name: use up to 63 lower-case letters, digits and hyphens, with no hyphen at either end; "all" is reserved`,
-  "c.yaml:4:13: groups.Compute.image: expected text; put it in quotes if it looks like a number",
+  "c.yaml:4:13: groups.Compute.image: expected text",
   "c.yaml:6:5: groups.gpu.loader: expected one of ipxe, grub, shim, pxelinux",
   "c.yaml:7:5: groups.gpu.kernelArgument: unknown key (did you mean kernelArguments?); valid keys are groups, image, loader, kernelArguments, options, settings",
   "c.yaml:8:15: groups.gpu.options.ntp-server: unknown DHCP option ntp-server (did you mean ntp-servers?); an option can also be given by its number",
