@@ -2,6 +2,7 @@ import { CsvError, parse } from "csv-parse/sync";
 import { splitWords } from "./draft.ts";
 import type { Source } from "./includes.ts";
 import { syntaxError } from "./report.ts";
+import { splitSpacedLines } from "./spaced-columns.ts";
 import { holdsAddress, holdsMac, type Row, type Table } from "./table-cells.ts";
 import { classifyHeader } from "./table-headers.ts";
 
@@ -17,7 +18,7 @@ export function parseCsv({ name, text: whole }: Source): Table {
   if (delimiter === undefined || delimiter === " ")
     return {
       name,
-      rows: text.split("\n").map((line, index) => ({ line: index + 1, cells: splitWords(line) })),
+      rows: splitSpacedLines(text.split("\n")).map((cells, index) => ({ line: index + 1, cells })),
     };
   const quote = sample.some((line) => line.includes(`'${delimiter}'`) && /^'.*'$/.test(line)) ? "'" : '"';
   if (delimiter === quote) throw syntaxError({ file: name, line: 1 }, "a quote cannot be the separator");

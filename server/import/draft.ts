@@ -46,6 +46,8 @@ export type Machine = SharedValues & {
   machineId?: string | undefined;
   sshHostKey?: SshHostKey | undefined;
   bmc: Bmc;
+  /** Set for a row of an exported table, which is a node even if its name is that of a BMC. */
+  isNode?: boolean | undefined;
 };
 
 export function newMachine(place: Place, name = ""): Machine {
@@ -113,13 +115,25 @@ export class Draft {
 
   /** Sets the machine's address. If it is not readable, the machine is marked so that it cannot get another one unnoticed. */
   addAddress(machine: Machine, text: string, place: Place): void {
-    const { value, error } = readIpv4(text);
+    const { value, error = unusableError(value) } = readIpv4(text);
     const isFirst = (machine.ip ?? machine.unreadAddress ?? machine.addressName) === undefined;
     if (error !== undefined) {
       this.note(place, itemOf(machine, text), lost(error));
       if (isFirst) machine.unreadAddress = text;
     } else if (isFirst) machine.ip = value;
     else if (value !== machine.ip) this.note(place, itemOf(machine, text), reasons.secondAddress);
+  }
+
+  /** Sets the machine's address from a value that may also be a host name. The machine's own name adds nothing. */
+  addAddressOrName(machine: Machine, text: string, place: Place): void {
+    if (/^[\da-f]*:[\da-f:]*$/i.test(text)) return this.note(place, itemOf(machine, text), reasons.ipv6);
+    if (!/^[\w.-]+$/.test(text) || /^[\d.]+$/.test(text)) {
+      if (text !== machine.name) this.addAddress(machine, text, place);
+      return;
+    }
+    const [label, own] = [text, machine.name].map((name) => name.toLowerCase().split(".", 1)[0]);
+    if (label === own || /^(?:dhcp|auto)$/i.test(text)) return;
+    if ((machine.ip ?? machine.unreadAddress) === undefined) machine.addressName ??= text;
   }
 
   /** `text` is hexadecimal, or has the prefix `text:`. */
@@ -179,6 +193,13 @@ export class Draft {
     this.groups.set(name, group);
     return group;
   }
+}
+
+/** Returns why no node can have an address: it is unspecified, loopback, multicast or reserved (RFC 6890). */
+function unusableError(ip: Ipv4 | undefined): string | undefined {
+  return /^(?:0|127|22[4-9]|2[3-5]\d)\./.test(ip ?? "")
+    ? "is not an address that a node can have"
+    : undefined;
 }
 
 const groupRenamed = changed("group names are unique, and have only lower-case letters, digits and hyphens");

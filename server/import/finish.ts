@@ -1,6 +1,9 @@
+import { readIpv4 } from "../lib/read-address.ts";
 import type { DescribedNode, Description } from "../model/description.ts";
 import type { Group } from "../model/node.ts";
+import { bmcAddressError } from "../model/settings/bmc.ts";
 import { readSettings } from "../model/settings/settings.ts";
+import { takeBmcHosts } from "./bmc-hosts.ts";
 import { type Draft, itemOf, type Machine, newMachine, type SharedValues } from "./draft.ts";
 import { mergeMachines } from "./merge-machines.ts";
 import { assignNames } from "./node-names.ts";
@@ -12,6 +15,7 @@ const unresolved = lost(
 const withoutAddress = changed(
   "has no address in the files, so apply assigns a free one to a new node; if it is in a hosts file, import that file too",
 );
+const anonymous = lost("has no name, address or identifier");
 const unusedHost = lost("no machine in the other files has this name or address");
 const invalidBmc = lost("not a valid address, MAC address or user name of a BMC");
 const fromLease = changed("a dynamic lease became a node with a fixed address");
@@ -19,18 +23,27 @@ const unusedLease = irrelevant("dynamic leases are not imported when the files a
 
 /** Turns the entries of all files into nodes and groups: resolves names, merges entries and resolves conflicts. */
 export function finish(draft: Draft): Description {
-  const entries = entriesOf(draft);
+  const entries = entriesOf(draft).filter((entry) => {
+    const { name, macs, clientIds, ip, addressName, uuid, relayPort } = entry;
+    const isKnown =
+      name !== "" ||
+      macs.length + clientIds.length > 0 ||
+      (ip ?? addressName ?? uuid ?? relayPort) !== undefined;
+    if (!isKnown) draft.note(entry.place, "this entry", anonymous);
+    return isKnown;
+  });
   for (const entry of entries) resolve(entry, draft);
   const machines = mergeMachines(entries, draft.report);
   for (const machine of machines) resolveByOwnName(machine, draft);
   // A second pass finds the conflicts among addresses that were just resolved.
-  const nodes = draft.hosts.records.length === 0 ? machines : mergeMachines(machines, draft.report);
+  const merged = draft.hosts.records.length === 0 ? machines : mergeMachines(machines, draft.report);
+  const { nodes, records } = takeBmcHosts(merged, draft);
   assignNames(nodes, draft.report);
   for (const node of nodes) {
     reportGaps(node, draft);
     keepBmc(node, draft);
   }
-  const used = new Set(nodes.map(({ ip }) => ip));
+  const used = new Set([...merged, ...records].map(({ ip }) => ip));
   for (const { place, ip, names } of draft.hosts.records)
     if (!used.has(ip)) draft.note(place, `${names[0]} ${ip}`, unusedHost);
   return { groups: [...draft.groups.values()].map(groupOf), nodes: nodes.map(nodeOf) };
@@ -38,7 +51,9 @@ export function finish(draft: Draft): Description {
 
 /** Machines take precedence over leases, and leases over the lines of a hosts file. */
 function entriesOf(draft: Draft): readonly Machine[] {
-  const { machines, leases, hosts } = draft;
+  const { machines, hosts } = draft;
+  // A machine that has moved to another address may still have its old lease, which comes first.
+  const leases = [...new Map(draft.leases.map((lease) => [lease.macs[0] ?? lease, lease])).values()];
   for (const lease of leases)
     draft.note(lease.place, itemOf(lease, lease.ip ?? ""), machines.length > 0 ? unusedLease : fromLease);
   if (machines.length === 0) for (const lease of leases) draft.add(lease);
@@ -74,8 +89,11 @@ function reportGaps(machine: Machine, draft: Draft): void {
 function keepBmc(machine: Machine, draft: Draft): void {
   for (const [field, value = ""] of Object.entries(machine.bmc)) {
     if (value === "") continue;
-    const read = readSettings({ bmc: { [field]: value } });
-    if ("faults" in read) draft.note(machine.place, `${machine.name} BMC ${field} ${value}`, invalidBmc);
+    // Other programs store the prefix length with the address.
+    const text = field === "address" ? (readIpv4(value).value ?? value) : value;
+    const read = readSettings({ bmc: { [field]: text } });
+    if ("faults" in read || (field === "address" && bmcAddressError(text) !== undefined))
+      draft.note(machine.place, `${machine.name} BMC ${field} ${value}`, invalidBmc);
     else machine.settings = { ...machine.settings, bmc: { ...read.settings.bmc, ...machine.settings?.bmc } };
   }
 }

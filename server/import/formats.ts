@@ -8,6 +8,9 @@ export const formats = {
   xcat: "an xCAT stanza file",
   cobbler: "a Cobbler file",
   grendel: "a Grendel file",
+  ansible: "an Ansible inventory",
+  slurm: "a slurm.conf",
+  confluent: "a list of Confluent's attributes",
   ethers: "an ethers file",
   hosts: "a hosts file",
 } as const;

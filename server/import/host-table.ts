@@ -9,7 +9,8 @@ function keyOf(name: string): string {
 }
 
 function labelOf(name: string): string {
-  return keyOf(name).split(".", 1)[0] ?? "";
+  // `cn01.ipmi` is not `cn01` in another domain.
+  return /^[^.]*(?:\.(?:bmc|ipmi|i?drac|ilom?|xcc|cimc|irmc|oob)(?![^.]))?/.exec(keyOf(name))?.[0] ?? "";
 }
 
 /** Resolves names from the imported files. DNS is never queried, so the result does not depend on where the import runs. */

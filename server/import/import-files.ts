@@ -1,6 +1,9 @@
+import { stripVTControlCharacters } from "node:util";
 import { AppError } from "../lib/errors.ts";
 import type { Description } from "../model/description.ts";
+import { importAnsible } from "./ansible/ansible.ts";
 import { importCobbler } from "./cobbler.ts";
+import { importConfluent } from "./confluent.ts";
 import { parseCsv } from "./csv.ts";
 import { detectFormat } from "./detect.ts";
 import { importDhcpd } from "./dhcpd.ts";
@@ -12,10 +15,12 @@ import { importGrendel } from "./grendel.ts";
 import { importHostFiles } from "./hosts.ts";
 import type { FileSystem, Source } from "./includes.ts";
 import { importKea } from "./kea.ts";
-import { lost, type Note } from "./report.ts";
+import { irrelevant, lost, type Note } from "./report.ts";
+import { importSlurm } from "./slurm.ts";
 import type { Table } from "./table-cells.ts";
 import { importTables } from "./table.ts";
 import { importWarewulf } from "./warewulf.ts";
+import { resolveXcatTables } from "./xcat-tables.ts";
 import { importXcat } from "./xcat.ts";
 
 export type Workbook = { name: string; sheets: readonly Table[] };
@@ -44,6 +49,9 @@ const importers: Readonly<
   xcat: importXcat,
   cobbler: importCobbler,
   grendel: importGrendel,
+  ansible: importAnsible,
+  slurm: importSlurm,
+  confluent: importConfluent,
   ethers: importHostFiles,
   hosts: importHostFiles,
 };
@@ -51,8 +59,11 @@ const importers: Readonly<
 /** Converts files to nodes and groups. The result may have no nodes. @throws AppError("invalid") */
 export function importFiles(inputs: readonly (Source | Workbook)[], options: ImportOptions): Imported {
   const draft = new Draft(options.files);
-  const classified = inputs.flatMap((input) => {
-    const format = formatOf(input, options.format, inputs.length);
+  const classified = inputs.flatMap((given) => {
+    const input = "text" in given ? withoutPasteMarks(given, draft) : given;
+    // Columns can be assigned only in a table.
+    const assumed = inputs.length === 1 && (options.columns ?? []).length > 0 ? "csv" : undefined;
+    const format = formatOf(input, options.format, inputs.length) ?? assumed;
     if (format !== undefined) return [{ input, format }];
     if ("text" in input && !hasContent(input.text)) return [];
     if (inputs.length === 1)
@@ -68,7 +79,7 @@ export function importFiles(inputs: readonly (Source | Workbook)[], options: Imp
   for (const [format, files] of byFormat) {
     if (format === "csv") {
       const tables = files.flatMap(({ input }) => ("text" in input ? [parseCsv(input)] : input.sheets));
-      importTables(tables, options.columns ?? [], draft);
+      importTables(resolveXcatTables(tables, draft), options.columns ?? [], draft);
     } else
       importers[format](
         files.flatMap(({ input }) => ("text" in input ? [input] : [])),
@@ -80,6 +91,23 @@ export function importFiles(inputs: readonly (Source | Workbook)[], options: Imp
     notes: draft.report.notes(),
     inputs: classified.map(({ input, format }) => ({ file: input.name, format })),
   };
+}
+
+/** Matches a shell prompt and its command: `[root@head ~]# lsdef`, `ada@head:~$ cat hosts`, `head:~ # tabdump` or `$ nodeattrib`. */
+const promptLine =
+  /^(?:\[[\w.-]+@[\w.-]+[ :][^\]\n]*\] ?[#$%]|(?:[\w.-]+@)?[\w.-]+:[~/]\S* ?[#$%]|\$)(?: .*)?$/;
+
+/** Removes what is copied together with a command's output: the shell's prompt, colours and Markdown's code fences. */
+function withoutPasteMarks(source: Source, draft: Draft): Source {
+  const lines = stripVTControlCharacters(source.text)
+    .split("\n")
+    .map((line, index) => {
+      if (/^```\w*$/.test(line)) return "";
+      if (!promptLine.test(line)) return line;
+      draft.note({ file: source.name, line: index + 1 }, "this line", irrelevant("is a shell prompt"));
+      return "";
+    });
+  return { ...source, text: lines.join("\n") };
 }
 
 function hasContent(text: string): boolean {
@@ -107,7 +135,7 @@ function formatOf(
     return format;
   // Lines of bare values are also a table without a header, or a dhcp-hostsfile. Only the stated program can judge other text.
   const canRead =
-    format === "csv" ? stated !== "cobbler" && stated !== "grendel" && stated !== "kea" : stated === "csv";
+    format === "csv" ? !/^(?:cobbler|grendel|kea|slurm|confluent)$/.test(stated) : stated === "csv";
   if (!isCertain && canRead) return stated;
   throw new AppError(
     "invalid",

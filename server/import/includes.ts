@@ -60,6 +60,12 @@ export class Includes {
     for (const name of names) this.#include(join(path, name), place, read);
   }
 
+  /** Returns the names in a directory that is next to the current file, or none if it does not exist. */
+  namesIn(directory: string): readonly string[] {
+    const found = this.#files.inspect(this.#candidates(directory)[0] ?? "");
+    return typeof found === "object" ? found : [];
+  }
+
   #include(path: string, place: Place, read: (source: Source) => void): void {
     const size = this.#files.inspect(path);
     if (size === undefined) this.#report.add(place, path, lost("the file is not readable"));

@@ -2,6 +2,7 @@ import { type Draft, type DraftGroup, itemOf, newMachine, padBytes, type SharedV
 import { type Entry, findEntries, type KeyRules, reportKeys } from "./entry.ts";
 import type { Source } from "./includes.ts";
 import { parseJson } from "./json.ts";
+import { keaLeaseHeader, readKeaLeases } from "./kea-leases.ts";
 import {
   convertOption,
   iscOptionCodes,
@@ -33,13 +34,14 @@ const reservationKeys: KeyRules = [
   [/^(?:ip-addresses|prefixes)$/, reasons.ipv6],
 ];
 
-/** Imports the reservations of a Kea DHCPv4 configuration. Their client classes become groups. @throws AppError("invalid") */
+/** Imports the reservations of a Kea DHCPv4 configuration, or a lease file. Client classes become groups. @throws AppError("invalid") */
 export function importKea(sources: readonly Source[], draft: Draft): void {
   const isReservation = (entry: Entry): boolean =>
     entry.text("hw-address", "client-id", "duid", "circuit-id", "flex-id") !== "";
   const isScope = (entry: Entry): boolean =>
     ["reservations", "subnet4", "shared-networks"].some((key) => entry.get(key) !== undefined);
   draft.includes.readAll(sources, (source) => {
+    if (keaLeaseHeader.test(source.text)) return readKeaLeases(source, draft);
     const values = parseJson(source, draft.includes);
     for (const root of findEntries(values, (entry) => entry.get("Dhcp6") !== undefined))
       draft.note(root.placeOf("Dhcp6"), "Dhcp6", reasons.ipv6);

@@ -1,4 +1,5 @@
 import { clientIdText, relayPortText } from "../model/machine-identity.ts";
+import type { Settings } from "../model/settings/settings.ts";
 import { itemOf, type Machine, newMachine } from "./draft.ts";
 import { isBmcName, splitName } from "./node-names.ts";
 import { changed, type ImportReport, lost, reasons } from "./report.ts";
@@ -121,7 +122,11 @@ class Merger {
     };
     machine.image = first("image", machine.image, entry.image);
     machine.loader = first("loader", machine.loader, entry.loader);
-    machine.settings = first("settings", machine.settings, entry.settings);
+    for (const [section, value] of Object.entries(entry.settings ?? {})) {
+      const own: unknown = machine.settings?.[section as keyof Settings];
+      machine.settings = { ...machine.settings, [section]: first(`settings.${section}`, own, value) };
+    }
+    machine.isNode ??= entry.isNode;
     machine.machineId = first("machine ID", machine.machineId, entry.machineId);
     machine.sshHostKey = first("SSH host key", machine.sshHostKey, entry.sshHostKey);
     for (const [code, option] of entry.options) {

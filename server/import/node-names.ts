@@ -4,9 +4,31 @@ import { nameError } from "../model/node.ts";
 import type { Machine } from "./draft.ts";
 import { changed, type ImportReport } from "./report.ts";
 
+const bmcWords = "bmc|ipmi|i?drac|ilom?|imm|xcc|cimc|irmc|oob|redfish";
+const bmcWithin = new RegExp(`(?:^|[^a-z])(?:${bmcWords})(?:[^a-z]|$)`, "i");
+const bmcAlone = new RegExp(`^(?:${bmcWords})\\d*$`, "i");
+const bmcAffix = new RegExp(`^(?:${bmcWords})[-_](.+)$|^(.+?)(?:[-_]|(?<=\\d))(?:${bmcWords})\\d?$`);
+
 /** Returns true for a host, column or interface name that refers to a BMC. */
 export function isBmcName(name: string): boolean {
-  return /(?:^|[^a-z])(?:bmc|ipmi|i?drac|ilom?|imm|xcc|cimc|irmc|oob|redfish)(?:[^a-z]|$)/i.test(name);
+  return bmcWithin.test(name);
+}
+
+/** Returns true for a word that is only a name for a BMC, such as `iDRAC`. */
+export function isBmcWord(word: string): boolean {
+  return bmcAlone.test(word);
+}
+
+/** Returns the name of the node to which a name such as `cn01-ipmi`, `bmc-cn01`, `cn01.ipmi` or `bmc.cn01` belongs. */
+export function nodeOfBmc(name: string): { label: string; domain: string } | undefined {
+  if (!isBmcName(name)) return undefined;
+  const { label, domain } = splitName(name);
+  const [first = "", ...rest] = domain.split(".");
+  if (isBmcWord(first)) return { label, domain: rest.join(".") };
+  if (isBmcWord(label) && first !== "") return { label: first, domain: rest.join(".") };
+  const [, afterPrefix, beforeSuffix] = bmcAffix.exec(label) ?? [];
+  const node = afterPrefix ?? beforeSuffix;
+  return node === undefined ? undefined : { label: node, domain };
 }
 
 /** Splits a name as written into its first label and its domain, both in lower case. */

@@ -33,6 +33,10 @@ export const reasons = {
   circuit: lost(
     "a switch port also needs the relay's remote ID or address; set the node's relayPort to REMOTE/CIRCUIT",
   ),
+  notNode: lost("is a switch, PDU or management controller, not a node"),
+  pattern: lost(
+    "is a pattern that cannot be evaluated; import the output of lsdef -z or nodeattrib, which has the values",
+  ),
   unsupported: lost("Provision has no equivalent"),
 } as const;
 

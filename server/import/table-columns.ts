@@ -70,6 +70,11 @@ export function assignColumns({ header, rows }: Section, choices: readonly Colum
     )
       column.field = "relay-port";
   }
+  // In a table of BMCs, such as xCAT's `ipmi`, the user is that of the BMC.
+  if (has("bmc-address") && !has("bmc-user") && !has("mac") && !has("ip"))
+    for (const column of columns)
+      if (column.basis === "header" && /^user(?:name)?$/.test(headerKey(column.title)))
+        column.field = "bmc-user";
   keepBest(columns, "name", undefined);
   keepBest(columns, "ip", "other-address");
   // The MAC of a "management" port is the BMC's if the node has other MACs.

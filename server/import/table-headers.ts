@@ -1,5 +1,5 @@
 import type { ColumnField } from "./formats.ts";
-import { isBmcName } from "./node-names.ts";
+import { isBmcName, isBmcWord } from "./node-names.ts";
 import { isSecretName } from "./report.ts";
 
 /** `other-address` is an address or MAC that the node does not boot with. Of several columns for one value, the highest rank wins. */
@@ -20,6 +20,8 @@ const exactHeaders: readonly (readonly [RegExp, ColumnField])[] = [
   [/^settings$/, "settings"],
   [/^machineid$/, "machine-id"],
   [/^sshhostkey$/, "ssh-host-key"],
+  [/^hardwaremanagementmanager$/, "bmc-address"],
+  [/^secrethardwaremanagementuser$/, "bmc-user"],
 ];
 
 /** In falling order of rank. A number makes these the name of a node, not a header. */
@@ -80,7 +82,9 @@ function bmcMeaning(words: string, isMac: boolean, isIp: boolean): HeaderMeaning
   if (isMac) return { field: "bmc-mac", rank: 0 };
   if (/user|login/.test(words)) return { field: "bmc-user", rank: 0 };
   if (/gateway|mask/.test(words)) return undefined;
-  return isIp || /^\S+(?: address)?$/.test(words) ? { field: "bmc-address", rank: 0 } : undefined;
+  const isAddress =
+    isIp || isBmcWord(words.replaceAll(" ", "").replace(/(?:addr[a-z]*|host(?:name)?|name|fqdn)$/, ""));
+  return isAddress ? { field: "bmc-address", rank: 0 } : undefined;
 }
 
 function addressMeaning(words: string, field: "mac" | "ip"): HeaderMeaning | undefined {

@@ -79,6 +79,7 @@ export class RowReader {
       );
     }
     const machine = newMachine(place, name);
+    if (first.startsWith("'") || values("machine-id").length > 0) machine.isNode = true;
     readSharedValues(machine, values, place, draft);
     for (const { text, title } of values("other-address"))
       draft.note(place, itemOf(machine, `${title} ${text}`), reasons.secondAddress);

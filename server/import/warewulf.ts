@@ -1,12 +1,11 @@
-import { AppError } from "../lib/errors.ts";
-import { parsePlacedYaml } from "../lib/placed-yaml.ts";
 import { bondOptionRows } from "../model/settings/bond-option-table.ts";
 import { type Draft, type DraftGroup, newMachine, splitWords } from "./draft.ts";
-import { Entry, type KeyRules, reportKeys, type Value } from "./entry.ts";
+import { Entry, type KeyRules, reportKeys } from "./entry.ts";
 import type { Source } from "./includes.ts";
 import { type Link, newLink, withPrefix } from "./link-settings.ts";
 import { applyLinks, linkKind } from "./links.ts";
 import { changed, irrelevant, lost, reasons, syntaxError } from "./report.ts";
+import { parseYaml } from "./yaml.ts";
 
 const fromImage = irrelevant("nodes boot the kernel and the init program of their image");
 
@@ -184,46 +183,15 @@ function linksOf(node: Entry, draft: Draft): Link[] {
   });
 }
 
-function readYaml({ name: file, text }: Source): Entry {
-  const { value: document, faults, positionOf } = parsePlacedYaml(text, file);
-  // The parser's messages may quote the text after a colon or in quotes.
-  const hidden = faults.map((fault) => ({ ...fault, message: fault.message.replace(/(?:: |").*/s, "") }));
-  if (faults.length > 0) throw new AppError("invalid", `${file} cannot be read`, { faults: hidden });
-  const open = new Set<unknown>();
-  const convert = (value: unknown, path: readonly string[]): Value => {
-    if (typeof value === "string" || typeof value === "number" || typeof value === "boolean")
-      return String(value);
-    if (typeof value !== "object" || value === null || open.has(value)) return "";
-    open.add(value);
-    const result = Array.isArray(value)
-      ? value.map((item, index) => convert(item, [...path, String(index)]))
-      : entryOf(value, path);
-    open.delete(value);
-    return result;
-  };
-  const entryOf = (map: object, path: readonly string[]): Entry => {
-    const entry = new Entry({ file, line: positionOf(path).line });
-    const inherited: Entry[] = [];
-    for (const [key, item] of Object.entries(map)) {
-      const value = convert(item, [...path, key]);
-      if (key === "<<") inherited.push(...[value].flat().filter((each) => each instanceof Entry));
-      else
-        entry.set(
-          key,
-          value,
-          value instanceof Entry ? value.place : { file, line: positionOf([...path, key]).line },
-        );
-    }
-    for (const base of inherited)
-      for (const key of base.keys())
-        if (entry.get(key) === undefined) entry.set(key, base.get(key) ?? "", base.placeOf(key));
-    return entry;
-  };
-  const root = convert(document ?? {}, []);
+function readYaml(source: Source): Entry {
+  const root = parseYaml(source);
   if (
     root instanceof Entry &&
     ["nodes", "nodeprofiles"].every((key) => (root.get(key) ?? "") === "" || root.entry(key) !== undefined)
   )
     return root;
-  throw syntaxError({ file, line: 1 }, "expected the keys nodeprofiles and nodes, each a map keyed by name");
+  throw syntaxError(
+    { file: source.name, line: 1 },
+    "expected the keys nodeprofiles and nodes, each a map keyed by name",
+  );
 }

@@ -3,6 +3,7 @@ import { optionText } from "../dhcp/option-text.ts";
 import type { DescribedNode, Description } from "../model/description.ts";
 import { clientIdText, relayPortText } from "../model/machine-identity.ts";
 import type { Group } from "../model/node.ts";
+import { nodeOfBmc } from "./node-names.ts";
 import { isPlaceholder } from "./table-cells.ts";
 
 type Entry = Group & Partial<DescribedNode>;
@@ -45,7 +46,15 @@ export function writeTable({ groups, nodes }: Description): string {
   ]);
   const used = optionalColumns.filter(([, value]) => entries.some((entry) => (value(entry) ?? "") !== ""));
   const columns = [...basicColumns, ...used, ...optionColumns];
-  const rows = entries.map((entry) => columns.map(([, value]) => cell(value(entry) ?? "")));
+  const rows = entries.map((entry) =>
+    columns.map(([title, value]) => {
+      const text = value(entry) ?? "";
+      // Without the apostrophe, a node named cn01-bmc would be read as the BMC of cn01.
+      return title === "name" && entry.macs !== undefined && nodeOfBmc(text) !== undefined
+        ? `'${text}`
+        : cell(text);
+    }),
+  );
   return [columns.map(([title]) => title), ...rows].map((row) => `${row.join(",")}\n`).join("");
 }
 

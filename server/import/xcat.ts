@@ -1,11 +1,12 @@
 import { readIpv4, readPrefixLength } from "../lib/read-address.ts";
 import { contains } from "../inventory/validate/addresses.ts";
-import { type Draft, itemOf, newMachine, splitWords } from "./draft.ts";
+import { type Draft, newMachine, splitWords } from "./draft.ts";
 import { Entry, type KeyRules, reportKeys } from "./entry.ts";
 import type { Source } from "./includes.ts";
 import { type Link, newLink, withPrefix } from "./link-settings.ts";
 import { applyLinks, linkKind } from "./links.ts";
-import { irrelevant, lost, reasons, syntaxError } from "./report.ts";
+import { isXcatPattern, xcatValue } from "./name-patterns.ts";
+import { irrelevant, reasons, syntaxError } from "./report.ts";
 
 const nodeKeys: KeyRules = [
   [
@@ -43,10 +44,18 @@ export function importXcat(sources: readonly Source[], draft: Draft): void {
     // The first group that has an attribute provides it.
     const entry = Entry.merged(own.place, [...names.toReversed().map((group) => groups.get(group)), own]);
     if (/^(?:switch|pdu|mm|cmm|fsp|bpa|hmc|bmc)$/.test(entry.text("hwtype", "nodetype"))) {
-      draft.note(own.place, name, lost("is a switch, PDU or management controller, not a node"));
+      draft.note(own.place, name, reasons.notNode);
       continue;
     }
     const machine = newMachine(own.place, name);
+    for (const key of entry.keys().filter((each) => /^(?:ip|bmc|nicips\..*)$/.test(each))) {
+      const [text, place] = [entry.text(key), entry.placeOf(key)];
+      if (!/^[|/]/.test(text)) continue;
+      const value = isXcatPattern(text) ? xcatValue(text, name) : undefined;
+      entry.set(key, value ?? "", place);
+      if (value === undefined) draft.note(place, `${name} ${key}`, reasons.pattern);
+      if (value === undefined && key === "ip") machine.unreadAddress = text;
+    }
     for (const group of names) draft.join(machine, group, own.placeOf("groups"));
     const method = entry.text("provmethod");
     if (!/^(?:install|netboot|statelite)$/.test(method))
@@ -63,21 +72,8 @@ export function importXcat(sources: readonly Source[], draft: Draft): void {
       .text("mac")
       .split("|")
       .map((each) => each.replace(/!.*/, ""));
-    const isPattern = /^[|/]/.test(entry.text("ip"));
-    applyLinks(
-      machine,
-      linksOf(entry, mac, isPattern ? "" : entry.text("ip"), stanzas.get("network") ?? []),
-      draft,
-    );
+    applyLinks(machine, linksOf(entry, mac, entry.text("ip"), stanzas.get("network") ?? []), draft);
     for (const other of otherMacs) if (other !== "") draft.addMac(machine, other, entry.placeOf("mac"));
-    if (isPattern) {
-      machine.unreadAddress = entry.text("ip");
-      draft.note(
-        entry.placeOf("ip"),
-        itemOf(machine, "ip"),
-        lost("is a regular expression; import the output of lsdef -z, which has the values"),
-      );
-    }
     reportKeys(entry, nodeKeys, draft);
     draft.add(machine);
   }

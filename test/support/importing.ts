@@ -1,5 +1,7 @@
+import assert from "node:assert/strict";
 import type { ColumnChoice, Format } from "../../server/import/formats.ts";
 import { type Imported, importFiles } from "../../server/import/import-files.ts";
+import { writeCluster } from "../../server/inventory/file/write-cluster.ts";
 
 type Options = { format?: Format; columns?: ColumnChoice[]; others?: Readonly<Record<string, string>> };
 
@@ -23,6 +25,26 @@ export function importTexts(
     ...options,
     files: { inspect, read: (path) => Buffer.from(others[path] ?? "") },
   });
+}
+
+/** Asserts that the cluster file, written on one line, contains each part, and that nothing shows the password. */
+export function check(imported: Imported, ...parts: string[]): void {
+  const text = writeCluster(imported.description, { secrets: true }).replaceAll(/\s+/g, " ");
+  for (const part of parts) assert.ok(text.includes(part), `expected ${part} in: ${text}`);
+  assert.doesNotMatch(text + JSON.stringify(imported.notes), /hunter2/);
+}
+
+export function lostItems({ notes }: Imported): string[] {
+  return notes.filter(({ kind }) => kind === "lost").map(({ what }) => what);
+}
+
+/** Returns each node as its name, address, MAC addresses and groups, without the parts that it lacks. */
+export function nodeLines({ description }: Imported): string[] {
+  return description.nodes.map(({ name, ip, unreadAddress, macs, groups }) =>
+    [name, ip ?? (unreadAddress && "unknown") ?? [], macs, groups.map((group) => `@${group}`)]
+      .flat()
+      .join(" "),
+  );
 }
 
 type Host = { name: string; mac: string; ip: string };
@@ -61,6 +83,10 @@ const writers: Record<Format, (hosts: readonly Host[]) => string> = {
     ),
   grendel: (hosts) =>
     json(hosts.map(({ name, mac, ip }) => ({ name, interfaces: [{ mac, ip: `${ip}/16` }] }))),
+  ansible: (hosts) => `[a]\n${each(hosts, ({ name, mac, ip }) => `${name} ansible_host=${ip} mac=${mac}`)}`,
+  slurm: (hosts) => each(hosts, ({ name, ip }) => `NodeName=${name} NodeAddr=${ip} Features=a`),
+  confluent: (hosts) =>
+    each(hosts, ({ name, mac, ip }) => `${name}: net.hwaddr: ${mac}\n${name}: net.ipv4_address: ${ip}/16`),
   ethers: (hosts) => each(hosts, ({ mac, ip }) => `${mac} ${ip}`),
   hosts: (hosts) => each(hosts, ({ name, ip }) => `${ip} ${name}`),
 };

@@ -4,22 +4,11 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { describeError } from "../../../server/cli/output/problem.ts";
 import { type Format, formats } from "../../../server/import/formats.ts";
-import type { Imported } from "../../../server/import/import-files.ts";
 import { readCluster } from "../../../server/inventory/file/read-cluster.ts";
 import { writeCluster } from "../../../server/inventory/file/write-cluster.ts";
-import { generatedFile, importTexts } from "../../support/importing.ts";
+import { check, generatedFile, importTexts, lostItems } from "../../support/importing.ts";
 
 const [a, b] = ["02:00:00:00:00:01", "02:00:00:00:00:02"];
-
-/** Asserts that the cluster file, written on one line, contains each part, and that nothing shows the password. */
-function check(imported: Imported, ...parts: string[]): void {
-  const text = writeCluster(imported.description, { secrets: true }).replaceAll(/\s+/g, " ");
-  for (const part of parts) assert.ok(text.includes(part), `expected ${part} in: ${text}`);
-  assert.doesNotMatch(text + JSON.stringify(imported.notes), /hunter2/);
-}
-
-const lostItems = ({ notes }: Imported): string[] =>
-  notes.filter(({ kind }) => kind === "lost").map(({ what }) => what);
 
 describe("an import", () => {
   for (const file of ["nodes.conf", "dnsmasq.conf", "dnsmasq-hosts", "dhcpd.conf", "nodes.csv"]) {
@@ -122,11 +111,12 @@ describe("an import", () => {
     );
   });
 
-  it("reads xCAT's group attributes and MAC lists, and marks a regular expression", () => {
+  it("reads xCAT's group attributes and MAC lists, and evaluates a regular expression", () => {
     const text = `gpu:\n objtype=group\n members=n1\n provmethod=Rocky9\n ip=|n(\\d+)|10.0.1.($1)|\nn1:\n objtype=node\n mac=${a}|${b}!*NOIP*\n bmcpassword=hunter2\n nicips.ib0=10.8.0.1\n`;
     const imported = importTexts(text);
-    check(imported, `n1: macs: [${a}, ${b}] ip: unknown`, "groups: [gpu] image: rocky9");
+    check(imported, `n1: macs: [${a}, ${b}] ip: 10.0.1.1 `, "groups: [gpu] image: rocky9");
     assert.ok(lostItems(imported).includes("n1 ib0 10.8.0.1"));
+    check(importTexts(text.replace("($1)", "(time)")), "ip: unknown");
   });
 
   it("reads Cobbler's bonds and its report", () => {

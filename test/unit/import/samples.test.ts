@@ -75,7 +75,7 @@ const imports: readonly (readonly [string, ...string[]])[] = [
     "10.9.0.0/16 by 10.0.1.254",
   ],
   ["isc-relay-port.conf", "agent.circuit-id ge-0/0/1", "relayPort"],
-  ["isc-same-label.conf", n001, "n001-ipmi: macs: [02:00:5e:0b:00:01] ip: 10.0.1.111"],
+  ["isc-same-label.conf", n001, "bmc: {mac: 02:00:5e:0b:00:01, address: 10.0.1.111}", "nodes: 1 "],
   ["isc-short-client-id.conf --strict", "clientIds: [01:~01]"],
   ["isc-short-mac.conf --strict", n001],
   ["isc-two-ports.conf --strict", "n001: macs: [~01, ~02] ip: 10.0.1.11"],
@@ -177,6 +177,34 @@ describe("planning and applying sample files", () => {
     await run("export --format csv --secrets %/a.csv", 0);
     await run("import %/a.csv --strict --output %/a.yaml", 0);
     await run("plan %/a.yaml", 0, "no changes");
+  });
+
+  it("exports a node that is named like a BMC so that it is imported as a node", async (t) => {
+    const { run } = emptyHead(t);
+    await run("add-node n1,n1-bmc", 0);
+    await run("export --format csv %/a.csv", 0);
+    await run("import %/a.csv --output %/a.yaml", 0);
+    await run("plan %/a.yaml", 0, "no changes");
+  });
+
+  it("refuses new settings that are malformed, and calls binary content binary", async (t) => {
+    const { run, directory } = emptyHead(t);
+    const set = "set-node n1 --setting";
+    await run("add-node n1", 0);
+    await run(`${set} bmc.address=0`, 2, "0 is not the address of a BMC");
+    await run(
+      `${set} mounts./data={"source":"files:/data","options":["context=\\"abc"]}`,
+      2,
+      "unclosed double quote",
+    );
+    await run(
+      `${set} mounts./data.source=files:/data --setting mounts./data.options=context="a:c1,c2",ro`,
+      0,
+    );
+    writeFileSync(join(directory, "keys"), "# Ada\nssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIO2F+WE/zjXh/G\n");
+    await run(`${set} files./etc/ssh/authorized_keys.content=@%/keys`, 2, "key 1: the key is incomplete");
+    writeFileSync(join(directory, "blob"), Buffer.from([0, 255]));
+    await run(`${set} files./etc/blob.content=@%/blob`, 0, "(binary)");
   });
 
   it("shows every value, and marks chosen addresses", async (t) => {

@@ -10,16 +10,21 @@ const text: CommandText = {
   summary: "convert a spreadsheet or another tool's files to a cluster file",
   description: `Reads host definitions and prints them as a cluster file (see provision help plan), or writes them to --output. The inventory is not changed: review the result, then run provision plan and provision apply. The format of each file is detected:
 
-    csv       a table: CSV, tab-separated text or an .xlsx workbook
-    isc       dhcpd.conf or dhcpd.leases of ISC dhcpd
-    dnsmasq   a configuration, a dhcp-hostsfile or a lease file
-    warewulf  nodes.conf of Warewulf 4
-    kea       a Kea DHCPv4 configuration
-    xcat      xCAT stanzas, as lsdef -z prints them
-    cobbler   Cobbler's JSON files, or the output of cobbler system report
-    grendel   Grendel's JSON
-    ethers    /etc/ethers
-    hosts     /etc/hosts, which also resolves the names in the other files
+    csv        a table: CSV, aligned or tab-separated text, an .xlsx workbook or xCAT's tabdump
+    isc        dhcpd.conf or dhcpd.leases of ISC dhcpd
+    dnsmasq    a configuration, a dhcp-hostsfile or a lease file
+    warewulf   nodes.conf of Warewulf 4
+    kea        a Kea DHCPv4 configuration or lease file
+    xcat       xCAT stanzas, as lsdef -z prints them
+    cobbler    Cobbler's JSON files, or the output of cobbler system report
+    grendel    Grendel's JSON
+    ansible    an inventory in INI, YAML or JSON, with its group_vars and host_vars
+    slurm      slurm.conf
+    confluent  the output of nodeattrib, or main.json of confluentdbutil dump
+    ethers     /etc/ethers
+    hosts      /etc/hosts, which also resolves the names in the other files
+
+A file in any other format is refused. If it is a table, add --from csv. A host with a name such as cn01-ipmi or bmc-cn01 becomes the BMC of cn01, if that node exists.
 
 Columns are recognized by their header or content. Assign others with --column FIELD=HEADER, where HEADER may also be the column's number. The fields are: ${columnFields.join(", ")}.
 
