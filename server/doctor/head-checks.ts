@@ -51,7 +51,12 @@ export function headChecks(config: Config, facts: HeadFacts): readonly Check[] {
     ok("configuration", config.file),
     interfaceCheck(config, facts),
     ...loaderChecks(config, facts),
-    ...(config.warnings ?? []).map((each) => warn("configuration", formatError(each), `edit ${config.file}`)),
+    // Each warning already names its line and its fix.
+    ...(config.warnings ?? []).map((each): Check => ({
+      name: "configuration",
+      state: "warn",
+      detail: formatError(each),
+    })),
     ...kernelArgumentChecks(config, "images" in facts.store ? facts.store.images : []),
     nfsCheck(facts),
     ...exportChecks(config),
