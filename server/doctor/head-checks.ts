@@ -1,8 +1,7 @@
 import type { Config } from "../config/config.ts";
-import { formatError } from "../lib/errors.ts";
 import { debianLoaderDirectories, grub, loaderImage, placesOfLoader, pxelinux, shim } from "../model/arch.ts";
 import { addressCommand, type MachineNetwork, machineFaults } from "../config/machine.ts";
-import { type AppError, type ErrorDetail, messageOf } from "../lib/errors.ts";
+import { type AppError, type ErrorDetail, formatError, messageOf } from "../lib/errors.ts";
 import type { ComponentStatus, StatusResponse, StoredProblem } from "../model/responses/head.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { rivalAmong } from "../net/port-rivals.ts";
@@ -48,15 +47,9 @@ const stateBytes = gibi / 4;
 /** Checks that the head can run with this configuration and that nodes can boot from it. */
 export function headChecks(config: Config, facts: HeadFacts): readonly Check[] {
   return [
-    ok("configuration", config.file),
+    configurationCheck(config),
     interfaceCheck(config, facts),
     ...loaderChecks(config, facts),
-    // Each warning already names its line and its fix.
-    ...(config.warnings ?? []).map((each): Check => ({
-      name: "configuration",
-      state: "warn",
-      detail: formatError(each),
-    })),
     ...kernelArgumentChecks(config, "images" in facts.store ? facts.store.images : []),
     nfsCheck(facts),
     ...exportChecks(config),
@@ -67,6 +60,12 @@ export function headChecks(config: Config, facts: HeadFacts): readonly Check[] {
     spaceCheck("state space", config.stateDirectory, stateBytes, facts),
     ...storeChecks(config, facts),
   ];
+}
+
+/** The check has no `fix`, because each warning names its line and its remedy. */
+function configurationCheck({ file, warnings = [] }: Config): Check {
+  if (warnings.length === 0) return ok("configuration", file);
+  return { name: "configuration", state: "warn", detail: warnings.map(formatError).join("\n") };
 }
 
 function interfaceCheck(config: Config, { network }: HeadFacts): Check {
