@@ -44,8 +44,8 @@ export class BootAccess {
   }
 
   /**
-   * Returns why the caller may not start a boot, or undefined if it may. After a restart of the head, a node that was up
-   * counts as running until it has had time to report.
+   * Returns why the caller may not start a boot of the node, or undefined if it may. A node that is up cannot start a boot. This also
+   * applies just after a restart of the head, until the node has had time to send a report.
    */
   denyBoot(node: ClusterNode, caller: Caller): DenialReason | undefined {
     const isUp = this.#deps.stateOf(node).phase === "up";
@@ -61,8 +61,8 @@ export class BootAccess {
   }
 
   /**
-   * Rejects a new boot while the node's running system still sends reports. The new boot may have started during a short gap in the
-   * reports, and must not replace that system.
+   * Rejects a boot request while the node's running system still sends reports. Otherwise, a boot that started during a short gap in the
+   * reports could replace the running system.
    * @throws AppError "forbidden" if the node has reported recently
    */
   requireSilence(node: ClusterNode, caller: Caller, step: Step): void {

@@ -27,7 +27,7 @@ export type AddressBookDeps = {
   onUnsaved: (error: unknown) => void;
 };
 
-/** Maximum addresses in each list of a node. Firmware, loader and initrd can each get their own, and a node can have several NICs. */
+/** Maximum addresses in each list of `SeenAddresses`. Several are needed because each NIC and each boot stage can get its own. */
 const maxPerList = 4;
 const saveAfterMs = 200;
 const none: SeenAddresses = { assigned: [], active: [] };
@@ -107,7 +107,7 @@ export class AddressBook {
       const others = seen.assigned.filter((each) => each.address !== address);
       this.#set(node, { ...seen, assigned: [{ address, mac }, ...others].slice(0, maxPerList) });
     }
-    // DHCP is not authenticated, so an assignment grants NFS access only between the overlay download and the first report.
+    // Any client can forge a DHCP request. So the assigned address gets NFS access only while the node may be mounting its root.
     if (client === "system" && mountingPhases.has(this.#deps.phaseOf(node))) this.confirm(node, address);
   }
 
@@ -118,17 +118,17 @@ export class AddressBook {
     this.#set(node, { ...seen, active: [address, ...seen.active].slice(0, maxPerList) });
   }
 
-  /** Forgets the addresses of the node's previous system. Called when a new boot receives its overlay. */
+  /** Forgets the addresses that the node used before it rebooted. Called when the node downloads the overlay of a new boot. */
   beginBoot(node: ClusterNode): void {
     const seen = this.#seen.get(node.id);
     if (seen === undefined || seen.active.every((address) => address === node.ip)) return;
-    // The old addresses stay valid for booting, because a DHCP exchange that the head did not see may give one of them to the loader.
+    // Still accept boot requests from the old addresses, because another DHCP server may give one of them to the loader unnoticed.
     const [mac] = node.macs;
     const former = mac === undefined ? [] : seen.active.map((address) => ({ address, mac }));
     this.#set(node, { ...seen, active: [], assigned: [...seen.assigned, ...former].slice(0, maxPerList) });
   }
 
-  /** Forgets the addresses of the firmware and the loader. Called after the token exchange. */
+  /** Forgets the addresses that firmware and loader used. Called when the booted node exchanges its boot token for a credential. */
   finishBoot(node: ClusterNode, nowMs: number): void {
     this.#set(node, { ...(this.#seen.get(node.id) ?? none), assigned: [], bootedAtMs: nowMs });
   }
@@ -138,7 +138,10 @@ export class AddressBook {
     return this.#writer.stop();
   }
 
-  /** Returns the record from before the node was added to the inventory, because a waiting loader still uses the pool address in it. */
+  /**
+   * Returns what the head recorded about this NIC before its node was added to the inventory. The record is needed because a loader that
+   * has been waiting since then still uses its address from the DHCP pool.
+   */
   #discoveredAs(
     node: ClusterNode,
     mac: Mac,
@@ -149,7 +152,10 @@ export class AddressBook {
     return nodeOfSeen(machine, this.#deps.directory)?.id === node.id ? machine : undefined;
   }
 
-  /** Removes an address from the node that had it before, unless that node is running, because the DHCP request may be forged. */
+  /**
+   * Removes a newly assigned address from the node that had it before. A running node keeps the address, because the DHCP request may be
+   * forged.
+   */
   #reassign(address: Ip, to: ClusterNode | undefined): void {
     const holderId = this.#holders.get(address);
     const holder =

@@ -6,7 +6,7 @@ export type AdmissionLimits = {
   progressMs: number;
   /** Maximum time that a machine can hold a slot, so that a machine with a bad cable does not block the others. */
   turnMs: number;
-  /** A queued machine loses its position after this time without a request. */
+  /** Maximum script requests that a machine can send during one slot while others wait, so that a reboot loop cannot block the queue. */
   placeMs: number;
   /** Maximum script requests from a machine that holds a slot while others wait, so that a reboot loop cannot block the queue. */
   scripts: number;
@@ -75,8 +75,8 @@ export class Admission {
   }
 
   /**
-   * Grants a download slot for the root image, even if all slots are in use. The machine is already booting, but it may have lost its slot
-   * while its kernel was starting (by a timeout or a restart of the head).
+   * Grants a download slot for the root image, even if all slots are in use, because the machine is already booting. Its earlier slot may
+   * have been lost through a timeout or a restart of the head.
    */
   enter(machine: number, nowMs: number): void {
     this.#line.delete(machine);

@@ -7,7 +7,7 @@ import type { BootPlan } from "./boot-plan.ts";
 
 /** Returns the architecture of the images that a machine with this firmware type runs, if the type determines one. */
 export function architectureOfFirmware(firmware: string | undefined): ImageArchitecture | undefined {
-  // A Raspberry Pi is a special case: `architectureFault` must not check it, because it can boot the site's files instead of an image.
+  // `architectureFault` does not use this case, because a Raspberry Pi can boot files from the administrator instead of an image.
   if (firmware === raspberryPi.name) return "arm64";
   return firmware === undefined ? undefined : parseArchitecture(processorOf(firmware) ?? "");
 }

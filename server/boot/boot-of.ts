@@ -21,8 +21,8 @@ export type BootOfDeps = {
 export type FileRequest = { machine: BootIdentity; address: string; file: BootFile | "image" };
 
 /**
- * Returns the node of a request and validates its boot ID.
- * @throws AppError "not-found" for an unknown machine or the ID of an earlier boot, "forbidden" for another client
+ * Returns the node that a file request is for, and validates the boot ID (`nonce`).
+ * @throws AppError "not-found" for an unknown machine or an old boot ID, "forbidden" if the request is not from the node's address
  */
 export function bootOf(
   deps: BootOfDeps,
@@ -41,8 +41,8 @@ export function bootOf(
 }
 
 /**
- * Returns the node of a request.
- * @throws AppError "not-found" for an unknown machine, "forbidden" for another client
+ * Returns the node that a file request is for.
+ * @throws AppError "not-found" for an unknown machine, "forbidden" if the request is not from the node's address
  */
 export function nodeOf(
   { directory, access }: BootOfDeps,
@@ -70,8 +70,8 @@ export function imageOf(catalog: Pick<ImageCatalog, "find">, reference: string):
 }
 
 /**
- * Returns the node's overlay for this boot.
- * @throws AppError "forbidden" if the boot token has been used, or the node's previous system is still reporting
+ * Returns the node's overlay (the archive of its configuration files) for this boot.
+ * @throws AppError "forbidden" if the boot token has been used, or the node is still up and sending reports
  */
 export async function overlayOf(
   deps: BootOfDeps & { overlay: (node: ClusterNode, token: string) => Promise<Rope> },

@@ -8,7 +8,7 @@ import type { ClusterNode } from "../model/node.ts";
 
 /** The image that a node boots. `image` is absent if the image store has no usable version of `reference` (see `lacking`). */
 export type BootPlan = {
-  /** The image reference as configured, such as `debian-13` or `debian-13@20261122-3f9a1c04`. */
+  /** Where the image is configured: `node`, a group (`group compute`) or `site` (the head's configuration). */
   reference: string;
   /** The level that sets the image, such as `node`, `group compute` or `site`. */
   from: string;
@@ -22,7 +22,7 @@ export type BootPlan = {
 export type RootPlace = "nfs" | "ram";
 
 /**
- * Resolves which image a node boots and where its root file system is. If the image was not built for `architecture`, the plan contains a
+ * Returns which image a node boots and where its root file system is. If the image was not built for `architecture`, the result contains a
  * version for another architecture, so that `architectureFault` can report the mismatch.
  */
 export function planBoot(
@@ -58,14 +58,14 @@ export type KernelArgumentInput = {
   directory: Directory;
   /** Kernel arguments for all nodes, from the head's configuration. */
   siteArguments: readonly string[];
-  /** `nfs4:10.0.1.1:/images/…:ro,vers=4.1`, `ram:http://10.0.1.1:8080/…/root.squashfs` */
+  /** The value of `root=`, such as `nfs4:10.0.1.1:/images/…:ro,vers=4.1` or `ram:http://10.0.1.1:8080/…/root.squashfs`. */
   rootArgument: string;
 };
 
 /**
- * Returns a node's kernel arguments, from general to specific, because the kernel uses the last of two conflicting arguments.
- * `nfs.nfs4_unique_id` must be unique: an NFSv4 server treats two clients with the same ID as one client that has rebooted, and revokes its
- * state (RFC 8881 section 2.4). `systemd.hostname` sets the node's name in the initrd too.
+ * Returns a node's kernel arguments. The most specific ones come last, because the kernel uses the last of two conflicting arguments.
+ * Each node needs its own `nfs.nfs4_unique_id`, or the NFS server would treat two nodes as one that rebooted (RFC 8881 section 2.4).
+ * `systemd.hostname` sets the node's name already in the initrd.
  */
 export function kernelArguments(input: KernelArgumentInput): string[] {
   const { node, image, directory } = input;

@@ -58,7 +58,7 @@ export function fileUrl(
   }
 }
 
-/** Returns the variables for a script template, which is named `KIND.DIALECT`. */
+/** Returns the variables for the template of a boot script. The template's name is `KIND.DIALECT`, such as `boot.ipxe`. */
 export function scriptView(
   answer: ScriptResponse,
   { dialect, via }: Pick<Asker, "dialect" | "via">,

@@ -58,7 +58,7 @@ type RootedImage = { image: ImageVersion; root: RootPlace };
 /** Marks where the boot ID goes in a cached script. It is as long as a boot ID, and random so that it matches no other text. */
 const placeholder = randomBytes(20).toString("hex");
 
-/** Replaces the boot ID in previews. */
+/** Shown instead of a real boot ID when a script is only displayed. */
 const previewNumber = "0".repeat(placeholder.length);
 
 /** In these phases, a node has fetched the kernel of its current boot and may still fetch its overlay. */
@@ -84,7 +84,10 @@ export class BootScripts {
     this.#deps = deps;
   }
 
-  /** Finds the node of a request. Falls back to the DHCP identifiers, because a loader sends only its MAC, which may be unregistered. */
+  /**
+   * Finds the node that a script request is for. A loader sends only its MAC address. If that address is not in the inventory, the node is
+   * found by the identifiers (such as the UUID) in the machine's earlier DHCP requests.
+   */
   #nodeOf(asked: BootIdentity): ClusterNode | undefined {
     const { directory, nodeSeenAt } = this.#deps;
     const node = nodeOfIdentity(asked, directory);
@@ -97,7 +100,7 @@ export class BootScripts {
     return this.#plan(node, this.#deps.catalog.find, architecture);
   }
 
-  /** Returns a `planOf` for many nodes, which looks up each image only once. */
+  /** Returns a function like `planOf` that looks up each image only once. Use it for many nodes. */
   planner(): (node: ClusterNode) => BootPlan {
     const find = cachedFind(this.#deps.catalog);
     return (node) => this.#plan(node, find);
@@ -122,7 +125,7 @@ export class BootScripts {
     return planBoot(node, directory, { find }, image, architecture);
   }
 
-  /** Returns the version that the node fetched last, if the node is in one of these phases. */
+  /** Returns the image version that the node downloaded last, if the node is in one of `phases`. */
   #fetchedImage(
     node: ClusterNode,
     phases: ReadonlySet<Phase>,
@@ -159,7 +162,7 @@ export class BootScripts {
     }
     const denial = access.denyBoot(node, caller);
     if (denial !== undefined) {
-      // Retry quickly while the node counts as running, so that a reset node boots as soon as its last report has expired.
+      // The node is still marked as up. Retry every second, so that a node that was reset boots as soon as that mark expires.
       const seconds = denial === "running" ? 1 : 10;
       return this.#render(
         { kind: "denied", machine: asked, reason: denialText(denial, address), seconds },
@@ -242,7 +245,10 @@ export class BootScripts {
     if (file === "initrd") this.#deps.admission.initrd(node.id, false);
   }
 
-  /** Records a finished download. The slot is released after the overlay, or after the much larger root image if the root is in RAM. */
+  /**
+   * Records a finished download, and releases the download slot after the last file. The last file is the root image if the root is in RAM,
+   * and otherwise the overlay.
+   */
   loaded(node: ClusterNode, file: BootFile | "image"): void {
     if (file === "initrd") this.#deps.admission.initrd(node.id, true);
     const last = this.planOf(node).root === "ram" ? "image" : "overlay";

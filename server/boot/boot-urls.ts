@@ -25,7 +25,7 @@ export type BootOf = { nonce: string; image: Pick<ImageVersion, "name" | "versio
 
 /** Builders for all URLs and paths of a boot. They contain the machine's identity and, where needed, the boot ID. */
 export type BootUrls = {
-  /** `http://10.0.1.1:8080` */
+  /** The head's base URL, such as `http://10.0.1.1:8080`. */
   base: string;
   script: (machine: BootIdentity) => string;
   file: (machine: BootIdentity, boot: BootOf, file: BootFile) => string;
@@ -81,7 +81,10 @@ function fileSegments({ nonce, image }: BootOf, file: BootFile): string {
   return file === "overlay" ? `${nonce}/${file}` : `${nonce}/${image.name}/${image.version}/${file}`;
 }
 
-/** Returns the segment after `boot/`: `52-54-00-aa-00-01`, or `52-54-00-aa-00-01~n012` if the MAC does not identify the node. */
+/**
+ * Returns the path segment that identifies a machine: its MAC address, such as `52-54-00-aa-00-01`. The node's name is appended (`~n012`)
+ * if the MAC address is not in the inventory.
+ */
 function identitySegment({ mac, name }: BootIdentity): string {
   return name === undefined ? hyphenated(mac) : `${hyphenated(mac)}~${name}`;
 }
@@ -130,7 +133,7 @@ export function readOwnPath(path: string): OwnPath | undefined {
   return { machine, file: { kind: "image-file", nonce, image, file: file as "kernel" | "initrd" } };
 }
 
-/** Matches `grub.cfg` and `grub.cfg-01-MAC`, which GRUB requests first (grub-core/net/net.c). */
+/** Matches the names of GRUB's configuration file: `grub.cfg-01-MAC` and `grub.cfg` (grub-core/net/net.c). */
 const grubConfig = /(?:^|\/)grub\.cfg(?:-01-(?<port>[0-9a-fA-F-]{17}))?$/;
 const besideLoader = /^\/*boot\/(?<machine>[^/]{12,81})\/loader\/[^/]+$/;
 
@@ -151,9 +154,8 @@ const ownPxelinux = /^\/*boot\/(?<machine>[^/]{12,81})\/(?<ours>loader\/)?pxelin
 const pxelinuxPort = /^01-(?<port>[0-9a-f]{2}(?:-[0-9a-f]{2}){5})$/i;
 
 /**
- * Parses a path in `pxelinux.cfg/`. Returns undefined if the path identifies no machine, so that PXELINUX tries its next file name (UUID,
- * `01-MAC`, address prefixes, `default`). `via` is "http" for paths below `boot/IDENTITY/loader/`, because the PXELINUX that the head
- * serves there supports HTTP.
+ * Parses a path in `pxelinux.cfg/`. Returns undefined if the path identifies no machine, so that PXELINUX tries its next file name.
+ * `via` is "http" for paths below `boot/IDENTITY/loader/`, because they come from the head's own PXELINUX, which supports HTTP.
  */
 export function readPxelinuxConfig(path: string): { machine: BootIdentity; via: Via } | undefined {
   const name = pxelinuxConfig.exec(path)?.groups?.["name"];

@@ -11,7 +11,7 @@ export type ConfinedFile = {
   modifiedAtMs: number;
   /**
    * A cache key that changes whenever the file changes. It is undefined for a file that was just modified, because a second modification
-   * could leave the timestamps, and so the key, unchanged.
+   * within the same clock tick would not change the key.
    */
   identity: string | undefined;
   /** Reads exactly `length` bytes at `offset`. Throws AppError "unavailable" if the file was truncated. */

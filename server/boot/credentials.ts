@@ -12,16 +12,16 @@ export type SecretStore = {
   headKey: (make: () => string) => Promise<string>;
 };
 
-/** The result of checking a sender's bearer token. */
+/** What a request's bearer token is: an unused boot token, a used one (`spent-token`), the node's credential, or invalid (`nothing`). */
 export type Proof = "boot-token" | "spent-token" | "credential" | "nothing";
 
 /** New boot IDs are collected for this long and then written in one batch. */
 const saveAfterMs = 200;
 
 /**
- * Authenticates nodes. Each boot has an ID (boot-number.ts) and a one-time boot token. The node exchanges the token for a credential that
- * it generated; this also invalidates all earlier tokens. The exchange is saved before the head responds. Boot IDs are saved with a short
- * delay, which is safe because the head can verify an ID or a token with its key alone.
+ * Authenticates nodes. Each boot has an ID (boot-number.ts) and a one-time boot token. The node generates a credential and registers it
+ * with the token. This exchange invalidates all earlier tokens, and is saved before the head responds.
+ * Boot IDs are saved with a short delay. That is safe because the head needs only its key to verify an ID or a token.
  */
 export class Credentials {
   readonly #store: SecretStore;
@@ -93,8 +93,8 @@ export class Credentials {
   }
 
   /**
-   * Exchanges the boot token for a credential. A retry with the same digest is accepted, because the first response may have been lost and
-   * the digest does not reveal the credential.
+   * Uses up the boot token (`bearer`) and stores the digest of the node's new credential. A retry with the same digest is accepted, because
+   * the first response may have been lost.
    * @returns false if the token is invalid or was exchanged for another credential
    */
   async exchange(node: ClusterNode, bearer: string, credentialDigest: string): Promise<boolean> {
@@ -129,7 +129,7 @@ export class Credentials {
     this.#writer.changed(node.id);
   }
 
-  /** Saves the nodes' secrets. A node whose token exchange is being saved is postponed, so that the two writes cannot be reordered. */
+  /** Saves the nodes' secrets. If `exchange` is saving a node's secret right now, that node is saved later, to keep the writes in order. */
   async #save(ids: readonly number[]): Promise<void> {
     for (const id of ids) if (this.#spending.has(id)) this.#writer.changed(id);
     const secrets = ids.filter((id) => !this.#spending.has(id)).flatMap((id) => this.#secrets.get(id) ?? []);

@@ -19,8 +19,8 @@ const modules = (
 ).split(" ");
 
 /**
- * The commands built into the GRUB image. They load `grub.cfg` from the loader's directory, or else from the server root, and reboot after
- * a minute without success. The lines are repeated because a built-in configuration cannot contain loops.
+ * The commands built into the GRUB image. They try to load `grub.cfg` from the directory that GRUB came from, then from `/grub` on the
+ * server. After a minute without success, they reboot. The lines are repeated because these commands cannot contain a loop.
  */
 const firstCommands = `${"source $cmdpath/grub.cfg\nsource (http,$net_default_server)/grub/grub.cfg\nsleep 5\n".repeat(12)}reboot\n`;
 

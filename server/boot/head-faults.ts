@@ -36,8 +36,8 @@ const files: Readonly<Record<ImageArchitecture, LoaderFiles>> = {
 };
 
 /**
- * Returns the missing or unreadable files on the head that would stop a node with this plan from booting. Runs only for
- * `provision why`. `loaderPlaces` lists the directories from which loaders are served.
+ * Returns a problem for each file on the head that this boot needs but that is missing or unreadable. Used only by `provision why`.
+ * `loaderPlaces` lists the directories from which boot loaders are served.
  */
 export function diskFaults(plan: BootPlan, loaderPlaces: readonly string[], loader: LoaderKind): HeadFault[] {
   const faults: HeadFault[] = [];

@@ -10,8 +10,8 @@ export function builtLoaders({ stateDirectory }: Site): string {
 }
 
 /**
- * Returns the directories that hold loaders, in search order. The directory in the arm64 image is left out if `file` is specified and is
- * not an arm64 loader, which saves a lookup in the image store.
+ * Returns the directories that hold boot loaders, in search order. The last one is inside the arm64 image. It is omitted if `file` is not
+ * an arm64 loader, to save a lookup in the image store.
  */
 export function loaderDirectories(site: Site, catalog: Pick<ImageCatalog, "find">, file?: string): string[] {
   const isInImage = file === undefined || arm64Loaders.includes(file.replace(/^\/+/, ""));

@@ -25,7 +25,7 @@ export type TftpFilesDeps<File> = BootOfDeps & {
   firmwareOf: (machine: BootIdentity) => string | undefined;
   record: RecordEvent;
   clock: Clock;
-  /** Opens a file below the loader directories and nowhere else. */
+  /** Opens a file in one of the directories that hold boot loaders. Paths cannot leave those directories. */
   openLoader: (path: string) => Promise<File | undefined>;
   /** Opens an image file by its absolute path. It must call `onProgress` as the client downloads the file. */
   openImageFile: (path: string, onProgress: () => void) => Promise<File | undefined>;
@@ -36,9 +36,10 @@ export type TftpFilesDeps<File> = BootOfDeps & {
 
 export type TftpFiles<File> = {
   /**
-   * Opens a TFTP path: a machine's files under `boot/MACHINE/` (see BootUrls), a loader configuration such as
-   * `grub.cfg` in any directory, or a file in a loader directory, for machines that use another DHCP server.
-   * `address` is the client's.
+   * Opens a TFTP path for the client at `address`. The path is one of:
+   * - a machine's file under `boot/MACHINE/` (see BootUrls);
+   * - a loader's configuration, such as `grub.cfg`, in any directory;
+   * - the file name of a boot loader, which machines request if they use another DHCP server.
    */
   open: (path: string, address: string) => Promise<File | undefined>;
   /** Records a completed transfer of a file below `boot/MACHINE/`. */
