@@ -6,7 +6,7 @@ type Refusal = BootEvent & { kind: "refused"; address: string };
 
 const maxFindings = 5;
 
-/** Returns true if a request was refused because of its sender. The sender may be another machine, so the event is not a boot step. */
+/** Returns true if a request was refused because its sender may not act as the node. Such an event is not a step of the node's boot. */
 export function isAccessRefusal(event: BootEvent): event is Refusal {
   return event.kind === "refused" && event.address !== undefined;
 }

@@ -11,7 +11,9 @@ export type BootState = {
   boot: Boot | undefined;
   /** The number of events in this boot since the head started. */
   events: number;
-  /** The number of events that the node reported itself in this boot. A separate count, so that forged events cannot block them. */
+  /**
+   * The number of authenticated events from the node in this boot. They are counted separately, so that forged events cannot block them.
+   */
   ownEvents: number;
   /** The rate limit for unauthenticated events, which any client can cause in this machine's name. */
   seen: Allowance | undefined;
@@ -63,7 +65,7 @@ export function stepOf(state: BootState, event: BootEvent): Step {
   return { begins, phase, phaseSinceMs };
 }
 
-/** Returns whether to store the event. `lost` and `returned` events are no longer stored once a boot has too many events. */
+/** Returns whether to store the event. Once a boot has too many events, those about lost and resumed heartbeats are dropped. */
 export function isKept({ events }: BootState, { kind }: BootEvent): boolean {
   return events <= eventsOfBoot || (kind !== "lost" && kind !== "returned");
 }

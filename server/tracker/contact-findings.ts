@@ -11,7 +11,7 @@ type Record = {
   nowMs: number;
 };
 
-/** An answered request this soon after an event is treated as that event's cause, because the two are recorded a moment apart. */
+/** A request is recorded just after the boot event that it caused. An answered request within this time belongs to that event. */
 const sameRequestMs = 5;
 
 /** Returns the requests that arrived after the last event of the machine's last boot. */

@@ -255,7 +255,7 @@ function isLost(given: Case): Verdict {
 function isDown(given: Case): Verdict {
   const switched = given.events.findLast(({ kind }) => kind === "powered-off" || kind === "powered-on");
   if (switched === undefined && given.rules?.rebooting !== undefined) return isRebooting(given, given.rules);
-  // The agent reports the start of a shutdown, and cannot report its end.
+  // Write "began to", because the agent can report only the start of a shutdown, not its end.
   const what = switched === undefined ? "began to shut down" : textOf(switched);
   return {
     summary: `${given.subject} ${what} ${ago(switched?.atMs ?? given.phaseSinceMs, given)}`,

@@ -6,8 +6,8 @@ const maxEvents = 16;
 const warningIntervalMs = 60_000;
 
 /**
- * Delays the events that would start a new boot of a node that is up, because any client can forge them. The tracker records them only if
- * the node then stops reporting, which shows that it was really reset.
+ * Holds back the events that would start a new boot of a node that is up, because any client can forge them. The tracker records them only
+ * if the node then stops reporting, which shows that it was really reset.
  */
 export class HeldEvents {
   readonly #events = new Map<number, BootEvent[]>();

@@ -6,7 +6,7 @@ import type { Mac } from "../lib/mac.ts";
 import type { NodeState, TrackerBatch, WrittenEvent } from "../model/boot-record.ts";
 import type { DiscoveredMachine } from "../model/node.ts";
 
-/** `state` and `machine` are called at write time, so that several changes to one entry are stored as one row with the latest value. */
+/** The Journal calls `state` and `machine` only when it writes, so that a node or machine that changed several times is written once. */
 export type JournalDeps = {
   save: (batch: TrackerBatch) => Promise<void>;
   state: (nodeId: number) => NodeState | undefined;
@@ -91,7 +91,10 @@ export class Journal {
     }
   }
 
-  /** Takes the next batch from the queue. Machines are deleted only after all events are written, so that no events are left behind. */
+  /**
+   * Takes the next batch from the queue. An unknown machine is deleted only after all events are written, so that none of its events
+   * remain.
+   */
   #take(): TrackerBatch | undefined {
     const { state, machine } = this.#deps;
     const batch: TrackerBatch = {

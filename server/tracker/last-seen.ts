@@ -1,4 +1,4 @@
-/** Checks run every half second. A longer gap than this means that the head was paused, so the excess does not count as silence. */
+/** The longest normal gap between two checks for silent nodes. Extra time means that the head was paused, and is not counted as silence. */
 export const longestListenedMs = 1000;
 
 /**

@@ -13,7 +13,7 @@ export type NodeCondition = {
   nowMs: number;
 };
 
-/** A BootWait older than this is out of date. A waiting node normally repeats its report at least every 15 s. */
+/** A node's report of what it is waiting for is out of date after this time. A waiting node repeats the report at least every 15 s. */
 export const waitValidMs = 120_000;
 
 /** Returns true if the node recently reported that it waits for a required mount. The agent waits for such a mount forever. */

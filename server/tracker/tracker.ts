@@ -175,7 +175,7 @@ export class Tracker {
     const subject = this.subjectOf(node);
     const bootState = this.#bootStateOf(node);
     const step = stepIndex(bootState.phase);
-    // The root file system must be mounted by now. Record that step here, because the initrd does not repeat a lost report.
+    // A node sends this report only after it has mounted its root. Record the `root` step, in case the initrd's report of it was lost.
     if (subject !== undefined && step >= stepIndex("overlay") && step < stepIndex("root"))
       this.record({ kind: "root", ...subject, atMs });
     bootState.wait = { waitingFor, atMs };
@@ -312,7 +312,7 @@ export class Tracker {
     if (event.kind === "offered" && event.client !== "system")
       bootState.firmware = { mac: event.mac, name: event.firmware };
     if (event.kind === "kernel" || event.kind === "initrd") bootState.image = event.file;
-    // Ignore a running system that only renews its address and has no recorded boot.
+    // Ignore the DHCP renewal of a running system if the head has no record of that system's boot.
     if (!step.begins && bootState.boot === undefined && event.kind === "offered") return;
     if (!isWithinRate(bootState, event, step)) return;
     this.#advance(bootState, event, step, node.id);

@@ -15,7 +15,7 @@ export type UnknownMachineLimits = {
   newcomers: { burst: number; perSecond: number };
 };
 
-/** The burst lets a whole cluster appear at once. The low rate after it means that a flood needs minutes to evict a real machine. */
+/** `burst` lets a whole cluster appear at once. `perSecond` is low, so that forged requests need minutes to evict a real machine. */
 const defaultLimits: UnknownMachineLimits = { most: 10_000, newcomers: { burst: 10_000, perSecond: 50 } };
 
 /** The machines that are not in the inventory. When the table is full, the least recently seen one is dropped. */
