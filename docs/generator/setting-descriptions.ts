@@ -88,8 +88,10 @@ export const settingDescriptions: Readonly<Record<string, string>> = {
     "What to mount, as in `/etc/fstab`: `files.example.org:/data`. `head:/PATH` is a directory that the head exports. Required, except for `tmpfs`.",
   "mounts.NAME.type": "The file system type. Default: `nfs` if the source has the form `HOST:/PATH`.",
   "mounts.NAME.options": "Mount options. Each overrides the default with the same meaning.",
-  "mounts.NAME.required": "Whether the node is `up` only once this is mounted. Default: `true`.",
-  "mounts.NAME.enabled": "`false` leaves out the mount, also one of the head's `exports`. Default: `true`.",
+  "mounts.NAME.required":
+    "If `true`, the node counts as `up` only after this file system is mounted. Default: `true`.",
+  "mounts.NAME.enabled":
+    "Set to `false` to skip this mount. This also works for one of the head's `exports`. Default: `true`.",
 
   files: "Files to install on the node, by absolute path. Each needs either `template` or `content`.",
   "files.NAME.template": "The name of a template in the `templates` directory, without `.hbs`.",

@@ -3,13 +3,13 @@
  * Architecture Types" (RFC 5970 section 3.3) now lists them for both DHCP and DHCPv6.
  */
 export type Architecture = {
-  /** The name in listings and in the lab. */
+  /** The name of the firmware type, such as `uefi-x64`, as commands print and accept it. */
   name: string;
   /** The kind of PXE client. UEFI and BIOS clients interpret a proxyDHCP offer differently. */
   family: "bios" | "uefi" | "other";
   /** How the firmware fetches its loader. */
   transport: "tftp" | "http";
-  /** The default loader, a file in the loader directory. Absent if the head has no loader for this firmware. */
+  /** The file name of the default boot loader. Absent if the head has no loader for this firmware. */
   loader?: string;
   /** The GRUB file for this firmware, used if the configured loader is GRUB. */
   grub?: string;
@@ -63,7 +63,7 @@ export const debianLoaderDirectories = [
   "/usr/lib/syslinux/modules/bios",
 ] as const;
 
-/** The image, and the directory in its arm64 version, that provides `arm64Loaders` if they are not installed on the head. */
+/** Where to find the arm64 boot loaders if they are not installed on the head: in this directory of this image's arm64 version. */
 export const loaderImage = {
   name: "debian-13",
   directory: "usr/lib/provision/loaders",
@@ -169,8 +169,8 @@ export function parseLoaderKind(text: string): LoaderKind | undefined {
 }
 
 /**
- * Returns the locations to search for a loader, in order. A signed loader is searched only in `directories[0]` (the site's own directory)
- * and at Debian's path, because Secure Boot would reject an unsigned file of the same name from elsewhere.
+ * Returns the locations to search for a boot loader, in order. A signed loader is searched only in the administrator's directory
+ * (`directories[0]`) and at Debian's path. Other directories may hold an unsigned file of the same name, which Secure Boot rejects.
  */
 export function placesOfLoader(
   path: string,

@@ -4,8 +4,8 @@ import type { Directory } from "./directory.ts";
 import type { ClusterNode, DiscoveredMachine } from "./node.ts";
 
 /**
- * Identifies a machine in its boot URLs. `name` is the node's name. It is set only if the MAC address is not in the inventory, because DHCP
- * matched the node by UUID, client identifier or switch port, which later requests do not contain.
+ * Identifies a machine in its boot URLs. `name` is the node's name, and is set only if the MAC address is not in the inventory. DHCP found
+ * such a node by its UUID, client identifier or switch port, but TFTP and HTTP requests do not contain these.
  */
 export type BootIdentity = { mac: Mac; name?: string };
 

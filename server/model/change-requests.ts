@@ -73,7 +73,7 @@ const nodeFields = {
   range: text,
   /** The MAC addresses: one item per NIC. Each item holds that NIC's address for every node in the range. */
   macs: list(perNode(mac)).exactOptional(),
-  /** Default for new nodes: the lowest free addresses outside the pool. */
+  /** The IPv4 addresses. Default for new nodes: the lowest free addresses outside the DHCP pool. */
   ip: perNode(ip).exactOptional(),
   uuid: z.array(uuid).readonly().nullable().exactOptional(),
   /** The DHCP client identifiers. Each item is a list with one identifier for every node in the range. */
@@ -84,7 +84,7 @@ const nodeFields = {
 
 export const addNodesSchema = z.strictObject({
   ...nodeFields,
-  /** Takes the new nodes' MAC addresses from unknown machines that tried to boot: the listed ones, or with `true` the first ones seen. */
+  /** Gives the new nodes the MAC addresses of unknown machines that tried to boot. A list selects machines; `true` takes the earliest. */
   fromDiscovered: z.union([list(mac), z.literal(true)]).exactOptional(),
 });
 

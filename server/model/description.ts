@@ -7,7 +7,7 @@ export type Description = {
   groups: readonly Group[];
   nodes: readonly DescribedNode[];
   services?: readonly DescribedService[];
-  /** True if the input includes secrets. If not, a secret file without content keeps its stored content, because exports omit secrets. */
+  /** True if the input includes secrets. Otherwise, a secret file that has no content in the input keeps its stored content. */
   hasSecrets?: true;
   /** True if this is an earlier state of the same inventory, as in a rollback. */
   isFormer?: true;

@@ -11,7 +11,7 @@ export type Directory = {
   byMac: (mac: Mac) => ClusterNode | undefined;
   byIdentifier: (identifier: Identifier) => ClusterNode | undefined;
   byIp: (ip: Ipv4) => ClusterNode | undefined;
-  /** Finds a node by the MAC or IP address of its BMC. Only nodes that set `bmc.mac` themselves, not through a group, are found. */
+  /** Finds a node by the MAC or IP address of its BMC. A `bmc.mac` that is inherited from a group is ignored. */
   byBmc: (key: Mac | Ipv4) => ClusterNode | undefined;
   byName: (name: string) => ClusterNode | undefined;
   /** Returns all nodes, sorted by name. Numbers in names are compared numerically. */

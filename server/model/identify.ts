@@ -115,8 +115,8 @@ type Claim = { what: string; node: ClusterNode; isSwitchPort: boolean };
 const bmcClass = /iDRAC|CPQRIB|iLO|BMC/;
 
 /**
- * Returns true if a request from the switch port of `owner` comes from a second device on that port, such as a BMC (RFC 3046 section 4).
- * Returns false for every boot request, because the sender may be new hardware that replaces the node.
+ * Returns true if a request that arrives on the switch port of the node `owner` comes from a second device, such as a BMC (RFC 3046 section
+ * 4). Returns false for every boot request, because the sender may be new hardware that replaces the node.
  */
 function sharesSwitchPort(
   { mac, client, vendorClass = "" }: Said,
@@ -127,7 +127,8 @@ function sharesSwitchPort(
 ): boolean {
   if (client?.kind !== "system") return false;
   const others = claims.filter(({ isSwitchPort }) => !isSwitchPort);
-  // The sender matches a node by another identifier. If that node has its own switch port, it is miscabled: keep the conflict.
+  // Another identifier, such as the MAC address, also matches a node. If that node is configured for a switch port too, the cabling may be
+  // wrong. Return false then, so that the conflict is reported.
   if (others.length > 0) return others.every(({ node }) => node.relayPort === undefined);
   if (leases === undefined || mac === undefined) return false;
   const lease = leases.get(owner.ip);
@@ -169,8 +170,8 @@ function nodeOfClientId(id: ClientId, directory: Directory): ClusterNode | undef
 }
 
 /**
- * Finds a node through the DHCP lease of its MAC address. This is needed because firmware sends the UUID, but the operating system does
- * not. Returns undefined if the request's UUID or switch port differs from the node's, or if the node has only MAC addresses.
+ * Finds a node through the DHCP lease of the request's MAC address. This is needed because firmware sends the UUID, but the operating
+ * system does not. Returns undefined if the request's UUID or switch port differs from the node's.
  */
 function remembered({ mac, uuid, relayPort }: Said, { directory, leases }: Known): ClusterNode | undefined {
   const lease = mac === undefined ? undefined : leases?.ownLeaseOf(mac);
@@ -183,8 +184,8 @@ function remembered({ mac, uuid, relayPort }: Said, { directory, leases }: Known
 }
 
 /**
- * Returns the identifier that a lease stores to find its node again, or "port" if the node has only MAC addresses. The node's ID or name
- * would be wrong for this, because they stay the same when its hardware is replaced.
+ * Returns the identifier to store in a DHCP lease, so that the lease's node can be found later. "port" means that the node has only MAC
+ * addresses. The node's ID or name is not used, because both stay the same when the hardware is replaced.
  */
 export function knownBy({ uuid, clientIds, relayPort }: ClusterNode): Identifier | "port" {
   return uuid ?? clientIds?.[0] ?? relayPort ?? "port";
@@ -198,7 +199,8 @@ function nodeOfLease(
   if (found !== undefined) return found;
   const node = directory.byIp(ip);
   if (node === undefined || node.name !== hostname || knownBy(node) === "port") return undefined;
-  // Reject the node if it now has a different identifier of the lease's kind, which means new hardware. Version 0.1 leases store none.
+  // If the identifier stored in the lease (a UUID, for example) has since changed on the node, the hardware was replaced: no match.
+  // Leases from version 0.1 store no identifier.
   return former === undefined || ofSameKind(former, node) === undefined ? node : undefined;
 }
 

@@ -7,8 +7,8 @@ export type ImageVersion = Omit<ImageResponse, "users">;
 /** Read access to the image store for the boot services. It reads the disk, so do not call it while handling a DHCP packet. */
 export type ImageCatalog = {
   /**
-   * Finds an image version by `name` (the current version), `name@version` or `name:tag`. If `architecture` is specified, the version must
-   * have it. If not, and the tag exists for several architectures, the head's own architecture is preferred.
+   * Finds an image version by `name` (the current version), `name@version` or `name:tag`. With `architecture`, only a version for that
+   * architecture is returned. Without it, the head's own architecture is preferred.
    */
   find: (reference: string, architecture?: ImageArchitecture) => ImageVersion | undefined;
   list: () => readonly ImageVersion[];

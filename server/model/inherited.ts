@@ -2,15 +2,15 @@ import type { LoaderKind } from "./arch.ts";
 import type { Lineage } from "./lineage.ts";
 import type { ClusterNode } from "./node.ts";
 
-/** An effective value and the level that sets it: `node`, `group compute`, `group compute > rack1` (a parent group) or `site`. */
+/** A node's value after inheritance. `from` is where it is set: `node`, `group compute`, `group compute > rack1` (a parent) or `site`. */
 export type Inherited<T> = { value: T; from: string };
 
 /** The settings that `inherited` resolves. Each is taken whole from the node, a group or the site, and is never merged. */
 type Inheritable = { image: string; loader: LoaderKind };
 
 /**
- * Returns the node's own value, else that of the nearest group that sets one, else the site's value. An unknown machine (`node` is
- * undefined) gets the site's value.
+ * Returns a node's image or loader. The node's own value wins, then that of its nearest group, then the head's default (`site`). An unknown
+ * machine (`node` is undefined) gets the head's default.
  */
 export function inherited<Key extends keyof Inheritable>(
   key: Key,

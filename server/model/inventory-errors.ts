@@ -8,10 +8,10 @@ export type InventoryReason =
   /** `value` includes its kind, as in `MAC 52:54:00:00:00:01`. */
   | { code: "already-used"; value: string; owner: string }
   | { code: "listed-twice"; value: string }
-  /** One value was specified for several nodes. `first` is that value, if the other values could be counted up from it. */
+  /** Each node needs its own value, but only one was specified. `first` is that value, if it could start a sequence. */
   | { code: "one-value"; nodes: string; first?: string }
   | { code: "sequence-exhausted"; nodes: string; start: string }
-  /** `affected` lists the group's nodes if the MAC address is set on a group. */
+  /** A setting names a MAC address that is not one of the node's. If a group has that setting, `affected` lists the group's nodes. */
   | { code: "foreign-mac"; mac: string; affected?: string }
   | { code: "group-has-members"; group: string }
   | { code: "group-has-children"; child: string };

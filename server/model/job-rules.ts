@@ -10,7 +10,7 @@ export type JobRules = Pick<NodeJobsResponse, "drained" | "rebooting" | "blocked
 /** The highest allowed limit on remote jobs, because the field in a gossip message (agent/gossip/entry.ts) holds no larger number. */
 export const mostGuestJobs = 1023;
 
-/** The job data that a node has reported since its job rules last changed. `jobs` is absent if its agent does not run jobs. */
+/** The job data in a node's report, if the report is newer than the node's JobRules. `jobs` is absent if the agent does not run jobs. */
 export type HeardJobs = { jobs?: JobsReport };
 
 /** Returns the rules after a change, or the same object if nothing changes. */
@@ -75,15 +75,15 @@ export function changeText(change: JobRulesChange): string {
   }
 }
 
-/** @throws AppError("invalid") if the limit is too large for a gossip entry */
+/** Validates a new job limit. @throws AppError("invalid") if the limit is too large for its field in a gossip message */
 export function checkChange(change: JobRulesChange): void {
   if (change.kind !== "limit" || change.limit === null || change.limit <= mostGuestJobs) return;
   throw new AppError("invalid", `the job limit must be a number from 0 to ${mostGuestJobs}, or none`);
 }
 
 /**
- * Returns a node's job status. `settled` is true when a drain is complete: the node has confirmed the drain and has no remote jobs or
- * reserved slots. It is also true if the node cannot run jobs, because it is not up or its agent runs none.
+ * Returns a node's job status. `settled` is true when a drain is complete: the node has confirmed it, and no jobs from other nodes are
+ * running or reserved there. A node that is not up, or whose agent runs no jobs, is settled at once.
  */
 export function nodeJobs(rules: JobRules, phase: Phase, heard: HeardJobs | undefined): NodeJobsResponse {
   const { drained } = rules;
@@ -96,7 +96,7 @@ export function nodeJobs(rules: JobRules, phase: Phase, heard: HeardJobs | undef
   return { ...rules, ...guests, ...reboot, settled: !isUp || (heard !== undefined && isEmpty) };
 }
 
-/** This allows for the reset of a shutdown that hangs (nodeconfig/shutdown.ts), and for the self-test of a large server. */
+/** How long a reboot may take. It includes the timeout of a hanging shutdown (nodeconfig/shutdown.ts) and a large server's self-test. */
 const rebootPatienceMs = 15 * 60_000;
 
 /** Returns true if a node has stopped for a requested reboot, and should have sent a boot request by now. */

@@ -35,8 +35,8 @@ export function isMemoryType(type: string | undefined): boolean {
 }
 
 /**
- * Returns a node's mounts by mount point: the head's NFS exports, combined with the node's `mounts` setting. A `mounts` entry that has a
- * source or type replaces the export at the same mount point. An entry with neither only changes that export's options.
+ * Returns a node's mounts by mount point: the head's NFS exports, combined with the node's `mounts` setting. If both use the same mount
+ * point, a `mounts` entry with a source or type replaces the export. Any other entry only changes the export's options.
  */
 export function mountsOf(
   { mounts = {}, filesystems = {} }: EffectiveSettings,

@@ -11,7 +11,7 @@ import { parseLinkAddress } from "./settings/words.ts";
 export type SeenAddresses = {
   /** The addresses that DHCP or DHCPv6 has assigned since `bootedAtMs`, newest first. */
   assigned: readonly { address: Ip; mac: Mac }[];
-  /** Used by the initrd or the running system, newest first. */
+  /** The addresses that the initrd or the running system uses, newest first. */
   active: readonly Ipv4[];
   /** When the node last exchanged its boot token for a credential, which happens once per boot. */
   bootedAtMs?: number;

@@ -22,19 +22,19 @@ export type ClusterNode = {
   groups: readonly string[];
   /** `name` or `name@version`. If absent, the node uses its groups' image, or else the head's default image. */
   image?: string;
-  /** If absent, the node uses its groups' loader, or else the site's. */
+  /** The boot loader. If absent, the node uses its groups' loader, or else the head's default loader. */
   loader?: LoaderKind;
   /** These are appended to the kernel arguments of the image and the groups. */
   kernelArguments: readonly string[];
-  /** The DHCP options set on the node itself, if any. */
+  /** The DHCP options that are set directly on the node, not inherited from its groups. */
   options?: readonly DhcpOption[];
-  /** The settings of the node itself, if any. */
+  /** The settings that are set directly on the node, not inherited from its groups. */
   settings?: Settings;
   /** 32 hexadecimal digits (machine-id(5)); the same at every boot. */
   machineId: string;
   /** The public SSH host key. It is generated when the node is added and survives reboots. The private key is not kept in memory. */
   sshPublicKey: string;
-  /** Milliseconds since 1970. */
+  /** When the node was added to the inventory, in milliseconds since 1970. */
   addedAtMs: number;
 };
 
@@ -60,7 +60,7 @@ export type DiscoveredMachine = Omit<DiscoveredMachineResponse, "relayPort"> & {
 
 /** A DHCP lease or a declined address. Each address has at most one. */
 export type Lease = Omit<LeaseResponse, "node" | "origin" | "expired"> & {
-  /** The identifier that matched the node (`port`: a MAC address). Stored because later requests may lack it, for example the UUID. */
+  /** The identifier by which DHCP found the node (`port` means a MAC address). It is stored because later requests may not contain it. */
   knownBy?: Identifier | "port";
 };
 

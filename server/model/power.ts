@@ -4,7 +4,7 @@ import type { Bmc } from "./settings/bmc.ts";
 export const powerStates = ["on", "off", "unknown"] as const;
 export type PowerState = (typeof powerStates)[number];
 
-/** A power state as a BMC reports it. Responses show the three additional ones as `on`. */
+/** A power state as a BMC reports it. The API shows `powering-on`, `powering-off` and `paused` as `on`. */
 export type PowerReading = PowerState | "powering-on" | "powering-off" | "paused";
 
 export const powerChanges = ["on", "off", "cycle"] as const;
@@ -14,25 +14,25 @@ export type PowerChange = (typeof powerChanges)[number];
 export type PowerTarget = {
   node: ClusterNode;
   bmc: Bmc;
-  /** The firmware type of the machine, or undefined if it is neither set nor has been seen. */
+  /** The machine's firmware type, from the settings or from its last boot. Undefined if it is unknown. */
   firmware: Bmc["firmware"];
-  /** Accepts a Redfish certificate that differs from the remembered one. */
+  /** If true, the BMC's TLS certificate (Redfish) is accepted even if it differs from the stored one. */
   acceptCertificate: boolean;
   /** Aborted on timeout. The driver must then stop the programs and requests that it started. */
   signal: AbortSignal;
 };
 
 /**
- * One session with a BMC. Its methods are called one at a time, and may be repeated. They throw the errors of
- * `server/power/failures.ts`, whose kind decides whether a request is repeated.
+ * One session with a BMC. Its methods are called one at a time. They throw the errors of `server/power/failures.ts`, and the kind of the
+ * error decides whether the call is retried.
  */
 export type PowerControl = {
   state: () => Promise<PowerReading>;
-  /** Requests a state. It may take effect later. */
+  /** Switches the power on or off. The BMC may apply the change after this call has returned. */
   set: (state: "on" | "off") => Promise<void>;
-  /** Sets the device of the next boot, and reads it back. Absent if the driver cannot choose the boot device. */
+  /** Makes the next boot a network boot, and verifies that the BMC stored this. Absent if the driver cannot choose the boot device. */
   bootFromNetwork?: () => Promise<void>;
-  /** Returns whether the BMC still has what `bootFromNetwork` has set. Absent if the driver cannot read that. */
+  /** Returns whether the BMC is still set to boot from the network. Absent if the driver cannot read the boot device. */
   willBootFromNetwork?: () => Promise<boolean>;
   close?: () => Promise<void>;
 };
@@ -53,8 +53,8 @@ export type ConsoleOptions = {
 
 export type PowerDriver = {
   control: (target: PowerTarget) => PowerControl;
-  /** What to check if the BMC does not respond at all. */
+  /** Advice that is shown to the administrator if the BMC does not respond at all. */
   silenceHint?: string;
-  /** Absent if the driver has no console. `target.signal` limits only the time to connect. */
+  /** Opens the serial console; absent if the driver has none. `target.signal` aborts only the attempt to connect. */
   console?: (target: PowerTarget, options: ConsoleOptions) => Promise<ConsoleLink>;
 };

@@ -6,8 +6,9 @@ import type { ClusterNode } from "./node.ts";
 export type Authority = { certificate: string; key: string };
 
 /**
- * Records which public key the head has certified for a node, and for which credential. `boot` is the boot number in the certificate.
- * `given` is the name and address that the running node uses, which can differ from the inventory; older releases did not store it.
+ * Records the public key that the head has certified for a node, and the credential with which the node requested the certificate.
+ * `boot` is the boot number in the certificate. `given` holds the name and address that the running node uses, which can differ from the
+ * inventory. Older releases did not store `given`.
  */
 export type MemberBinding = {
   nodeId: number;
@@ -19,8 +20,8 @@ export type MemberBinding = {
   given?: Pick<ClusterNode, "name" | "ip">;
 };
 
-/** A gossip key. `retiredAtMs` is the time at which a newer key replaced it. */
+/** A key that protects the gossip messages between nodes. `retiredAtMs` is the time at which a newer key replaced it. */
 export type KeptKey = ClusterKey & { retiredAtMs?: number };
 
-/** `keys` is sorted newest first. `members` lists the IDs of the members that had the newest key, separated by spaces. */
+/** The gossip keys, newest first. `members` lists the IDs of the nodes that may know the newest key, separated by spaces. */
 export type KeptKeys = { keys: readonly KeptKey[]; members: string };

@@ -1,14 +1,16 @@
 import type { Mac } from "../lib/mac.ts";
 import { isSameUuid, type Uuid } from "./machine-identity.ts";
 
-/** Two UUIDs with one MAC address within this time mean two running machines, because moving a NIC to another machine takes longer. */
+/** If one MAC address appears with two UUIDs within this time, two machines are using it. Moving a NIC would take longer. */
 const aliveMs = 600_000;
 /** The maximum number of MAC addresses to remember. The least recently seen one is dropped first. */
 const portsKept = 200_000;
 
 type Sighting = { uuid: Uuid; atMs: number };
 
-/** The identifiers in a request. `isOwnUuid`: the firmware made up the UUID, so it is ignored because it differs from the board's. */
+/**
+ * The identifiers in a request. If `isOwnUuid` is true, the UUID is ignored, because the firmware generated it and it is not the board's.
+ */
 type Shown = { mac: Mac | undefined; uuid: Uuid | undefined; isOwnUuid?: boolean };
 
 /** Remembers the UUIDs recently sent with each MAC address, to detect two running machines that use the same MAC. */

@@ -23,7 +23,7 @@ const common = {
   text: text.describe("The event as one line of text."),
 };
 
-/** Returns the schema of the events of some kinds, which have the fields of `shape`. */
+/** Returns the schema of the events whose `kind` is one of `kinds`. `shape` lists their additional fields. */
 function event<const Kinds extends readonly string[], Shape extends z.ZodRawShape>(
   kinds: Kinds,
   description: string,

@@ -1,12 +1,12 @@
 import { parseIpv6 } from "../../lib/ipv6.ts";
 
-/** Where a BMC is. `host` is the same for all spellings of an address or a name. */
+/** The network address of a BMC. `host` is normalized, so that different spellings of one address or name are equal. */
 type BmcAddress = { host: string; port: number | undefined; isUrl: boolean };
 
 const addressPattern =
   /^(?<scheme>https:\/\/)?(?:\[(?<ipv6>[\da-f:.]+)\]|(?<name>[a-z\d][\w.-]{0,252}))(?::(?<port>\d{1,5}))?(?:\/(?:redfish(?:\/v1)?\/?)?)?$/i;
 
-/** Release 6fbfaa9 accepted this, and a site's program may give it any meaning. */
+/** Other text that is accepted as an address, because release 6fbfaa9 accepted it and a custom power program may rely on it. */
 const freeFormPattern = /^[a-z\d:][\w.:-]{0,252}$/i;
 
 /** Reads `HOST`, `HOST:PORT` or `https://HOST:PORT/redfish/v1`. Returns undefined if the text is none of these. */
@@ -26,12 +26,12 @@ export function endpointOf(host: string, port: number): string {
   return `${isIpv6(host) ? `[${host}]` : host}:${port}`;
 }
 
-/** Returns the ID of a Redfish system, which may be given by its path. */
+/** Returns the ID of a Redfish system: `1` for both `1` and `/redfish/v1/Systems/1`. */
 export function systemId(pathOrId: string): string {
   return pathOrId.replace(/\/$/, "").split("/").at(-1) ?? "";
 }
 
-/** The URL parser reads numeric addresses as the resolver does, so `10.0.9.011` is 10.0.9.9 to both. */
+/** Normalizes a host name or address. It uses the URL parser, which reads numbers like the resolver: `10.0.9.011` is 10.0.9.9. */
 function canonicalHost(text: string): string {
   const host = (URL.parse(`https://${text}`)?.hostname ?? text.toLowerCase()).replaceAll(/^\[|[\].]$/g, "");
   const [, high, low = ""] = /^::ffff:(\w+):(\w+)$/.exec(host) ?? [];

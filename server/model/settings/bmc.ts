@@ -12,8 +12,8 @@ export type Bmc = NonNullable<EffectiveSettings["bmc"]>;
 const defaultPorts = { ipmi: 623, redfish: 443 } as const;
 
 /**
- * Returns a node's `bmc` setting after inheritance, with the placeholders in `address` filled in. For IPMI and Redfish, all
- * spellings of a BMC give the same result: `driver` is set, `address` is a canonical host, and a default `port` is absent.
+ * Returns a node's `bmc` setting after inheritance, with the placeholders in `address` filled in. For IPMI and Redfish, the result is
+ * normalized so that BMCs can be compared: `driver` is always set, `address` is only the host, and a default `port` is removed.
  */
 export function bmcOf(node: ClusterNode, directory: Pick<Directory, "lineage">): Bmc {
   const { bmc = {} } = effectiveSettings(node, directory);
@@ -25,15 +25,15 @@ export function bmcOf(node: ClusterNode, directory: Pick<Directory, "lineage">):
     .replaceAll("{ip4}", ip4);
   const place = parseBmcAddress(address) ?? { host: address, port: undefined, isUrl: false };
   const { driver = place.isUrl ? "redfish" : "ipmi", port: portSetting, ...rest } = bmc;
-  // A site's program gets the address as it was typed.
+  // Do not normalize the address for other drivers, because a custom power program expects it as it was typed.
   if (driver !== "ipmi" && driver !== "redfish") return { ...bmc, address };
-  // The port of a URL is that of HTTPS.
+  // IPMI ignores the port in a URL, because that is the BMC's HTTPS port.
   const port = (place.isUrl && driver === "ipmi" ? undefined : place.port) ?? portSetting;
   const isDefault = port === undefined || port === defaultPorts[driver];
   return { ...rest, driver, address: place.host, ...(isDefault ? {} : { port }) };
 }
 
-/** Returns the address that DHCP gives a node's BMC, if the node itself sets both `bmc.mac` and an IPv4 `bmc.address`. */
+/** Returns the address that DHCP gives a node's BMC. `bmc.mac` and an IPv4 `bmc.address` must be set on the node, not on a group. */
 export function bmcReservation({
   settings,
 }: Pick<ClusterNode, "settings">): { mac: Mac; ip: Ipv4 } | undefined {
@@ -42,7 +42,7 @@ export function bmcReservation({
   return mac === undefined || ip === undefined ? undefined : { mac: mac as Mac, ip };
 }
 
-/** Returns why an address of only digits and dots cannot be that of a BMC. Resolvers read `0` as the head itself. */
+/** Returns an error if a numeric BMC address is not valid IPv4. `0.x.x.x` is rejected too, because 0.0.0.0 would reach the head. */
 export function bmcAddressError(address: string): string | undefined {
   if (!/^[\d.]+$/.test(address)) return undefined;
   const { value } = readIpv4(address);

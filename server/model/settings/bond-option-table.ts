@@ -33,9 +33,11 @@ const withArp: readonly BondMode[] = ["balance-rr", "active-backup", "balance-xo
 const everywhere = { ifenslave: true, networkManager: true } as const;
 
 /**
- * The configurable options of the kernel's bonding driver (Documentation/networking/bonding.rst, drivers/net/bonding/bond_options.c),
- * in the order in which they must be written. Not listed: `mode` is a separate setting; `active_slave`, `slaves` and `queue_id` are
- * runtime state; `ns_ip6_target` and `coupled_control` have no file in sysfs.
+ * The options of the kernel's bonding driver (Documentation/networking/bonding.rst, drivers/net/bonding/bond_options.c), in the order in
+ * which they must be set. Some options are left out:
+ * - `mode` is a separate setting.
+ * - `active_slave`, `slaves` and `queue_id` are runtime state.
+ * - `ns_ip6_target` and `coupled_control` have no file in sysfs.
  */
 export const bondOptionRows: readonly BondOptionRow[] = [
   {
@@ -89,7 +91,7 @@ export const bondOptionRows: readonly BondOptionRow[] = [
     modes: withArp,
     networkd: { key: "ARPMissedMax" },
   },
-  // The rendered files set `primary` only when they add that NIC to the bond, because the driver rejects a NIC that is not a member.
+  // A node's network configuration sets `primary` only after that NIC has joined the bond, because the driver rejects other NICs.
   { name: "primary", value: { kind: "port" }, modes: oneActive, ...everywhere },
   {
     name: "primary_reselect",

@@ -56,8 +56,8 @@ export function bondOptionFaults(
 }
 
 /**
- * Adds defaults for unset bond options. With ARP monitoring, the target is the head; otherwise MII monitoring is enabled. The preferred NIC
- * is `primary`.
+ * Adds defaults for unset bond options. If ARP monitoring is on, its default target is the head's address. If it is off, MII monitoring is
+ * enabled. `primary` is the NIC that the bond prefers by default.
  */
 export function withDefaults(
   settings: readonly BondSetting[],

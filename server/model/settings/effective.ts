@@ -54,26 +54,26 @@ function layersOfLineage(lineage: Lineage): SettingsLayer[] {
   );
 }
 
-/** Merges layers of settings. The first layer has the highest precedence. */
+/** Merges the settings of a node and its groups (the layers). The first layer has the highest precedence. */
 export function mergedSettings(layers: readonly SettingsLayer[]): EffectiveSettings {
   return merged(settingsShape, said(layers), [], () => {}) ?? {};
 }
 
-/** Returns every value of `mergedSettings` with the layer that sets it. */
+/** Returns every value of `mergedSettings`, together with the node or group that sets it. */
 export function originsOf(layers: readonly SettingsLayer[]): SettingOrigin[] {
   const origins: SettingOrigin[] = [];
   merged(settingsShape, said(layers), [], (origin) => origins.push(origin));
   return origins;
 }
 
-/** The value that one layer sets at one path. */
+/** The value that one node or group (`from`) sets for one setting. */
 type Said = { value: unknown; from: string };
 
 function said(layers: readonly SettingsLayer[]): Said[] {
   return layers.map(({ settings, from }) => ({ value: settings, from }));
 }
 
-/** Merges the values at one path. `layers` holds only the layers that set this path, the nearest first. */
+/** Merges the values of one setting. `layers` holds the value from each node or group that sets it, highest precedence first. */
 function merged(
   shape: Shape,
   layers: readonly Said[],
@@ -105,12 +105,12 @@ function merged(
   return result;
 }
 
-/** Returns the entry names of all layers, with inherited names before the node's own. */
+/** Returns the keys of a map (such as the bond names) from a node and its groups. Inherited keys come before the node's own. */
 function namesOf(layers: readonly Said[]): Set<string> {
   return new Set(layers.toReversed().flatMap(({ value }) => Object.keys(value as object)));
 }
 
-/** Returns the value of `key` in each layer, in order of precedence. It stops at a `null`, which cancels inherited values. */
+/** Returns the values that a node and its groups set for `key`, in order of precedence. A `null` cancels all values after it. */
 function sayingOf(key: string, layers: readonly Said[]): Said[] {
   const found: Said[] = [];
   for (const { value, from } of layers) {
@@ -122,7 +122,10 @@ function sayingOf(key: string, layers: readonly Said[]): Said[] {
   return found;
 }
 
-/** Returns the layers that a field may be inherited from. A layer that sets an alternative (`pairs` for `ports`) is the last one. */
+/**
+ * Returns the layers (a node and its groups) that may supply `field`. Some fields exclude each other, such as a bond's `ports` and `pairs`.
+ * A layer that sets `pairs` therefore stops the inheritance of `ports` from all later layers.
+ */
 function layersInForce(
   field: string,
   ways: readonly (readonly string[])[] | undefined,
@@ -131,6 +134,6 @@ function layersInForce(
   if (ways?.some((way) => way.includes(field)) !== true) return layers;
   const others = ways.filter((way) => !way.includes(field)).flat();
   const end = layers.findIndex(({ value }) => others.some((other) => Object.hasOwn(value as object, other)));
-  // Include the layer with the alternative, so that validation can report an error if that layer also sets `field`.
+  // Keep the layer that sets the conflicting field, so that validation can report an error if that layer also sets `field`.
   return end === -1 ? layers : layers.slice(0, end + 1);
 }

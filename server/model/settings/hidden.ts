@@ -8,7 +8,7 @@ export const hiddenText = "(secret)";
 /** The fields of the `bmc` setting that are secrets. */
 export const bmcSecrets = ["password", "kgKey"] as const;
 
-/** Returns the paths of the files that any layer marks as secret. The mark covers all layers, since any may supply the content. */
+/** Returns the paths of the files that the node or any of its groups marks as secret, no matter which of them sets the content. */
 export function secretFiles(own: Settings | undefined, lineage: Lineage): ReadonlySet<string> {
   const layers = [own, ...lineage.map(({ group }) => group.settings)];
   return new Set(

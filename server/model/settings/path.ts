@@ -51,7 +51,7 @@ function keysOfNamed(of: Shape, text: string): readonly string[] | undefined {
     const keys = rest.startsWith(".") ? keysWithin(of, rest.slice(1)) : undefined;
     return keys === undefined ? undefined : [name, ...keys];
   }
-  // Use the shortest name that is followed by a valid field. If there is none, the whole text is the name.
+  // An entry's name may contain dots (`bond0.100`). Use the shortest name that is followed by a valid field, or else the whole text.
   for (let dot = text.indexOf(".", 1); dot !== -1; dot = text.indexOf(".", dot + 1)) {
     const keys = keysWithin(of, text.slice(dot + 1));
     if (keys !== undefined) return [text.slice(0, dot), ...keys];

@@ -286,9 +286,9 @@ const mount = thing({
   ).exactOptional(),
   /** Mount options, one per list item. */
   options: mountOptions.exactOptional(),
-  /** Whether the node is up only once this is mounted. Default: true. */
+  /** If true, the node counts as `up` only after this file system is mounted. Default: true. */
   required: flag.exactOptional(),
-  /** False leaves out the mount, also one of the head's exports. Default: true. */
+  /** Set to false to skip this mount. This also works for one of the head's exports. Default: true. */
   enabled: flag.exactOptional(),
 });
 
@@ -300,7 +300,7 @@ const fileContent = z
   })
   .register(settingHints, { notation: "content" });
 
-/** Needs exactly one of `template` (in the administrator's template directory) and `content`. */
+/** A file to install on a node. It needs either `template` or `content`, but not both. */
 const file = thing({
   /** The template to render: a path in the head's `templates` directory, without the `.hbs` suffix. */
   template: words(

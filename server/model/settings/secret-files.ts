@@ -3,7 +3,7 @@ import type { Settings } from "./settings.ts";
 
 type Owner = { settings?: Settings };
 
-/** Returns the paths of the files that any node or group marks as secret, and of the BMC secrets that any has, such as `bmc.password`. */
+/** Returns the paths of all secrets in these nodes and groups: files that are marked as secret, and BMC fields such as `bmc.password`. */
 export function secretPathsOf(owners: Iterable<Owner>): ReadonlySet<string> {
   const paths = new Set<string>();
   for (const { settings } of owners) {
