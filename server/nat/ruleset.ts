@@ -102,7 +102,7 @@ export function blocksByDefault(json: string): boolean {
     const statements = (rule?.expr ?? []).flatMap(
       (each) => each["xt"]?.name?.toLowerCase() ?? Object.keys(each),
     );
-    const [first = ""] = statements.filter((name) => !["counter", "log", "comment"].includes(name));
+    const first = statements.find((name) => !["counter", "log", "comment"].includes(name)) ?? "";
     return ["accept", "drop", "reject"].includes(first) ? [first] : [];
   });
   // firewalld keeps the policy `accept`, and ends its chain with a rule that rejects everything.
