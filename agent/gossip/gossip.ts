@@ -14,12 +14,12 @@ import { type Plan, planFor } from "./plan.ts";
 import { type Suspect, Suspicions } from "./suspicion.ts";
 import { LoadTable, type Version } from "./table.ts";
 
-/** The load that a member reports, without its ID and version. */
+/** The load that a cluster member reports, without the fields that identify the member and order its reports. */
 export type OwnLoad = Omit<LoadEntry, "id" | "incarnation" | "sequence">;
 
 export type GossipDeps = {
   own: { id: number; incarnation: number };
-  /** A random number from 1 to 2^32 - 1, chosen when the agent starts. */
+  /** The session number, which identifies this agent process. It is chosen at random, from 1 to 2^32 - 1, when the agent starts. */
   session: number;
   /** Returns a random number between 0 and 1. */
   chance: () => number;
@@ -41,10 +41,10 @@ const beforeAll: Version = { incarnation: -1, sequence: 0 };
 
 /** Maximum number of verdicts (failure reports about members) per message. */
 const verdictLimit = 8;
-/** Per gossip round, at most `suspectLimit` silent members are probed. `wayCount` other members relay each indirect probe. */
+/** In one gossip round, at most `suspectLimit` silent members are probed. `wayCount` other members are asked to probe each one too. */
 const suspectLimit = 8;
 const wayCount = 3;
-/** After this member probes a target for another member, it forwards the target's next entry if that arrives within this time. */
+/** How long this member waits for a reply when it probes on behalf of another member. A reply within this time is forwarded. */
 const askedForMs = 3000;
 /** Interval between handshakes with unknown members. Only one member is contacted each time. */
 const greetEveryMs = 1000;
@@ -60,7 +60,7 @@ export class Gossip {
   readonly #deps: GossipDeps;
   readonly #suspicions: Suspicions;
   readonly #acquaintances = new Acquaintances();
-  /** The members that asked this member to probe a target for them and are waiting for the result, by the target's ID. */
+  /** Maps the ID of each probed member to the members that requested the probe and are waiting for its result. */
   readonly #asked = new Map<number, { by: Peer; untilMs: number }[]>();
   #roster: Roster = rosterOf([], []);
   #plan: Plan;
@@ -134,7 +134,8 @@ export class Gossip {
     }
     const news = this.table.merge(message.entries, arrivedMs, this.#isMember);
     const outgoing = [...this.#tellAskers(news, nowMs), ...this.#hear(message, peer, nowMs)];
-    // Send the freshest entries if the sender missed our last message or knows no other members. A probe gets only our own entry.
+    // Send all recent load entries if the sender missed our last message or knows no other members.
+    // If the sender only checks that we are alive, send just our own entry.
     if (unheard || (message.answer && message.entries.length > 0))
       outgoing.push(this.#say(peer, this.#news(nowMs), nowMs));
     else if (message.answer) outgoing.push(this.#sayOwn(peer, nowMs));
@@ -170,7 +171,7 @@ export class Gossip {
     };
   }
 
-  /** Builds a message. If the recipient's session is unknown, the content is left out because the recipient would ignore it. */
+  /** Builds a message. The recipient ignores content that lacks its session number, so the content is omitted until that is known. */
   #say(to: Peer, { entries = nothing, verdicts = [], answer = false }: Saying, nowMs: number): Outgoing {
     const [key] = this.#roster.keys;
     if (key === undefined) throw new Error("the member list has no gossip key");
@@ -265,8 +266,8 @@ export class Gossip {
   }
 
   /**
-   * Handles a request from `by` to probe member `id`. If the table already has an entry newer than `version`, replies with that entry
-   * instead of probing.
+   * Handles a request from member `by` to check whether member `id` is alive.
+   * No probe is sent if the table has a load entry of `id` that is newer than `version`. That entry is then the reply.
    */
   #askFor(by: Peer, id: number, version: Version, nowMs: number): Outgoing[] {
     const entry = this.table.newerThan(id, version, nowMs);

@@ -18,7 +18,7 @@ export function rosterOf(keys: readonly GossipKey[], peers: readonly Peer[]): Ro
 
 /** Provides the member list and reports changes to it. */
 export type MembershipSource = {
-  /** This member's ID and incarnation. The incarnation increases with each boot. */
+  /** This member's ID and incarnation. The incarnation is a number that increases with each boot. */
   own: { id: number; incarnation: number };
   /** Returns undefined until the member list is known. */
   roster: () => Roster | undefined;

@@ -9,8 +9,9 @@ const { timingSafeEqual } = process.getBuiltinModule("node:crypto");
 export type GossipKey = { id: number; secret: Uint8Array };
 
 /**
- * A message from one member to another. Replays are detected in two ways: `to` and `toSession` make the message valid for only one agent
- * process, and `counter` increases with each message of the sender.
+ * A message from one member to another. It is protected against replays in two ways:
+ * - `to` and `toSession` name the one agent process that may accept it.
+ * - `counter` increases with each message of the sender.
  */
 export type GossipMessage = {
   from: number;
@@ -30,8 +31,10 @@ export type GossipMessage = {
 };
 
 /**
- * A failure report about another member, based on its entry with this incarnation and sequence. `suspect`: the member has been silent for
- * too long. `dead`: it is considered dead. `ask`: the receiver should probe it for the sender (an indirect probe).
+ * A report that member `id` may have failed. `incarnation` and `sequence` identify its last known load entry.
+ * - `suspect`: the member has been silent for too long.
+ * - `dead`: the member is considered dead.
+ * - `ask`: the receiver should probe the member on behalf of the sender.
  */
 export type Verdict = { kind: VerdictKind; id: number; incarnation: number; sequence: number };
 export type VerdictKind = "suspect" | "dead" | "ask";
@@ -76,12 +79,12 @@ export const decodeTexts: Readonly<Record<DecodeCode, string>> = {
   verdict: "unknown type of failure report",
 };
 
-/** Returns how many entries fit in a message without compression, next to this many verdicts (failure reports). */
+/** Returns how many uncompressed load entries fit in a message that also holds `verdicts` failure reports. */
 export function roomForEntries(verdicts: number): number {
   return Math.floor(roomBytes(verdicts) / entryBytes);
 }
 
-/** Returns the longest prefix of `entries` that fits in a message with this many verdicts. Pass at most 255 entries. */
+/** Returns as many leading load entries as fit in a message that also holds `verdicts` failure reports. Pass at most 255 entries. */
 export function fittingEntries(entries: Buffer, verdicts: number): Buffer {
   const plain = roomForEntries(verdicts);
   if (entries.length <= plain * entryBytes) return entries;

@@ -10,7 +10,10 @@ import { entryBytes, fieldBits } from "./entry.ts";
  */
 const frameBytes = entryBytes + fieldBits.length;
 
-/** The position of a field in an entry: it is `bits` wide and `below` bits from the low end of the 32-bit word at byte `at`. */
+/**
+ * The position of a field in a load entry. `at` is the byte offset of the 32-bit word that contains the field.
+ * `bits` is the field's width, and `below` is the number of lower bits in that word.
+ */
 type Field = { at: number; bits: number; below: number };
 
 const fields = fieldBits.map((bits, index): Field => {

@@ -8,13 +8,16 @@ type Acquaintance = {
   sentAtMs: number;
 };
 
-/** A restarted peer ignores messages for its old session. Content is sent again if the new session is seen within this time. */
+/**
+ * A restarted peer ignores our messages until we learn its new session number.
+ * If we learn the number within this time after sending, we send the load entries again.
+ */
 const owedForMs = 1000;
 
 /**
- * Tracks the session and the latest message counter of each peer, to detect replays. The latest values are enough, because a peer's pair
- * of incarnation (boot number) and counter only increases. A reordered message is dropped like a replay, which is acceptable because UDP
- * can lose messages anyway.
+ * Detects replayed messages by storing each peer's latest boot number (incarnation) and message counter. Older values are not needed,
+ * because this pair only increases.
+ * A message that arrives out of order is dropped too. That is acceptable, because UDP can lose messages anyway.
  */
 export class Acquaintances {
   readonly #known = new Map<number, Acquaintance>();
@@ -28,8 +31,8 @@ export class Acquaintances {
   }
 
   /**
-   * Records a received message. Returns true if the sender has ignored our recent message, because we did not know the sender's current
-   * session when we sent it.
+   * Records a received message. Returns true if our load entries must be sent to this peer again.
+   * That is the case if we recently sent a message without the peer's current session number, because the peer ignored it.
    */
   heard({ from, fromIncarnation, fromSession, counter }: GossipMessage, nowMs: number): boolean {
     const known = this.#known.get(from);

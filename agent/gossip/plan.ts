@@ -8,13 +8,16 @@ export type Plan = {
   fanout: number;
   /** Maximum number of load entries per message. The newest entries are sent first. */
   window: number;
-  /** Maximum number of entries in the table. The oldest ones are evicted. */
+  /** Interval at which each member sends its load directly to every head. With 0, a head gets only the same gossip as any node. */
   tableLimit: number;
   /** Interval at which each member reports directly to every head; 0: heads receive ordinary gossip only. */
   headEveryMs: number;
   /** Whether this member detects dead members. In large clusters only heads do, because only they get regular direct reports. */
   watches: boolean;
-  /** A member that is silent for this long is suspected and probed. */
+  /**
+   * Time until a member that is suspected to be dead is declared dead.
+   * It is `most` at first, and falls to `least` as other members confirm the suspicion.
+   */
   suspectAfterMs: number;
   /** Time until a silent suspect is declared dead: `least` if enough members confirm the suspicion, `most` if no member confirms it. */
   deadAfterMs: { least: number; most: number };

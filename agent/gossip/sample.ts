@@ -2,7 +2,7 @@ import { runnableSmoothingMs } from "../../common/contract.ts";
 import { busyShare, type CpuTimes, parseCpuTimes, parseLoadAverage, parseMemory } from "../probes/load.ts";
 import type { OwnLoad } from "./gossip.ts";
 
-/** The values that the job manager provides for each sample. */
+/** The job-related part of this machine's load. The job manager provides it for each load sample. */
 export type OwnJobs = Pick<OwnLoad, "jobsGuest" | "jobsOwn" | "freeSlots" | "blocked" | "draining"> & {
   /** Memory that is reserved for running jobs but not yet used by them. */
   memoryOwedMiB: number;
@@ -26,7 +26,7 @@ const systemGroups = {
   ),
 };
 
-/** Sampling interval for values that are expensive to read or meaningless over shorter times. */
+/** Sampling interval for values that are expensive to read, or that are too noisy when measured more often. */
 const slowMs = 990;
 const coresEveryMs = 60_000;
 

@@ -52,7 +52,10 @@ export class GossipServer {
     this.#wake(bootClockMs());
   }
 
-  /** Reads pending datagrams and returns the load table. Pass `bootClockMs()` as the time in queries. Do not call from a table listener. */
+  /**
+   * Reads pending datagrams and returns the load table. The table's methods expect `bootClockMs()` as their `nowMs`.
+   * Do not call this from a listener that was added with the table's `onChange`.
+   */
   table(): LoadTable {
     if (bootClockMs() - this.#listenedAtMs > freshForMs) this.#listen();
     return this.#gossip.table;
@@ -63,7 +66,7 @@ export class GossipServer {
     this.#endMembership();
     clearTimeout(this.#timer);
     if (leaving) {
-      // Read pending messages first, because a restarted peer accepts only messages that name its new session.
+      // Read pending messages first to learn the new session number of any restarted peer. The peer ignores messages without it.
       this.#listen();
       const nowMs = bootClockMs();
       this.#send(this.#gossip.leave(this.#deps.sample(nowMs), nowMs));
@@ -99,7 +102,10 @@ export class GossipServer {
     this.#socket = undefined;
   }
 
-  /** Reads pending datagrams and runs a gossip round if one is due or almost due, because Node's timers can fire a millisecond early. */
+  /**
+   * Reads pending datagrams and runs a gossip round if one is due.
+   * A round that is almost due runs too, because Node's timers can fire a millisecond early.
+   */
   #wake(roundMs: number): void {
     const heard = this.#listen();
     const nextMs = bootClockMs() > roundMs - freshForMs ? this.#round(roundMs) : roundMs;

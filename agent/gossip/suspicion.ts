@@ -11,7 +11,7 @@ type Suspicion = {
 
 export type Suspect = { id: number; version: Version; isNew: boolean };
 
-/** Once this many other members confirm a suspicion, the suspect gets the shortest time to respond. */
+/** Once this many other members also suspect a silent member, it gets the shortest time to respond before it is declared dead. */
 const enoughConfirmations = 3;
 
 /** If a gossip round starts more than this many periods after the previous one, the local agent counts as stalled. */
@@ -21,8 +21,9 @@ const lateAfterPeriods = 1.5;
 const announceForMs = 10_000;
 
 /**
- * In large clusters only heads detect failures, and their reports may not reach every node. So a node also treats a member as dead after
- * this much silence. A live member's entry is seldom 10 s old, even among 1,000 members.
+ * A node treats a member as dead after this much silence, even without a failure report from a head. This is needed in large clusters,
+ * where only heads detect failures and their reports may not reach every node.
+ * The timeout is safe because a live member's load entry is seldom 10 s old, even among 1,000 members.
  */
 const silentForMs = 60_000;
 
@@ -59,7 +60,7 @@ export class Suspicions {
       const suspicion = this.#suspected.get(id);
       const version = this.#table.version(id);
       if (version === undefined) continue;
-      // Start a suspicion. Restart it if a newer entry has arrived but is also too old.
+      // Start to suspect the member. Start again if the member has sent a newer load entry but has been silent since.
       if (suspicion === undefined || compareVersions(version, suspicion.version) > 0) {
         asked.push(this.#suspect(id, version));
         continue;
@@ -82,12 +83,12 @@ export class Suspicions {
     const known = this.#table.get(id, nowMs);
     if (known === undefined || compareVersions(known, version) > 0) return;
     this.#suspected.get(id)?.confirmedBy.add(from);
-    // A member that detects failures itself ignores the reported death if it has a recent entry from the reported member.
+    // Accept the reported death, unless we detect failures ourselves and have a recent load entry from member `id`.
     if (kind === "dead" && (!plan.watches || known.ageMs > plan.suspectAfterMs / 2))
       this.#convict(id, version, nowMs);
   }
 
-  /** Returns the verdicts to send: current suspicions and recent deaths. */
+  /** Returns the failure reports to send: the members that are suspected to be dead, and those recently declared dead. */
   verdicts(limit: number): { kind: "suspect" | "dead"; id: number; version: Version }[] {
     const dead = [...this.#dead].map(([id, { version }]) => ({ kind: "dead" as const, id, version }));
     const suspected = [...this.#suspected].map(([id, { version }]) => ({
@@ -138,7 +139,10 @@ export class Suspicions {
   }
 }
 
-/** Returns a suspect's timeout, which shrinks with each confirmation. `others` is the number of members that could confirm. */
+/**
+ * Returns how long a suspected member may stay silent before it is declared dead. The time shrinks with each member that confirms the
+ * suspicion. `others` is the number of members that could confirm it.
+ */
 function patienceMs({ deadAfterMs: { least, most } }: Plan, confirmed: number, others: number): number {
   const enough = Math.max(1, Math.min(enoughConfirmations, others));
   const share = Math.min(1, Math.log(confirmed + 1) / Math.log(enough + 1));

@@ -49,7 +49,7 @@ export class LoadTable {
   readonly own: number;
   #limit: number;
   readonly #slots = new Map<number, Slot>();
-  /** All slots except this member's own, unordered, for random sampling. */
+  /** The load entries of all other members, in an array so that they can be sampled at random. */
   readonly #others: Slot[] = [];
   readonly #listeners = new Set<() => void>();
 
@@ -127,7 +127,10 @@ export class LoadTable {
     return news;
   }
 
-  /** Returns up to `limit` encoded entries with their current ages: this member's first, then the freshest. Dead members are omitted. */
+  /**
+   * Returns up to `limit` encoded load entries with their current ages. This member's entry comes first, followed by the newest entries of
+   * other members. Dead members are omitted.
+   */
   freshest(limit: number, nowMs: number): Buffer {
     const chosen = this.#freshest(limit, nowMs);
     const bytes = Buffer.allocUnsafe(chosen.length * entryBytes);
@@ -254,7 +257,7 @@ function known(slot: Slot, nowMs: number): KnownLoad {
   return { ...slot.entry, ageMs: Math.max(0, nowMs - slot.bornMs), state: slot.state };
 }
 
-/** Returns the `count` newest slots, unordered. It counts the slots by age, because sorting thousands of slots would be too slow. */
+/** Returns the `count` newest load entries, unordered. It uses a histogram of their ages, because sorting thousands would be too slow. */
 function freshestOf(slots: readonly Slot[], count: number, nowMs: number): Slot[] {
   if (count <= 0) return [];
   const stepsOf = ({ bornMs }: Slot): number =>
