@@ -24,7 +24,7 @@ int connect_agent(void) {
   strcpy(address.sun_path, path);
   int file = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (file >= 0 && file <= STDERR_FILENO) {
-    /* The socket must not take the number of a closed standard stream, or output for that stream would go to the agent. */
+    /* Move the socket above descriptor 2. If it replaced a closed stdout or stderr, the output would go to the agent. */
     const int low = file;
     file = fcntl(low, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
     close(low);

@@ -27,7 +27,7 @@ struct run_options {
   unsigned retries;
   bool best, all, why, tty, detach, no_stdin, verbose, recipe, migratable;
   char **environment;     /* NULL: this process's environment */
-  char **arguments;       /* NULL-terminated; may be empty only with `why` */
+  char **arguments;       /* NULL-terminated; may be empty only with the option --why */
 };
 
 /* Runs a command on the node that the agent selects, or locally if there is no agent, and returns its exit status. Does not return if a

@@ -12,7 +12,8 @@ extern char **environ;
 
 static int become_command(const struct run_options *options) {
   if (options->environment != NULL) environ = options->environment;
-  /* For a make recipe, run this program again. arguments[0] is its path on the nodes, which may not exist on this machine. */
+  /* A make recipe is run by this same program. Use /proc/self/exe, because arguments[0] is the program's path on the nodes and may not
+   * exist on this machine. */
   execvp(options->recipe ? "/proc/self/exe" : options->arguments[0], options->arguments);
   const int status = errno == ENOENT ? 127 : 126;
   say("cannot run %s: %s", options->arguments[0], strerror(errno));

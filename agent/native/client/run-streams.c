@@ -1,4 +1,4 @@
-/* Copies data between mexec's standard streams and the agent's socket, within the flow control windows. */
+/* Copies data between mexec's standard streams and the agent's socket. Flow control limits how much data is in transit. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -55,7 +55,7 @@ void run_begin_outputs(struct run *run) {
 
 static void output_failed(struct run *run, int stream) {
   struct output *out = &run->out[stream];
-  /* EPIPE reaches the command as SIGPIPE. Any other write error is invisible to the command, so mexec itself must fail. */
+  /* The command learns of EPIPE through SIGPIPE. It never learns of other write errors, so mexec must fail in its place. */
   if (errno != EPIPE) {
     run->write_failed = true;
     if (stream == 0) say("cannot write standard output: %s", strerror(errno));

@@ -50,7 +50,7 @@ void run_look_at_input(struct run *run);
 /* Returns whether standard input is still open and the job can accept more of it. */
 bool run_wants_input(const struct run *run);
 void run_read_input(struct run *run);
-/* Seeks stdin back to the first byte that the command did not read, for the next reader (such as a `while read` loop). */
+/* Seeks stdin back to the first byte that the command did not read, so that the next program (as in a `while read` loop) gets it. */
 void run_give_back_input(const struct run *run, uint64_t consumed);
 
 /* Called when the job starts or is retried. Resets flow control and notifies the job of outputs that are already closed. */

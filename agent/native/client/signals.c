@@ -94,7 +94,7 @@ void signals_suffer(void) {
   any_arrived = 0;
   for (size_t i = 0; i < FORWARDED; i++) {
     if (!arrived[forwarded[i]] || forwarded[i] == SIGWINCH || forwarded[i] == SIGCONT) continue;
-    /* Clear the flag so that the signal is not raised twice: after a stop signal, this process continues. */
+    /* Clear the flag, because this process continues after a stop signal and must not raise the signal again. */
     arrived[forwarded[i]] = 0;
     terminal_restore();
     signal(forwarded[i], SIG_DFL);

@@ -15,7 +15,7 @@
 
 static uint64_t microseconds(struct timeval time) { return (uint64_t)time.tv_sec * 1000000u + (uint64_t)time.tv_usec; }
 
-/* Reports the command's exit status through a pipe. Init cannot pass on a fatal signal by dying from it, because it is PID 1. */
+/* Writes the command's exit status to a pipe. Init's own exit status cannot show a fatal signal, because PID 1 cannot kill itself. */
 static void report(int status, const struct rusage *usage) {
   const struct init_report words = {(uint64_t)status, microseconds(usage->ru_utime) + microseconds(usage->ru_stime), (uint64_t)usage->ru_maxrss};
   if (write(INIT_STATUS_FILE, &words, sizeof words) < 0) _exit(255);

@@ -1,4 +1,5 @@
-/* Process 1 of a migratable job's PID namespace. It may move to a node with a newer mexecd, so this interface must never change. */
+/* The init process (PID 1) of a job that can move between nodes. This interface must never change, because a running init may move to a
+ * node with a newer mexecd. */
 #ifndef PROVISION_JOB_INIT_H
 #define PROVISION_JOB_INIT_H
 

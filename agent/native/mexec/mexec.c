@@ -45,7 +45,8 @@ static bool is_always_passed(const char *entry) {
   return strncmp(entry, "LC_", 3) == 0;
 }
 
-/* Builds the command's environment from the -e options: NAME=VALUE sets a variable, and NAME selects one to pass on. */
+/* Builds the command's environment from the -e options. NAME=VALUE sets a variable. A plain NAME passes that variable on; the unnamed
+ * variables are then dropped, except those in is_always_passed. */
 static char **chosen_environment(char **words, size_t count) {
   size_t before = 0, kept = 0;
   bool some_only = false;
@@ -78,7 +79,7 @@ static const struct option mexec_options[] = {
     {"output", required_argument, NULL, 'o'},  {"verbose", no_argument, NULL, 'v'},
     {"migratable", no_argument, NULL, OPTION_MIGRATABLE}, {"migrate", no_argument, NULL, OPTION_MIGRATE},
     {"architecture", required_argument, NULL, OPTION_ARCHITECTURE},
-    /* Keep --m and --a working as --memory and --all. The --migrat* and --architecture options would make them ambiguous. */
+    /* Define --m and --a as short forms of --memory and --all. As abbreviations they would also match --migrate and --architecture. */
     {"m", required_argument, NULL, 'm'},       {"a", no_argument, NULL, 'a'},
     {"help", no_argument, NULL, 'h'},          {NULL, 0, NULL, 0}};
 

@@ -165,7 +165,8 @@ static void refuse(int file, const char *why) {
   close(file);
 }
 
-/* Rejects a connection when no descriptor is free, by briefly closing a spare one. A pending connection would wake epoll forever. */
+/* Rejects a connection when mexecd has no free descriptor. It closes a spare descriptor so that it can accept the connection. Leaving
+ * the connection pending would wake epoll again and again. */
 static void refuse_next(void) {
   close(spare);
   const int file = accept4(listener.file, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
@@ -213,7 +214,8 @@ static bool is_client_frame(uint8_t type, uint32_t length) {
   return type >= FRAME_REQUEST && type <= FRAME_CLOSED && length <= (type == FRAME_PROCESS ? FRAME_LIMIT : WINDOW_BYTES);
 }
 
-/* Returns false if the client acknowledges more output than it was sent, which would let unread output fill mexecd's memory. */
+/* Checks a client's flow control frame (GRANT). Returns false if it acknowledges more output than the client was sent. Such a client
+ * could fill mexecd's memory with unread output. */
 static bool count_grant(struct connection *connection, const uint8_t *frame) {
   if (frame[4] != FRAME_GRANT || read32(frame) != 5) return true;
   const uint32_t granted = read32(frame + HEADER_BYTES + 1);

@@ -53,7 +53,8 @@ static void bury_dead(void) {
   jobs_reap();
 }
 
-/* Runs one event loop iteration. Agent frames and reaping come last, because they can free a job that a pending event refers to. */
+/* Runs one event loop iteration. Frames from the agent and exited processes are handled last, because both can free a job that a pending
+ * epoll event still points to. */
 static bool round_once(void) {
   struct epoll_event events[128];
   const int timeout = jobs_check_ending();

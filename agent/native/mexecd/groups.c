@@ -60,7 +60,8 @@ static bool mount_beside_v1(void) {
   return (mkdir(path, 0755) == 0 || errno == EEXIST) && mount("cgroup2", path, "cgroup2", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) == 0;
 }
 
-/* Returns true if systemd lets us manage this cgroup. The agent's unit is matched by name, because old systemd sets no xattr on it. */
+/* Returns true if systemd has delegated this cgroup to us. The agent's own service is recognized by its name, because old systemd
+ * versions do not set the trusted.delegate attribute on it. */
 static bool is_delegated(const char *path) {
   char mark[8] = "";
   const char *name = strrchr(path, '/');
@@ -68,7 +69,7 @@ static bool is_delegated(const char *path) {
   return getxattr(path, "trusted.delegate", mark, sizeof mark - 1) > 0 && mark[0] == '1';
 }
 
-/* Moves the unit's processes to a child cgroup, because a cgroup that enables controllers for its children must have no processes. */
+/* Moves the systemd unit's processes to a child cgroup. A cgroup can enable controllers for its children only if it has no processes. */
 static void divide_unit(void) {
   char path[PATH_MAX], line[64];
   if (!is_delegated(parent)) return;
@@ -187,8 +188,8 @@ static uint64_t number_in(const struct group *group, const char *file, const cha
 
 void group_usage(const struct group *group, uint64_t *processor, uint64_t *memory) {
   *processor = number_in(group, "cpu.stat", "usage_usec ") - group->processor_before;
-  /* Count anonymous memory and the tmpfs files that this job added. memory.current is not used because it includes the page cache, even
-   * that of earlier jobs in this cgroup. */
+  /* The job's memory is its anonymous memory plus the tmpfs files that it added. memory.current is not used because it includes the page
+   * cache, even pages read by earlier jobs in this cgroup. */
   const uint64_t shared = number_in(group, "memory.stat", "shmem ");
   *memory = number_in(group, "memory.stat", "anon ") + (shared > group->shared_before ? shared - group->shared_before : 0);
 }
@@ -291,7 +292,7 @@ void group_return(struct group *group, uint64_t processor) {
 
 void groups_end(void) {
   if (base[0] != '\0') kill_tree(base);
-  /* Disable the controllers, or systemd could not restart a crashed head while its NFS server still runs in the unit. If mexecd is
-   * killed before it gets here, the unit's ExecStopPost= does the same. */
+  /* Disable the controllers again. While they are enabled and the head's NFS server still runs in this systemd unit, systemd cannot
+   * restart the head after a crash. If mexecd is killed before this line, the unit's ExecStopPost= disables them. */
   if (divided) write_to(parent, "cgroup.subtree_control", "-cpu -memory -pids");
 }

@@ -15,8 +15,8 @@ struct group {
   struct group *next;
 };
 
-/* Kills the jobs of any dead mexecd, then creates the parent cgroup of all jobs below mexecd's own. Returns its path, or NULL with the
- * reason in `fault`. */
+/* Creates the parent cgroup of all jobs, below mexecd's own cgroup. First kills any jobs that an earlier mexecd left behind. Returns the
+ * cgroup's path, or NULL with the reason in `fault`. */
 const char *groups_begin(char *fault, size_t length);
 
 /* Returns an idle or new group, or NULL with errno set. */

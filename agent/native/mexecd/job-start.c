@@ -111,7 +111,7 @@ pid_t job_fork(const struct group *group, uint64_t flags) {
   return pid < 0 && (errno == ENOSYS || errno == E2BIG) ? fork_and_move(group, flags) : pid;
 }
 
-/* Uses fork semantics, not vfork, so that a working directory on an unresponsive file server blocks only the child. */
+/* Does not use vfork, because mexecd would then hang if the job's working directory is on an unresponsive file server. */
 bool job_start(struct job *job, const struct process *process, const struct owner *owner) {
   int streams[3] = {nothing_file, nothing_file, nothing_file};
   bool made = job_make_streams(job, process, owner, streams) && (job->group = group_take()) != NULL;

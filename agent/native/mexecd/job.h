@@ -15,7 +15,7 @@ struct job {
   pid_t pid;
   struct group *group;
   struct endpoint in, out[2];
-  int rest; /* read end of the stdin pipe, opened when the input ends, to count the bytes that the job leaves unread */
+  int rest; /* read end of the stdin pipe; used after the input ends, to count the bytes that the job did not read */
   struct buffer input;
   bool input_ends, terminal, reaped, killed;
   uint32_t taken;     /* bytes of stdin written to the job but not yet acknowledged to the client with STDIN_GRANT */

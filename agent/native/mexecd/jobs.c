@@ -81,7 +81,7 @@ static void add_job(struct job *job) {
 }
 
 static void remove_job(struct job *job, uint64_t processor) {
-  /* Killing the cgroup prevents its reuse. The agent may be about to freeze it for a migration, and would then freeze another job. */
+  /* Kill the cgroup so that it is not reused. The agent may be about to freeze it to migrate this job, and must not freeze another job. */
   if (job->migratable != NULL) group_kill(job->group);
   group_return(job->group, processor);
   struct job **place = &jobs[job->id % BUCKETS];

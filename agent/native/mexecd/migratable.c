@@ -82,8 +82,9 @@ static void tell_located(const struct job *job) {
 static void tell_running(const struct job *job) { tell32(FRAME_RUNNING, job->id, (uint32_t)job->migratable->init); }
 
 /*
- * Opens a deleted copy of this program to run as the job's init. CRIU moves a deleted file with the job, so the move also works to a
- * node with another release. A memfd is not used because CRIU 4.1 cannot restore a process that runs from one.
+ * Opens a copy of this program that runs as the job's init process. The copy is deleted, because CRIU moves a deleted file along with the
+ * job. So the job can also move to a node with another Provision release.
+ * A memfd is not used, because CRIU 4.1 cannot restore a process that runs from a memfd.
  */
 static int open_init_program(void) {
   static const char suffix[] = "-init-XXXXXX";
@@ -129,7 +130,7 @@ static _Noreturn void become_init(const struct process *process, const struct ow
 bool migratable_start(struct job *job, const struct process *process, const struct owner *owner) {
   struct migratable *migratable = attach(job);
   int files[4] = {job_null_file(), job_null_file(), job_null_file(), -1};
-  /* Block the signal before the fork, so that init starts with it blocked. The kernel discards unblocked signals for process 1. */
+  /* Block INIT_FORWARD_SIGNAL before the fork, so that init cannot miss it. For PID 1, the kernel discards it unless it is blocked. */
   sigset_t forwarded;
   sigemptyset(&forwarded);
   sigaddset(&forwarded, INIT_FORWARD_SIGNAL);
@@ -160,7 +161,8 @@ static size_t take_arguments(uint8_t *payload, size_t length, char **arguments) 
   return at;
 }
 
-/* Execs CRIU with the job's four pipes as descriptors 3 to 6. CRIU's action script reads `release` as 0 and writes to `gate` as 7. */
+/* Execs CRIU with the job's four pipes as descriptors 3 to 6. `release` becomes descriptor 0 and `gate` becomes descriptor 7. CRIU's
+ * action script writes init's PID to `gate`, then waits for a line from `release`. */
 static _Noreturn void become_criu(char **arguments, int release, int gate, const int files[4]) {
   const int all_files[] = {release, job_null_file(), job_null_file(), files[0], files[1], files[2], files[3], gate};
   char *environment[] = {"PATH=/usr/sbin:/usr/bin:/sbin:/bin", NULL};
@@ -169,7 +171,7 @@ static _Noreturn void become_criu(char **arguments, int release, int gate, const
   sigprocmask(SIG_SETMASK, &none, NULL);
   setsid();
   arrange_files(all_files, 8, 0);
-  /* CRIU does not restore keyrings, so the job would inherit the agent's. */
+  /* Leave the agent's kernel keyring first. CRIU does not restore keyrings, so the restored job would inherit this one. */
   process_leave_keyring();
   execve(arguments[0], arguments, environment);
   _exit(127);
@@ -239,7 +241,7 @@ static struct command_end command_exited(struct job *job, int status, const stru
   return (struct command_end){.job = job, .status = status, .usage = *usage};
 }
 
-/* Returns the command's exit if init has reported it. */
+/* Returns how the command ended, if the job's init process has reported that. */
 static struct command_end read_status(struct job *job) {
   struct endpoint *status = &job->migratable->status;
   struct init_report report;
@@ -274,7 +276,7 @@ struct command_end migratable_reaped(struct job *job, int status, const struct r
   struct migratable *migratable = job->migratable;
   const struct command_end reported = read_status(job);
   if (reported.job != NULL) return reported;
-  /* Init has exited without a report, so it was killed, and the kernel has killed the command with it. */
+  /* The job's init process exited without reporting a status. So init was killed, and the kernel has killed the command too. */
   if (!migratable->restoring) return command_exited(job, status, usage);
   if (status == 0 && migratable->init > 0) {
     /* The restore has succeeded. Wait for the job's init from now on, which became mexecd's child when CRIU exited. */

@@ -40,7 +40,8 @@ struct command_end migratable_reaped(struct job *job, int status, const struct r
 
 /* Appends the state of the job's three streams, without changing it. Returns false with errno set on failure. */
 bool snapshot_take(const struct job *job, struct buffer *snapshot);
-/* Recreates the pipes from a snapshot and stores the job's ends in `streams`; entries without a pipe are unchanged. Failures set errno. */
+/* Recreates a moved job's pipes from a snapshot, and stores the job's end of each pipe in `streams`. A stream that has no pipe keeps its
+ * value in `streams`. Returns false with errno set on failure. */
 bool snapshot_load(struct job *job, const uint8_t *snapshot, size_t length, const struct owner *owner, int streams[3]);
 
 #endif

@@ -51,7 +51,7 @@ static char *take_string(struct reader *reader) {
 }
 
 static char **take_strings(struct reader *reader, uint32_t count) {
-  /* Each string takes at least one byte, so a false count is rejected before memory is allocated for it. */
+  /* Reject a count above the number of remaining bytes before allocating memory. Each string needs at least one byte. */
   if (reader->broken || count > reader->left) {
     reader->broken = true;
     return NULL;

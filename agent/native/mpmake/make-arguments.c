@@ -32,7 +32,8 @@ static void read_long(struct make_arguments *found, const char *word) {
   if (is_long(word, "--silent") || is_long(word, "--quiet")) found->silent = true;
 }
 
-/* Copies a group of short options without -j and its number. Returns true if the last option's value is the next argument. */
+/* Copies a group of short options, such as -kj4, but leaves out -j and its number. Returns true if the last option in the group takes
+ * the next argument as its value. */
 static bool read_short(struct make_arguments *found, const char *word, const char *next, char *copy, bool *takes_number) {
   char *to = copy;
   *to++ = '-';

@@ -5,7 +5,7 @@
 #include <stdbool.h>
 
 struct make_arguments {
-  char **words;  /* all arguments except -j, with space for one more and NULL; words[0] is reserved for the program */
+  char **words;  /* make's arguments without -j; words[0] is reserved for the program; has space to append one argument and NULL */
   int count;
   unsigned jobs; /* value of -j; 0 if -j is absent or has no number */
   bool passive;  /* make runs no recipes (-n, -q, -t, -v, -h) or prints its database (-p); nothing is distributed */

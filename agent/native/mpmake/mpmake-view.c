@@ -1,4 +1,4 @@
-/* Receives the cluster's load from the local agent and derives the number of remote slots from it. */
+/* Receives load reports from the local agent and calculates how many recipes may run on other nodes. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <stdlib.h>

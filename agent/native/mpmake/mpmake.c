@@ -66,7 +66,8 @@ static void adjust_tokens(struct driver *driver) {
   for (; driver->tokens < wanted; driver->tokens++)
     if (write(driver->token_pipe[1], "+", 1) != 1) return;
   while (driver->tokens > wanted) {
-    /* Take a token back without blocking, as make may take it first. Reopen the pipe so that O_NONBLOCK does not affect make. */
+    /* Take a jobserver token back from the pipe. The read must not block, because make may take the token first. The pipe is reopened so
+     * that O_NONBLOCK does not affect make. */
     struct pollfd ready = {.fd = driver->token_pipe[0], .events = POLLIN};
     char token;
     if (poll(&ready, 1, 0) != 1) return;
@@ -103,7 +104,7 @@ static void count_line(struct driver *driver, const struct running *line, int by
   if (line->choice == CHOICE_AWAY) driver->slots.away_busy = (unsigned)((int)driver->slots.away_busy + by);
 }
 
-/* Frees the remote slot of a recipe line that came back because the node lacks a program, and prints a warning once. */
+/* Handles a recipe line that could not run on its node because a program is missing there. Frees its slot and warns once. */
 static void line_returned(struct driver *driver, pid_t pid, const struct recipe_question *question) {
   for (struct running *line = driver->running; line < driver->running + driver->running_count; line++) {
     if (line->pid != pid || line->choice != CHOICE_AWAY) continue;
@@ -116,7 +117,8 @@ static void line_returned(struct driver *driver, pid_t pid, const struct recipe_
   fprintf(stderr, "mpmake: warning: a node lacks a program that the recipe for %.127s needs (%.31s); such recipes run on this machine\n", question->target, question->command);
 }
 
-/* Accepts a connection from a recipe's shell, which requests a slot or only reports the directories that it may change. */
+/* Accepts a connection from the shell of a recipe line. The shell reports the directories that the line may change, and usually requests
+ * a job slot. */
 static void line_accept(struct driver *driver) {
   struct ucred peer;
   socklen_t size = sizeof peer;
@@ -302,7 +304,7 @@ static int serve(struct driver *driver) {
     if (poll(files, 3 + count, count > 0 && driver->running[0].process < 0 ? PROCESS_POLL_MS : -1) < 0) continue;
     if (files[1].revents != 0) {
       line_accept(driver);
-      /* Check again for finished recipe lines, so that the reply to the new line lists the directories that its prerequisites changed. */
+      /* Poll again for finished recipe lines. The new line may depend on them, so its reply must list the directories that they changed. */
       if (count > 0) poll(files + 3, count, 0);
     }
     for (unsigned i = count; i-- > 0;)
@@ -325,7 +327,8 @@ static bool shell_path(char *path, size_t size) {
   return access(path, X_OK) == 0 && strpbrk(path, " \t$#\\'\"") == NULL;
 }
 
-/* Removes --architecture from the arguments and returns its value, or NULL. Abbreviations down to --ar work, as make has none like it. */
+/* Removes --architecture from the arguments and returns its value, or NULL. It may be shortened to --ar, because no option of make
+ * starts with these letters. */
 static const char *take_architecture(int *argc, char **argv) {
   const char *architecture = NULL;
   int kept = 1, at = 1;
@@ -343,7 +346,7 @@ static const char *take_architecture(int *argc, char **argv) {
   return architecture;
 }
 
-/* Runs mpmake itself on a node of the given architecture, because $(shell …) calls and local recipes must run on it too. */
+/* Runs mpmake itself on a node of the given architecture, because $(shell …) calls and local recipes need that architecture too. */
 static int build_elsewhere(const char *architecture, char **argv) {
   if (getenv(RECIPE_SOCKET) != NULL) usage_fault("mpmake", "--architecture %s cannot be used in a recipe of another mpmake", architecture);
   size_t count = 0, kept = 0;

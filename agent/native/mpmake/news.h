@@ -17,7 +17,7 @@ struct news {
 /* Records that a recipe line may have changed these directories. `directories` is a sequence of NUL-terminated paths. */
 void news_add(struct news *news, const char *directories, size_t length, double now);
 
-/* Writes one line "AGE_MS PATH" per changed directory to `text`, parents first. Omits changes that every node already sees. */
+/* Writes one line "AGE_MS PATH" per changed directory to `text`, parents first. Omits changes so old that NFS caches have expired. */
 void news_tell(struct news *news, char *text, size_t size, double now);
 
 #endif

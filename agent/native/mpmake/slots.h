@@ -18,12 +18,13 @@ struct slots {
 
 enum slots_choice { CHOICE_WAIT, CHOICE_HERE, CHOICE_HERE_FREE /* run locally without taking a slot */, CHOICE_AWAY };
 
-/* Chooses where a recipe line runs. `held` means that an enclosing recipe line already has a slot, so this line needs none. */
+/* Chooses where a recipe line runs. `held` is true if the line is part of another recipe line that already has a job slot. */
 enum slots_choice slots_choose(const struct slots *slots, enum recipe_place place, const char *command, bool held);
 void slots_learn(struct slots *slots, const char *command, double seconds);
 
-/* Returns how many recipes this build may run on other nodes: the free slots in the agent's load report, plus the `busy` slots that the
- * build already uses. The limit is two per remote CPU, because an outdated report would count the busy slots twice. */
+/* Returns how many recipes this build may run on other nodes. This is the sum of the free slots in the agent's load report and the
+ * `busy` slots that the build already uses. The result is limited to two per remote CPU, because an outdated report may still show the
+ * busy slots as free. */
 unsigned slots_away_in(const char *json, size_t length, unsigned busy);
 
 #endif

@@ -205,7 +205,8 @@ static bool is_installed(const char *program) {
   return false;
 }
 
-/* Lists in RECIPE_PROGRAMS the programs that the node must have. Commands not installed here are omitted, as they may be builtins. */
+/* Lists the programs that the remote node must have in the environment variable RECIPE_PROGRAMS. A command that is not installed on this
+ * machine is omitted, because it may be a shell builtin. */
 static void name_programs(const struct recipe *recipe) {
   char all[sizeof recipe->programs], installed[sizeof recipe->programs] = "";
   strcpy(all, recipe->programs);
@@ -214,7 +215,8 @@ static void name_programs(const struct recipe *recipe) {
   setenv(RECIPE_PROGRAMS, installed, 1);
 }
 
-/* Returns true if this node lacks a program that the recipe line needs. A pipeline or `||` could hide that failure at run time. */
+/* Returns true if this node lacks a program that the recipe line needs. This is checked in advance, because a pipeline or `||` in the
+ * line could hide the "not found" error. */
 static bool lacks_program(void) {
   char *programs = getenv(RECIPE_PROGRAMS);
   for (const char *program = programs == NULL ? NULL : strtok(programs, "\n"); program != NULL; program = strtok(NULL, "\n"))
@@ -241,8 +243,8 @@ static int run_on_node(int argc, char **argv) {
 
 /* --- On the home node ---------------------------------------------------------------------------------------------- */
 
-/* Removes descriptor numbers and paths that are valid only on this machine. Also removes -j, because without the jobserver it would let
- * a remote make start unlimited jobs. */
+/* Removes from the environment the descriptor numbers and paths that are valid only on this machine. Also removes -j from MAKEFLAGS,
+ * because a make on another node has no jobserver to limit its jobs. */
 static void clean_environment(void) {
   const char *flags = getenv("MAKEFLAGS"), *files = getenv(RECIPE_MAKEFILES);
   if (flags != NULL) {
@@ -300,7 +302,7 @@ static void run_away(const struct line *line, const struct recipe *recipe, const
   const char *architecture = getenv(RECIPE_ANY_ARCHITECTURE) == NULL ? NULL : "any";
   clean_environment();
   name_programs(recipe);
-  /* Shared memory, so that the child can report a lost job. */
+  /* Use shared memory, so that the child process can report that the remote node failed. */
   struct run_loss *loss = mmap(NULL, sizeof *loss, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   if (loss == MAP_FAILED) abort();
   /* Remote recipes get no stdin, because mexec reads ahead and would take input that is meant for another recipe. */

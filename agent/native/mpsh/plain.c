@@ -21,7 +21,8 @@ static bool is_of_the_shell(const char *word) {
 
 static const char *behind_blanks(const char *at) { return at + strspn(at, " \t"); }
 
-/* Copies one word to `to` without its quotes. Returns the word's end, or NULL if it needs a shell ("=" does if `assigns` is set). */
+/* Copies one shell word to `to` without its quotes, and returns the end of the word. Returns NULL if only a shell can interpret the
+ * word. If `assigns` is true, that includes any word with "=". */
 static const char *take_word(const char *at, char **to, bool assigns) {
   for (; *at != '\0' && *at != ' ' && *at != '\t'; at++) {
     if (*at == '\'') {
@@ -42,7 +43,7 @@ static const char *take_word(const char *at, char **to, bool assigns) {
 char **plain_words(const char *script) {
   if (strchr(script, '\n') != NULL) return NULL;
   const size_t length = strlen(script);
-  /* Each word is followed by a blank or the end of the line, which limits the number of words. */
+  /* The line has at most length / 2 + 1 words, because each word needs one character and a separator. */
   char **words = calloc(length / 2 + 2, sizeof *words), *to = malloc(length + 2);
   size_t count = 0;
   if (words == NULL || to == NULL) abort();

@@ -21,7 +21,7 @@ static const char *const cheap[] = {
     "eval", "exit", "expr", "export", "false", "fi", "for", "grep", "head", "if", "in", "install", "ln", "ls", "mkdir", "mv", "printf", "pwd", "read",
     "rm", "rmdir", "sed", "set", "sort", "tail", "test", "then", "touch", "tr", "trap", "true", "umask", "uname", "unset", "until", "wc", "while", "{", "}", "!"};
 
-/* Programs that modify an existing file. They run locally, because retrying a lost remote job could apply the change twice. */
+/* Programs that modify an existing file. They run locally, because a retry after a node failure could apply the change twice. */
 static const char *const in_place[] = {"ar", "patch", "ranlib", "strip", "truncate", "dd", "git", "ed", "objcopy"};
 
 /* Programs that must run locally, because they act on this machine or interact with its user. */

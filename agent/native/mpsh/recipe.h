@@ -1,4 +1,4 @@
-/* Definitions shared by mpmake and its recipe shell, which runs on the home node and on remote nodes. */
+/* Definitions shared by mpmake and the shell that runs its recipes, both on make's machine and on other nodes. */
 #ifndef PROVISION_RECIPE_H
 #define PROVISION_RECIPE_H
 
