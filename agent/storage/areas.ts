@@ -13,7 +13,7 @@ const btrfsCopy = 64 * mebibyte;
 const samples = 64;
 const sampleBytes = 4096;
 
-/** Returns the areas that must be zero for a disk to count as blank. `isZero` can skip the ownership marker inside them. */
+/** Returns the areas that must be zero for a disk to count as blank. They include the ownership marker, so `isZero` can ignore it. */
 export function blankAreas(bytes: number): Area[] {
   const spread = [...Array(samples).keys()].map((index) => Math.floor((bytes / samples) * index));
   const areas = [
@@ -29,7 +29,7 @@ export function blankAreas(bytes: number): Area[] {
   });
 }
 
-/** Returns the areas to zero when a disk is wiped, or before something is created on a device. */
+/** Returns the areas that can hold file system or RAID signatures. They are zeroed to wipe a disk or to prepare a device for use. */
 export function signatureAreas(bytes: number): Area[] {
   const ends = Math.min(edge, bytes);
   const copy = btrfsCopy + sampleBytes <= bytes ? [{ at: btrfsCopy, bytes: sampleBytes }] : [];

@@ -2,8 +2,8 @@ import type { ObservedDisk } from "./observed.ts";
 import type { DiskRef } from "./steps.ts";
 
 /**
- * Returns why this disk must not be formatted, or undefined if it may be. A readable, unused disk may be formatted if it is blank, or if
- * this node has marked it as `making` (setup not finished) or `wiped`.
+ * Returns why this disk must not be formatted, or undefined if formatting is allowed. The disk must be readable and not in use.
+ * It must also be blank, or have this node's ownership marker in state `making` (setup not finished) or `wiped`.
  */
 export function notBlank(disk: ObservedDisk): string | undefined {
   if (disk.readOnly) return "it is read-only";

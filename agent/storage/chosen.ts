@@ -2,7 +2,7 @@ import type { StorageConfig, StorageRefusal } from "../../common/contract.ts";
 import type { ObservedDisk } from "./observed.ts";
 import { diskText, type Selection, selectDisks } from "./selection.ts";
 
-/** The disks that each selector currently matches, by selector name. */
+/** The disks that each disk selector of the storage configuration currently matches, by selector name. */
 export type Chosen = ReadonlyMap<
   string,
   Selection & {

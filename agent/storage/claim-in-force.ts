@@ -3,12 +3,12 @@ import { isOwnPartition } from "./marks.ts";
 import { identityOf } from "./layout.ts";
 import type { ObservedDisk } from "./observed.ts";
 
-/** Signatures of partition tables. They are allowed during setup, because only the partitions show who wrote to the disk. */
+/** Signatures of partition tables. They are expected on a disk whose setup is unfinished, so they do not indicate foreign data. */
 const tables = new Set(["gpt", "PMBR", "dos"]);
 
 /**
- * Returns the disk's ownership marker, or `used` if other software has written to the disk since. An OS installer leaves the marker
- * intact, so trusting the marker alone could allow formatting an installed system.
+ * Returns the disk's ownership marker, or `used` if other software wrote to the disk after the marker was written.
+ * This check is needed because an OS installer leaves the marker intact, and the installed system must not be formatted.
  */
 export function claimInForce(disk: Omit<ObservedDisk, "uses" | "readOnly">, mark: string): FoundClaim {
   const { claim, signatures, partitions, content } = disk;

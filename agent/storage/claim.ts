@@ -2,10 +2,11 @@ import { createHash } from "node:crypto";
 import { derived } from "./marks.ts";
 
 /**
- * The ownership marker, which shows that a disk belongs to this node. It lies between the partition table and the first partition, and
- * fits in one sector so that the write is atomic. Its states are: `making`: setup has begun and there is no user data yet. `wiped`: a
- * wipe request has emptied the disk. `made`: setup is complete and the disk must not be formatted again. `made` is written to a second
- * sector.
+ * The ownership marker, which shows that a disk belongs to this node. It lies between the partition table and the first partition, and fits
+ * in one sector so that the write is atomic. Its states are:
+ * - `making`: setup has begun and there is no user data yet.
+ * - `made`: setup is complete and the disk must not be formatted again. This state is written to a second sector.
+ * - `wiped`: a wipe request has emptied the disk.
  */
 export type Claim = {
   state: "making" | "made" | "wiped";
@@ -15,15 +16,17 @@ export type Claim = {
 };
 
 /**
- * The result of reading both marker sectors. `foreign`: another node or cluster owns the disk. `damaged`: the sectors hold neither zeros
- * nor a valid claim. `used`: other software wrote to the disk after this node claimed or wiped it (claim-in-force.ts).
+ * The result of reading a disk's ownership marker.
+ * - `foreign`: another node or cluster owns the disk.
+ * - `damaged`: the marker's sectors hold neither zeros nor a valid marker.
+ * - `used`: other software wrote to the disk after this node marked it (claim-in-force.ts).
  */
 export type FoundClaim = Claim | { state: "none" | "foreign" | "damaged" | "used" };
 
 /** Byte offsets of the ownership marker's sectors. They are 4096 bytes apart, so that each has its own block on a 4K disk. */
 export const claimOffset = 512 * 1024;
 export const madeOffset = claimOffset + 4096;
-/** Offset of a copy of the `wiped` marker. The copy shows later that leftover data in unpartitioned space may be overwritten. */
+/** Offset of a lasting record that the disk was wiped. With this record, old data in unpartitioned space may be overwritten later. */
 export const emptiedOffset = madeOffset + 4096;
 /** The offset of the first partition. The space before it holds only the partition table and the markers. */
 export const firstPartition = 1024 * 1024;
@@ -52,7 +55,7 @@ export function decodeClaim(mark: string, first: Uint8Array, second: Uint8Array)
   if (claim.state === "none") return made.state === "none" ? claim : { state: "damaged" };
   if (claim.state !== "making" && claim.state !== "wiped") return claim;
   if (made.state === "none") return claim;
-  // The second sector must be `made` and from the same setup as the first. Otherwise report `damaged`, which prevents formatting.
+  // Both sectors of the ownership marker must be from the same disk setup. If not, report `damaged`, which prevents formatting.
   const fits = made.state === "made" && claim.state === "making" && made.generation === claim.generation;
   return fits ? made : { state: "damaged" };
 }

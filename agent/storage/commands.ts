@@ -52,15 +52,18 @@ export function createArgv(step: Extract<Step, { kind: "create" }>): string[] {
 }
 
 /**
- * Returns the options that keep an array consistent after a power cut. RAID 5 gets a partial parity log: without one, a degraded array that
- * was being written when power failed does not start automatically (md.rst, "dirty degraded").
+ * Returns the mdadm options that keep an array consistent after a power cut. RAID 5 gets a partial parity log (PPL).
+ * Without that log, a degraded array does not start automatically if power failed during a write (md.rst, "dirty degraded").
  */
 function consistency(level: number): string[] {
   if (level === 0) return [];
   return level === 5 ? ["--consistency-policy=ppl"] : ["--bitmap=internal"];
 }
 
-/** Returns the commands that grow an array. For RAID 5 they disable the parity log, which prevents a reshape; a `log` step restores it. */
+/**
+ * Returns the commands that grow an array. For RAID 5 they first disable the partial parity log, because md cannot reshape an array that
+ * has one. A later step of kind `log` enables it again.
+ */
 export function growArgvs({ device, level, devices }: Extract<Step, { kind: "grow" }>): string[][] {
   const grow = ["mdadm", "--grow", `/dev/${device}`];
   return [

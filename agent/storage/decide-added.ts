@@ -12,9 +12,9 @@ import { type Unit, unitSubject } from "./sets.ts";
 import { type Step, stepKey } from "./steps.ts";
 
 /**
- * Plans the units (arrays or single-disk file systems) that were added to the configuration after their disks were set up. Their
- * partitions keep temporary GUIDs until the unit is complete, so that a unit left incomplete by a power cut can be recognized and
- * recreated.
+ * Plans the arrays and file systems that were added to the configuration after their disks were set up.
+ * A new partition has a temporary GUID until its array or file system is complete. After a power cut, this GUID shows that the partition is
+ * unfinished and may be recreated.
  */
 export function decideAdded(made: MadeSet, { chosen, scene }: { chosen: Chosen; scene: Scene }): Plan {
   const { mark } = scene.config;
@@ -33,7 +33,10 @@ export function decideAdded(made: MadeSet, { chosen, scene }: { chosen: Chosen; 
   return joinPlans(plans);
 }
 
-/** Finishes an interrupted GUID change: if one partition of an array has its final GUID, gives the remaining partitions theirs. */
+/**
+ * Finishes replacing the temporary GUIDs of an added array's partitions, if that was interrupted.
+ * Once one partition has its final GUID, the array is complete, so the other partitions get their final GUIDs too.
+ */
 export function settleSteps(made: MadeSet, { config: { mark } }: Scene): Step[] {
   return made.units.flatMap(({ name }) => {
     const isMade = partitionsOf(made.disks, partitionPrefix(mark, made.generation, name)).length > 0;
@@ -87,7 +90,7 @@ function decideUnit(unit: Unit, made: MadeSet, { chosen, scene }: { chosen: Chos
     : { ...emptyPlan(), steps: [...steps] };
 }
 
-/** Returns the steps of the next stage: first the partitions, then the array, then the file system, then the final GUIDs. */
+/** Returns the next steps to add an array or file system. The order is: partitions, array, file system, final partition GUIDs. */
 function buildSteps(
   unit: Unit,
   disks: readonly ObservedDisk[],

@@ -18,14 +18,14 @@ type WantedContent = {
         busy: boolean;
       }
     | undefined;
-  /** True if the device holds the file system that this disk setup created, as shown by its type and UUID. */
+  /** True if the device already holds the file system that Provision created for it, as shown by the type and UUID. */
   isMade: boolean;
   make: Extract<Step, { kind: "mkfs" }>;
 };
 
 type Made = { generation: string; disks: readonly ObservedDisk[] };
 
-/** Finds the device and the state of a configured file system. Returns undefined if it has no partition in this disk set. */
+/** Finds the device and the state of a configured file system. Returns undefined if it has no partition on the disks in `made`. */
 export function wantedContent(
   target: string,
   made: Made,
@@ -60,7 +60,10 @@ export function wantedContent(
   };
 }
 
-/** Plans one file system on disks that are already set up. Mounts it, or first formats the device if that is blank or scratch space. */
+/**
+ * Plans to mount one file system on disks that are already set up. If the file system is missing, plans to format the device.
+ * Formatting is allowed only if the device is blank or is configured as scratch space (disposable data).
+ */
 export function decideFiles(target: string, made: Made, scene: Scene): Plan {
   const content = wantedContent(target, made, scene);
   if (content?.device === undefined) return emptyPlan();
@@ -108,7 +111,7 @@ function resized(target: string, { device, wanted }: WantedContent): Plan {
   return { ...emptyPlan(), steps: [{ kind: "resize", target, device: device.name, type }] };
 }
 
-/** Returns true if the step mounts below a file system that is not mounted yet and would later hide it. */
+/** Returns true if the step is a mount whose parent file system is not mounted yet. Mounting the parent later would hide it. */
 export function isEarly(step: Step, { config, observed }: Scene): step is Extract<Step, { kind: "mount" }> {
   return (
     step.kind === "mount" &&
@@ -118,7 +121,10 @@ export function isEarly(step: Step, { config, observed }: Scene): step is Extrac
   );
 }
 
-/** Delays a nested mount until its parent is mounted. If no other step or disk is pending, the mount goes ahead without the parent. */
+/**
+ * Delays a nested mount, such as /data/a, until its parent /data is mounted.
+ * If there is nothing else left to do or to wait for, the nested mount goes ahead without the parent.
+ */
 export function mountsInOrder(plan: Plan, scene: Scene): Plan {
   const waiting = plan.steps.filter((step) => isEarly(step, scene));
   const others = plan.steps.filter((step) => !isEarly(step, scene));

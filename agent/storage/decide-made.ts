@@ -26,8 +26,8 @@ type UnitState = {
 };
 
 /**
- * Plans an existing disk set: assembles and mounts its arrays from the disks that are present, and replaces missing disks with blank ones.
- * Only scratch arrays and file systems are ever recreated.
+ * Plans the steps for disks that are already set up. Assembles and mounts their arrays, and replaces missing disks with blank ones.
+ * An array or file system is recreated only if it is configured as scratch space (disposable data).
  */
 export function decideMade(made: MadeSet, chosen: Chosen, scene: Scene): Plan {
   const unsettled = settleSteps(made, scene).filter((step) => !scene.failed.has(stepKey(step)));
@@ -37,7 +37,7 @@ export function decideMade(made: MadeSet, chosen: Chosen, scene: Scene): Plan {
     .filter(({ places }) => places.length > 0);
   const files = Object.keys(scene.config.filesystems).map((target) => decideFiles(target, made, scene));
   const plan = joinPlans([...units.map((unit) => unit.plan), ...files]);
-  // Run these steps before adding disks. Failed steps do not count, so that one broken array does not block the repair of another.
+  // Run the planned steps before adding disks to arrays. Ignore steps that have failed, so that one broken array cannot block others.
   if (plan.steps.some((step) => !isEarly(step, scene) && !scene.failed.has(stepKey(step)))) return plan;
   const joining = decideJoining(made, units, { chosen, scene });
   if (joining.steps.some((step) => !scene.failed.has(stepKey(step)))) return joinPlans([plan, joining]);
@@ -114,7 +114,7 @@ function decideStart(
   }
 }
 
-/** Returns the configured number of disks including spares, or 0 if a selector has no count. */
+/** Returns how many disks the configuration assigns to the array, including spares. Returns 0 if any disk selector omits `count`. */
 function describedDisks({ disks, spares }: Unit, { config }: Scene): number {
   const counts = [...disks, ...spares].map((name) => config.disks[name]?.count ?? 0);
   return counts.includes(0) ? 0 : counts.reduce((sum, count) => sum + count, 0);
@@ -144,7 +144,7 @@ function writeHole(
   return [{ subject: unitSubject(unit), reason }];
 }
 
-/** Returns true if every file system on the array is scratch and may be recreated. */
+/** Returns true if every file system on the array is configured as scratch space, so that its data may be discarded. */
 function isScratch(unit: Unit, { config }: Scene): boolean {
   const on = Object.values(config.filesystems).filter(
     (each) => "array" in each.on && each.on.array === unit.name,
@@ -196,7 +196,10 @@ function growSteps(unit: Unit, running: ObservedArray, { config }: Scene): Step[
   return level === 5 && running.policy === "resync" ? [{ kind: "log", array: unit.name, device }] : [];
 }
 
-/** Plans to claim and partition replacement disks and to add them to their arrays. unfinished.ts later marks them as set up. */
+/**
+ * Plans to mark replacement disks as this node's, partition them and add them to their arrays.
+ * unfinished.ts later records on these disks that their setup is complete.
+ */
 function decideJoining(
   made: MadeSet,
   units: readonly UnitState[],
@@ -234,7 +237,10 @@ function tableFor(
   return joiningTable({ mark, generation }, disk, own, finished);
 }
 
-/** Adds a disk's partitions to a running array that lacks them. Former members that still hold data are skipped to protect that data. */
+/**
+ * Returns the steps that add a disk's partitions to a running array.
+ * A partition that was once in the array and still holds data is skipped, because adding it would overwrite that data.
+ */
 function addSteps({ unit, places, running }: UnitState, disk: ObservedDisk, isNew: boolean): Step[] {
   if (running === undefined || running.level === 0) return [];
   return places
@@ -257,7 +263,7 @@ function decideReplacement(
   units: readonly UnitState[],
   { chosen, scene }: { chosen: Chosen; scene: Scene },
 ): Plan {
-  // Use only the selectors of arrays and file systems that exist, so that a newly configured one cannot add unrelated disks to this set.
+  // Consider only the disk selectors of existing arrays and file systems. A newly configured array must not bring in unrelated disks.
   const names = [...new Set(units.flatMap(({ unit }) => [...unit.disks, ...unit.spares]))];
   const described = names.map((name) => chosen.get(name)?.count);
   const extra = described.some((count) => count === undefined)

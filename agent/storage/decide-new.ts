@@ -14,7 +14,7 @@ import type { Step } from "./steps.ts";
 /** The minimum number of members for each RAID level. */
 export const leastDisks = { 0: 2, 1: 2, 5: 3, 6: 4, 10: 2 } as const;
 
-/** Plans a new disk set. All its disks must be present and blank; they are then claimed and set up. */
+/** Plans the first setup of a group of disks. All of them must be present and blank before any is marked as this node's. */
 export function decideNew(set: DiskSet, chosen: Chosen, scene: Scene): Plan {
   const { refusals, missing } = faultsOf(set, chosen);
   const disks = [...new Set(set.disks.flatMap((name) => chosen.get(name)?.disks ?? []))];
@@ -31,7 +31,7 @@ export function decideNew(set: DiskSet, chosen: Chosen, scene: Scene): Plan {
     return { steps: [], refusals: [...refusals, ...left], missing };
   }
   const { generation, patient } = scene;
-  // If a selector has no count, wait until the timeout, because more matching disks may still appear.
+  // A disk selector without `count` takes all matching disks. Wait until the timeout, because more of them may still appear.
   const open = set.disks.some((name) => chosen.get(name)?.count === undefined);
   if (patient && open)
     return {
@@ -147,7 +147,7 @@ function buildSteps(
   });
 }
 
-/** Returns the step that creates the unit's array from its existing partitions. */
+/** Returns the step that creates an array from its existing partitions. */
 export function createStep(
   unit: Unit,
   disks: readonly ObservedDisk[],

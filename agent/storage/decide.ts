@@ -13,8 +13,10 @@ import { stepKey } from "./steps.ts";
 import { unfinishedSteps } from "./unfinished.ts";
 
 /**
- * Plans the next steps for a node's disks from their observed state. Writes only to disks that are blank, have
- * this node's ownership marker, or are named in a wipe request; anything else is refused with a reason.
+ * Plans the next steps for a node's disks from their observed state. A disk is written to only if one of these is true:
+ * - It is blank.
+ * - It has this node's ownership marker.
+ * - A wipe request names it.
  */
 export function decide(given: Scene): Plan {
   const { config, refusals } = withoutDoubles(given.config);

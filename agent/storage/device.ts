@@ -30,7 +30,7 @@ export function withDevice<T>(
   }
 }
 
-/** @throws Error if the claim sectors cannot be read */
+/** Reads the disk's ownership marker. @throws Error if the marker's sectors cannot be read */
 export function readClaim(descriptor: number, mark: string): FoundClaim {
   return decodeClaim(
     mark,
@@ -80,7 +80,7 @@ export function contentBetween(descriptor: number, place: Place): "zero" | "data
   return contentIn(descriptor, areasBetween(place), "none");
 }
 
-/** Zeroes the sampled areas of a range, so that a partition created there counts as blank. */
+/** Zeroes the parts of a byte range that the blank check reads, so that a partition created there counts as blank. */
 export function clearBetween(descriptor: number, place: Place): void {
   zero(descriptor, areasBetween(place));
 }

@@ -21,12 +21,12 @@ import {
 import type { ObservedDisk } from "./observed.ts";
 import type { DiskRef, Step } from "./steps.ts";
 
-/** The dependencies for executing a step. */
+/** The dependencies for executing a step. `mark` is the value from which this node's disk identifiers are derived. */
 export type Tools = {
   mark: string;
   /** The disks as they were scanned when the step was planned. */
   disks: readonly ObservedDisk[];
-  /** Consumes a wipe request. Returns false if the request is no longer valid or cannot be confirmed. */
+  /** Marks a wipe request as used, so that it runs only once. Returns false if it is no longer valid or the head cannot confirm it. */
   spend: (order: string) => Promise<boolean>;
 };
 
@@ -167,7 +167,7 @@ async function sfdisk(args: readonly string[], input = ""): Promise<void> {
   await must(["sfdisk", "--quiet", ...args], { input, env: { LOCK_BLOCK_DEVICE: "yes" } });
 }
 
-/** sfdisk options for a disk with partitions in use. The kernel cannot reread its table, so partx registers new partitions. */
+/** sfdisk options for a disk with partitions in use. The kernel cannot reread such a partition table, so partx updates it afterwards. */
 const inUse = ["--no-reread", "--no-tell-kernel"];
 
 async function extend(step: Extract<Step, { kind: "extend" }>, { mark }: Tools): Promise<void> {
@@ -253,7 +253,7 @@ async function mount(step: Extract<Step, { kind: "mount" }>): Promise<void> {
   if (mode !== undefined) chmodSync(target, Number.parseInt(mode, 8));
 }
 
-/** Wipes a disk. The request is consumed before the first write, so it runs at most once. */
+/** Wipes a disk. The wipe request is marked as used before the first write, so that the wipe runs at most once. */
 async function wipe(disk: DiskRef, order: string, { mark, spend }: Tools): Promise<void> {
   if (!(await spend(order)))
     throw new Error(

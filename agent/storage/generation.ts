@@ -4,7 +4,7 @@ import type { Observed, ObservedDisk } from "./observed.ts";
 import type { Scene } from "./plan.ts";
 import type { DiskSet, Unit } from "./sets.ts";
 
-/** The present disks of one generation (one setup of a group of disks), including replacement disks that are still being added. */
+/** The attached disks that were set up together, including replacements that are being added. `generation` is the ID of that setup. */
 export type MadeSet = {
   generation: string;
   disks: readonly ObservedDisk[];
@@ -13,14 +13,17 @@ export type MadeSet = {
   units: readonly Unit[];
 };
 
-/** Returns the generation (setup ID) for a new disk set. IDs differ between sets, so that finishing one set does not finish another. */
+/**
+ * Returns a setup ID (generation) for a group of disks that are set up together.
+ * Each group gets its own ID, because one finished disk makes all disks with the same ID count as set up.
+ */
 export function newGeneration({ disks }: DiskSet, { config, generation }: Scene): string {
   return sealed(config.mark, derived(generation, ...disks.toSorted()));
 }
 
 /**
- * Returns true if the generation (setup ID) belongs to only one disk set, which a checksum in its last six digits shows. Older versions
- * shared one ID among several sets, so their disks may hold user data although they are still marked `making`.
+ * Returns true if the setup ID (generation) is used by only one group of disks. Such an ID ends in a six-digit checksum.
+ * Older versions of Provision used one ID for several groups. Their disks may hold user data even if the setup is marked as unfinished.
  */
 export function isOfOneSet(generation: string, mark: string): boolean {
   return generation === sealed(mark, generation);
@@ -32,9 +35,9 @@ function sealed(mark: string, digits: string): string {
 }
 
 /**
- * Finds the generations (earlier setups) that hold this set's arrays and file systems. The list is empty for a new set. If two
- * generations hold the same array or file system, the one with all its disks present is used. If both or neither are complete, returns
- * an error.
+ * Finds the earlier disk setups that hold the arrays and file systems of `set`. The list is empty if the disks were never set up.
+ * If two setups hold the same array or file system, the setup whose disks are all present is used. If that does not decide it, an error is
+ * returned.
  */
 export function makingsOf(
   set: DiskSet,
@@ -53,7 +56,7 @@ export function makingsOf(
       ({ claim }) => "generation" in claim && claim.state !== "wiped" && claim.generation === generation,
     );
     const units = set.units.filter(({ name }) => all.some((disk) => holds(disk, name)));
-    // Leave out the disks of other sets. They can have the same generation (setup ID) if an older version set them up.
+    // Leave out the disks of unrelated arrays and file systems. Older versions of Provision gave them the same setup ID (generation).
     const disks = all.filter(
       (disk) =>
         units.some(({ name }) => holds(disk, name)) ||
@@ -76,7 +79,7 @@ export function makingsOf(
   return meant.map((made) => ({ ...made, units: set.units.filter((unit) => makingOf(unit) === made) }));
 }
 
-/** Returns the IDs of the finished setups: those with the `made` marker on at least one disk. */
+/** Returns the IDs of the finished disk setups. A setup is finished once any of its disks has an ownership marker in state `made`. */
 export function finishedGenerations({ disks }: Observed): Set<string> {
   return new Set(disks.flatMap(({ claim }) => (claim.state === "made" ? [claim.generation] : [])));
 }
@@ -85,7 +88,7 @@ function isWhole({ disks, count }: MadeSet): boolean {
   return disks.length >= count;
 }
 
-/** Returns the other setups that hold an array or file system of the same name as one in `made`. */
+/** Returns the disk setups that conflict with `made`, because they hold one of the same arrays or file systems. */
 function rivalsOf(made: MadeSet, all: readonly MadeSet[]): MadeSet[] {
   return all.filter((other) => other !== made && other.units.some((unit) => made.units.includes(unit)));
 }

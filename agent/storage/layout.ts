@@ -102,7 +102,10 @@ function shareOf(size: string | undefined, usable: number): number | "rest" | un
   return percent === undefined ? parseSize(size) : (usable * Number(percent)) / 100;
 }
 
-/** Lays out a disk's partitions by name, so that the configuration order does not matter. The one that takes the rest comes last. */
+/**
+ * Lays out a disk's partitions in order of name, so that their order in the configuration does not matter.
+ * The partition that takes the remaining space comes last.
+ */
 export function newTable(
   { mark, generation }: { mark: string; generation: string },
   disk: ObservedDisk,
@@ -124,8 +127,8 @@ export function newTable(
 }
 
 /**
- * Returns the partitions for a disk that joins an existing set, with the same sizes as on the other disks. Returns undefined if the disk
- * is too small or needs no partitions.
+ * Returns the partitions for a disk that is added to disks already set up. They get the same sizes as on those disks.
+ * Returns undefined if the disk is too small or needs no partitions.
  */
 export function joiningTable(
   key: { mark: string; generation: string },

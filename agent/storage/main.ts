@@ -84,7 +84,7 @@ async function spend(order: string): Promise<boolean> {
   return (await spent.get(order)) ?? false;
 }
 
-/** The head's responses in this process, so that a request for several disks is consumed only once. */
+/** The head's response for each wipe request. It is cached because one request can name several disks but is confirmed only once. */
 const spent = new Map<string, Promise<boolean>>();
 
 async function askHead(request: WipeRequest): Promise<boolean> {

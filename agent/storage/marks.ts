@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 
 /**
- * Derives an identifier from `mark`, a value that the head generates for this node, so that the node can recognize its own disks. Most
- * callers include the generation (the ID of one setup) in `words`, so that leftovers of an earlier setup never match.
+ * Derives an identifier by which this node can recognize its own disks. `mark` is a value that the head generates for this node.
+ * Most callers pass the ID of the disk setup in `words`, so that data left by an earlier setup never matches.
  */
 export function derived(mark: string, ...words: readonly string[]): string {
   return createHash("sha256")

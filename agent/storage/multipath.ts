@@ -2,14 +2,15 @@ import { byPlace } from "./chosen.ts";
 import type { Observed, ObservedDisk } from "./observed.ts";
 
 /**
- * Merges the devices that are paths to the same disk, as with dual-ported SAS disks. Each merged disk keeps the kernel name of one path,
- * and lists the by-path names and the uses of all paths.
+ * Merges the devices that are paths to the same disk, as with dual-ported SAS disks.
+ * The merged disk has the kernel name of one device. Its `paths` and `uses` are collected from all the devices.
  */
 export function withoutExtraPaths(observed: Observed): Observed {
   const members = new Set(observed.arrays.flatMap((array) => array.members));
   const inUse = (disk: ObservedDisk): boolean =>
     disk.uses.length > 0 || disk.partitions.some(({ name }) => members.has(name));
-  // Paths are not ranked by whether they show partitions, because the kernel rereads a new table only on the path that wrote it.
+  // Prefer a device that is in use, then one that is readable. Visible partitions are no guide, because the kernel rereads a new partition
+  // table only on the device that wrote it.
   const rank = (disk: ObservedDisk): number => (inUse(disk) ? 0 : disk.content === "unreadable" ? 2 : 1);
   const groups: ObservedDisk[][] = [];
   for (const disk of observed.disks) {

@@ -198,7 +198,7 @@ function isBlank(name: string, bytes: number): boolean {
   }
 }
 
-/** Lists the mounts, swap areas and holders of a disk and its partitions, except md arrays. */
+/** Lists what uses a disk or its partitions: mounts, swap areas and stacked devices such as LVM. md arrays are not listed. */
 function usesOf(disk: string, partitions: readonly string[], { mounts, swaps }: Facts): string[] {
   const names = [disk, ...partitions];
   const holders = names.flatMap((name) =>

@@ -19,7 +19,7 @@ export type ObservedDisk = {
   readOnly: boolean;
   /** Current uses of the disk and its partitions, such as `held by dm-0`. Membership in an md array is not listed. */
   uses: readonly string[];
-  /** All signatures that wipefs(8) finds, including partition tables: `gpt`, `ext4`, `linux_raid_member`. */
+  /** What was found in the sampled areas of the disk. The ownership marker does not count as data. */
   signatures: readonly string[];
   /** What the signature areas and samples across the disk contain, apart from the ownership marker. */
   content: "zero" | "data" | "unreadable";

@@ -6,7 +6,7 @@ import type { Step } from "./steps.ts";
 export type Scene = {
   config: StorageConfig;
   observed: Observed;
-  /** 16 random hexadecimal digits that identify this run. The IDs of new disk sets are derived from them. */
+  /** 16 random hexadecimal digits that identify this run of the storage setup. Newly set up disks get IDs derived from them. */
   generation: string;
   /** True while the run still waits for missing disks. The planner then postpones every decision that a late disk could change. */
   patient: boolean;

@@ -7,7 +7,7 @@ export type Probed = { guid: string; signature?: Signature; error?: string };
 
 const blkid = ["blkid", "--probe", "--output", "export"];
 
-/** Exit statuses of blkid(8) for a probe that ran: a result, no result, and conflicting signatures. */
+/** The exit statuses of blkid(8) that are not failures: 0 (signature found), 2 (nothing found) and 8 (conflicting signatures). */
 const probeStatuses: ReadonlySet<number | undefined> = new Set([0, 2, 8]);
 
 /**

@@ -17,7 +17,7 @@ import type { Scene } from "./plan.ts";
 import { diskSets } from "./sets.ts";
 import { arrayNow, diskOutline, type StorageStatus } from "./status.ts";
 
-/** The result of a run, as of its last scan. */
+/** The result of one run of the storage setup, based on its last scan of the disks. */
 export type Outcome = {
   scene: Scene;
   refusals: readonly StorageRefusal[];
@@ -94,7 +94,7 @@ function withinLimits(refusals: readonly StorageRefusal[]): StorageRefusal[] {
   return kept;
 }
 
-/** Returns the disk sets that exist, and those that this run has begun to create. */
+/** Returns the groups of disks that are already set up, or whose setup this run has begun. */
 function madeSets(scene: Scene): Omit<MadeSet, "count">[] {
   const { config, observed } = scene;
   const chosen = chosenDisks(config, observed.disks);

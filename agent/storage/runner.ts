@@ -26,7 +26,7 @@ const mostRounds = 60;
 /** Limits how often one run formats a device. Two attempts are allowed, because scratch space that fails to mount is formatted again. */
 const mostFormats = 2;
 
-/** Scans, plans and executes until no steps remain. Disk failures are returned as refusals, not thrown. */
+/** Scans, plans and executes until no steps remain. Disk errors are not thrown; they are returned in `refusals`. */
 export async function runStorage(deps: RunnerDeps): Promise<Outcome> {
   const failed = new Map<string, StorageRefusal>();
   const done: string[] = [];

@@ -66,7 +66,7 @@ export function diskText({ name, model, serial }: ObservedDisk): string {
   return more.length === 0 ? name : `${name} (${more.join(", ")})`;
 }
 
-/** Returns the refusal for a selected disk that must not be formatted, or undefined if it may be. */
+/** Returns an error if a selected disk must not be formatted, or undefined if formatting is allowed. */
 export function unfit(disk: ObservedDisk): StorageRefusal | undefined {
   const reason = notBlank(disk);
   return reason === undefined

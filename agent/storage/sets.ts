@@ -1,6 +1,6 @@
 import type { ArrayWanted, StorageConfig } from "../../common/contract.ts";
 
-/** An array, or a file system on one disk (`name` is then its mount point). A unit has one partition on each of its disks. */
+/** An array, or a file system on a single disk. It has one partition on each of its disks. A file system's `name` is its mount point. */
 export type Unit = {
   name: string;
   disks: readonly string[];
@@ -9,7 +9,7 @@ export type Unit = {
   array: ArrayWanted | undefined;
 };
 
-/** Disks that are set up together because arrays or file systems share them. `disks` holds selector names. */
+/** Disks that are set up together because arrays or file systems share them. `disks` holds the names of their disk selectors. */
 export type DiskSet = { disks: readonly string[]; units: readonly Unit[] };
 
 export function diskSets(config: StorageConfig): DiskSet[] {

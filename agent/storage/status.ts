@@ -4,7 +4,7 @@ import type { ArrayReport, StorageReport } from "../../common/contract.ts";
 import { listOrEmpty, readJson, readText, replaceFile } from "../lib/files.ts";
 import { parseRaidDisks } from "./parse.ts";
 
-/** The status that a run saves for the agent: its final report, and the data that the agent needs to keep it up to date. */
+/** The file that the storage setup leaves for the agent. It holds the final report and the data needed to refresh that report. */
 export type StorageStatus = {
   report: StorageReport;
   /** Maps the name of each running array to its kernel name, such as `md127`. */

@@ -13,7 +13,7 @@ export type NewPartition = {
 
 /** One action on the disks. A step is safe to repeat, and the next scan detects whether it was interrupted. */
 export type Step =
-  /** Wipes a disk, at most once per wipe request. */
+  /** Writes this node's ownership marker to the disks, in state `making` (setup begun). First checks again that each may be formatted. */
   | { kind: "wipe"; disk: DiskRef; identity: DiskIdentity; order: string }
   /** Marks the disks as being set up by this node (`making`), after checking again that each may be formatted. */
   | { kind: "claim"; disks: readonly DiskRef[]; generation: string; count: number }
@@ -38,7 +38,7 @@ export type Step =
   /** Enables the partial parity log, so that a degraded RAID 5 array can start after a power cut. */
   | { kind: "log"; array: string; device: string }
   | { kind: "mkfs"; target: string; device: string; type: string; uuid: string; label?: string }
-  /** Writes the `made` marker, which protects the disks from being set up again. */
+  /** Sets the ownership marker to `made` (setup complete), which protects the disks from being set up again. */
   | { kind: "commit"; disks: readonly DiskRef[]; generation: string; count: number }
   | { kind: "mount"; target: string; device: string; type: string; options: readonly string[]; mode?: string }
   | { kind: "swapon"; target: string; device: string; options: readonly string[] }

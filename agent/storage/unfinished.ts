@@ -5,8 +5,8 @@ import type { Scene } from "./plan.ts";
 import type { Step } from "./steps.ts";
 
 /**
- * Returns steps that mark disks as set up (`made`) if they are in use but still marked `making`, so that their data is never formatted.
- * Another disk of the same setup must already be `made`, unless an older version of Provision did the setup.
+ * Returns steps that mark a disk's setup as complete if the disk is already in use, so that its data is never formatted.
+ * This is done only if another disk of the same setup is marked complete, or if an older version of Provision did the setup.
  */
 export function unfinishedSteps({ config, observed }: Scene): Step[] {
   const finished = finishedGenerations(observed);
@@ -19,8 +19,8 @@ export function unfinishedSteps({ config, observed }: Scene): Step[] {
 }
 
 /**
- * Returns true if a partition of the disk holds data or belongs to an array. A spare counts only in a running array. Data is detected
- * with `blank`, because blkid reports no signature at all when a partition has two.
+ * Returns true if a partition of the disk holds data or belongs to an array. A spare counts as in use only if its array is running.
+ * The check for data uses `blank` and not `signature`, because blkid reports no signature when a partition has two.
  */
 export function isInUse({ partitions }: ObservedDisk, { arrays }: Observed): boolean {
   return partitions.some(({ name, raid, blank }) =>

@@ -3,7 +3,7 @@ import type { StorageReport } from "../../common/contract.ts";
 /** Path of the node's storage configuration, which the node overlay provides. */
 export const storageConfigFile = "/etc/provision/storage.json";
 
-/** The retry interval for unfinished runs. It is longer than the timeout of provision-storage.service. */
+/** How often the storage setup is retried if it has not finished. This is longer than the timeout of provision-storage.service. */
 const againMs = 330_000;
 
 export type DisksSeen = {
@@ -15,8 +15,8 @@ export type DisksSeen = {
 };
 
 /**
- * Returns a key if storage setup should run, otherwise undefined. The caller runs setup only once per key. While no run has finished,
- * the key changes every `againMs`, so that setup is retried.
+ * Returns a string that identifies why the storage setup should run, or undefined if it should not. The caller runs the setup once for each
+ * distinct string. Until a run finishes, the string changes every `againMs`, which causes a retry.
  */
 export function runWanted({ left, now, elapsedMs }: DisksSeen): string | undefined {
   if (left === now) return undefined;

@@ -9,8 +9,8 @@ export function orderFile(order: string, directory = stateDirectory): string {
 }
 
 /**
- * Calls `run` with the configuration, leaving out a wipe request that this boot has already handled. A finished run uses up the request
- * even if the disks were absent, because a disk that is attached later may hold valuable data.
+ * Calls `run` with the storage configuration, but omits a wipe request that this boot has already handled.
+ * The request counts as handled even if its disks were absent, because a disk that is attached later may hold valuable data.
  */
 export async function withOrderOnce<T>(
   { wipe, ...config }: StorageConfig,
