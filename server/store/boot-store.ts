@@ -35,7 +35,7 @@ const saveMachine = upsertInto("discovered", "mac", [
   "relay_port",
 ]);
 const forgetMachine = "delete from discovered where mac = ?";
-/** Deletes the boots of an unknown machine, with their events. Boots of the same MAC address that belong to a node are retained. */
+/** Deletes the boots and events recorded for an unregistered machine. Boots that belong to a node are retained, even with this MAC. */
 const forgetBoots = "delete from boots where mac = ? and node_id is null";
 /** Deletes the oldest boots of a MAC address. The last boot that fetched a kernel or initrd is retained, because `lastImage` reads it. */
 const forgetOldBoots = `delete from boots where mac = ? and id <=
@@ -56,7 +56,7 @@ const lastFirmware = ofLastEvent(
 
 type StoredState = { state: NodeState; boot: Boot | undefined; facts: BootFacts };
 
-/** Stores the tracker's state: boots, events, node states, hardware and discovered machines. */
+/** Stores the data of the boot tracker: boots, events, node states, hardware and discovered machines. */
 export class BootStore {
   readonly #database: Database;
   readonly #bootsKept: () => number;
@@ -89,7 +89,7 @@ export class BootStore {
     };
   }
 
-  /** Saves the batch in one transaction. */
+  /** Saves a batch of changes from the boot tracker in one transaction. */
   async save(batch: TrackerBatch): Promise<void> {
     const begun = batch.events.flatMap((event) => event.begun ?? []);
     const macs = new Set(begun.map((boot) => boot.mac));
@@ -121,8 +121,8 @@ export class BootStore {
   }
 
   /**
-   * Loads the node states. A node's image is taken from its last kernel or initrd download, not simply from its last boot, because any
-   * client can start a boot by requesting a script.
+   * Loads the node states. A node's image is taken from its last kernel or initrd download.
+   * The last recorded boot is not reliable for this, because any client can create a boot record by requesting a boot script.
    */
   async #states(): Promise<StoredState[]> {
     const states: StoredState[] = [];

@@ -27,7 +27,7 @@ export function failureOf(error: unknown): Failure | undefined {
   return sqliteFailures[error.errcode & 0xff];
 }
 
-/** Returns the error for a database that is missing, empty or damaged. `state` completes "the database FILE …". */
+/** Returns the error for a database that is missing, empty or damaged. `state` is the end of the message, such as "is missing". */
 export function lostDatabase(stateDirectory: string, state: string, cause?: unknown): AppError {
   const backups = backupDirectory(stateDirectory);
   const hint =

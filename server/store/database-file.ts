@@ -8,14 +8,14 @@ import { appliedMigrations, unknownMigration } from "./migrations/migrate.ts";
 import { backupDirectory, databaseFile, leaseFile } from "./state-files.ts";
 
 /**
- * When to create a database if there is none. Backups or leases always prevent it.
+ * When a missing database may be created. It is never created if backups or a lease file exist.
  * - `never`: the cluster is known to exist.
  * - `if-unused`: only in a state directory that has never had a database.
  * - `explicitly`: the administrator asked for a new cluster.
  */
 export type Creation = "never" | "if-unused" | "explicitly";
 
-/** Tables that the head only displays and never acts on. The startup check skips them, because it would be too slow with 100,000 nodes. */
+/** Tables whose data is only shown to administrators. They are not checked for damage at startup, which is too slow with 100,000 nodes. */
 export const displayedTables: readonly string[] = [
   "boots",
   "boot_events",
@@ -42,7 +42,7 @@ function mayCreate(stateDirectory: string, creation: Creation): boolean {
   return creation === "explicitly" || !existsSync(backups);
 }
 
-/** Opens and locks the database, and verifies its version and the tables that the head acts on. @throws AppError */
+/** Opens and locks the database. Checks its version, and checks all tables except `displayedTables` for damage. @throws AppError */
 export function openExclusive(stateDirectory: string, creation: Creation): DatabaseSync {
   const file = databaseFile(stateDirectory);
   let raw: DatabaseSync | undefined;

@@ -71,7 +71,7 @@ async function prepare(raw: DatabaseSync, stateDirectory: string): Promise<Datab
     const damage = firstDamage(raw, tables);
     if (damage !== undefined) health.damaged(damage);
   };
-  // Check the history at startup too, because it is small. Damage is only reported, because nodes can boot without the history.
+  // Check the history table at startup, because it is small. Damage does not stop the head, because nodes can boot without the history.
   checkTables(["history"]);
   const writer = new DurableWriter(raw, `${file}-wal`);
   const afterOtherCopies = pLimit(1);

@@ -17,12 +17,12 @@ export type DiskSyncOptions = {
 const forceData: ForceToDisk = { waiting: fdatasyncSync, beside: promisify(fdatasync) };
 
 /**
- * A flush that takes longer than this (twice the time of a fast disk) counts as slow. After a slow flush, flushes run in the background,
- * because blocking for even 1 ms per commit delays most responses.
+ * A flush to disk that takes longer than this counts as slow. A fast disk needs about half of this time.
+ * After a slow flush, flushes run in the background, because blocking for even 1 ms per commit delays most responses.
  */
 const slowMs = 0.6;
 
-/** Number of consecutive fast flushes required before blocking flushes are used. */
+/** After this many fast flushes in a row, a single-core head flushes on the main thread instead of in the background. */
 const quickInRow = 32;
 
 /**

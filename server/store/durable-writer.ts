@@ -10,9 +10,10 @@ const rowsAtOnce = 2000;
 type Prepared = { statement: StatementSync; returns: boolean };
 
 /**
- * The only writer of a SQLite database. Each write is one synchronous transaction. SQLite does not flush it; DiskSync does, so that the
- * head can handle packets during the flush. Exception: a write of more than `rowsAtOnce` rows runs over several event-loop iterations.
- * Other writes wait for it, but queries can see its uncommitted rows.
+ * The only writer of a SQLite database. Each write is one synchronous transaction. The flush to disk is left to DiskSync, so that the head
+ * can handle packets during the flush.
+ * A write of more than `rowsAtOnce` rows is spread over several event-loop iterations. Meanwhile, other writes wait, but queries can see
+ * its uncommitted rows.
  */
 export class DurableWriter {
   readonly #raw: DatabaseSync;
@@ -56,7 +57,8 @@ export class DurableWriter {
     this.#long = promise;
     const pages = Number(this.#raw.prepare("PRAGMA wal_autocheckpoint").get()?.["wal_autocheckpoint"]);
     try {
-      // Disable the automatic checkpoint, because it would flush the large log on this thread. Flush in the background, then checkpoint.
+      // Disable SQLite's automatic checkpoint, because it would block this thread while it flushes the large write-ahead log.
+      // The log is flushed in the background first, and the checkpoint follows.
       this.#raw.exec("PRAGMA wal_autocheckpoint=0");
       const returned = await inSlices(this.#transaction(writes));
       await this.#log.sync();

@@ -17,7 +17,7 @@ export type FormerNode = Omit<ClusterNode, "id" | "sshPublicKey">;
 export type Before = {
   nodes: readonly (readonly [machineId: string, node: FormerNode | undefined])[];
   groups: readonly (readonly [name: string, group: Group | undefined])[];
-  /** Absent in the records of earlier releases. */
+  /** The previous values of HTTP services. History records from earlier releases do not have this field. */
   services?: readonly (readonly [name: string, service: HttpService | undefined])[];
 };
 
@@ -66,8 +66,9 @@ const actionsKept = 10_000;
 const actionTextLength = 1000;
 
 /**
- * Stores the history of inventory changes and of actions on nodes and images. A change and its history record are written in one
- * transaction. Actions have their own table, so that they cannot push out the changes that a rollback needs.
+ * Stores the history of inventory changes, and of actions on nodes and images. A change and its history record are written in one
+ * transaction.
+ * Actions have their own table, so that many actions cannot displace the changes that a rollback needs.
  */
 export class HistoryStore {
   readonly #database: Database;
@@ -88,7 +89,7 @@ export class HistoryStore {
     return row?.number ?? 0;
   }
 
-  /** Returns the writes that record a change. They must run before the change itself, because they copy the keys of removed nodes. */
+  /** Returns the SQL writes that add a change to the history. Run them first, because they copy the SSH keys of nodes being removed. */
   async writesOf({
     number,
     atMs,
@@ -213,7 +214,7 @@ function reportValues({ summary, error }: ActionReport): SqlValue[] {
   return [clipped(summary, actionTextLength), error === undefined ? null : clipped(error, actionTextLength)];
 }
 
-/** Returns JSON with one batch of nodes per line, so that it can be written and parsed in steps. */
+/** Serializes the undo data as JSON. Each batch of nodes has its own line, so that the event loop can run between batches. */
 async function beforeText({ nodes, groups, services = [] }: Before): Promise<string> {
   const lines = await mapInSlices(inBatches(nodes, 50), (batch) =>
     JSON.stringify(batch, asJson).slice(1, -1),

@@ -27,7 +27,10 @@ export class JobRulesTable {
   }
 
   of = (nodeId: number): JobRules => this.#rules.get(nodeId) ?? none;
-  /** A counter of rule changes, used to rebuild the cluster's member list. It ignores reboot requests, because a rebuild is expensive. */
+  /**
+   * Returns a counter that increases when the rules change, so that the cluster's member list is rebuilt.
+   * Reboot requests do not increase it, because a rebuild is expensive.
+   */
   revision = (): number => this.#revision;
 
   /** Clears the node's reboot request after it has booted again. Resolves when the change is on disk. */
@@ -36,7 +39,7 @@ export class JobRulesTable {
   }
 
   /**
-   * Applies `change` to the rules of each node. Returning the same object means no change. Concurrent calls run in sequence.
+   * Applies `change` to the rules of each node. A node is unchanged if `change` returns its argument. Concurrent calls run in sequence.
    * @returns the IDs of the nodes that were changed, or that would be changed with `dryRun`
    */
   change(

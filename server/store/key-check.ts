@@ -27,7 +27,7 @@ export function keyDamage(raw: DatabaseSync): string | undefined {
       isUsed: stored.has("cluster-keys") || stored.has("cluster-head") || hasRows("member_keys"),
       isValid: isAuthority,
     },
-    // A missing gossip key is not damage, because the agents accept a new one.
+    // The gossip key may be missing, because the head can generate a new one and the agents accept it.
     { name: "the gossip key", text: stored.get("cluster-keys"), isUsed: false, isValid: isKeyList },
   ];
   for (const { name, text, isUsed, isValid } of keys) {

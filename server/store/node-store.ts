@@ -27,7 +27,7 @@ export type InventoryChange = {
   removedGroups?: readonly string[];
   savedServices?: readonly HttpService[];
   removedServices?: readonly string[];
-  /** The history record, which is written in the same transaction. */
+  /** The SQL writes that add this change to the history. They run in the same transaction as the change. */
   record?: readonly Write[];
 };
 
@@ -166,7 +166,7 @@ export class NodeStore {
     return keys;
   }
 
-  /** Builds the nodes of a page of rows, which are in order of ID. */
+  /** Converts rows of the `nodes` table to nodes. The rows must be sorted by ID. */
   async #nodesFrom(rows: readonly LoadedRow[], shared: SharedValues): Promise<ClusterNode[]> {
     const { db } = this.#database;
     const [first, last] = [rows[0]?.id ?? 0, rows.at(-1)?.id ?? 0];
@@ -214,7 +214,10 @@ export class NodeStore {
   }
 }
 
-/** Returns a function that looks up a node's values in `rows`. It reads the rows once, so rows and calls must be sorted by node ID. */
+/**
+ * Returns a function that looks up a node's values in `rows`. It makes only one pass over the rows.
+ * So `rows` must be sorted by node ID, and the function must be called in the same order.
+ */
 function valuesInTurn(
   rows: readonly { node_id: number; value: string }[],
 ): (nodeId: number) => readonly string[] {

@@ -4,12 +4,12 @@ import { pagesOf } from "./pages.ts";
 import { insertInto, onConflict, type SqlValue } from "./statements.ts";
 import type { Tables } from "./tables.ts";
 
-// The columns that `saveSecret` writes. That statement selects from `nodes`, so that it skips a node that was removed.
+// The columns that `saveSecret` writes. Its SQL selects the ID from `nodes`, so that nothing is inserted for a removed node.
 const secretColumns = ["boot_nonce", "spent_on", "credential_digest"] as const;
 const saveSecret = `insert into node_secrets (node_id, ${secretColumns.join(", ")}) select id, ?, ?, ? from nodes where id = ? ${onConflict("node_id", secretColumns)}`;
 const keepSetting = `${insertInto("settings", ["key", "value"])} on conflict (key) do nothing`;
 
-/** Stores the state of boot tokens and the digests of credentials. */
+/** Stores whether each node's one-time boot token has been used, and the hash of the credential that the node got for it. */
 export class SecretStore {
   readonly #database: Database;
 

@@ -70,7 +70,7 @@ export type Tables = {
     node_id: number;
     /** The boot ID, which appears in the boot's URLs. The boot token is derived from it. */
     boot_nonce: string;
-    /** SHA-256 of the credential that the token was exchanged for. */
+    /** SHA-256 of the credential that the node got in exchange for its one-time boot token. Null while the token is unused. */
     spent_on: string | null;
     /** SHA-256 of the current credential. */
     credential_digest: string | null;
@@ -105,7 +105,7 @@ export type Tables = {
     summary: string;
     error: string | null;
   };
-  /** `change` is the number of the change that removed the node. */
+  /** The SSH keys of removed nodes. `change` is the number of the history entry that removed the node. */
   removed_nodes: { machine_id: string; ssh_private_key: string; ssh_public_key: string; change: number };
   api_tokens: {
     name: string;

@@ -15,7 +15,7 @@ const addToken = insertInto("api_tokens", [
   "expires_at_ms",
 ]);
 
-/** Stores API tokens. Lookups read a copy in memory, which changes only after the database has. */
+/** Stores API tokens. Lookups use an in-memory copy, which is updated after each database write. */
 export class TokenStore {
   readonly #database: Database;
   readonly #byDigest = new Map<string, StoredToken>();
@@ -59,7 +59,7 @@ export class TokenStore {
     this.#byDigest.delete(digest);
   }
 
-  /** Updates the in-memory copy before the database write. This is safe because the time is only displayed. */
+  /** Records when the token was last used. The in-memory copy may be updated before the database, because this time is only displayed. */
   async markUsed(token: StoredToken, atMs: number): Promise<void> {
     token.lastUsedAtMs = atMs;
     await this.#database.write([

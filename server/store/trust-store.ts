@@ -6,7 +6,7 @@ import { insertInto, onConflict } from "./statements.ts";
 const keepSetting = `${insertInto("settings", ["key", "value"])} on conflict (key) do nothing`;
 const saveSetting = `${insertInto("settings", ["key", "value"])} ${onConflict("key", ["value"])}`;
 
-/** The key in the `settings` table for the head's certified public key. It is stored there because the head has no row in `nodes`. */
+/** The name of the row in `settings` that holds the public key of the head's certificate. The head has no row in `nodes`. */
 const headSetting = "cluster-head";
 
 /** Stores the cluster's CA, the gossip keys and each member's certified key. Writes are on disk when their promise resolves. */

@@ -52,7 +52,10 @@ export class WipeOrders {
     });
   }
 
-  /** Ties the node's wipe request to the boot with this token and returns it. Returns undefined if it is used or tied to another boot. */
+  /**
+   * Assigns the node's wipe request to the boot that has this boot token, and returns the request.
+   * Returns undefined if there is no request, if it was already used, or if it belongs to another boot.
+   */
   carry(nodeId: number, token: string): Promise<WipeOrder | undefined> {
     // Fast path: almost no node has a wipe request.
     if (!this.#orders.has(nodeId)) return Promise.resolve(undefined);
@@ -66,7 +69,10 @@ export class WipeOrders {
     });
   }
 
-  /** Marks the wipe request as used and returns it, or returns undefined if the node must not wipe. A retry needs the same `nonce`. */
+  /**
+   * Marks the wipe request as used and returns it. Returns undefined if the node must not wipe.
+   * A repeated call succeeds only with the same `nonce`, so that the node can retry after a lost response.
+   */
   spend(
     nodeId: number,
     request: { id: string; nonce: string; token: string },

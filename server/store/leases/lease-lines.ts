@@ -12,7 +12,10 @@ export const leaseFileHeader = "provision leases 1\n";
 const maxLineBytes = 65_536;
 const newline = 0x0a;
 
-/** The latest lease of each address, and the number of corrupt lines. Corrupt lines at the end are normal after a crash and not counted. */
+/**
+ * The contents of a lease file: the latest lease of each address, and the number of corrupt lines.
+ * Corrupt lines at the end of the file are not counted, because they are normal after a crash.
+ */
 export type LeaseFile = { leases: Lease[]; damaged: number };
 
 /** Returns a lease's line: the CRC-32 of its JSON in eight hexadecimal digits, and the JSON. */

@@ -19,12 +19,12 @@ const leasesOfTurn = 50;
 const freeShare = 1 / 16;
 
 export type LeaseLogOptions = {
-  /** Bytes to preallocate for appends after a compaction. At least twice the compacted size is used. Default: 8 MiB. */
+  /** Bytes to preallocate for new leases after the file is compacted. The minimum is twice the compacted size. Default: 8 MiB. */
   roomBytes?: number;
   disk?: DiskSyncOptions;
 };
 
-/** Maximum number of unsynced bytes during a compaction. */
+/** While the lease file is compacted, the new file is flushed to disk after this many bytes. */
 const unsyncedMost = 1 << 20;
 
 /**
@@ -90,7 +90,7 @@ export class LeaseLog {
     return this.#problem;
   }
 
-  /** Checks that the file is still there. If not, the next save writes a new one with all leases. */
+  /** Checks that the lease file still exists. If it does not, the next save writes a new file with all leases. */
   checkFile(): void {
     if (this.#current === undefined || this.#isLost) return;
     const stat = probeFile(this.#file);
@@ -133,8 +133,8 @@ export class LeaseLog {
   }
 
   /**
-   * Waits for a flush and closes the file if the flush fails. The file may then contain leases that were reported as not saved, so the next
-   * save must write a new file.
+   * Waits for a flush, and closes the lease file if the flush fails. Closing makes the next save write a new file.
+   * That is needed because the old file may contain leases that were reported as not saved.
    */
   async #closeOnFailure(kept: Promise<void>): Promise<void> {
     try {

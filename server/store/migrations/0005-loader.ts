@@ -1,6 +1,6 @@
 import type { Kysely } from "kysely";
 
-/** Adds a loader for nodes and groups, which overrides the site default. */
+/** Adds a boot loader setting to nodes and groups. It overrides the cluster's default boot loader. */
 export async function up(db: Kysely<unknown>): Promise<void> {
   for (const table of ["nodes", "groups"])
     await db.schema.alterTable(table).addColumn("loader", "text").execute();

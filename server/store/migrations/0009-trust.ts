@@ -1,6 +1,6 @@
 import type { Kysely } from "kysely";
 
-/** Adds the most recently certified public key of each cluster member. */
+/** Adds a table for the public key in each cluster member's latest certificate. */
 export async function up(db: Kysely<unknown>): Promise<void> {
   await db.schema
     .createTable("member_keys")

@@ -1,6 +1,6 @@
 import type { Kysely } from "kysely";
 
-/** Adds the rules for remote jobs: drained, blocked, a limit. A node without rules has no row. */
+/** Adds a table for each node's rules for remote jobs (drained, blocked, job limit). A node without rules has no row. */
 export async function up(db: Kysely<unknown>): Promise<void> {
   await db.schema
     .createTable("job_rules")

@@ -1,6 +1,6 @@
 import type { Kysely } from "kysely";
 
-/** Adds the HTTP services of the front end. */
+/** Adds a table for the services of the HTTP front end (the load balancer). */
 export async function up(db: Kysely<unknown>): Promise<void> {
   await db.schema
     .createTable("services")
