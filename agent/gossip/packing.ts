@@ -4,9 +4,9 @@ import { entryBytes, fieldBits } from "./entry.ts";
  * Entries are compressed losslessly with frame-of-reference encoding (Goldstein, Ramakrishnan, Shaft 1998). Machines in a cluster are
  * similar, so each field is sent as its difference from the minimum, in as many bits as the largest difference needs. Byte offsets:
  *
- *      0  one entry that holds the minimum of each field
+ *      0  the minimum of each field, in the format of an entry
  *     28  each field's width in bits, one byte per field
- *     49  for each field, the differences of all entries, high bits first; padded with zeros to a whole byte
+ *     49  the differences, ordered by field and then by entry. High bits come first, and zeros fill the last byte.
  */
 const frameBytes = entryBytes + fieldBits.length;
 

@@ -3,7 +3,7 @@ import { isOwnPartition } from "./marks.ts";
 import { identityOf } from "./layout.ts";
 import type { ObservedDisk } from "./observed.ts";
 
-/** Signatures of partition tables. They are expected on a disk whose setup is unfinished, so they do not indicate foreign data. */
+/** Signatures of partition tables. The agent writes one when it sets up a disk, so one alone does not mean that the disk has user data. */
 const tables = new Set(["gpt", "PMBR", "dos"]);
 
 /**

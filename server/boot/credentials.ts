@@ -42,8 +42,8 @@ export class Credentials {
   }
 
   /**
-   * Starts a boot and returns its ID, which is newer than all earlier IDs even if the clock was set back. The credential of the running
-   * system stays valid until the new boot exchanges its token.
+   * Starts a boot and returns its ID, which is newer than all earlier IDs even if the clock was set back. The agent of the previous
+   * boot can still authenticate, until the agent of the new boot has logged in.
    */
   beginBoot(node: ClusterNode, nowMs: number): string {
     const last = sequenceOf(this.#secrets.get(node.id)?.bootNonce ?? "");

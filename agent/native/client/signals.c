@@ -94,7 +94,7 @@ void signals_suffer(void) {
   any_arrived = 0;
   for (size_t i = 0; i < FORWARDED; i++) {
     if (!arrived[forwarded[i]] || forwarded[i] == SIGWINCH || forwarded[i] == SIGCONT) continue;
-    /* Clear the flag, because this process continues after a stop signal and must not raise the signal again. */
+    /* If the signal only suspends this process (SIGTSTP), this code runs on after SIGCONT. The signal must then count as handled. */
     arrived[forwarded[i]] = 0;
     terminal_restore();
     signal(forwarded[i], SIG_DFL);

@@ -38,7 +38,7 @@ void coherence_after_here(const char *target, const char *script);
 /* Writes the directories that a line may change to `bytes`, as NUL-terminated absolute paths. Returns the number of bytes used. */
 size_t coherence_touched(char *bytes, size_t size, const char *target, const char *script);
 
-/* Maximum size of the directory list in a request or a response. */
+/* Maximum size of the list of changed directories that mpmake and its recipe shell send to each other. */
 #define NEWS_BYTES 16384
 
 /*
