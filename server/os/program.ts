@@ -22,6 +22,13 @@ export type Program<Configuration = void> = {
     /** Rejects if the process keeps its previous configuration. */
     load: (configuration: Configuration, process: ProcessIdentity) => Promise<void>;
   };
+  /** Lets the supervisor go back when a process does not start with a new configuration. It needs `digest`. */
+  lastGood?: {
+    /** Stores a configuration with which the program has responded, so that the next head finds it too. */
+    save: (configuration: Configuration) => void;
+    /** Returns the configurations to try, in this order, if `wanted` fails. They derive from what `save` has stored. */
+    fallbacks: (wanted: Configuration) => readonly Configuration[] | Promise<readonly Configuration[]>;
+  };
   /** Keeps the process running when the head is killed, and lets the next head adopt it. */
   outlivesHead?: Survival;
   /** Picks the reason for an exit from the last output. The default is the last error message, or else the last line. */
@@ -56,10 +63,12 @@ export type Survival = {
 export type Limits = {
   /** A new process that has not responded after this long is replaced. */
   startMs: number;
+  /** Replaces `startMs` for a configuration that has a fallback. Three times the duration of the last start is added. */
+  trialMs: number;
   /** A process is replaced after three failed health checks in a row, but only once they have failed for this long. */
   hangMs: number;
   /** A process that has not exited this long after it was asked to stop is killed. */
   stopMs: number;
 };
 
-export const defaultLimits: Limits = { startMs: 30_000, hangMs: 0, stopMs: 8000 };
+export const defaultLimits: Limits = { startMs: 30_000, trialMs: 20_000, hangMs: 0, stopMs: 8000 };

@@ -1,6 +1,7 @@
 import pLimit from "p-limit";
 import { AppError, messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
+import { type Applied, Candidates } from "./candidates.ts";
 import { type Child, children } from "./child.ts";
 import { defaultLimits, type Limits, type Program } from "./program.ts";
 import { decideRestart, type Restart } from "./restart-policy.ts";
@@ -15,6 +16,8 @@ export type SupervisorStatus = {
   lastExit?: { atMs: number; description: string };
   /** The current problem. It remains during a restart, until the new process responds. */
   message?: string | undefined;
+  /** Why the program runs with a fallback instead of the configuration that was applied. */
+  rejection?: string | undefined;
 };
 
 /** The processes and the clock, which tests replace. This clock does not jump when the system time is set. */
@@ -25,12 +28,13 @@ const adoptionIntervalMs = 200;
 const missedChecks = 3;
 const checksPerMaintenance = 5;
 
-type Applied<Configuration> = { configuration: Configuration; digest: string };
-
 /** Settles with the first attempt to run a configuration. */
 type FirstAttempt = PromiseWithResolvers<void>;
 
-/** Runs one program: starts or adopts it, checks its health, restarts it, and applies new configurations to it. */
+/**
+ * Runs one program: starts or adopts it, checks its health, restarts it, and applies new configurations to it. A configuration
+ * counts as good once the program has responded with it. Until then, a failure leads back to the last good one.
+ */
 export class Supervisor<Configuration = void> {
   readonly #program: Program<Configuration>;
   readonly #log: Log;
@@ -38,8 +42,8 @@ export class Supervisor<Configuration = void> {
   readonly #limits: Limits;
   readonly #oneAtATime = pLimit(1);
   #status: SupervisorStatus = { state: "stopped", restarts: 0 };
-  /** The configuration for the next start. */
-  #applied: Applied<Configuration> | undefined;
+  readonly #candidates: Candidates<Configuration>;
+  #lastStartMs = 0;
   #child: Child | undefined;
   #cancel = new AbortController();
   #loop: Promise<void> | undefined;
@@ -50,10 +54,12 @@ export class Supervisor<Configuration = void> {
     this.#log = log;
     this.#machine = on;
     this.#limits = { ...defaultLimits, ...program.limits };
+    this.#candidates = new Candidates(program, log);
   }
 
   status(): SupervisorStatus {
-    return this.#status;
+    const { rejection } = this.#candidates;
+    return rejection === undefined ? this.#status : { ...this.#status, rejection };
   }
 
   /** True if a previous head had left a process running, whether it was adopted or replaced. */
@@ -63,11 +69,11 @@ export class Supervisor<Configuration = void> {
 
   /**
    * Makes the program run with a configuration, by adopting, reloading, starting or restarting it. Resolves when the new
-   * process has responded or failed. A program that fails is retried until `stop`.
+   * process has responded, or has failed together with its fallbacks. A program that fails is retried until `stop`.
    * @throws if the program cannot be started, or keeps its previous configuration after a reload
    */
   async apply(configuration: Configuration): Promise<void> {
-    const wanted = { configuration, digest: this.#program.digest?.(configuration) ?? "" };
+    const wanted = this.#candidates.withDigest(configuration);
     const restarted = await this.#oneAtATime(async () => {
       if (this.#loop === undefined) await this.#adopt(wanted);
       if (this.#cancel.signal.aborted || (await this.#update(wanted))) return undefined;
@@ -102,7 +108,7 @@ export class Supervisor<Configuration = void> {
       await this.#endLoop();
       await finish();
       this.#child = undefined;
-      this.#applied = undefined;
+      this.#candidates.want(undefined);
       this.#status = { state: "stopped", restarts: this.#status.restarts };
     });
   }
@@ -148,19 +154,21 @@ export class Supervisor<Configuration = void> {
   async #update(wanted: Applied<Configuration>): Promise<boolean> {
     const { name, reload } = this.#program;
     const process = this.#status.state === "running" ? this.#child?.process : undefined;
-    if (reload === undefined || process === undefined) {
-      if (wanted.digest !== this.#applied?.digest) return false;
+    if (process === undefined) return this.#candidates.renew(wanted);
+    if (reload === undefined) {
+      if (wanted.digest !== this.#candidates.current.digest) return this.#candidates.renew(wanted);
     } else if (wanted.digest !== (await reload.loadedDigest())) {
       await reload.load(wanted.configuration, process);
       this.#log.info({ pid: process.pid }, `${name} has loaded a new configuration`);
     }
-    this.#applied = wanted;
+    this.#candidates.want(wanted);
+    this.#candidates.accept();
     return true;
   }
 
   #begin(wanted: Applied<Configuration>): FirstAttempt {
     const attempt: FirstAttempt = Promise.withResolvers();
-    this.#applied = wanted;
+    this.#candidates.want(wanted);
     this.#loop = this.#keepRunning(attempt, this.#cancel.signal);
     return attempt;
   }
@@ -169,16 +177,31 @@ export class Supervisor<Configuration = void> {
     let restart: Restart | undefined;
     while (!signal.aborted) {
       const startedAtMs = this.#machine.nowMs();
+      const isAdopted = this.#child !== undefined;
+      const onResponse = (): void => {
+        // An adopted process may have another configuration until `#update` has checked it.
+        if (!isAdopted) this.#candidates.accept();
+        this.#lastStartMs = this.#machine.nowMs() - startedAtMs;
+        attempt.resolve();
+      };
       let failure: string;
+      let launchError: unknown;
       try {
         this.#child ??= await this.#launch();
-        failure = await this.#watch(this.#child, attempt, signal);
+        failure = await this.#watch(this.#child, onResponse, signal);
       } catch (error) {
         const hint = error instanceof AppError && error.hint !== undefined ? ` (try: ${error.hint})` : "";
         failure = messageOf(error) + hint;
-        attempt.reject(error);
+        launchError = error;
       }
       if (signal.aborted) break;
+      if (this.#candidates.hasFallback) {
+        this.#candidates.fallBack(failure);
+        this.#child = undefined;
+        continue;
+      }
+      failure = this.#candidates.startOver() ?? failure;
+      if (launchError !== undefined) attempt.reject(launchError);
       restart = decideRestart(this.#machine.nowMs() - startedAtMs, restart);
       if (this.#child === undefined) this.#reportFailedStart(failure, restart);
       else this.#reportExit(failure, restart);
@@ -191,7 +214,7 @@ export class Supervisor<Configuration = void> {
 
   async #launch(): Promise<Child> {
     const { name, command, outlivesHead } = this.#program;
-    const { configuration, digest } = this.#applied as Applied<Configuration>;
+    const { configuration, digest } = await this.#candidates.forStart();
     const launch = await command(configuration);
     const child = await (outlivesHead === undefined
       ? this.#machine.startAttached(launch)
@@ -202,30 +225,35 @@ export class Supervisor<Configuration = void> {
   }
 
   /** Waits until the process exits or hangs, and returns the reason. A process that hangs is ended. */
-  async #watch(child: Child, attempt: FirstAttempt, cancel: AbortSignal): Promise<string> {
+  async #watch(child: Child, onResponse: () => void, cancel: AbortSignal): Promise<string> {
     const exit = new AbortController();
     void child.exited.then(() => exit.abort());
-    const reason = await this.#untilHang(attempt, AbortSignal.any([cancel, exit.signal]));
+    const reason = await this.#untilHang(onResponse, AbortSignal.any([cancel, exit.signal]));
     if (cancel.aborted) return "stopped";
     if (reason !== undefined) {
       this.#log.warn({ reason }, `stopping ${this.#program.name} because it is not responding`);
       await child.end(this.#limits.stopMs);
-      return reason;
+      // Only a process that has never responded is likely to have written why.
+      if (this.#status.state === "running") return reason;
     }
     const { status, output } = await child.exited;
     const explanation = (this.#program.explainExit ?? lastError)(output);
-    return explanation === undefined ? status : `${status}: ${explanation}`;
+    const event = reason ?? status;
+    return explanation === undefined ? event : `${event}${reason === undefined ? ":" : ";"} ${explanation}`;
   }
 
   /** Checks the process until it does not respond, and returns the reason. Returns undefined if the signal is aborted. */
-  async #untilHang(attempt: FirstAttempt, signal: AbortSignal): Promise<string | undefined> {
+  async #untilHang(onResponse: () => void, signal: AbortSignal): Promise<string | undefined> {
     const { checkHealth, checkStart = checkHealth, maintain } = this.#program;
-    const { startMs, hangMs } = this.#limits;
+    const { trialMs, hangMs } = this.#limits;
+    const startMs = this.#candidates.hasFallback ? trialMs + 3 * this.#lastStartMs : this.#limits.startMs;
     const early = await this.#repeat(checkStart, startMs, (count) => Math.min(25 * count, 1000), signal);
-    if (early !== undefined) return `not responding ${startMs / 1000} s after it started: ${early}`;
+    if (early !== undefined)
+      return `not responding ${Math.round(startMs / 1000)} s after it started: ${early}`;
+    if (signal.aborted) return undefined;
+    this.#set({ state: "running", message: undefined });
+    onResponse();
     for (let checks = 0; !signal.aborted; checks += 1) {
-      if (checks === 0) this.#set({ state: "running", message: undefined });
-      attempt.resolve();
       if (checks % checksPerMaintenance === 0) this.#set({ message: await maintain?.().catch(messageOf) });
       await this.#machine.pause(checkIntervalMs, signal);
       const failure = await this.#repeat(checkHealth, hangMs, () => checkIntervalMs, signal);

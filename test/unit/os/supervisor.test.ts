@@ -339,6 +339,76 @@ describe("applying a configuration", () => {
   });
 });
 
+describe("the last good configuration", () => {
+  /** The program responds only with a configuration that starts with "good". `saved` stands for the disk. */
+  function withLastGood(saved: string[] = [], reloads = false) {
+    const lastGood = { save: (each: string) => void saved.push(each), fallbacks: () => saved.slice(-1) };
+    const checkHealth = async (): Promise<void> => {
+      if (!bench.loaded.startsWith("good") || bench.sickness !== undefined) throw new Error("no response");
+    };
+    const bench: Bench = new Bench({ lastGood, checkHealth, reloads });
+    return { bench, saved };
+  }
+
+  async function exitWith(bench: Bench, configuration: string): Promise<void> {
+    const applying = bench.supervisor.apply(configuration);
+    await bench.advance(100);
+    await bench.kill("exit status 1", "fatal: line 3");
+    await applying;
+  }
+
+  it("replaces one with which the program exits, until another is applied", async () => {
+    const { bench, saved } = withLastGood();
+    await bench.apply("good");
+    await exitWith(bench, "bad");
+    const rejection = "exit status 1: fatal: line 3";
+    assert.deepEqual(bench.status, { state: "running", pid: 102, restarts: 0, rejection });
+    await bench.apply("bad");
+    await bench.kill();
+    await bench.advance(1000);
+    assert.deepEqual([bench.loaded, bench.status.pid, bench.status.rejection], ["good", 103, rejection]);
+    await bench.apply("good");
+    assert.deepEqual([bench.status.pid, bench.status.rejection], [103, undefined]);
+    assert.ok(!saved.includes("bad"));
+  });
+
+  it("replaces one with which the program never responds, also after a restart of the head", async () => {
+    const { bench } = withLastGood(["good"]);
+    await bench.apply("bad");
+    assert.equal(bench.loaded, "good");
+    assert.equal(bench.status.rejection, "not responding 20 s after it started: no response");
+  });
+
+  it("does not replace one that has worked", async () => {
+    const { bench } = withLastGood(["good"]);
+    await bench.apply("good too");
+    await bench.kill();
+    await bench.advance(1000);
+    assert.deepEqual([bench.loaded, bench.status.rejection], ["good too", undefined]);
+  });
+
+  it("is not blamed on the new one if both fail", async () => {
+    const { bench } = withLastGood(["good"]);
+    bench.refusal = portTaken;
+    await assert.rejects(bench.apply("good too"), portTaken);
+    bench.refusal = undefined;
+    await bench.advance(1000);
+    assert.deepEqual(
+      [bench.loaded, bench.status.state, bench.status.rejection],
+      ["good too", "running", undefined],
+    );
+  });
+
+  it("is not overwritten when an adopted process refuses a reload", async () => {
+    const { bench, saved } = withLastGood(["good"], true);
+    bench.inherit("good");
+    bench.refusal = new Error("line 3");
+    await assert.rejects(bench.apply("bad"), /line 3/);
+    await bench.advance(10_000);
+    assert.deepEqual(saved, ["good"]);
+  });
+});
+
 describe("a process of a previous head", () => {
   it("is adopted if it responds and has the same configuration", async () => {
     const bench = new Bench();
