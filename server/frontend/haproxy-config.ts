@@ -113,13 +113,15 @@ function sections(
 function proxyLines(listener: Listener, servers: readonly ServerEntry[]): string[] {
   const { name, port, endpoint, check, pemFile, timeoutSeconds = defaultTimeoutSeconds } = listener;
   const tls = pemFile === undefined ? "" : ` ssl crt ${pemFile} alpn h2,http/1.1`;
+  // A socket for both IP versions reports an IPv4 client with a mapped address (RFC 4291, section 2.5.5.2).
+  const client = endpoint.address === "::" ? "src,regsub(^::ffff:,)" : "src";
   return [
     "",
     `listen ${proxyName(name)}`,
     `  bind ${bindAddress(endpoint)}${tls}`,
     `  timeout client ${timeoutSeconds}s`,
     `  timeout server ${timeoutSeconds}s`,
-    "  http-request set-header X-Forwarded-For %[src]",
+    `  http-request set-header X-Forwarded-For %[${client}]`,
     `  http-request set-header X-Forwarded-Proto ${pemFile === undefined ? "http" : "https"}`,
     "  option httpchk",
     `  http-check send meth GET uri '${check ?? "/"}' ver HTTP/1.1 hdr Host localhost`,

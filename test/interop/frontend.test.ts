@@ -92,6 +92,13 @@ test("add-service starts HAProxy without privileges, and requests reach every no
   assert.equal(parts.find(({ name }) => name === "frontend")?.detail, "web on :80: 3 of 3 backends up");
 });
 
+test("a listener for both IP versions passes on a plain IPv4 address", options, async () => {
+  await rack.run("add-service", "both", "--nodes", "@web", "--port", "8080", "--listen", "[::]:8090");
+  const headers = await rack.curl("client", `http://${headAddress}:8090/headers`);
+  await rack.run("remove-service", "both");
+  assert.match(headers, /"x-forwarded-for":"10\.77\.0\.99"/);
+});
+
 test("a node that fails its health check gets no requests until it passes again", options, async () => {
   await direct("n2", "sick");
   await rack.waitForStates("n1:up n2:down n3:up");
