@@ -43,12 +43,17 @@ export type Observation = {
 /** Interval at which certificates are read again and services with a problem are retried. */
 const reviewMs = 5000;
 
+type ServiceConfig = HaproxyConfig & {
+  listeners: readonly Listener[];
+  serversOf: (service: string) => readonly ServerEntry[];
+};
+
 type ServersOf = (service: string, running: readonly ServerStatus[]) => readonly ServerEntry[];
 
 /** Gives HAProxy the listeners of the services, and reads its state. Its methods must not run concurrently. */
 export class Haproxy {
   readonly api: RuntimeApi;
-  readonly supervisor: Supervisor<HaproxyConfig>;
+  readonly supervisor: Supervisor<ServiceConfig>;
   /** The listeners that HAProxy has loaded. Empty while they are unknown. */
   listeners: readonly Listener[] = [];
   readonly #deps: HaproxyDeps;
@@ -63,7 +68,21 @@ export class Haproxy {
     this.#deps = deps;
     this.#directory = join(deps.config.stateDirectory, "frontend");
     this.api = new RuntimeApi(this.#directory);
-    this.supervisor = new Supervisor(haproxyProgram(this.#directory, this.api, deps.searchPath), deps.log);
+    const lastGood = {
+      save: ({ listeners }: ServiceConfig): void => {
+        this.listeners = listeners;
+        this.#listeners.loaded(listeners);
+      },
+      fallbacks: ({ listeners, serversOf }: ServiceConfig): ServiceConfig[] => {
+        // A service that has been removed must not come back.
+        const kept = this.#listeners
+          .lastGood()
+          .filter(({ name }) => listeners.some((each) => each.name === name));
+        return kept.length === 0 ? [] : [configOf(kept, serversOf)];
+      },
+    };
+    const program = haproxyProgram(this.#directory, this.api, deps.searchPath);
+    this.supervisor = new Supervisor<ServiceConfig>({ ...program, lastGood }, deps.log);
     this.#listeners = new Listeners(this.#directory, deps.config);
   }
 
@@ -147,11 +166,9 @@ export class Haproxy {
     listeners: readonly Listener[],
     serversOf: (service: string) => readonly ServerEntry[],
   ): Promise<void> {
-    const account = workerAccount();
-    const render = (): string => renderConfig(listeners, serversOf, account);
-    await this.supervisor.apply({ digest: configDigest(listeners, account), render });
-    this.listeners = listeners;
-    if (this.supervisor.status().state === "running") this.#listeners.loaded(listeners);
+    await this.supervisor.apply(configOf(listeners, serversOf));
+    const { rejection } = this.supervisor.status();
+    if (rejection !== undefined) throw new Error(`HAProxy keeps its previous configuration: ${rejection}`);
   }
 
   /** Stops an HAProxy without listeners once its last connection has ended. */
@@ -174,4 +191,10 @@ export class Haproxy {
     }
     this.#problems = problems;
   }
+}
+
+function configOf(listeners: readonly Listener[], serversOf: ServiceConfig["serversOf"]): ServiceConfig {
+  const account = workerAccount();
+  const render = (): string => renderConfig(listeners, serversOf, account);
+  return { digest: configDigest(listeners, account), render, listeners, serversOf };
 }
