@@ -84,9 +84,11 @@ export function kernelBackend(options: {
     flushesAtMs.shift();
     await run({ file: "exportfs", args: ["-f"] });
   };
+  let refusal: unknown;
   const applyNow = async (): Promise<void> => {
     const current = clients();
-    await publish(exportEntries(exports, current.subnets, isOwnFileSystem), listed, run);
+    const entries = exportEntries(exports, current.subnets, isOwnFileSystem);
+    refusal = await publish(entries, listed, run, [exports.images.path, exports.shared.path]);
     await startThreads();
     await raiseLimits(current);
     applied = current;
@@ -108,29 +110,49 @@ export function kernelBackend(options: {
       }
       await apply();
     },
-    repair: apply,
+    repair: async () => {
+      await apply();
+      if (refusal !== undefined) throw refusal;
+    },
     update: async () => {
       const hasChanged = clients() !== applied;
       await (hasChanged ? apply() : flushIfDue());
       return hasChanged;
     },
     release: async () => {
-      await publish([], listed, run);
+      await publish([], listed, run, []);
       if (isOurs(marker)) await run(plan.stopThreads);
       rmSync(marker, { force: true });
     },
   };
 }
 
-/** Makes `entries` the head's exports. New ones are added before old ones are removed, so that no client is locked out meanwhile. */
-async function publish(entries: readonly ExportEntry[], file: string, run: Run): Promise<void> {
+/**
+ * Makes `entries` the head's exports. New ones are added before old ones are removed, so that no client is locked out meanwhile.
+ * Only a directory in `required` stops the server if the kernel cannot export it. For any other, the error is returned.
+ */
+async function publish(
+  entries: readonly ExportEntry[],
+  file: string,
+  run: Run,
+  required: readonly string[],
+): Promise<unknown> {
   const obsolete = entriesWithout(readExportsFile(file), entries);
   // Until they are removed, the file lists the obsolete entries too, in case the head is killed.
   writeExportsFile(file, [...entries, ...obsolete]);
-  for (const command of exportCommands(entries)) await runOrThrow(run, command);
+  let refusal: unknown;
+  for (const [directory, same] of Map.groupBy(entries, (entry) => entry.path)) {
+    try {
+      for (const command of exportCommands(same)) await runOrThrow(run, command);
+    } catch (error) {
+      if (required.includes(directory)) throw error;
+      refusal ??= error;
+    }
+  }
   // exportfs fails for an entry that is not exported, as after a reboot, but removes the others.
   for (const command of unexportCommands(obsolete)) await run(command);
   if (obsolete.length > 0) writeExportsFile(file, entries);
+  return refusal;
 }
 
 async function runOrThrow(run: Run, command: Command): Promise<void> {

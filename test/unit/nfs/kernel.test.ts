@@ -6,7 +6,7 @@ import { after, describe, it } from "node:test";
 import { AppError } from "../../../server/lib/errors.ts";
 import type { Ipv4 } from "../../../server/lib/ipv4.ts";
 import type { NfsClients } from "../../../server/nfs/clients.ts";
-import { exportsOf } from "../../../server/nfs/exports.ts";
+import { type ExportedDirectory, exportsOf } from "../../../server/nfs/exports.ts";
 import { kernelBackend } from "../../../server/nfs/kernel.ts";
 
 const directory = mkdtempSync(path.join(tmpdir(), "provision-kernel-nfs-"));
@@ -42,9 +42,9 @@ function machine(options: { loaded?: boolean; threads?: number; portlist?: strin
     setThreads(options.threads ?? 0);
   };
   if (options.loaded !== false) load();
-  const backendOn = (port: number) =>
+  const backendOn = (port: number, more: ExportedDirectory[] = []) =>
     kernelBackend({
-      exports: { ...exports, port },
+      exports: { ...exports, port, directories: [...more, ...exports.directories] },
       clients: () => current.clients,
       directory: state,
       control,
@@ -229,6 +229,15 @@ describe("the kernel's NFS server", () => {
     current.clients = clientsOf(200_000, "10.0.1.0");
     await backend.update(1);
     assert.deepEqual(limits(), [256, 200_000]);
+  });
+
+  it("serves the other directories if one of the site's cannot be exported, and reports that one", async () => {
+    const { backendOn, commands } = machine({ failing: "exportfs -o ro,sync,secure,sec=sys,root_squash" });
+    const backend = backendOn(exports.port, [{ path: "/fuse", access: "ro", trustRoot: false }]);
+    await backend.prepare();
+    assert.ok(commands.some((line) => line.endsWith(":/srv/images")));
+    assert.match(commands.at(-1) ?? "", /^rpc\.nfsd /);
+    await assert.rejects(backend.repair(), /:\/fuse" failed/);
   });
 
   it("says which command failed, why, and what to do", async () => {
