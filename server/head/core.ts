@@ -32,6 +32,7 @@ import { LiveUpdates } from "../overlay/live-updates.ts";
 import { headName, NodeFiles } from "../overlay/node-files.ts";
 import { templateDirectory } from "../paths.ts";
 import { SlurmCluster } from "../slurm/cluster.ts";
+import { checkSlurmInventory } from "../slurm/inventory-check.ts";
 import { BootStore } from "../store/boot-store.ts";
 import { type Database, openDatabase } from "../store/database.ts";
 import { HistoryStore } from "../store/history-store.ts";
@@ -229,6 +230,7 @@ async function compose(config: Config, database: Database, log: Log, searchPath:
     directory,
     history,
     renderFaults: (nodes, proposed) => nodeFiles.faults(nodes, proposed),
+    checkServers: (proposed) => checkSlurmInventory({ cluster: slurm, directory, catalog }, proposed),
     isUp: (node) => phaseOf(node) === "up",
     view: () => ({
       directory,

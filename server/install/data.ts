@@ -38,7 +38,7 @@ const generatedDirectories: Readonly<Record<string, RegExp>> = {
   native: /^(?:mexec-[0-9a-f]{16}|head\.mjs|migration\.mjs)$/,
   consoles: /\.log$/,
   "bmc-certificates": /\.sha256$/,
-  slurm: /^(?:queue|etc|site\.conf)$/,
+  slurm: /^(?:queue|etc|site\.conf|last-good\.json)$/,
   loaders: /^grub-first\.cfg$/,
   logs: journalFileName,
 };

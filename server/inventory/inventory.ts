@@ -33,6 +33,8 @@ export type InventoryDeps = {
   history: HistoryStore;
   /** Renders what some nodes of a proposed inventory would get. */
   renderFaults: (nodes: readonly ClusterNode[], directory: Directory) => Promise<readonly ValidationError[]>;
+  /** Rejects if a server of the head could not run with a proposed inventory, which `proposed` builds on demand. */
+  checkServers?: (proposed: () => Promise<Directory>) => Promise<void>;
 };
 
 /**
@@ -149,15 +151,14 @@ export class Inventory {
    * Renders the administrator's templates for every node that a change affects, so that an error is found now and not during a boot.
    * @throws AppError("invalid") with file, line and variable
    */
-  async checkTemplates({ added = [], updated = [], savedGroups = [] }: Partial<Change>): Promise<void> {
+  async checkTemplates(change: Partial<Change>): Promise<void> {
+    const { added = [], updated = [], savedGroups = [] } = change;
     const { directory } = this.#deps;
     const nodes = [...(await inSlices(mapInSteps(added, asNode))), ...updated.map(({ after }) => after)];
     const groups = [...directory.groups(), ...savedGroups.map(({ after }) => after)];
     if (![...groups, ...nodes].some(({ settings }) => hasTemplates(settings))) return;
-    const proposed = new LiveDirectory();
-    proposed.applyGroups(groups);
+    const proposed = await this.#proposed(change);
     const ids = new Set(nodes.map(({ id }) => id));
-    await inSlices(proposed.applyInSteps([...directory.nodes().filter(({ id }) => !ids.has(id)), ...nodes]));
     const names = new Set(savedGroups.map(({ after }) => after.name));
     const isAffected = (node: ClusterNode): boolean =>
       (ids.has(node.id) || proposed.lineage(node.groups).some(({ group }) => names.has(group.name))) &&
@@ -166,6 +167,23 @@ export class Inventory {
     const faults = await this.newTemplateErrors(affected, proposed);
     if (faults.length > 0)
       throw new AppError("invalid", rejection.templates, { faults, reason: { code: "template-errors" } });
+  }
+
+  /** @throws AppError("conflict") if a server of the head could not run after the change */
+  async checkServers(change: Partial<Change>): Promise<void> {
+    await this.#deps.checkServers?.(() => this.#proposed(change));
+  }
+
+  /** Returns the nodes and groups as they would be after a change. */
+  async #proposed(partial: Partial<Change>): Promise<Directory> {
+    const { directory } = this.#deps;
+    const { added, updated, removed, savedGroups } = { ...noChange, ...partial };
+    const nodes = [...(await inSlices(mapInSteps(added, asNode))), ...updated.map(({ after }) => after)];
+    const ids = new Set([...nodes, ...removed].map(({ id }) => id));
+    const proposed = new LiveDirectory();
+    proposed.applyGroups([...directory.groups(), ...savedGroups.map(({ after }) => after)]);
+    await inSlices(proposed.applyInSteps([...directory.nodes().filter(({ id }) => !ids.has(id)), ...nodes]));
+    return proposed;
   }
 
   onCommit(listener: () => void): void {

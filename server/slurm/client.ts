@@ -1,13 +1,17 @@
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempDisposable } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execa } from "execa";
 import { resolveInside } from "../image/foreign-tree.ts";
 import { AppError } from "../lib/errors.ts";
 import { shellQuoted } from "../lib/shell-quote.ts";
 import { architectureNames } from "../model/image-architecture.ts";
-import type { ImageVersion } from "../model/image.ts";
 import { makeDirectory, replaceReadable } from "./files.ts";
+import { libraryDirectories, pluginDirectories, type SlurmImageRoot } from "./installation.ts";
 import type { SlurmLayout } from "./layout.ts";
+import { aliasLibrary, findPmix } from "./pmix.ts";
+import { contentOf, isPublic, type SiteFile, standardFiles } from "./site.ts";
 
 // Slurm's commands run on the head from the controller's image, with that image's dynamic loader and libraries. They need no
 // privileges, and see the files and accounts of the head.
@@ -15,22 +19,19 @@ import type { SlurmLayout } from "./layout.ts";
 /** Runs a Slurm command and returns its output. Rejects with its error message. */
 export type RunSlurm = (command: string, ...args: string[]) => Promise<string>;
 
-export type SlurmImageRoot = Pick<ImageVersion, "root" | "architecture">;
-
 const commandTimeoutMs = 30_000;
 
 /** Returns the command that runs a program of the image, and the directory of Slurm's plugins. */
 function loaderCommand({ root, architecture }: SlurmImageRoot): { words: string[]; plugins: string } {
-  const { triplet, dynamicLoader } = architectureNames[architecture];
+  const { dynamicLoader } = architectureNames[architecture];
   const existing = (places: readonly string[]): string[] => [
     ...new Set(places.flatMap((place) => resolveInside(root, place) ?? [])),
   ];
-  // Debian and Ubuntu name their directory after the triplet, and Enterprise Linux has lib64.
-  const directories = [`/usr/lib/${triplet}`, `/lib/${triplet}`, "/usr/lib64", "/usr/lib"];
+  const directories = libraryDirectories(architecture);
   const [loader] = existing(directories.map((directory) => `${directory}/${dynamicLoader}`));
-  const plugins = existing(
-    directories.flatMap((directory) => [`${directory}/slurm-wlm`, `${directory}/slurm`]),
-  ).find((directory) => existsSync(join(directory, "auth_munge.so")));
+  const plugins = existing(pluginDirectories(architecture)).find((directory) =>
+    existsSync(join(directory, "auth_munge.so")),
+  );
   if (loader === undefined || plugins === undefined) {
     const missing = loader === undefined ? dynamicLoader : "Slurm's plugin auth_munge.so";
     throw new AppError("environment", `cannot run Slurm's commands: ${missing} was not found in ${root}`);
@@ -43,20 +44,51 @@ function clientConf(layout: SlurmLayout, image: SlurmImageRoot, conf: string): s
   return `${conf}PluginDir="${loaderCommand(image).plugins}"\nAuthInfo="socket=${socket}"\n`;
 }
 
+/** Returns true if `srun` can use PMIx on the head. */
+export function headHasPmix(image: SlurmImageRoot): boolean {
+  const pmix = findPmix(image);
+  return pmix !== undefined && (pmix.fixedPath === undefined || loaderHas(image, "--preload"));
+}
+
+/** glibc's loader has --preload since 2.30, and --argv0 since 2.33. */
+function loaderHas(image: SlurmImageRoot, option: string): boolean {
+  return readFileSync(loaderCommand(image).words[0] ?? "").includes(option);
+}
+
+/** Returns the loader's options with which Slurm's plugin finds the image's PMIx library at a path that the head lacks. */
+function preparePmix({ runtime }: SlurmLayout, image: SlurmImageRoot): string {
+  const pmix = findPmix(image);
+  if (pmix?.fixedPath === undefined || !headHasPmix(image)) return "";
+  const alias = join(runtime, "pmix-alias.so");
+  replaceReadable(alias, aliasLibrary(pmix.fixedPath, pmix.file, image.architecture));
+  return `--preload ${shellQuoted(alias)}`;
+}
+
 /** Writes the script that runs Slurm's commands on the head, and their configuration. */
-export function writeClient(layout: SlurmLayout, image: SlurmImageRoot, conf: string): void {
+export function writeClient(
+  layout: SlurmLayout,
+  image: SlurmImageRoot,
+  conf: string,
+  files: readonly SiteFile[],
+): void {
   makeDirectory(layout.runtime, 0o755);
   const confFile = join(layout.runtime, "slurm.conf");
   replaceReadable(confFile, clientConf(layout, image, conf));
-  const { words } = loaderCommand(image);
-  // The loader has this option since glibc 2.33. Without it, messages start with the program's full path.
-  const name = readFileSync(words[0] ?? "").includes("--argv0") ? ' --argv0 "$command"' : "";
-  const loader = `${words.map(shellQuoted).join(" ")}${name}`;
+  for (const name of standardFiles) {
+    const file = files.find((each) => each.name === name && isPublic(each));
+    if (file === undefined) rmSync(join(layout.runtime, name), { force: true });
+    else replaceReadable(join(layout.runtime, name), contentOf(file));
+  }
+  // Without this option, messages start with the program's full path.
+  const name = loaderHas(image, "--argv0") ? ' --argv0 "$command"' : "";
+  const loader = `${loaderCommand(image).words.map(shellQuoted).join(" ")}${name}`;
+  const program = `${shellQuoted(join(image.root, "usr/bin"))}/"$command"`;
   const script = `# Generated by Provision. Usage: sh ${layout.client} COMMAND [ARGUMENTS]
 export SLURM_CONF=${shellQuoted(confFile)}
 command=$1
 shift
-exec ${loader} ${shellQuoted(join(image.root, "usr/bin"))}/"$command" "$@"
+[ "$command" != srun ] || exec ${loader} ${preparePmix(layout, image)} ${program} "$@"
+exec ${loader} ${program} "$@"
 `;
   replaceReadable(layout.client, script);
 }
@@ -85,9 +117,9 @@ export async function syntaxError(
   image: SlurmImageRoot,
   conf: string,
 ): Promise<string | undefined> {
-  makeDirectory(layout.state, 0o700);
-  const file = join(layout.state, "candidate.conf");
-  replaceReadable(file, clientConf(layout, image, conf));
+  await using directory = await mkdtempDisposable(join(tmpdir(), "provision-slurm-"));
+  const file = join(directory.path, "slurm.conf");
+  writeFileSync(file, clientConf(layout, image, conf));
   const [loader = "", ...options] = loaderCommand(image).words;
   // This subcommand reads the configuration, but does not contact the controller.
   const result = await execa(
@@ -101,7 +133,6 @@ export async function syntaxError(
       env: { SLURM_CONF: file },
     },
   );
-  rmSync(file, { force: true });
   if (!result.failed) return undefined;
   return result.stderr.split("\n")[0]?.replace(/^scontrol: (?:error|fatal): /, "") || result.shortMessage;
 }

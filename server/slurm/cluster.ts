@@ -8,8 +8,9 @@ import type { ClusterNode } from "../model/node.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
 import type { SlurmSetup } from "../model/slurm.ts";
 import type { Contribution, FileSource } from "../nodeconfig/file-sources.ts";
-import { readIfExists } from "../os/files.ts";
+import { isDefaultsName } from "./conf-syntax.ts";
 import { SlurmDrains } from "./drains.ts";
+import type { LastGood } from "./last-good.ts";
 import { type SlurmLayout, slurmLayout } from "./layout.ts";
 import { slurmNodeFiles } from "./node-files.ts";
 import { slurmConf, type SlurmNode } from "./slurm-conf.ts";
@@ -32,9 +33,11 @@ export class SlurmCluster {
   readonly drains = new SlurmDrains();
   /** Why the configuration is not current. */
   confError: string | undefined;
+  /** True while `slurm disable` removes the settings of all nodes, when the controller's needs no longer matter. */
+  isBeingDisabled = false;
   readonly #deps: SlurmClusterDeps;
   #setup: SlurmSetup | undefined;
-  #published: { conf: string; files: Contribution } | undefined;
+  #published: Contribution | undefined;
 
   constructor(deps: SlurmClusterDeps) {
     this.#deps = deps;
@@ -56,11 +59,6 @@ export class SlurmCluster {
     return [this.#setup, this.#deps.directory.revision()];
   }
 
-  /** The slurm.conf in effect. */
-  get conf(): string | undefined {
-    return this.#published?.conf;
-  }
-
   async save(setup: SlurmSetup | undefined): Promise<void> {
     await this.#deps.store.save(setup);
     if (setup?.mungeKey !== this.#setup?.mungeKey) this.#published = undefined;
@@ -68,10 +66,16 @@ export class SlurmCluster {
     this.confError = undefined;
   }
 
-  isMember(node: ClusterNode): boolean {
+  /** Returns true if a node's settings make it a Slurm node. */
+  isEnabled(node: ClusterNode, directory = this.#deps.directory): boolean {
     if (this.#setup === undefined) return false;
-    const { slurm, boot } = effectiveSettings(node, this.#deps.directory);
+    const { slurm, boot } = effectiveSettings(node, directory);
     return boot !== "local" && (slurm?.enabled ?? this.#setup.allNodes);
+  }
+
+  /** An earlier release has accepted a node whose name Slurm reserves. It stays in the inventory, but out of Slurm. */
+  isMember(node: ClusterNode): boolean {
+    return this.isEnabled(node) && !isDefaultsName(node.name);
   }
 
   members(): ClusterNode[] {
@@ -102,11 +106,8 @@ export class SlurmCluster {
     return jobs === 0 ? undefined : jobs;
   }
 
-  /** Renders slurm.conf for `members`. The site's part defaults to the last valid one. */
-  async render(
-    members: readonly ClusterNode[],
-    site = readIfExists(this.layout.validSiteConf) ?? "",
-  ): Promise<string> {
+  /** Renders slurm.conf for `members`, with the site's own lines. */
+  async render(members: readonly ClusterNode[], site: string, hasPmix: boolean): Promise<string> {
     const { directory, hardwareOf } = this.#deps;
     const hardware = await hardwareOf(members.map(({ id }) => id));
     const nodes = await mapInSlices(members, (node): SlurmNode => ({
@@ -116,16 +117,14 @@ export class SlurmCluster {
       hardware: hardware.get(node.id),
       parameters: effectiveSettings(node, directory).slurm?.parameters ?? [],
     }));
-    return slurmConf({ head: this.head, nodes, site });
+    return slurmConf({ head: this.head, nodes, site, hasPmix });
   }
 
-  /** Makes `conf` the configuration of the nodes and the controller. */
-  publish(conf: string): void {
-    if (this.#setup === undefined || conf === this.conf) return;
-    this.#published = {
-      conf,
-      files: slurmNodeFiles(Buffer.from(conf), Buffer.from(this.#setup.mungeKey, "base64")),
-    };
+  /** Gives the nodes a configuration. Call it only with one that the controller has responded with. */
+  publish({ conf, site }: LastGood): void {
+    if (this.#setup === undefined) return;
+    const key = Buffer.from(this.#setup.mungeKey, "base64");
+    this.#published = slurmNodeFiles(Buffer.from(conf), site.files, key);
   }
 
   readonly fileSource: FileSource = {
@@ -136,7 +135,7 @@ export class SlurmCluster {
       // A running node then keeps the files that it has.
       if (this.#published === undefined)
         throw new Error(this.confError ?? "the controller has not started yet");
-      return this.#published.files;
+      return this.#published;
     },
   };
 }

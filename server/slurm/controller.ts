@@ -1,25 +1,25 @@
 import { hash } from "node:crypto";
-import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, readFileSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { type Accounts, mergeAccounts, nothingAdded } from "../../common/accounts.ts";
 import { resolveInside } from "../image/foreign-tree.ts";
 import { insideCommand } from "../image/inside.ts";
 import type { Log } from "../lib/log.ts";
-import { replaceFile } from "../os/files.ts";
+import { readOrEmpty, replaceFile } from "../os/files.ts";
 import type { Program } from "../os/program.ts";
-import { type RunSlurm, type SlurmImageRoot, writeClient } from "./client.ts";
+import { type RunSlurm, writeClient } from "./client.ts";
+import { switchClusterIdentity } from "./cluster-identity.ts";
 import { makeDirectory, replaceReadable } from "./files.ts";
+import type { LastGood } from "./last-good.ts";
 import type { SlurmLayout } from "./layout.ts";
+import { contentOf } from "./site.ts";
 import { controllerState } from "./slurm-conf.ts";
 
 /** Everything that the controller reads only when it starts. */
-export type ControllerInput = {
-  image: SlurmImageRoot;
-  conf: string;
+export type ControllerInput = LastGood & {
   /** In base64. */
   mungeKey: string;
   head: { name: string; address: string };
-  nodes: readonly { name: string; ip: string }[];
 };
 
 /** Runs munged and slurmctld until slurmctld exits. Closing standard input stops slurmctld, which then saves its state. */
@@ -55,7 +55,7 @@ export function controllerProgram({
   return {
     name: "slurmctld",
     command: (input) => {
-      writeClient(layout, input.image, input.conf);
+      writeClient(layout, input.image, input.conf, input.site.files);
       writeSettings(layout, input);
       const sandboxed = insideCommand({
         root: input.image.root,
@@ -74,10 +74,41 @@ export function controllerProgram({
       return { ...sandboxed, extendEnv: false, exitsAtEndOfInput: true, onStart, onLine };
     },
     // A controller with a long queue can be slow to start and to respond, and a restart would not help it.
-    checkStart: () => run("scontrol", "ping"),
+    checkStart: () =>
+      run("scontrol", "ping").catch((cause: unknown) => {
+        throw new Error("scontrol ping failed", { cause });
+      }),
     limits: { startMs: Infinity, stopMs: 30_000 },
-    digest: ({ image, conf, mungeKey }) => hash("sha256", JSON.stringify([image.root, conf, mungeKey])),
+    digest: controllerDigest,
+    explainExit: (output) => fatalError(output)?.replaceAll(controllerState, layout.queue),
   };
+}
+
+export function controllerDigest({ image, conf, site, mungeKey }: ControllerInput): string {
+  return hash("sha256", JSON.stringify([image.root, conf, site.files, mungeKey]));
+}
+
+/** Errors that a healthy controller logs too. */
+const harmless =
+  /state (?:save )?file|checkpoint|No such file or directory.*slurm-state|slurm-state.*No such file/i;
+
+/** Returns the fatal error, and the errors before it, which often name its cause. Slurm's remedy can be on further lines. */
+function fatalError(output: string): string | undefined {
+  const messages = output.split(/^(?=slurmctld: |error: |fatal: |\[\d)/m).map((message) =>
+    // The prefix depends on the release, and on whether a log file is set.
+    message.replace(/^(?:slurmctld:|\[\S+\]) /, "").trim(),
+  );
+  const fatal = messages.find((message) => message.startsWith("fatal: "));
+  const errors = messages
+    .slice(0, fatal === undefined ? undefined : messages.indexOf(fatal))
+    .map((message) => message.split("\n")[0] ?? "")
+    .filter((message) => message.startsWith("error: ") && !harmless.test(message));
+  const parts = [...[...new Set(errors)].slice(-4), ...(fatal === undefined ? [] : [fatal])];
+  return (
+    parts.map((part) => part.replaceAll("\n", " ")).join("; ") ||
+    output.trim().split("\n").at(-1) ||
+    undefined
+  );
 }
 
 /** Gives the controller the accounts that a node with the image has. A running controller sees the change. */
@@ -94,17 +125,26 @@ export function writeAccounts(layout: SlurmLayout, root: string, accounts: Accou
     replaceReadable(join(layout.etc, name), Buffer.from(merged[name], "latin1"));
 }
 
-function writeSettings(layout: SlurmLayout, { conf, mungeKey, head, nodes }: ControllerInput): void {
+function writeSettings(layout: SlurmLayout, { conf, site, mungeKey, head, nodes }: ControllerInput): void {
   const { etc } = layout;
   makeDirectory(layout.queue, 0o700);
   makeDirectory(layout.sockets, 0o755);
   makeDirectory(join(etc, "munge"), 0o700);
+  switchClusterIdentity(layout.queue, conf, readOrEmpty(join(etc, "slurm/slurm.conf")));
+  rmSync(join(etc, "slurm"), { recursive: true, force: true });
   makeDirectory(join(etc, "slurm"), 0o755);
   replaceFile(join(etc, "munge/munge.key"), Buffer.from(mungeKey, "base64"), { mode: 0o600 });
   replaceReadable(join(etc, "slurm/slurm.conf"), conf);
+  for (const each of site.files) {
+    const file = join(etc, "slurm", each.name);
+    makeDirectory(dirname(file), 0o755);
+    replaceFile(file, contentOf(each), { mode: each.mode });
+  }
   // slurmctld listens on the address that its host name resolves to, and looks up the address of each request.
   const hosts = [{ name: head.name, ip: head.address }, ...nodes].map(({ name, ip }) => `${ip} ${name}\n`);
-  replaceReadable(join(etc, "hosts"), `127.0.0.1 localhost\n${hosts.join("")}`);
+  // The head's own list may name the host of slurmdbd. Its loopback lines may name the head, and are left out.
+  const others = readOrEmpty("/etc/hosts").replaceAll(/^\s*(?:127\.|::1\s).*/gm, "");
+  replaceReadable(join(etc, "hosts"), `127.0.0.1 localhost\n${hosts.join("")}${others}`);
   replaceReadable(join(etc, "nsswitch.conf"), "passwd: files\ngroup: files\nhosts: files dns\n");
   if (existsSync("/etc/localtime")) replaceReadable(join(etc, "localtime"), readFileSync("/etc/localtime"));
 }

@@ -1,19 +1,41 @@
 import { foldNames } from "../../common/fold-names.ts";
+import { messageOf } from "../lib/errors.ts";
 import type { JobRules } from "../model/job-rules.ts";
 import type { RunSlurm } from "./client.ts";
-import { nodeStates, unfinishedJobs } from "./queries.ts";
+import { nodeStates, type SlurmNodeDetails, unfinishedJobs } from "./queries.ts";
 
 export type DrainedNode = { name: string; rules: JobRules; isUp: boolean };
+
+type States = ReadonlyMap<string, SlurmNodeDetails>;
 
 /** Marks the drains that Provision may undo. A node that an administrator has drained in Slurm has another reason. */
 const drainReason = "provision drain or reboot";
 
+/**
+ * Slurm drains a node that registers with less hardware than slurm.conf lists, and replaces any earlier reason, including
+ * Provision's. It does not undo that when the two agree again (validate_node_specs in node_mgr.c).
+ */
+const mismatch =
+  /^(?:Low (?:socket\*core\*thread count|CPUs|TmpDisk|RealMemory(?: \(reported.*\))?)|gres\/\S+ count .*\(\d+ < \d+\))$/;
+
+/**
+ * Without accounting, Slurm 24.11 keeps a reason after the drain, until the next job starts. If a job that is still running
+ * then fails its epilog, Slurm's drain would look like Provision's. Slurm replaces only this reason (_drain_node in node_mgr.c).
+ */
+const replaceableReason = "Not responding";
+
+/** Slurm is asked this often while no node drains, because a node can register at any time. */
+const idleIntervalMs = 10_000;
+
 /** Applies `drain` and `reboot` to Slurm, and counts the jobs that they wait for. */
 export class SlurmDrains {
+  /** Why Slurm does not show the drains that Provision has requested. */
+  problem: string | undefined;
   /** A count is valid only for the rules for which it was taken. */
   #counts = new Map<string, { rules: JobRules; jobs: number }>();
-  /** True until Slurm is known to have no node that Provision has drained. */
-  #mayHoldNodes = true;
+  /** The reasons of the administrator's own drains, by node, to restore one that Slurm has replaced. */
+  readonly #foreignReasons = new Map<string, string>();
+  #idleUntilMs = -Infinity;
   #hasController = true;
 
   /** Returns the number of jobs on a node that drains, or undefined if Slurm has not confirmed the drain yet. */
@@ -27,44 +49,106 @@ export class SlurmDrains {
   reset({ hasController }: { hasController: boolean }): void {
     this.#hasController = hasController;
     this.#counts.clear();
-    this.#mayHoldNodes = true;
+    this.#idleUntilMs = -Infinity;
+    this.problem = undefined;
   }
 
-  /** Runs no command while no node drains. */
-  async apply(nodes: readonly DrainedNode[], run: RunSlurm): Promise<void> {
+  async apply(nodes: readonly DrainedNode[], run: RunSlurm, nowMs: number): Promise<void> {
     const draining = nodes.filter(({ rules }) => (rules.drained ?? rules.rebooting) !== undefined);
-    if (draining.length === 0 && !this.#mayHoldNodes) return;
-    this.#mayHoldNodes = true;
-    const states = await nodeStates(run);
+    if (draining.length === 0 && nowMs < this.#idleUntilMs) return;
+    this.#idleUntilMs = -Infinity;
+    let states: States = await nodeStates(run);
+    await this.#keepForeignDrains(states, run);
     const wanted = new Set(draining);
-    const isDrained = (name: string): boolean => /^(?:drain|inval)/.test(states.get(name)?.state ?? "");
-    const held = nodes.filter(({ name }) => isDrained(name) && states.get(name)?.reason === drainReason);
+    const isHeld = ({ name }: DrainedNode): boolean =>
+      isReleasable(states.get(name)) && !this.#foreignReasons.has(name);
     // A reboot is over for Provision's rules as soon as the next boot starts, but slurmd is not running then.
-    const released = held.filter((node) => !wanted.has(node) && node.isUp);
-    const added = draining.filter(({ name }) => states.has(name) && !isDrained(name));
-    // For a node that has not registered yet, scontrol undoes the drain but reports an error. The next call checks the result.
-    if (released.length > 0) await update(run, released, "State=UNDRAIN").catch(() => undefined);
-    if (added.length > 0) await update(run, added, "State=DRAIN", `Reason=${drainReason}`);
-    this.#mayHoldNodes = draining.length > 0 || held.length > 0;
-    if (draining.length > 0) await this.#countJobs(draining, run);
+    const released = nodes.filter((node) => isHeld(node) && !wanted.has(node) && node.isUp);
+    const isOpen = ({ name }: DrainedNode): boolean => states.has(name) && !isDrained(states.get(name));
+    const added = draining.filter(isOpen);
+    const { idle = [], busy = [] } = Object.groupBy(released, ({ name }) =>
+      states.get(name)?.state.startsWith("draining") === true ? "busy" : "idle",
+    );
+    // Only the state that is read back counts: for a node that has not registered yet, scontrol reports an error after a change.
+    const errors = [
+      await update(run, idle, "State=UNDRAIN"),
+      await update(run, busy, "State=UNDRAIN", `Reason=${replaceableReason}`),
+      await update(run, added, "State=DRAIN", `Reason=${drainReason}`),
+    ];
+    if (released.length + added.length > 0) states = await nodeStates(run);
+    const failed = [...released.filter(isHeld), ...added.filter(isOpen)].map(({ name }) => name);
+    this.problem =
+      failed.length === 0
+        ? undefined
+        : `Slurm has not changed the drain of ${foldNames(failed)}: ${errors.find(Boolean) ?? "scontrol reported no error"}`;
+    if (draining.length > 0) await this.#countJobs(draining, isOpen, run);
+    else if (!nodes.some(isHeld)) this.#idleUntilMs = nowMs + idleIntervalMs;
   }
 
-  /** Call it after the drain, so that no job can start behind the count. */
-  async #countJobs(draining: readonly DrainedNode[], run: RunSlurm): Promise<void> {
+  /** Remembers the drains that others have set, and gives them their reason back after a mismatch of the hardware. */
+  async #keepForeignDrains(states: States, run: RunSlurm): Promise<void> {
+    for (const [name, node] of states) {
+      const former = this.#foreignReasons.get(name);
+      if (!isDrained(node) || firstReason(node) === drainReason) this.#foreignReasons.delete(name);
+      else if (node.flags.includes("invalid_reg")) continue;
+      else if (!isMismatch(node)) this.#foreignReasons.set(name, firstReason(node));
+      else if (former !== undefined) await update(run, [{ name }], "State=DRAIN", `Reason=${former}`);
+    }
+  }
+
+  /** Call it after the drain, so that no job can start behind the count. A node that still `isOpen` to jobs gets no count. */
+  async #countJobs(
+    draining: readonly DrainedNode[],
+    isOpen: (node: DrainedNode) => boolean,
+    run: RunSlurm,
+  ): Promise<void> {
     const placements = (await unfinishedJobs(run)).flatMap(({ id, nodes }) =>
       nodes.map((name) => ({ id, name })),
     );
     const byNode = Map.groupBy(placements, ({ name }) => name);
+    const closed = draining.filter((node) => !isOpen(node));
     this.#counts = new Map(
-      draining.map(({ name, rules }) => [name, { rules, jobs: byNode.get(name)?.length ?? 0 }]),
+      closed.map(({ name, rules }) => [name, { rules, jobs: byNode.get(name)?.length ?? 0 }]),
     );
-    const evicted = draining
+    const evicted = closed
       .filter(({ rules }) => rules.drained?.evicts === true || rules.rebooting?.evicts === true)
       .flatMap(({ name }) => byNode.get(name) ?? []);
-    if (evicted.length > 0) await run("scancel", "--quiet", ...new Set(evicted.map(({ id }) => id)));
+    if (evicted.length === 0) return;
+    // scancel fails for a job that has just ended. One that remains is counted and cancelled again by the next call.
+    await run("scancel", "--quiet", ...new Set(evicted.map(({ id }) => id))).catch(
+      (error: unknown) => (this.problem ??= messageOf(error)),
+    );
   }
 }
 
-async function update(run: RunSlurm, nodes: readonly DrainedNode[], ...values: string[]): Promise<void> {
-  await run("scontrol", "update", `NodeName=${foldNames(nodes.map(({ name }) => name))}`, ...values);
+/** A node in the state FAIL takes no jobs either, and a drain would replace that state. */
+function isDrained(node: SlurmNodeDetails | undefined): boolean {
+  return node?.flags.some((flag) => flag === "drain" || flag === "fail") === true;
+}
+
+function isReleasable(node: SlurmNodeDetails | undefined): boolean {
+  if (node === undefined || !node.flags.includes("drain") || node.flags.includes("invalid_reg")) return false;
+  return firstReason(node) === drainReason || isMismatch(node);
+}
+
+function isMismatch(node: SlurmNodeDetails): boolean {
+  return firstReason(node)
+    .split(", ")
+    .every((part) => mismatch.test(part));
+}
+
+/** Slurm appends its own reasons, as in "bad fan : Not responding". */
+function firstReason({ reason = "none" }: SlurmNodeDetails): string {
+  return reason.split(" : ")[0] ?? "";
+}
+
+/** Returns the error of scontrol, if any. */
+async function update(
+  run: RunSlurm,
+  nodes: readonly { name: string }[],
+  ...values: string[]
+): Promise<string | undefined> {
+  if (nodes.length === 0) return undefined;
+  const names = `NodeName=${foldNames(nodes.map(({ name }) => name))}`;
+  return await run("scontrol", "update", names, ...values).then(() => undefined, messageOf);
 }

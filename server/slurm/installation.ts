@@ -2,7 +2,10 @@ import { distributionOf } from "../image/distribution.ts";
 import { resolveInside, Tree } from "../image/foreign-tree.ts";
 import { packageFormatOf } from "../image/packages.ts";
 import { manifestOf } from "../image/versions.ts";
+import { architectureNames, type ImageArchitecture } from "../model/image-architecture.ts";
 import type { ImageVersion } from "../model/image.ts";
+
+export type SlurmImageRoot = Pick<ImageVersion, "root" | "architecture">;
 
 /** The parts of Slurm that a node's image needs. The head runs the controller and the commands from that image too. */
 const programs = {
@@ -69,6 +72,16 @@ export function slurmPackagesAmong(added: readonly string[]): string[] {
 export function slurmVersionOf(image: ImageVersion): string {
   const installed = manifestOf(image)?.packages ?? {};
   return Object.values(packagings).flatMap(({ controller }) => installed[controller] ?? [])[0] ?? "";
+}
+
+/** Debian and Ubuntu name their directory after the triplet, and Enterprise Linux has lib64. */
+export function libraryDirectories(architecture: ImageArchitecture): string[] {
+  const { triplet } = architectureNames[architecture];
+  return [`/usr/lib/${triplet}`, `/lib/${triplet}`, "/usr/lib64", "/usr/lib"];
+}
+
+export function pluginDirectories(architecture: ImageArchitecture): string[] {
+  return libraryDirectories(architecture).flatMap((each) => [`${each}/slurm-wlm`, `${each}/slurm`]);
 }
 
 function missingParts(root: string): Part[] {

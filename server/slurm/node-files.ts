@@ -1,4 +1,5 @@
 import type { Contribution } from "../nodeconfig/file-sources.ts";
+import { contentOf, isPublic, type SiteFile } from "./site.ts";
 
 const unit = "provision-slurm.service";
 const keyFile = "/etc/provision/munge.key";
@@ -36,11 +37,25 @@ RestartSec=5
 `;
 
 /** Returns the files and units of a Slurm node. */
-export function slurmNodeFiles(conf: Uint8Array, mungeKey: Uint8Array): Contribution {
+export function slurmNodeFiles(
+  conf: Uint8Array,
+  siteFiles: readonly SiteFile[],
+  mungeKey: Uint8Array,
+): Contribution {
+  const reload = "slurmd.service";
+  const ofSite = siteFiles.map((file) => ({
+    path: `/etc/slurm/${file.name}`,
+    content: contentOf(file),
+    mode: file.mode,
+    secret: !isPublic(file),
+    ...(file.name.endsWith(".conf") ? { reload } : {}),
+  }));
+  const cgroupConf = { path: "/etc/slurm/cgroup.conf", content: "ConstrainCores=yes\n", reload };
   return {
     files: [
-      { path: "/etc/slurm/slurm.conf", content: conf, reload: "slurmd.service" },
-      { path: "/etc/slurm/cgroup.conf", content: "ConstrainCores=yes\n", reload: "slurmd.service" },
+      { path: "/etc/slurm/slurm.conf", content: conf, reload },
+      ...(ofSite.some(({ path }) => path === cgroupConf.path) ? [] : [cgroupConf]),
+      ...ofSite,
       { path: keyFile, content: mungeKey, secret: true, reload: unit },
       { path: `/usr/lib/systemd/system/${unit}`, content: unitText },
       { path: "/etc/systemd/system/munge.service.d/provision.conf", content: partOfUnit },

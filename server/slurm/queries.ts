@@ -1,19 +1,27 @@
-import { evaluateRange } from "../../common/node-range.ts";
 import type { RunSlurm } from "./client.ts";
+import { expandHostList } from "./conf-syntax.ts";
 
-/** `state` is as sinfo(1) prints it, such as `idle`, `draining` or `down*`. */
-export type SlurmNodeState = { state: string; reason?: string };
+export type SlurmNodeDetails = {
+  /** As sinfo(1) prints it, such as `idle`, `draining` or `down*`. */
+  state: string;
+  /** The base state and all flags, such as `idle`, `drain` and `invalid_reg`, of which `state` shows only one. */
+  flags: readonly string[];
+  reason?: string;
+};
 
-/** `nodes` is empty for a pending job. */
+/** `id` names only this element of an array (`7_2`) or component of a heterogeneous job (`7+1`). `nodes` is empty for a pending job. */
 export type SlurmJob = { id: string; nodes: readonly string[] };
 
 /** Returns the state of each node that is in a partition. */
-export async function nodeStates(run: RunSlurm): Promise<Map<string, SlurmNodeState>> {
-  const rows = rowsOf(await run("sinfo", "--noheader", "--all", "--Node", "--format=%N|%T|%E"));
+export async function nodeStates(run: RunSlurm): Promise<Map<string, SlurmNodeDetails>> {
+  const format = "--Format=NodeList:|,StateLong:|,StateComplete:|,Reason:";
+  const rows = rowsOf(await run("sinfo", "--noheader", "--all", "--Node", format));
   return new Map(
-    rows.map(([name = "", state = "", ...rest]) => {
+    rows.map(([name = "", state = "", flags = "", ...rest]) => {
       const reason = rest.join("|");
-      return [name, reason === "none" ? { state } : { state, reason }];
+      // Slurm can keep the reason of a drain that is over.
+      const hasReason = reason !== "none" && /drain|down|fail|invalid|reboot/.test(flags);
+      return [name, { state, flags: flags.split("+"), ...(hasReason ? { reason } : {}) }];
     }),
   );
 }
@@ -21,7 +29,8 @@ export async function nodeStates(run: RunSlurm): Promise<Map<string, SlurmNodeSt
 /** Returns the jobs that have not finished. */
 export async function unfinishedJobs(run: RunSlurm): Promise<SlurmJob[]> {
   const states = "PENDING,CONFIGURING,RUNNING,SUSPENDED,STOPPED,COMPLETING";
-  const rows = rowsOf(await run("squeue", "--noheader", "--all", `--states=${states}`, "--format=%A|%N"));
+  // One element of an array has the array's own ID in %A, and scancel takes that ID for all elements.
+  const rows = rowsOf(await run("squeue", "--noheader", "--all", `--states=${states}`, "--format=%i|%N"));
   return rows.map(([id = "", nodes = ""]) => ({ id, nodes: nodes === "" ? [] : expandHostList(nodes) }));
 }
 
@@ -30,9 +39,4 @@ function rowsOf(output: string): string[][] {
     .split("\n")
     .filter((line) => line.includes("|"))
     .map((line) => line.split("|"));
-}
-
-/** Slurm's host lists are a subset of Provision's ranges. */
-function expandHostList(text: string): string[] {
-  return evaluateRange(text, (operand) => (operand.kind === "names" ? operand.names : []));
 }

@@ -1,5 +1,7 @@
-import { rmSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
+import { isDeepStrictEqual } from "node:util";
 import { type Accounts, noAccounts } from "../../common/accounts.ts";
+import { findAll } from "../image/versions.ts";
 import { messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import { reconcile } from "../lib/reconcile.ts";
@@ -8,14 +10,17 @@ import type { ImageCatalog, ImageVersion } from "../model/image.ts";
 import type { JobRules } from "../model/job-rules.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { SlurmSetup } from "../model/slurm.ts";
-import { readIfExists } from "../os/files.ts";
 import { Supervisor } from "../os/supervisor.ts";
 import { pause } from "../os/timers.ts";
-import { type RunSlurm, slurmRunner, syntaxError } from "./client.ts";
+import { headHasPmix, type RunSlurm, slurmRunner, syntaxError } from "./client.ts";
 import type { SlurmCluster } from "./cluster.ts";
-import { type ControllerInput, controllerProgram, writeAccounts } from "./controller.ts";
-import { makeDirectory, replaceReadable } from "./files.ts";
-import { type ControllerImage, controllerImage } from "./images.ts";
+import { controllerDigest, type ControllerInput, controllerProgram, writeAccounts } from "./controller.ts";
+import { controllerImage } from "./images.ts";
+import { hasSlurm } from "./installation.ts";
+import { lastGoodSite, readLastGood, saveLastGood } from "./last-good.ts";
+import type { SlurmLayout } from "./layout.ts";
+import { findPmix } from "./pmix.ts";
+import { readSite, type Site } from "./site.ts";
 import { reservedKeysIn } from "./slurm-conf.ts";
 
 export type SupervisorDeps = {
@@ -30,12 +35,20 @@ export type SupervisorDeps = {
   log: Log;
 };
 
+/** The controller's image, and whether it and all other images of Slurm nodes have PMIx. */
+type Source = { image: ControllerInput["image"]; hasPmix: boolean };
+
+/** The configuration to apply. If it is not the one that the site and the inventory describe, `error` is the reason. */
+type Wanted = { input: ControllerInput; error?: string };
+
 const tickMs = 1000;
 
-/** Minimum time between two configurations of the controller. It collects the changes of many nodes that boot. */
+/** Minimum time before the controller gets another inventory. It collects the changes of many nodes that boot. */
 const restartIntervalMs = 10_000;
 
 const notStarted = "not started yet";
+const notStartedWith =
+  "the last good configuration is in use, because the controller did not start with the new one";
 
 /** Runs the controller while Slurm is enabled, and applies changes of the inventory, the accounts and the job rules to it. */
 export class SlurmSupervisor {
@@ -44,8 +57,13 @@ export class SlurmSupervisor {
   readonly #controller: Supervisor<ControllerInput>;
   readonly #stopping = new AbortController();
   #loop: Promise<void> | undefined;
-  #applied: (ControllerInput & ControllerImage) | undefined;
+  #applied: Wanted | undefined;
+  /** The configuration with which the controller has last responded. */
+  #running: ControllerInput | undefined;
   #appliedAtMs = -Infinity;
+  /** The site's files, or why they cannot be read. */
+  #readSite: Site | string | undefined;
+  #appliedSite: Site | string | undefined;
   /** Why the controller cannot run, or why the last command to it failed. */
   #problem: string | undefined = notStarted;
   #lacksImage = false;
@@ -63,7 +81,7 @@ export class SlurmSupervisor {
 
   readonly #source = reconcile({
     inputs: (images: readonly ImageVersion[]) => images.map(({ root }) => root),
-    run: controllerImage,
+    run: sourceAmong,
   });
 
   readonly #writeAccounts = reconcile({
@@ -71,9 +89,14 @@ export class SlurmSupervisor {
     run: (root, accounts) => writeAccounts(this.#deps.cluster.layout, root, accounts),
   });
 
-  readonly #configure = reconcile({
-    inputs: (image: ImageVersion, site: string) => [this.#members(), image.root, site],
-    run: (image, site) => this.#publish(image, site),
+  readonly #wanted = reconcile({
+    inputs: (setup: SlurmSetup, source: Source, site: Site | string) => [
+      setup,
+      this.#members(),
+      source,
+      site,
+    ],
+    run: (setup, source, site) => this.#firstThatParses(setup, source, site),
   });
 
   constructor(deps: SupervisorDeps) {
@@ -83,10 +106,21 @@ export class SlurmSupervisor {
     this.run = slurmRunner(layout, this.#stopping.signal);
     const onStart = (): void => drains.reset({ hasController: true });
     const program = controllerProgram({ layout, run: this.run, onStart, searchPath, log });
-    this.#controller = new Supervisor(program, log);
+    const save = (input: ControllerInput): void => {
+      if (input === this.#running) return;
+      this.#running = input;
+      cluster.publish(input);
+      saveLastGood(layout, input);
+    };
+    const fallbacks = (wanted: ControllerInput): Promise<ControllerInput[]> => this.#fallbacks(wanted);
+    this.#controller = new Supervisor({ ...program, lastGood: { save, fallbacks } }, log);
   }
 
   start(): void {
+    const { cluster } = this.#deps;
+    // A node that boots before the controller responds gets the last good configuration.
+    const lastGood = readLastGood(cluster.layout);
+    if (lastGood !== undefined) cluster.publish(lastGood);
     this.#loop = this.#follow();
   }
 
@@ -99,10 +133,9 @@ export class SlurmSupervisor {
 
   status(): { running: boolean; detail: string } {
     const { state, message } = this.#controller.status();
-    if (state !== "running" || this.#problem !== undefined || this.#applied === undefined)
+    if (state !== "running" || this.#problem !== undefined || this.#running === undefined)
       return { running: false, detail: this.#problem ?? message ?? "starting" };
-    const { image, slurmVersion } = this.#applied;
-    return { running: true, detail: `slurmctld ${slurmVersion} from ${image.name}@${image.version}` };
+    return { running: true, detail: this.#running.image.description };
   }
 
   /** Returns true if no image of the Slurm nodes can run the controller, so that no job can have started. */
@@ -123,12 +156,12 @@ export class SlurmSupervisor {
   }
 
   async #tick(): Promise<void> {
-    const { cluster, catalog, accounts, rulesOf, isUp } = this.#deps;
+    const { cluster, accounts, rulesOf, isUp } = this.#deps;
     const { setup } = cluster;
     if (setup === undefined) return await this.#remove();
     this.#hasFiles = true;
-    const { nodes, references } = this.#members();
-    const source = this.#source(references.flatMap((each) => catalog.find(each, hostArchitecture) ?? []));
+    const { nodes } = this.#members();
+    const source = this.#currentSource();
     this.#lacksImage = source === undefined;
     if (source === undefined) {
       const reason =
@@ -136,63 +169,104 @@ export class SlurmSupervisor {
           ? "there are no Slurm nodes"
           : `no image of the Slurm nodes has Slurm's packages for ${hostArchitecture}, the head's architecture; run provision slurm enable again`;
       cluster.confError = nodes.length === 0 ? undefined : reason;
-      this.#configure.invalidate();
       cluster.drains.reset({ hasController: false });
       return await this.#stopController(reason);
     }
     this.#writeAccounts(source.image.root, accounts() ?? noAccounts);
-    const isDue = performance.now() - this.#appliedAtMs >= restartIntervalMs;
-    const restarts = isDue && (await this.#apply(setup, source));
-    if (!restarts && this.#controller.status().state === "running") {
+    const site = this.#settledSite();
+    const isDue = site !== this.#appliedSite || performance.now() - this.#appliedAtMs >= restartIntervalMs;
+    const restarts = isDue && (await this.#apply(setup, source, site));
+    const { state, rejection } = this.#controller.status();
+    if (!restarts && state === "running") {
+      cluster.confError = this.#applied?.error ?? (rejection && `${notStartedWith}: ${rejection}`);
       await cluster.drains.apply(
         nodes.map((node) => ({ name: node.name, rules: rulesOf(node.id), isUp: isUp(node) })),
         this.run,
+        performance.now(),
       );
     }
     this.#problem = undefined;
   }
 
+  /** Returns the site's files once they were the same twice. A half-written file could lack a partition, whose jobs Slurm then ends. */
+  #settledSite(): Site | string {
+    const previous = this.#readSite;
+    this.#readSite = siteOrError(this.#deps.cluster.layout);
+    const isSettled = isDeepStrictEqual(this.#readSite, previous);
+    const isNew = isSettled && !isDeepStrictEqual(this.#readSite, this.#appliedSite);
+    return isNew ? this.#readSite : (this.#appliedSite ?? this.#readSite);
+  }
+
   /** Returns true if the controller restarts with a new configuration. */
-  async #apply({ mungeKey }: SlurmSetup, source: ControllerImage): Promise<boolean> {
-    await this.#configure(source.image, readIfExists(this.#deps.cluster.layout.siteConf) ?? "");
-    const { conf, confError, head } = this.#deps.cluster;
-    if (conf === undefined) throw new Error(confError ?? "no configuration");
+  async #apply(setup: SlurmSetup, source: Source, site: Site | string): Promise<boolean> {
+    const { log } = this.#deps;
+    this.#appliedSite = site;
+    const wanted = await this.#wanted(setup, source, site);
     const last = this.#applied;
-    if (last?.conf === conf && last.image.root === source.image.root && last.mungeKey === mungeKey)
-      return false;
-    this.#applied = { ...source, nodes: this.#members().nodes, conf, head, mungeKey };
+    if (wanted === last) return false;
+    this.#applied = wanted;
+    if (wanted.error !== undefined && wanted.error !== last?.error) log.error({}, wanted.error);
+    if (last !== undefined && controllerDigest(last.input) === controllerDigest(wanted.input)) return false;
     this.#appliedAtMs = performance.now();
     // The controller may never respond, and the next configuration must not wait for it. Its status shows a failure.
-    this.#controller.apply(this.#applied).catch(() => undefined);
+    this.#controller.apply(wanted.input).catch(() => undefined);
     return true;
   }
 
-  /** Publishes a new slurm.conf. An invalid site file is replaced by the last valid one. */
-  async #publish(image: ImageVersion, site: string): Promise<void> {
-    const { cluster, log } = this.#deps;
-    const { layout } = cluster;
+  /** Finds syntax errors without a restart of the controller. `site` is a text if the site's files cannot be read. */
+  async #firstThatParses({ mungeKey }: SlurmSetup, source: Source, site: Site | string): Promise<Wanted> {
+    const { layout, head } = this.#deps.cluster;
+    const { image } = source;
+    const input = await this.#render(
+      { image, head, mungeKey },
+      typeof site === "string" ? lastGoodSite(layout) : site,
+    );
+    const errorIn = async ({ conf, site: { conf: own } }: ControllerInput): Promise<string | undefined> => {
+      const reserved = reservedKeysIn(own);
+      if (reserved.length > 0) return `${reserved.join(", ")} cannot be set`;
+      const isKnown = conf === this.#running?.conf && image.root === this.#running.image.root;
+      return isKnown ? undefined : await syntaxError(layout, image, conf);
+    };
+    const unreadable =
+      typeof site === "string" ? { error: `the site's files for Slurm were not applied: ${site}` } : {};
+    const error = await errorIn(input);
+    if (error === undefined) return { input, ...unreadable };
+    const [withGoodSite, ...others] = await this.#fallbacks(input);
+    if (withGoodSite !== undefined && (await errorIn(withGoodSite)) === undefined)
+      return { input: withGoodSite, error: `${layout.siteConf} is invalid and was not applied: ${error}` };
+    const message = `the setting slurm.parameters or ${layout.siteConf} is invalid and was not applied: ${error}`;
+    if (others[0] !== undefined) return { input: others[0], error: message };
+    this.#deps.cluster.confError = message;
+    throw new Error(message);
+  }
+
+  /** Returns the present inventory with the site's last good files, and then the last good configuration as it was. */
+  async #fallbacks(wanted: ControllerInput): Promise<ControllerInput[]> {
+    const { layout } = this.#deps.cluster;
+    const withGoodSite = await this.#render(wanted, lastGoodSite(layout));
+    const former = readLastGood(layout);
+    if (former === undefined) return [withGoodSite];
+    const image = existsSync(former.image.root) ? former.image : wanted.image;
+    return [withGoodSite, { ...wanted, ...former, image }];
+  }
+
+  async #render(
+    base: Pick<ControllerInput, "image" | "head" | "mungeKey">,
+    site: Site,
+  ): Promise<ControllerInput> {
     const { nodes } = this.#members();
-    const check = async (conf: string): Promise<string | undefined> =>
-      conf === cluster.conf ? undefined : await syntaxError(layout, image, conf);
-    const reserved = reservedKeysIn(site);
-    const conf = await cluster.render(nodes, site);
-    const error = reserved.length > 0 ? `${reserved.join(", ")} cannot be set` : await check(conf);
-    if (error === undefined) {
-      makeDirectory(layout.state, 0o700);
-      replaceReadable(layout.validSiteConf, site);
-      cluster.publish(conf);
-      cluster.confError = undefined;
-    } else {
-      const fallback = await cluster.render(nodes);
-      const isSiteFault = fallback !== conf && (await check(fallback)) === undefined;
-      if (isSiteFault) cluster.publish(fallback);
-      cluster.confError = `${isSiteFault ? layout.siteConf : `the setting slurm.parameters or ${layout.siteConf}`} is invalid and was not applied: ${error}`;
-      log.error({}, cluster.confError);
-    }
+    const conf = await this.#deps.cluster.render(nodes, site.conf, this.#currentSource()?.hasPmix === true);
+    return { ...base, nodes, site, conf };
+  }
+
+  #currentSource(): Source | undefined {
+    return this.#source(this.#members().references.flatMap((each) => findAll(this.#deps.catalog, each)));
   }
 
   async #stopController(reason: string): Promise<void> {
     this.#applied = undefined;
+    this.#running = undefined;
+    this.#appliedSite = undefined;
     this.#report(reason);
     await this.#controller.stop();
   }
@@ -214,5 +288,24 @@ export class SlurmSupervisor {
     if (problem !== this.#problem && cluster.setup !== undefined)
       log.info({ reason: problem }, "the Slurm controller is not available");
     this.#problem = problem;
+  }
+}
+
+function sourceAmong(images: readonly ImageVersion[]): Source | undefined {
+  const found = controllerImage(images);
+  if (found === undefined) return undefined;
+  const { root, architecture, name, version } = found.image;
+  const description = `slurmctld ${found.slurmVersion} from ${name}@${version}`;
+  // With MpiDefault=pmix, every job step fails where PMIx is missing.
+  const hasPmix =
+    headHasPmix(found.image) && images.filter(hasSlurm).every((each) => findPmix(each) !== undefined);
+  return { image: { root, architecture, description }, hasPmix };
+}
+
+function siteOrError(layout: SlurmLayout): Site | string {
+  try {
+    return readSite(layout);
+  } catch (error) {
+    return messageOf(error);
   }
 }

@@ -121,6 +121,7 @@ export class ClusterUseCases {
       planResponse(target, view.directory, { hash: planHash(changeNumber, text), isUp }),
     );
     await check(await newTemplateErrors(touchedNodes(target, answer), target.directory));
+    await this.#inventory.checkServers(target);
     const plan = { target, answer: this.#liveUpdates ? withLiveUpdates(answer) : answer };
     // Ports and certificates can change without a change to the inventory, so they are checked again.
     this.#cached = target.savedServices.length === 0 ? plan : undefined;
@@ -143,6 +144,8 @@ export class ClusterUseCases {
   ): Promise<PlanResponse> {
     const cached = options.plan === undefined ? undefined : this.#cachedPlan(desired.text);
     const { target, answer } = cached ?? (await this.#plan(desired, view));
+    // The site's slurm.conf may have changed since the plan was made.
+    if (cached !== undefined) await this.#inventory.checkServers(target);
     checkPlan(answer, options);
     if (options.dryRun === true || isEmptyPlan(answer)) return answer;
     await this.#inventory.commit(target, linesOf(answer), author);

@@ -25,6 +25,7 @@ export class NodeUseCases {
     return this.#inventory.exclusive(async (view) => {
       const added = await newNodes(request, view);
       await this.#inventory.checkTemplates({ added });
+      await this.#inventory.checkServers({ added });
       const lines = await mapInSlices(added, (node) => `${node.name}: added, ${nodeText(node)}`);
       if (!dryRun) await this.#inventory.commit({ added }, lines, author);
       const changes = await mapInSlices(added, (node) => diffNode(undefined, node, allFiles));
@@ -47,6 +48,7 @@ export class NodeUseCases {
       }));
       const updated = edits.filter(({ diff }) => !isEmptyDiff(diff));
       await this.#inventory.checkTemplates({ updated });
+      await this.#inventory.checkServers({ updated });
       const lines = (await mapInSlices(updated, (update) => updateLines(update, update.diff))).flat();
       if (!dryRun && updated.length > 0) await this.#inventory.commit({ updated }, lines, author);
       return {
@@ -68,6 +70,7 @@ export class NodeUseCases {
       const { kept = [], removed = [] } = Object.groupBy(nodesOfRange(range, directory), (node) =>
         !force && this.#inventory.isUp(node) ? "kept" : "removed",
       );
+      await this.#inventory.checkServers({ removed });
       const lines = await mapInSlices(removed, (node) => `${node.name}: removed, had ${nodeText(node)}`);
       if (!dryRun && removed.length > 0) await this.#inventory.commit({ removed }, lines, author);
       return {

@@ -9,8 +9,10 @@ import { effectiveSettings } from "../model/settings/effective.ts";
 import type { Settings } from "../model/settings/settings.ts";
 import type { SlurmChangeResponse, SlurmStatusResponse } from "../model/responses/slurm.ts";
 import type { DisableSlurmRequest, EnableSlurmRequest } from "../model/slurm.ts";
+import { isDefaultsName } from "../slurm/conf-syntax.ts";
 import { inspectImages, lackingControllerImage, versionProblems } from "../slurm/images.ts";
-import { nodeStates, type SlurmNodeState, unfinishedJobs } from "../slurm/queries.ts";
+import { checkJoining, reservedNameProblem } from "../slurm/inventory-check.ts";
+import { nodeStates, type SlurmNodeDetails, unfinishedJobs } from "../slurm/queries.ts";
 import type { Author } from "../store/history-store.ts";
 import type { UseCaseDeps } from "./deps.ts";
 import { GroupUseCases } from "./groups.ts";
@@ -45,6 +47,7 @@ export class SlurmUseCases {
     const { directory, slurm, catalog } = this.#deps;
     const nodes = nodesOfRange(range, directory);
     const response = this.#response(nodes, (node) => !slurm.isMember(node), dryRun);
+    checkJoining(slurm, new Set(response.changed));
     const ofMembers = inspectImages(
       slurm.members().map((node) => slurm.imageOf(node)),
       catalog,
@@ -84,13 +87,18 @@ export class SlurmUseCases {
     const response = this.#response(nodes, (node) => slurm.isMember(node), dryRun);
     const edit = { author, dryRun };
     if (!isComplete) return { ...response, lines: await this.#setEnabled(range, false, edit) };
-    const lines = await this.#unsetEverywhere(() => true, edit);
-    if (!dryRun) await slurm.save(undefined);
-    return { ...response, lines };
+    slurm.isBeingDisabled = true;
+    try {
+      const lines = await this.#unsetEverywhere(() => true, edit);
+      if (!dryRun) await slurm.save(undefined);
+      return { ...response, lines };
+    } finally {
+      slurm.isBeingDisabled = false;
+    }
   }
 
   async status(): Promise<SlurmStatusResponse> {
-    const { config, slurm, tracker, catalog, running } = this.#deps;
+    const { config, directory, slurm, tracker, catalog, running } = this.#deps;
     if (slurm.setup === undefined) {
       return {
         enabled: false,
@@ -101,7 +109,7 @@ export class SlurmUseCases {
     }
     const supervisor = running()?.slurm;
     let controller = supervisor?.status() ?? { running: false, detail: "no head is running" };
-    let states = new Map<string, SlurmNodeState>();
+    let states = new Map<string, SlurmNodeDetails>();
     try {
       if (supervisor !== undefined && controller.running) states = await nodeStates(supervisor.run);
     } catch (error) {
@@ -115,13 +123,17 @@ export class SlurmUseCases {
     return {
       enabled: true,
       controller,
-      nodes: members.map((node) => ({
-        name: node.name,
-        phase: tracker.stateOf(node).phase,
-        ...states.get(node.name),
-      })),
+      nodes: members.map((node) => {
+        const { flags: _flags, ...state } = states.get(node.name) ?? {};
+        return { name: node.name, phase: tracker.stateOf(node).phase, ...state };
+      }),
       problems: [
         ...(slurm.confError === undefined || slurm.confError === controller.detail ? [] : [slurm.confError]),
+        ...(slurm.drains.problem === undefined ? [] : [slurm.drains.problem]),
+        ...directory
+          .nodes()
+          .filter((node) => isDefaultsName(node.name) && slurm.isEnabled(node))
+          .map(({ name }) => `${reservedNameProblem(name)}; rename it`),
         ...incomplete.map(
           ({ reference, architecture, missingPackages }) =>
             `the image ${reference} (${architecture}) lacks the packages ${missingPackages.join(", ")}`,

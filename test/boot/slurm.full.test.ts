@@ -14,11 +14,13 @@ import type { JobStatusResponse } from "../../server/model/responses/jobs.ts";
 import type { SlurmStatusResponse } from "../../server/model/responses/slurm.ts";
 import { bootLab, eventually, expectSuccess } from "../support/boot-lab.ts";
 import { readFromHead } from "../support/head-socket.ts";
+import { mpiPackages, mpiProgram, twoRanks } from "../support/mpi-program.ts";
 import { privateStore } from "../support/private-store.ts";
 import { testSupervision } from "../support/supervisor-contract.ts";
 
 const { lab, on, json, provision, paths, waitForPhase } = bootLab(`slurm-${process.pid}`);
 const images = await privateStore("debian-13");
+await images.create(["build-image", "debian-13", "--package", mpiPackages.join(",")]);
 const currentImage = (): string => readlinkSync(join(images.store, "debian-13/current"));
 const plainImage = currentImage();
 /** Stands for the head's root file system, so that nothing is installed on this machine. */
@@ -91,6 +93,14 @@ test("a user runs srun on two nodes and a batch job from the home directory", lo
   await onHead("sbatch", "--wait", "-N2", "--output=job.out", "job.sh");
   assert.equal(await asUser("cat job.out"), "ada\n/home/ada\nn001\nn002");
   assert.equal(await asUser("srun -w n002 hostname"), "n002");
+});
+
+test("plain srun starts one MPI program on two nodes, from a node and from the head", long, async () => {
+  await asUser(
+    `echo ${Buffer.from(mpiProgram).toString("base64")} | base64 -d >ranks.c && mpicc -o ranks ranks.c`,
+  );
+  assert.deepEqual((await asUser("srun -N2 ./ranks")).split("\n").toSorted(), twoRanks);
+  assert.deepEqual((await onHead("srun", "-N2", "./ranks")).split("\n").toSorted(), twoRanks);
 });
 
 test("Slurm nodes accept remote mexec jobs only if allowed", long, async () => {

@@ -110,6 +110,7 @@ const declarations: Record<DriverSettings["name"], () => Promise<void>> = {
     const image = {
       root: slurmRoot ?? slurmStandIn(join(directory, "image")),
       architecture: hostArchitecture,
+      description: "slurmctld",
     };
     const head = { name: "pc1", address };
     const node = {
@@ -128,7 +129,8 @@ const declarations: Record<DriverSettings["name"], () => Promise<void>> = {
     };
     const run = slurmRoot === undefined ? pingStandIn : slurmRunner(layout, new AbortController().signal);
     writeAccounts(layout, image.root, noAccounts);
-    const input = { image, conf, head, nodes: [node], mungeKey: Buffer.alloc(128, "key").toString("base64") };
+    const mungeKey = Buffer.alloc(128, "key").toString("base64");
+    const input = { image, conf, site: { conf: "", files: [] }, head, nodes: [node], mungeKey };
     return supervise(controllerProgram({ layout, run, onStart: () => undefined, searchPath, log }), input);
   },
   agent: async () => {

@@ -1,65 +1,115 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import type { JobRules } from "../../../server/model/job-rules.ts";
+import { expandHostList } from "../../../server/slurm/conf-syntax.ts";
 import { type DrainedNode, SlurmDrains } from "../../../server/slurm/drains.ts";
 
 const drain = { atMs: 1, by: "root", evicts: false };
 const ours = "provision drain or reboot";
 const node = (name: string, rules: JobRules = {}, isUp = true): DrainedNode => ({ name, rules, isUp });
 
-/** Applies the rules to a Slurm whose sinfo and squeue print the given lines. Returns the commands that change something. */
-async function apply(
-  drains: SlurmDrains,
-  nodes: DrainedNode[],
-  sinfo: string,
-  squeue = "",
-): Promise<string[]> {
-  const changes: string[] = [];
-  await drains.apply(nodes, async (command, ...args) => {
-    if (command === "sinfo" || command === "squeue") return { sinfo, squeue }[command];
-    changes.push([command, ...args].join(" "));
+/** Stands in for Slurm. Each node is "FLAGS|REASON", as sinfo prints it. test/boot/one-core/slurm-jobs.full.test.ts uses the real one. */
+function slurmWith(nodes: Record<string, string>, squeue = "") {
+  const drains = new SlurmDrains();
+  const slurm = { drains, nodes, commands: [] as string[], ignoresUpdates: false, nowMs: 0, apply };
+  const run = async (command: string, ...args: string[]): Promise<string> => {
+    slurm.commands.push([command, ...args].join(" "));
+    if (command === "squeue") return squeue;
+    if (command === "sinfo")
+      return Object.entries(nodes)
+        .map(([name, state]) => `${name}|-|${state}`)
+        .join("\n");
+    const [names = "", state, reason] = args.slice(1).map((each) => each.split("=")[1]);
+    if (command === "scontrol" && !slurm.ignoresUpdates)
+      for (const name of expandHostList(names))
+        nodes[name] = state === "DRAIN" ? `idle+drain|${reason}` : "idle|none";
     return "";
-  });
-  return changes;
+  };
+  /** Returns the commands that change something. */
+  async function apply(...wanted: DrainedNode[]): Promise<string[]> {
+    slurm.commands = [];
+    await drains.apply(wanted, run, slurm.nowMs);
+    return slurm.commands.filter((line) => !/^(?:sinfo|squeue)/.test(line));
+  }
+  return slurm;
 }
 
 it("drains nodes and counts their jobs, but not pending ones", async () => {
-  const drains = new SlurmDrains();
+  const { drains, apply } = slurmWith(
+    { n1: "mixed|none", n2: "allocated|none", n3: "mixed|none" },
+    "7|n[1-3]\n8|n1\n9|",
+  );
   const nodes = [node("n1", { drained: drain }), node("n2", { rebooting: drain }), node("n3")];
   const counts = () => nodes.slice(0, 2).map(({ name, rules }) => drains.jobsOn(name, rules));
   assert.deepEqual(counts(), [undefined, undefined]);
-  const changes = await apply(
-    drains,
-    nodes,
-    "n1|mixed|none\nn2|allocated|none\nn3|mixed|none",
-    "7|n[1-3]\n8|n1\n9|",
-  );
-  assert.deepEqual(changes, [`scontrol update NodeName=n[1-2] State=DRAIN Reason=${ours}`]);
+  assert.deepEqual(await apply(...nodes), [`scontrol update NodeName=n[1-2] State=DRAIN Reason=${ours}`]);
   assert.deepEqual(counts(), [2, 1]);
   assert.equal(drains.jobsOn("n1", { drained: drain }), undefined, "a later drain needs a new count");
 });
 
+it("does not confirm a drain that Slurm does not show", async () => {
+  const slurm = slurmWith({ n1: "idle|none" });
+  const wanted = node("n1", { drained: drain });
+  slurm.ignoresUpdates = true;
+  await slurm.apply(wanted);
+  assert.equal(slurm.drains.jobsOn("n1", wanted.rules), undefined);
+  assert.match(slurm.drains.problem ?? "", /has not changed the drain of n1/);
+  slurm.ignoresUpdates = false;
+  await slurm.apply(wanted);
+  assert.deepEqual([slurm.drains.jobsOn("n1", wanted.rules), slurm.drains.problem], [0, undefined]);
+});
+
 it("cancels only the jobs on nodes that are drained with --now", async () => {
+  const { apply } = slurmWith({ n1: `mixed+drain|${ours}`, n2: `mixed+drain|${ours}` }, "7_1|n1\n7_0|n2");
   const nodes = [node("n1", { drained: { ...drain, evicts: true } }), node("n2", { drained: drain })];
-  const changes = await apply(
-    new SlurmDrains(),
-    nodes,
-    `n1|draining|${ours}\nn2|draining|${ours}`,
-    "7|n1\n8|n2",
-  );
-  assert.deepEqual(changes, ["scancel --quiet 7"]);
+  assert.deepEqual(await apply(...nodes), ["scancel --quiet 7_1"]);
 });
 
 it("undoes only its own drains, and only for nodes that are up", async () => {
-  const nodes = [node("n1"), node("n2"), node("n3", {}, false), node("n4", { drained: drain })];
-  const sinfo = `n1|drained|${ours}\nn2|drained|bad fan\nn3|drained*|${ours}\nn4|drained|bad disk`;
-  assert.deepEqual(await apply(new SlurmDrains(), nodes, sinfo), [
-    "scontrol update NodeName=n1 State=UNDRAIN",
+  const { apply } = slurmWith({
+    n1: `idle+drain|${ours} : Not responding`,
+    n2: "idle+drain|bad fan",
+    n3: `idle+drain+not_responding|${ours}`,
+    n4: "idle+drain|bad disk",
+    n5: "idle+fail|bad disk",
+    n6: `down+drain|${ours} : Not responding`,
+  });
+  const drained = [node("n4", { drained: drain }), node("n5", { drained: drain })];
+  assert.deepEqual(await apply(node("n1"), node("n2"), node("n3", {}, false), ...drained, node("n6")), [
+    "scontrol update NodeName=n[1,6] State=UNDRAIN",
   ]);
 });
 
-it("stops polling when nothing drains", async () => {
-  const drains = new SlurmDrains();
-  await apply(drains, [node("n1")], "n1|idle|none");
-  await drains.apply([node("n1")], () => assert.fail("no command is needed"));
+it("releases a node whose hardware matches its line again", async () => {
+  const { apply } = slurmWith({
+    n1: "idle+drain|Low socket*core*thread count, Low CPUs",
+    n2: "idle+drain|Low RealMemory (reported:900 < 100.00% of configured:1936)",
+    n3: "idle+drain|gres/gpu count reported lower than configured (0 < 8)",
+    n4: "idle+drain+invalid_reg|Low CPUs",
+    n5: "idle+drain|Low RealMemory, replace the module",
+  });
+  assert.deepEqual(await apply(...["n1", "n2", "n3", "n4", "n5"].map((name) => node(name))), [
+    "scontrol update NodeName=n[1-3] State=UNDRAIN",
+  ]);
+});
+
+it("restores an administrator's drain whose reason Slurm has replaced", async () => {
+  const slurm = slurmWith({ n1: "" });
+  for (const state of ["idle+drain|bad fan", "idle+drain+invalid_reg|Low CPUs", "idle+drain|Low CPUs"]) {
+    slurm.nodes["n1"] = state;
+    slurm.nowMs += 10_000;
+    await slurm.apply(node("n1"));
+  }
+  assert.equal(slurm.nodes["n1"], "idle+drain|bad fan");
+});
+
+it("asks Slurm only every ten seconds while nothing drains", async () => {
+  const slurm = slurmWith({ n1: "idle|none" });
+  const counts = [];
+  for (const nowMs of [0, 9000, 10_000]) {
+    slurm.nowMs = nowMs;
+    await slurm.apply(node("n1"));
+    counts.push(slurm.commands.length);
+  }
+  assert.deepEqual(counts, [1, 0, 1]);
 });

@@ -89,7 +89,7 @@ describe("the controller's image", () => {
       stateDirectory: head,
       socket: join(head, "socket"),
     });
-    writeClient(layout, { root, architecture: hostArchitecture }, "");
+    writeClient(layout, { root, architecture: hostArchitecture }, "", []);
     const script = readFileSync(layout.client, "utf8");
     assert.ok(
       script.includes(`'${root}/${loader}' '--library-path' '${root}/usr/lib64:${root}/usr/lib64/slurm'`),

@@ -4,11 +4,11 @@ import { reservedKeysIn, slurmConf, type SlurmNode } from "../../../server/slurm
 
 const cpu = { model: "", mhz: 0, sockets: 2, cores: 16, threads: 32 };
 
-function linesOf(node: Partial<SlurmNode>, site = ""): string[] {
+function linesOf(node: Partial<SlurmNode>, site = "", hasPmix = false): string[] {
   const nodes = [
     { name: "n1", address: "10.0.0.2", groups: [], hardware: undefined, parameters: [], ...node },
   ];
-  return slurmConf({ head: { name: "pc1", address: "10.0.0.1" }, nodes, site }).split("\n");
+  return slurmConf({ head: { name: "pc1", address: "10.0.0.1" }, nodes, site, hasPmix }).split("\n");
 }
 
 const nodeLine = (node: Partial<SlurmNode>): string | undefined =>
@@ -49,4 +49,49 @@ it("finds the keys that only Provision may set", () => {
     "SlurmUser",
     "Include",
   ]);
+});
+
+it("finds such a key also in the middle of a line, but not in a partition's line", () => {
+  assert.deepEqual(reservedKeysIn("KillWait=5 \\\n  SlurmUser = slurm"), ["SlurmUser"]);
+  assert.ok(linesOf({}, "PartitionName=a Nodes=ALL DefMemPerCPU=9").includes("DefMemPerCPU=1"));
+});
+
+it("makes PMIx the default only if it is available and the site has no other", () => {
+  const chosen = (site: string, hasPmix: boolean): string[] =>
+    linesOf({}, site, hasPmix).filter((line) => line.startsWith("MpiDefault"));
+  assert.deepEqual(
+    [chosen("", true), chosen("", false), chosen("MpiDefault=pmi2", true)],
+    [["MpiDefault=pmix"], [], ["MpiDefault=pmi2"]],
+  );
+});
+
+it("gives each CPU the memory that the smallest node has for it", () => {
+  const hardware = { cpu, memoryBytes: 2 ** 36 };
+  const node = { name: "n1", address: "10.0.0.2", groups: [], hardware, parameters: [] };
+  const confOf = (second: Partial<SlurmNode>, site = ""): string =>
+    slurmConf({
+      head: { name: "pc1", address: "" },
+      nodes: [node, { ...node, name: "n2", ...second }],
+      site,
+    });
+  assert.match(confOf({}), /^DefMemPerCPU=1945$/m);
+  assert.match(confOf({ parameters: ["RealMemory=4000", "MemSpecLimit=800"] }), /^DefMemPerCPU=100$/m);
+  assert.match(
+    confOf({ hardware: undefined }),
+    /^DefMemPerCPU=1945$[^]*^NodeName=n2 .*CPUs=1 RealMemory=1945$/m,
+  );
+  assert.match(confOf({}, "MaxMemPerCPU=500"), /^DefMemPerCPU=500$/m);
+  for (const site of ["DefMemPerNode=9", "SelectTypeParameters=CR_CPU", "SelectType=select/linear"])
+    assert.doesNotMatch(confOf({}, site), /DefMemPerCPU|CR_Core_Memory\n[^]*(?:CR_CPU|linear)/);
+});
+
+it("keeps efficiency cores if the site has its own SlurmdParameters", () => {
+  assert.deepEqual(
+    linesOf({}, "slurmdparameters=l3cache_as_socket").filter((line) => /slurmdparameters/i.test(line)),
+    ["slurmdparameters=allow_ecores,l3cache_as_socket"],
+  );
+});
+
+it("declares the types of the nodes' generic resources", () => {
+  assert.ok(linesOf({ parameters: ["Gres=gpu:a100:2,shard:8"] }).includes("GresTypes=gpu,shard"));
 });

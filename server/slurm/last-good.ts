@@ -1,0 +1,33 @@
+import { rmSync } from "node:fs";
+import { z } from "zod";
+import { imageArchitectures } from "../model/image-architecture.ts";
+import { readIfExists, readJson, replaceFile } from "../os/files.ts";
+import type { SlurmLayout } from "./layout.ts";
+import type { Site } from "./site.ts";
+
+const file = z.object({ name: z.string(), base64: z.string(), mode: z.int() });
+
+const lastGoodSchema = z.object({
+  conf: z.string(),
+  site: z.object({ conf: z.string(), files: z.array(file).readonly() }),
+  image: z.object({ root: z.string(), architecture: z.enum(imageArchitectures), description: z.string() }),
+  nodes: z.array(z.object({ name: z.string(), ip: z.string() })).readonly(),
+});
+
+/** The configuration with which the controller last responded. */
+export type LastGood = z.output<typeof lastGoodSchema>;
+
+export function readLastGood(layout: SlurmLayout): LastGood | undefined {
+  return lastGoodSchema.safeParse(readJson(layout.lastGood)).data;
+}
+
+export function saveLastGood(layout: SlurmLayout, configuration: LastGood): void {
+  // The schema leaves out all other fields, such as the MUNGE key.
+  replaceFile(layout.lastGood, JSON.stringify(lastGoodSchema.parse(configuration)), { mode: 0o600 });
+  rmSync(layout.formerSiteConf, { force: true });
+}
+
+/** Returns the site's part of the last good configuration. It is empty before the controller's first start. */
+export function lastGoodSite(layout: SlurmLayout): Site {
+  return readLastGood(layout)?.site ?? { conf: readIfExists(layout.formerSiteConf) ?? "", files: [] };
+}
