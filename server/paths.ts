@@ -100,6 +100,7 @@ function entryPoint(source: string): string {
 
 /** Entry points of the server's worker threads and helper processes. The packages bundle each of them. */
 export const workerEntryPoints = {
+  accountQuery: entryPoint("server/accounts/library-query.ts"),
   clusterFileReader: entryPoint("server/inventory/file/read-thread.ts"),
   labWatchdog: entryPoint("server/lab/watchdog.ts"),
   simulatedClients: entryPoint("server/simulate/walker.ts"),

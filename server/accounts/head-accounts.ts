@@ -10,9 +10,12 @@ import type { Log } from "../lib/log.ts";
 import type { ComponentStatus } from "../model/responses/head.ts";
 import { fileVersion } from "../os/file-version.ts";
 import { replaceWithAsync } from "../os/files.ts";
+import { AccessChecks } from "./access-checks.ts";
+import { describeFinding, type Finding, leftOut } from "./left-out.ts";
 import { type Database, localAccountFiles, nssService, nsswitchFile, servicesOf } from "./nss.ts";
+import { directoryOwners } from "./query.ts";
 import { emptyService, readService, type ServiceAccounts } from "./read-service.ts";
-import { type AccountRule, selectAccounts } from "./select.ts";
+import { type AccountRule, selectAccounts, selectedMembers } from "./select.ts";
 
 const tickMs = 250;
 
@@ -22,6 +25,12 @@ const startWaitMs = 3000;
 /** A service is left alone for this many times the duration of its last query, up to a limit. */
 const restFactor = 2;
 const maxRestMs = 15_000;
+
+/** A user's access is checked again after this many polls. */
+const pollsPerAccessCheck = 15;
+
+/** The most names for one reason, in the status and in the log. */
+const maxNames = { status: 20, log: 1000 };
 
 const dayMs = 86_400_000;
 
@@ -43,6 +52,10 @@ export class HeadAccounts {
   readonly #cacheFile: string;
   readonly #log: Log;
   readonly #stopping = new AbortController();
+  readonly #homeRoots: readonly string[];
+  readonly #access: AccessChecks;
+  #findings: readonly Finding[] = [];
+  #logged = new Set<string>();
   #services = new Map<string, NssState>();
   #nsswitchVersion = "";
   #databases = new Map<string, Database[]>();
@@ -51,9 +64,16 @@ export class HeadAccounts {
   #timer: NodeJS.Timeout | undefined;
   readonly #serially = pLimit(1);
 
-  constructor({ accounts, cluster, stateDirectory }: Config, log: Log) {
-    this.#rule = { ...cluster.users, extraUsers: accounts.extraUsers, extraGroups: accounts.extraGroups };
+  constructor({ accounts, cluster, exports, stateDirectory }: Config, log: Log) {
+    this.#rule = {
+      ...cluster.users,
+      extraUsers: accounts.extraUsers.map(asLatin1),
+      extraGroups: accounts.extraGroups.map(asLatin1),
+      checkAccess: accounts.checkAccess,
+    };
     this.#pollMs = accounts.pollSeconds * 1000;
+    this.#homeRoots = [...new Set(["/home", ...exports.map(({ path }) => path)])];
+    this.#access = new AccessChecks(this.#pollMs * pollsPerAccessCheck, this.#stopping.signal);
     this.#cacheFile = join(stateDirectory, "accounts.json");
     this.#log = log;
     this.#loadCache();
@@ -81,9 +101,13 @@ export class HeadAccounts {
     const { uidMin, uidMax } = this.#rule;
     const sources = [...this.#services.keys()].join(", ");
     const summary = `users: ${users.length}, groups: ${groups.length} (IDs ${uidMin}-${uidMax}, from ${sources})`;
+    const findings = this.#findings.map((finding) => describeFinding(finding, maxNames.status));
+    const unchecked = this.#services.has("sss") ? this.#access.problem() : undefined;
+    if (unchecked !== undefined)
+      findings.push(`cannot check for expired and disabled accounts: ${unchecked}`);
     return {
       state: errors.length === 0 ? "running" : "degraded",
-      detail: [summary, ...errors, ...this.#notFound()].join("; "),
+      detail: [summary, ...errors, ...findings].join("; "),
       counters: { users: users.length, groups: groups.length, changes: this.#revision },
     };
   }
@@ -133,12 +157,7 @@ export class HeadAccounts {
   async #read(name: string, service: NssState, version: string): Promise<void> {
     const startedMs = performance.now();
     const { signal } = this.#stopping;
-    const wanted = { rule: this.#rule, members: this.#extraMembers() };
-    const result = await readService(
-      nssService(name, this.#databases.get(name) ?? ["passwd", "group"], signal),
-      service.accounts ?? emptyService,
-      wanted,
-    ).catch(messageOf);
+    const result = await this.#query(name, service.accounts ?? emptyService).catch(messageOf);
     // Files that changed meanwhile may have been read half-written.
     if (signal.aborted || (name === "files" && version !== localVersion())) return;
     service.version = version;
@@ -151,6 +170,18 @@ export class HeadAccounts {
     Object.assign(service, { accounts: result, json });
     this.#select();
     void this.#serially(() => this.#saveCache());
+  }
+
+  async #query(name: string, previous: ServiceAccounts): Promise<ServiceAccounts> {
+    const { signal } = this.#stopping;
+    const service = nssService(name, this.#databases.get(name) ?? ["passwd", "group"], signal);
+    const accounts = await readService(service, previous, {
+      rule: this.#rule,
+      members: selectedMembers(this.#sources(), this.#rule),
+      homeOwners: () => directoryOwners(this.#homeRoots, signal),
+    });
+    if (name !== "sss") return accounts;
+    return { ...accounts, users: await this.#access.apply(accounts.users, previous.users) };
   }
 
   #setError(name: string, service: NssState, error: string | undefined): void {
@@ -166,31 +197,26 @@ export class HeadAccounts {
     return [...this.#services.values()].flatMap(({ accounts }) => accounts ?? []);
   }
 
-  /** A local group can have members from a directory service. */
-  #extraMembers(): string[] {
-    return this.#sources()
-      .flatMap(({ groups }) => groups)
-      .flatMap(({ name, members }) => (this.#rule.extraGroups.includes(name) ? members : []));
-  }
-
-  #notFound(): string[] {
-    const { users, groups } = this.#selected.accounts;
-    const names = [
-      ...this.#rule.extraUsers.filter((extra) => !users.some(({ name }) => name === extra)),
-      ...this.#rule.extraGroups.filter((extra) => !groups.some(({ name }) => name === extra)),
-    ];
-    return names.length === 0 ? [] : [`not found: ${names.join(", ")}`];
-  }
-
   #select(): void {
     const sources = this.#sources();
     const day = today();
     const accounts = selectAccounts(sources, this.#rule, day);
     const json = sources.length === 0 ? "" : JSON.stringify(accounts);
     this.#selected.day = day;
+    this.#setFindings(leftOut({ sources, rule: this.#rule, copied: accounts, today: day }));
     if (json === this.#selected.json) return;
     this.#selected = { accounts, json, day };
     this.#revision += 1;
+  }
+
+  #setFindings(findings: readonly Finding[]): void {
+    this.#findings = findings;
+    // A name is not yet missing while a source has not been read.
+    if (this.#timer === undefined || this.#sources().length < this.#services.size) return;
+    const lines = new Set(findings.map((finding) => describeFinding(finding, maxNames.log)));
+    for (const finding of lines.difference(this.#logged))
+      this.#log.warn({ finding }, "the nodes' accounts differ from the head's");
+    this.#logged = lines;
   }
 
   #loadCache(): void {
@@ -222,6 +248,11 @@ function checked(accounts: ServiceAccounts): ServiceAccounts {
   const { users, groups, listed } = accounts;
   if (![users, groups, listed.passwd, listed.group].every(Array.isArray)) throw new Error("unknown format");
   return accounts;
+}
+
+/** Converts a name from the configuration to the encoding of account data. */
+function asLatin1(name: string): string {
+  return Buffer.from(name).toString("latin1");
 }
 
 function localVersion(): string {

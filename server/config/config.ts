@@ -120,6 +120,8 @@ export type Config = {
     enabled: boolean;
     extraUsers: readonly string[];
     extraGroups: readonly string[];
+    /** Whether users whom SSSD denies access to the head are left out. */
+    checkAccess: boolean;
     pollSeconds: number;
   };
   /** Whether running nodes receive changes to their files and accounts. */

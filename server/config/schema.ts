@@ -148,7 +148,7 @@ const furtherNetwork = z.strictObject({
 
 const accountNames = z
   .array(
-    z.string().regex(/^(?!\d+$)[\w.][\w.@$ \\-]{0,255}$/, "expected the name of a user or group"),
+    z.string().regex(/^[^\s:,#+\p{Cc}-][^:,\p{Cc}]{0,255}$/u, "expected the name of a user or group"),
     "expected a list of names",
   )
   .default([]);
@@ -274,6 +274,7 @@ export const configSchema = z.strictObject({
       enabled: z.boolean({ error: "expected true or false" }).default(false),
       extraUsers: accountNames,
       extraGroups: accountNames,
+      checkAccess: z.boolean({ error: "expected true or false" }).default(false),
       pollSeconds: z
         .int("expected a number of seconds")
         .min(1, "must be at least 1")

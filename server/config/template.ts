@@ -337,13 +337,15 @@ function entriesOf(values: ConfigValues): Entry[] {
     },
     {
       key: "accounts",
-      value: values.accounts === undefined ? undefined : { enabled: values.accounts },
-      fallback: { enabled: false, extraUsers: [], extraGroups: [], pollSeconds: 2 },
+      value: values.accounts === undefined ? undefined : { enabled: values.accounts, checkAccess: true },
+      fallback: { enabled: false, extraUsers: [], extraGroups: [], checkAccess: false, pollSeconds: 2 },
       comment:
         "enabled: whether every node gets the head's users and groups in the range cluster.users, without passwords.\n" +
         "  `provision init` writes `true`.\n" +
         "extraUsers: more users to copy, by name: those outside the range, or in a directory that does not list its users.\n" +
         "extraGroups: more groups to copy, by name, such as `render`. Their members are also looked up by name.\n" +
+        "checkAccess: whether users whom SSSD denies access to the head, such as disabled ones, are left out.\n" +
+        "  `provision init` writes `true`.\n" +
         "pollSeconds: how often to query account sources such as LDAP. Changes to /etc/passwd are noticed immediately.",
     },
     {

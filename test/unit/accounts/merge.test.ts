@@ -80,3 +80,18 @@ test("a missing shell is replaced, unless it restricts the user", () => {
   const { passwd } = merge({ users: shells.map((shell, at) => user(`u${at}`, 2000 + at, shell)) });
   assert.deepEqual(passwd.match(/(?<=^u\d:.*:)[^:\n]*$/gm), ["/bin/bash", "/bin/sh", ...shells.slice(2)]);
 });
+
+test("the NIS lines of an image keep their text and their order", () => {
+  const nis = {
+    passwd: `${image.passwd}+@admins::::::\n+:*:::::/sbin/nologin\n`,
+    group: `${image.group}+:::\n`,
+  };
+  const merged = mergeAccounts({ ...image, ...nis }, nothingAdded, {
+    users: [user("ada", 2000)],
+    groups: [],
+  });
+  assert.deepEqual(
+    [merged.passwd, merged.group],
+    [`${nis.passwd}ada:*:2000:2000::/home/ada:/bin/bash\n`, nis.group],
+  );
+});

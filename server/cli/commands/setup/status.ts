@@ -81,8 +81,17 @@ function describe(answer: StatusResponse, terminal: Terminal): string {
     ["leases", String(answer.leases)],
     ["image versions", String(answer.images)],
   ];
-  const parts = hasProcess ? ["", renderTable(componentColumns, answer.parts, terminal)] : [];
+  const parts = hasProcess ? ["", ...describeComponents(answer.parts, terminal)] : [];
   return [renderFields(fields, paint), ...parts].join("\n");
+}
+
+/** Returns the table of components. The accounts that nodes do not get follow it, because a cell would cut off their names. */
+function describeComponents(components: readonly ComponentStatus[], terminal: Terminal): string[] {
+  const accounts = components.find(({ name }) => name === "accounts");
+  const [summary = "", ...findings] = accounts?.detail?.split("; ") ?? [];
+  const rows = components.map((each) => (each === accounts ? { ...each, detail: summary } : each));
+  const lines = findings.map((finding) => `${terminal.paint("yellow", "accounts:")} ${finding}`);
+  return [renderTable(componentColumns, rows, terminal), ...(lines.length === 0 ? [] : ["", ...lines])];
 }
 
 function addressesOf({ pool }: StatusResponse): string {
