@@ -57,6 +57,7 @@ export async function createHead(
   const nfs = createNfsServer({
     config,
     nodes: nfsNodes(core),
+    accounts,
     log,
     reachable: () => link.usable(),
     searchPath,

@@ -19,6 +19,7 @@ export function ganeshaConfigFile(directory: string): string {
 export function ganeshaBackend(options: {
   program: string;
   release?: number;
+  managesGroups?: boolean;
   exports: NfsExports;
   clients: () => NfsClients;
   directory: string;
@@ -32,7 +33,7 @@ export function ganeshaBackend(options: {
     recovery: path.join(directory, "recovery"),
   };
   const render = (subnets: NfsClients["subnets"]): string =>
-    ganeshaConfig(exports, subnets, files.recovery, options.release);
+    ganeshaConfig(exports, subnets, files.recovery, options);
   let applied: NfsClients | undefined;
   const writeConfig = ({ subnets }: NfsClients): void =>
     replaceFile(files.config, render(subnets), { mode: 0o600 });

@@ -7,7 +7,10 @@ import { replaceFile, replaceWithAsync } from "../os/files.ts";
 import { prebuiltHandleSigner, templateDirectory } from "../paths.ts";
 import type { NfsExports } from "./exports.ts";
 
-const source = path.join(templateDirectory("ganesha"), "sign-handles.c");
+/** Both are compiled into the one library that is preloaded into Ganesha. */
+const sources = ["sign-handles.c", "node-groups.c"].map((name) =>
+  path.join(templateDirectory("ganesha"), name),
+);
 const keyName = "handle-key";
 const libraryPrefix = "sign-handles-";
 
@@ -23,7 +26,7 @@ export async function compileHandleSigner(library: string): Promise<void> {
       "-Wl,-z,relro,-z,now",
       "-o",
       library,
-      source,
+      ...sources,
       "-ldl",
     ]);
   } catch (error) {
@@ -52,10 +55,10 @@ export async function prepareHandleSigning(
   directory: string,
   exports: NfsExports,
 ): Promise<Record<string, string>> {
-  const name = `${libraryPrefix}${createHash("sha256")
-    .update(readFileSync(prebuiltHandleSigner ?? source))
-    .digest("hex")
-    .slice(0, 16)}.so`;
+  const hash = createHash("sha256");
+  for (const file of prebuiltHandleSigner === undefined ? sources : [prebuiltHandleSigner])
+    hash.update(readFileSync(file));
+  const name = `${libraryPrefix}${hash.digest("hex").slice(0, 16)}.so`;
   const library = path.join(directory, name);
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   if (!existsSync(library)) {

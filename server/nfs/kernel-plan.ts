@@ -28,7 +28,8 @@ const connectionsPerThread = 20;
 const graceSeconds = 10;
 const leaseSeconds = 10;
 
-export function kernelPlan(exports: NfsExports): KernelPlan {
+/** With `managesGroups`, mountd looks up each user's groups. Without it, /etc/nfs.conf decides whether it does. */
+export function kernelPlan(exports: NfsExports, managesGroups = false): KernelPlan {
   return {
     loadModule: { file: "modprobe", args: ["nfsd"] },
     mountControl: { file: "mount", args: ["-t", "nfsd", "nfsd", controlDirectory] },
@@ -42,7 +43,10 @@ export function kernelPlan(exports: NfsExports): KernelPlan {
     },
     stopThreads: { file: "rpc.nfsd", args: ["0"] },
     // Without version 3 it opens no port: it only answers the kernel.
-    mountd: { file: "rpc.mountd", args: ["-F", "-N", "3", "-V", "4", "-u"] },
+    mountd: {
+      file: "rpc.mountd",
+      args: ["-F", "-N", "3", "-V", "4", "-u", ...(managesGroups ? ["--manage-gids"] : [])],
+    },
   };
 }
 

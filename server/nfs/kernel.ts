@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { closeSync, existsSync, mkdirSync, openSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import pLimit from "p-limit";
 import { AppError } from "../lib/errors.ts";
@@ -41,6 +41,9 @@ const flushDelaysMs = [1000, 10_000];
 export function kernelBackend(options: {
   exports: NfsExports;
   clients: () => NfsClients;
+  managesGroups?: boolean;
+  /** Returns a value that changes whenever the groups of the head's users may have changed. */
+  groupsVersion?: () => string;
   directory: string;
   run: Run;
   /** nfsd's control files; elsewhere in tests. */
@@ -50,7 +53,7 @@ export function kernelBackend(options: {
 }): NfsBackend {
   const { exports, clients, directory, run, exportsFile: listed } = options;
   const { elapsedMs = () => performance.now() } = options;
-  const plan = kernelPlan(exports);
+  const plan = kernelPlan(exports, options.managesGroups);
   const control = options.control ?? controlDirectory;
   const marker = path.join(directory, "kernel-threads-are-ours");
   const mark = `${bootId()} ${plan.startThreads.args.join(" ")}`;
@@ -65,6 +68,7 @@ export function kernelBackend(options: {
       // A previous head with a different configuration was killed. Only new threads pick up the address and port.
       await must(plan.stopThreads);
     }
+    announceMountd(control);
     await must(plan.startThreads);
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     writeFileSync(marker, mark);
@@ -79,7 +83,12 @@ export function kernelBackend(options: {
   };
   let applied: NfsClients | undefined;
   let flushesAtMs: number[] = [];
+  let flushedGroups = options.groupsVersion?.();
   const flushIfDue = async (): Promise<void> => {
+    // The kernel also keeps each user's groups for 30 minutes.
+    const groups = options.groupsVersion?.();
+    if (groups !== flushedGroups) flushesAtMs = [0, ...flushDelaysMs].map((delayMs) => elapsedMs() + delayMs);
+    flushedGroups = groups;
     if (elapsedMs() < (flushesAtMs[0] ?? Infinity)) return;
     flushesAtMs.shift();
     await run({ file: "exportfs", args: ["-f"] });
@@ -120,8 +129,9 @@ export function kernelBackend(options: {
       return hasChanged;
     },
     release: async () => {
-      await publish([], listed, run, []);
+      // The threads stop first. Otherwise they would answer that the nodes' files no longer exist.
       if (isOurs(marker)) await run(plan.stopThreads);
+      await publish([], listed, run, []);
       rmSync(marker, { force: true });
     },
   };
@@ -153,6 +163,17 @@ async function publish(
   for (const command of unexportCommands(obsolete)) await run(command);
   if (obsolete.length > 0) writeExportsFile(file, entries);
   return refusal;
+}
+
+/**
+ * Makes requests wait for mountd, which starts after the threads. The kernel refuses a request that needs mountd, unless
+ * mountd's channel has been open within the last 30 s (net/sunrpc/cache.c, cache_listeners_exist).
+ */
+function announceMountd(control: string): void {
+  for (const cache of ["auth.unix.ip", "nfsd.export", "nfsd.fh"]) {
+    const channel = path.join(control, "../../net/rpc", cache, "channel");
+    if (existsSync(channel)) closeSync(openSync(channel, "r+"));
+  }
 }
 
 async function runOrThrow(run: Run, command: Command): Promise<void> {

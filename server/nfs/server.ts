@@ -6,6 +6,7 @@ import { exportObstacle } from "../config/export-directory.ts";
 import { AppError, messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import { readRecord } from "../os/child.ts";
+import { fileVersion } from "../os/file-version.ts";
 import { Supervisor, type SupervisorStatus } from "../os/supervisor.ts";
 import type { BackendName, Run } from "./backend.ts";
 import { chooseBackend } from "./choice.ts";
@@ -15,6 +16,7 @@ import { type ExportConfig, type NfsExports, exportsOf } from "./exports.ts";
 import { ganeshaBackend, ganeshaConfigFile } from "./ganesha.ts";
 import { hasHandleKey, prepareHandleSigning, signsHandles } from "./handle-signing.ts";
 import { exportsFile, kernelBackend } from "./kernel.ts";
+import { lockRecorder } from "./lock-records.ts";
 import { isOwnFileSystem } from "./mounts.ts";
 import { type ProbeResult, createProbe } from "./probe.ts";
 import { nfsProgram, recordFile } from "./program.ts";
@@ -47,6 +49,8 @@ export type NfsServer = {
 export type NfsServerOptions = {
   config: ExportConfig & ClientConfig & Pick<Config, "nfs">;
   nodes: NfsNodes;
+  /** Set if nodes get the head's accounts. The server then takes each user's groups from the head, not from the request. */
+  accounts?: { revision: () => number } | undefined;
   log: Log;
   /** Resolves when the head has its address. Health checks pause until then: a restart would not help. */
   reachable?: () => Promise<void>;
@@ -58,7 +62,7 @@ export type NfsServerOptions = {
 
 /** Creates the head's NFS component. Throws if the configured directories cannot be exported. */
 export function createNfsServer(options: NfsServerOptions): NfsServer {
-  const { config, nodes, log, exportsFile: listed = exportsFile } = options;
+  const { config, nodes, accounts, log, exportsFile: listed = exportsFile } = options;
   const { exports, problem: omitted } = availableExports(config);
   const searchPath = withSystemDirectories(options.searchPath);
   const direct = createProbe(exports);
@@ -70,8 +74,20 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
   const run = runIn(searchPath);
   const directory = path.join(config.stateDirectory, "nfs");
   const clients = trackClients(config, nodes);
-  const kernel = kernelBackend({ exports, clients, directory, run, exportsFile: listed });
+  const managesGroups = accounts !== undefined;
+  // Debian's /etc/nfs.conf makes mountd look up groups even if nodes do not get the head's accounts.
+  const groupsVersion = (): string => `${accounts?.revision()} ${fileVersion("/etc/group")}`;
+  const kernel = kernelBackend({
+    exports,
+    clients,
+    managesGroups,
+    groupsVersion,
+    directory,
+    run,
+    exportsFile: listed,
+  });
   let running: { supervisor: Supervisor; backend: BackendName } | undefined;
+  let recorder: Supervisor | undefined;
   let updates: ClientUpdates | undefined;
   return {
     exports,
@@ -97,6 +113,8 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
           ...found.ganesha,
           exports,
           clients,
+          // Without the preloaded library, Ganesha would refuse the users that the head does not know.
+          managesGroups: managesGroups && "LD_PRELOAD" in env,
           directory,
           env,
         });
@@ -109,10 +127,14 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
         log,
       );
       running = { supervisor, backend: backend.name };
+      recorder = backend === kernel ? lockRecorder(directory, searchPath, log) : undefined;
+      // Nodes can boot without the recorder, so its failure appears only in the status.
+      await recorder?.apply().catch(() => undefined);
       try {
         await supervisor.apply();
       } catch (error) {
         await supervisor.stop();
+        await recorder?.stop();
         throw error;
       }
       if (backend === kernel) rmSync(ganeshaConfigFile(directory), { force: true });
@@ -121,15 +143,16 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
     stop: async () => {
       await updates?.stop();
       await running?.supervisor.stop();
+      await recorder?.stop();
     },
     leave: async () => {
       await updates?.stop();
-      const supervisor = running?.supervisor;
-      await (supervisor?.hasInherited === true ? supervisor.leave() : supervisor?.stop());
+      const isInUse = running?.supervisor.hasInherited === true;
+      for (const each of [running?.supervisor, recorder]) await (isInUse ? each?.leave() : each?.stop());
     },
     status: () => {
       const status = running?.supervisor.status() ?? notStarted(config.nfs.backend);
-      const message = status.message ?? updates?.problem() ?? omitted;
+      const message = status.message ?? updates?.problem() ?? omitted ?? recorderProblem(recorder);
       return {
         ...status,
         ...(running === undefined ? {} : { backend: running.backend }),
@@ -141,6 +164,11 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
     checkExports: () =>
       Promise.all(exports.directories.map(async ({ path }) => ({ path, ...(await probe.serves(path)) }))),
   };
+}
+
+function recorderProblem(recorder: Supervisor | undefined): string | undefined {
+  const message = recorder?.status().message;
+  return message === undefined ? undefined : `locks will not survive a restart: ${message}`;
 }
 
 /** Leaves out the configured directories that cannot be exported: either server would fail, and no node could boot. */

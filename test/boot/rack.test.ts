@@ -21,6 +21,7 @@ import { longTest } from "../support/long-test.ts";
 import { compileNfsPairs } from "../support/nfs-guest.ts";
 import { type BrokenImages, brokenImages, removeOldStores } from "../support/broken-images.ts";
 import { testAccounts } from "./rack/accounts.ts";
+import { testLocks } from "./rack/locks.ts";
 import { testMounts } from "./rack/mounts.ts";
 import { networkServiceTests } from "./rack/network-services.ts";
 
@@ -303,6 +304,7 @@ longTest(
 
 testAccounts(rack);
 testMounts(rack);
+testLocks(rack);
 
 test("list-nodes shows processor, memory, ports and the last heartbeat", async () => {
   const askedAtMs = Date.now();

@@ -36,9 +36,11 @@ test("in proxy mode, the overlay and NFS go to the address that the other server
     run(node, `busybox udhcpc -i eth0 -nqf -t 30 -T 1 -s /bin/true${options}`);
   const status = (host: RackHost, url: string): Promise<string> =>
     run(host, `curl -s -o /dev/null -w %{http_code} ${url}`);
+  // Unlike opening a file, listing a directory also works in the grace period after a restart.
   const canMount = async (host: RackHost): Promise<true | undefined> =>
-    (await run(host, `nfs-cat nfs://10.77.0.1${directory}/shared/file?version=4&uid=1234&gid=1234`)) ===
-      "shared data" || undefined;
+    (await run(host, `nfs-ls nfs://10.77.0.1${directory}/shared?version=4&uid=1234&gid=1234`)).endsWith(
+      " file",
+    ) || undefined;
   const path = `boot/${node.mac.replaceAll(":", "-")}/script.ipxe`;
 
   await dhcp(" -V PXEClient:Arch:00000:UNDI:002001");

@@ -1,4 +1,13 @@
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import path from "node:path";
 import { createInterface } from "node:readline";
 import { after, before } from "node:test";
@@ -33,10 +42,11 @@ export class Head {
   readonly process: ReturnType<typeof inNamespace>;
   readonly #lines: AsyncIterator<string>;
 
-  constructor(overrides: object = {}) {
+  /** `prefix` is a command that runs the head. */
+  constructor(overrides: object = {}, prefix: readonly string[] = []) {
     const driver = fileURLToPath(import.meta.resolve("./nfs-head-driver.ts"));
     const settings = JSON.stringify({ ...config, ...overrides });
-    this.process = inNamespace(process.execPath, [driver, settings], { buffer: false });
+    this.process = inNamespace("env", [...prefix, process.execPath, driver, settings], { buffer: false });
     heads.push(this);
     this.#lines = createInterface({ input: this.process.stdout })[Symbol.asyncIterator]();
   }
@@ -75,6 +85,9 @@ export function inNamespace(
 /** libnfs's programs end with 0 after some failures: what counts is what they print. */
 export async function client(program: string, ...args: readonly string[]): Promise<string> {
   const result = await inNamespace(program, args, { timeout: 60_000 });
+  // libnfs never reclaims, so Ganesha's record of it would make every restart wait for the whole grace period.
+  for (const record of globSync(path.join(directory, "state/nfs/recovery/v4recov/*")))
+    rmSync(record, { recursive: true, force: true });
   return String(result.all);
 }
 

@@ -1,11 +1,29 @@
 import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  close,
+  existsSync,
+  fsync,
+  mkdirSync,
+  openSync,
+  write,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
 import { messageOf } from "../../server/lib/errors.ts";
 import { rootMount, sharedMount } from "../../server/nfs/exports.ts";
 import { kernelNfsServer } from "./kernel-nfs-server.ts";
-import { changeClientsDuringReads, forgedHandleStatus, heldConnections, lookUpStatus } from "./nfs-client.ts";
+import {
+  changeClientsDuringReads,
+  forgedHandleStatus,
+  heldConnections,
+  lookUpStatus,
+  mayRead,
+} from "./nfs-client.ts";
 
 /**
  * Proves the kernel backend on a machine whose kernel has nfsd and an NFS client: a booted node of the Debian 13 image.
@@ -58,6 +76,8 @@ async function until(what: string, seconds: number, look: () => boolean | Promis
 
 const threads = (): number => Number(readFileSync("/proc/fs/nfsd/threads", "utf8"));
 const exported = (): string => run("exportfs", "-v");
+
+let clientsChangedAtMs = 0;
 
 const steps: readonly [name: string, act: () => void | Promise<void>][] = [
   [
@@ -177,6 +197,45 @@ const steps: readonly [name: string, act: () => void | Promise<void>][] = [
       expect(`2000 connections, but ${held}`, held === 2000);
       nodes.set(Array.from({ length: 250 }, (_, index) => `127.0.1.${index}`));
       await until("more threads", 30, () => threads() > 16);
+      clientsChangedAtMs = Date.now();
+    },
+  ],
+  [
+    "all 20 groups of a user count, a change counts at once, and users that the head does not know are served",
+    async () => {
+      const gids = Array.from({ length: 20 }, (_, index) => 22_001 + index);
+      const others = readFileSync("/etc/group", "utf8");
+      const setMember = (name: string): void =>
+        writeFileSync("/etc/group", others + gids.map((gid) => `p${gid}:x:${gid}:${name}\n`).join(""));
+      const project = path.join(home, "project");
+      run("install", "-d", "-m", "770", "-g", "22020", project);
+      appendFileSync("/etc/passwd", "wren:x:21001:21001::/:/bin/sh\n");
+      const wrenMayRead = (): Promise<boolean> =>
+        mayRead({ address }, project, { uid: 21_001, groups: gids.slice(0, 16) });
+      // The flushes that follow a change of the clients must be over, or they would hide a missing one.
+      await sleep(Math.max(0, clientsChangedAtMs + 12_000 - Date.now()));
+      expect("she is refused at first", !(await wrenMayRead()));
+      setMember("wren");
+      await until("she may read", 30, wrenMayRead);
+      setMember("");
+      await until("she is refused again", 30, async () => !(await wrenMayRead()));
+      expect("a node's own user may read", await mayRead({ address }, project, { uid: 22_020, groups: [] }));
+    },
+  ],
+  [
+    "a lock survives a restart of the server",
+    async () => {
+      const file = openSync(path.join(mounts.shared, "locked"), "w");
+      execFileSync("flock", ["3"], { stdio: ["ignore", "ignore", "ignore", file] });
+      await server.stop();
+      await server.start();
+      // The write must not block this process, which runs the server's supervisor.
+      try {
+        await promisify(write)(file, "after the restart");
+        await promisify(fsync)(file);
+      } finally {
+        await promisify(close)(file);
+      }
     },
   ],
   [
@@ -223,6 +282,7 @@ const steps: readonly [name: string, act: () => void | Promise<void>][] = [
       expect(`nothing is exported, but ${exported()}`, exported().trim() === "");
       expect(`no threads, but ${threads()}`, threads() === 0);
       expect("no mountd", spawnSync("pgrep", ["-x", "rpc.mountd"]).status !== 0);
+      expect("no nfsdcld", spawnSync("pgrep", ["-x", "nfsdcld"]).status !== 0);
       expect("no note of it", !existsSync(path.join(base, "state/nfs/child.json")));
       const etc = existsSync("/etc/exports") ? readFileSync("/etc/exports", "utf8") : "";
       expect("/etc/exports is as it was", !etc.includes(base));

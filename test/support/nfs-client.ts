@@ -10,10 +10,14 @@ import type { FakeNodes } from "./nfs-nodes.ts";
 /** The server's address, and the client's if it differs. */
 type Route = { address: string; from?: string };
 
+/** The sender of a request. Its primary GID equals its UID. */
+type Caller = { uid: number; groups: readonly number[] };
+
 const words = (...values: number[]): Buffer => Buffer.from(Uint32Array.from(values).buffer).swap32();
 const opaque = (bytes: Buffer): Buffer =>
   Buffer.concat([words(bytes.length), bytes, Buffer.alloc(-bytes.length & 3)]);
 
+const checkRead = words(3, 1);
 const getSize = words(9, 1, 1 << 4);
 const getHandle = words(10);
 const lookUp = (name: string): Buffer => Buffer.concat([words(15), opaque(Buffer.from(name))]);
@@ -53,13 +57,14 @@ function exchange(socket: Socket, call: Uint8Array): Promise<Buffer | undefined>
   return promise.finally(() => socket.off("data", onData).off("close", onClose));
 }
 
-/** Sends a COMPOUND as root. Returns its status (-1 if the call was denied) and the results of its operations. */
+/** Sends a COMPOUND, by default as root. Returns its status (-1 if the call was denied) and the results of its operations. */
 async function compound(
   socket: Socket,
   operations: readonly Buffer[],
+  { uid, groups }: Caller = { uid: 0, groups: [] },
 ): Promise<{ status: number; results: Buffer }> {
   const header = words(nextXid++, 0, 2, 100_003, 4, 1);
-  const credential = words(1, 20, 0, 0, 0, 0, 0);
+  const credential = Buffer.concat([words(1), opaque(words(0, 0, uid, uid, groups.length, ...groups))]);
   const body = Buffer.concat([header, credential, words(0, 0, 0, 0, operations.length), ...operations]);
   const reply = await exchange(socket, Buffer.concat([words(0x8000_0000 + body.length), body]));
   if (reply === undefined || reply.readUInt32BE(12) !== 0) return { status: -1, results: Buffer.alloc(0) };
@@ -96,6 +101,14 @@ async function retargeted(socket: Socket, path: string, target: string): Promise
 
 export function lookUpStatus(route: Route, path: string): Promise<number> {
   return connected(route, async (socket) => (await compound(socket, [...walk(path), getSize])).status);
+}
+
+/** Returns whether the server lets a user read a file or directory. */
+export function mayRead(route: Route, path: string, caller: Caller): Promise<boolean> {
+  return connected(route, async (socket) => {
+    const { status, results } = await compound(socket, [...walk(path), checkRead], caller);
+    return status === 0 && results.readUInt32BE(results.length - 4) === 1;
+  });
 }
 
 /** Returns the status of a request for `target` with a handle that is derived from that of the exported file `path`. */

@@ -7,6 +7,7 @@ import {
   forgedHandleStatus,
   heldConnections,
   lookUpStatus,
+  mayRead,
   parentStatus,
 } from "./nfs-client.ts";
 import { FakeNodes } from "./nfs-nodes.ts";
@@ -15,12 +16,16 @@ import { FakeNodes } from "./nfs-nodes.ts";
  * A head that is nothing but its NFS server, to be run in a namespace and killed: the configuration is the first
  * argument, as JSON. Every line of standard input is a command, every answer a line of JSON.
  */
-const config = JSON.parse(process.argv[2] ?? "{}") as NfsServerOptions["config"] & { nodesRunning?: boolean };
+const config = JSON.parse(process.argv[2] ?? "{}") as NfsServerOptions["config"] & {
+  nodesRunning?: boolean;
+  hasAccounts?: boolean;
+};
 const { address } = config;
 const nodes = new FakeNodes(config.nodesRunning);
 const server = createNfsServer({
   config,
   nodes,
+  accounts: config.hasAccounts === true ? { revision: () => 0 } : undefined,
   log: silentLog,
   searchPath: process.env["PATH"] ?? "",
 });
@@ -46,6 +51,8 @@ for await (const line of createInterface({ input: process.stdin })) {
     answer(true);
   }
   if (command === "lookup") answer(await lookUpStatus({ address, from: first }, second));
+  if (command === "access")
+    answer(await mayRead({ address }, first, { uid: Number(second), groups: args.slice(2).map(Number) }));
   if (command === "churn") answer(await changeClientsDuringReads({ address, from: first }, second, nodes, 4));
   if (command === "forge") answer(await forgedHandleStatus({ address }, first, second));
   if (command === "parent") answer(await parentStatus({ address }, first, second));

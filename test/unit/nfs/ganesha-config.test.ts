@@ -61,8 +61,8 @@ describe("Ganesha's configuration", () => {
   it("lets release 6 go on where it may not mark itself, in a word that release 4 does not know", () => {
     const option = /^ {2}Allow_Set_Io_Flusher_Fail = true;$/m;
     assert.doesNotMatch(text, option);
-    assert.doesNotMatch(ganeshaConfig(exports, clients, "/r", 4), option);
-    assert.match(ganeshaConfig(exports, clients, "/r", 6), option);
+    assert.doesNotMatch(ganeshaConfig(exports, clients, "/r", { release: 4 }), option);
+    assert.match(ganeshaConfig(exports, clients, "/r", { release: 6 }), option);
   });
 });
 

@@ -135,8 +135,8 @@ describe("the kernel's NFS server", () => {
     commands.length = 0;
     await backend.release();
     assertCommands(commands, [
-      "exportfs -u 10.0.1.0/24:/srv/images 10.0.2.0/24:/srv/images 10.0.1.0/24:/srv/shared 10.0.2.0/24:/srv/shared",
       "rpc.nfsd 0",
+      "exportfs -u 10.0.1.0/24:/srv/images 10.0.2.0/24:/srv/images 10.0.1.0/24:/srv/shared 10.0.2.0/24:/srv/shared",
     ]);
     assert.equal(existsSync(path.join(state, "kernel-threads-are-ours")), false);
   });
@@ -166,7 +166,7 @@ describe("the kernel's NFS server", () => {
     assertCommands(commands, publish);
     commands.length = 0;
     await backend.release();
-    assert.equal(commands.at(-1), "rpc.nfsd 0");
+    assert.equal(commands.at(-2), "rpc.nfsd 0");
   });
 
   it("has new threads where a head that was killed had them on another port", async () => {
