@@ -9,6 +9,7 @@ import { openCore } from "../head/core.ts";
 import type { Config } from "../config/config.ts";
 import { AppError, errnoOf, messageOf } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
+import { memoryDirectory } from "../os/files.ts";
 
 /** The head's API, served by the CLI process while no head is running. */
 export type Offline = { socket: string; close: () => Promise<void> };
@@ -21,13 +22,23 @@ export async function openOffline(config: Config, log: Log): Promise<Offline> {
   checkMayWrite(config.stateDirectory);
   const core = await openCore(config, { log });
   // Mode 0700: mkdtemp(3).
-  const directory = await mkdtemp(join(privatePlace(), "provision-")).catch(async (error: unknown) => {
-    await core.close();
-    throw new AppError("environment", `cannot create a directory in ${privatePlace()}: ${messageOf(error)}`, {
-      hint: "free up space there, or set TMPDIR",
-      cause: error,
+  const directory = await mkdtemp(join(privatePlace(), "provision-"))
+    .catch((error: unknown) => {
+      // The temporary directory often shares a full disk with the state directory.
+      if (errnoOf(error) !== "ENOSPC") throw error;
+      return mkdtemp(join(memoryDirectory, "provision-"));
+    })
+    .catch(async (error: unknown) => {
+      await core.close();
+      throw new AppError(
+        "environment",
+        `cannot create a directory in ${privatePlace()}: ${messageOf(error)}`,
+        {
+          hint: "free up space there, or set TMPDIR",
+          cause: error,
+        },
+      );
     });
-  });
   const server = http.createServer(createApi(core.useCases, log));
   const socket = join(directory, "api.sock");
   try {

@@ -4,8 +4,8 @@ import { initializedMarker } from "../config/load.ts";
 import { mountsBelow } from "../image/workspace.ts";
 import { AppError } from "../lib/errors.ts";
 import { parseConfigYaml } from "../config/syntax.ts";
-import { journalFileName } from "../logs/store.ts";
 import { isImageName, isVersionName } from "../model/image-reference.ts";
+import { pathsOf, runtimeFiles, stateFiles } from "../store/head-files.ts";
 import { isBelow, type SystemRoot } from "./system-root.ts";
 
 // Finds the data that Provision has created. The configured directories can be shared with other programs, so only
@@ -29,20 +29,6 @@ const defaults = {
 /** Caches of commands that run without a configuration. */
 const cacheDirectory = "/var/cache/provision";
 
-const stateFiles = /^(?:provision\.db|leases\.log|accounts\.json|snapshot-[0-9a-f]{16}\.db)(?:[.-].*)?$/;
-
-/** Subdirectories of the state directory that hold only generated files, each with names that identify it. */
-const generatedDirectories: Readonly<Record<string, RegExp>> = {
-  nfs: /^(?:ganesha\.conf|mountd\.log|child\.json)$/,
-  frontend: /^haproxy\.(?:cfg|log)$/,
-  native: /^(?:mexec-[0-9a-f]{16}|head\.mjs|migration\.mjs)$/,
-  consoles: /\.log$/,
-  "bmc-certificates": /\.sha256$/,
-  slurm: /^(?:queue|etc|site\.conf|last-good\.json)$/,
-  loaders: /^grub-first\.cfg$/,
-  logs: journalFileName,
-};
-
 /** @throws AppError if the configuration file exists but does not show where the data is */
 export function findData(root: SystemRoot, configFile: string): Data {
   const { stateDirectory, imageStore, sharedDirectory, socket } = configuredPaths(root, configFile);
@@ -51,18 +37,16 @@ export function findData(root: SystemRoot, configFile: string): Data {
     .filter(isImageName)
     .map((name) => join(imageStore, name))
     .filter((directory) => isImageDirectory(root, directory));
+  const besideSocket = (names: readonly string[]): string[] =>
+    names.map((name) => join(dirname(socket), name));
   const trees = [
     ...images.flatMap((directory) => imageFiles(root, directory)),
     ...matching(root, imageStore, /^\.building-\d+(?:-\d+)?$/),
     ...matching(root, cacheDirectory, /^(?:disks|node)$/),
-    ...matching(root, backups, /^(?:provision-\d{4}-.*\.db(?:[.-].*)?|[0-9a-f]{16}\.unfinished.*)$/),
-    ...Object.entries(generatedDirectories)
-      .filter(([name, contents]) => matching(root, join(stateDirectory, name), contents).length > 0)
-      .map(([name]) => join(stateDirectory, name)),
-    ...matching(root, stateDirectory, /^(?:replaced-\d{4}-\d\d-\d\dT.*|\.restore-\d+)-\w{6}$/),
-    ...matching(root, stateDirectory, stateFiles),
-    ...[socket, join(dirname(socket), "agent.sock")].filter((path) => root.lstat(path)?.isSocket()),
-    ...[join(dirname(socket), "native")].filter((path) => root.lstat(path)?.isSymbolicLink()),
+    ...stateTrees(root, stateDirectory),
+    ...[socket, ...besideSocket(runtimeFiles.sockets)].filter((path) => root.lstat(path)?.isSocket()),
+    ...besideSocket(runtimeFiles.links).filter((path) => root.lstat(path)?.isSymbolicLink()),
+    ...besideSocket(runtimeFiles.directories).filter((path) => isDedicated(path) && root.exists(path)),
     ...[initializedMarker(configFile), configFile].filter((path) => root.exists(path)),
   ];
   const named = [
@@ -80,6 +64,15 @@ export function findData(root: SystemRoot, configFile: string): Data {
     .toSorted((left, right) => right.length - left.length);
   const shared = root.follow(sharedDirectory);
   return { trees: trees.filter((path) => !holdsOtherFiles(root.locate(path), shared)), directories, socket };
+}
+
+/** A subdirectory is deleted as a whole if a name in it identifies it. The administrator may keep other files in `backups`. */
+function stateTrees(root: SystemRoot, stateDirectory: string): string[] {
+  const trees = stateFiles.flatMap((entry) => {
+    const paths = entry.isCommonName ? [] : pathsOf(entry, stateDirectory, (path) => list(root, path));
+    return ["", "backups"].includes(entry.directory) ? paths : paths.map((path) => dirname(path));
+  });
+  return [...new Set(trees)];
 }
 
 /** Reads only the paths, so that a configuration with other errors can be purged. */

@@ -30,7 +30,11 @@ export class SystemRoot {
         resolved = next;
         continue;
       }
-      if (++links > maxLinks) throw new AppError("environment", `${path}: too many levels of symbolic links`);
+      if (++links > maxLinks)
+        throw new AppError(
+          "environment",
+          `${path}: too many levels of symbolic links; the limit is ${maxLinks}`,
+        );
       const target = readlinkSync(file);
       if (target.startsWith("/")) resolved = "/";
       pending.unshift(...target.split("/"));

@@ -57,6 +57,7 @@ export const limits = {
   sessionIdleHours: 12,
   sessionDays: 30,
   formBytes: mebibyte,
+  formFields: 1000,
   templateBytes: mebibyte,
   /** Braces, names, arguments and runs of text in one template. Compile time depends on their number. */
   templateTokens: 5000,
@@ -84,6 +85,11 @@ export const limits = {
   /** Serial consoles that are connected at once. */
   consoles: 256,
   consoleLogBytes: mebibyte,
+  /** Files and directories in a backup, besides the database. */
+  backupFiles: 50_000,
+  backupFileBytes: 16 * mebibyte,
+  /** Bytes of all files in a backup, besides the database. */
+  backupBytes: 128 * mebibyte,
 } as const;
 
 /** Returns "exceeds the limit of 200,000 nodes", for the end of an error message. `unit` is a plural. */
@@ -91,7 +97,9 @@ export function exceedsLimit(limit: number, unit: string): string {
   const amount =
     unit === "bytes" && limit % mebibyte === 0
       ? `${limit / mebibyte} MiB`
-      : `${limit.toLocaleString("en-US")} ${unit}`;
+      : unit === "bytes" && limit % 1024 === 0
+        ? `${limit / 1024} KiB`
+        : `${limit.toLocaleString("en-US")} ${unit}`;
   return `exceeds the limit of ${amount}`;
 }
 

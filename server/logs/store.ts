@@ -29,7 +29,7 @@ export type JournalWriter = {
 const maxBytesPerNode = 16 * 1024 * 1024;
 
 /** Name of a node's current or previous file. */
-export const journalFileName = /^(\d+-[0-9a-f]{32})\.jsonl(?:\.1)?(\.new)?$/;
+const journalFileName = /^(\d+-[0-9a-f]{32})\.jsonl(?:\.1)?(\.new)?$/;
 
 /**
  * The nodes' journals on the head's disk. Each node has an equal share of the space, so that no node can displace the

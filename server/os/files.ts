@@ -18,6 +18,9 @@ import { dirname, join } from "node:path";
 import { parseJson } from "../../common/parse-json.ts";
 import { errnoOf, orUndefined } from "../lib/errors.ts";
 
+/** A file system in memory, for temporary files while the disks are full. */
+export const memoryDirectory = "/dev/shm";
+
 export type Owner = { uid: number; gid: number };
 
 type Attributes = {

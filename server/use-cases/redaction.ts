@@ -1,5 +1,6 @@
+import { type Caller, hasRole, type Role } from "../model/access.ts";
 import type { HistoryEntryResponse } from "../model/responses/changes.ts";
-import type { NodeOriginsResponse } from "../model/responses/nodes.ts";
+import type { NodeOriginsResponse, NodeResponse } from "../model/responses/nodes.ts";
 import { hiddenText, withoutSecrets } from "../model/settings/hidden.ts";
 import type { Settings } from "../model/settings/settings.ts";
 
@@ -28,4 +29,52 @@ export function originsWithoutFileContents({ name, values }: NodeOriginsResponse
 export function historyWithoutFileContents(entry: HistoryEntryResponse): HistoryEntryResponse {
   const cut = (line: string): string => line.replace(/(\bfiles\..*?\.content)\b.*/s, `$1 ${hiddenText}`);
   return { ...entry, summary: cut(entry.summary), lines: entry.lines.map(cut) };
+}
+
+/** Errors that quote a file, or the journal of a unit that may have quoted one. Each comes with its replacement. */
+const quotations: readonly { pattern: RegExp; replacement: string; readableBy: Role }[] = [
+  { pattern: /(\.hbs(?::\d+)?): .*/s, replacement: "$1: the template has an error", readableBy: "admin" },
+  { pattern: /(\bunit \S+\.\w+: failed): .*/s, replacement: "$1", readableBy: "operator" },
+  {
+    pattern: /(cannot reload authorizedKeys): .*/s,
+    replacement: "$1: the configuration has an error",
+    readableBy: "admin",
+  },
+  // Slurm quotes the site's slurm.conf and scripts, which can hold the passwords of its database.
+  {
+    pattern: /(is invalid and was not applied|did not start with the new one): .*/s,
+    replacement: "$1",
+    readableBy: "admin",
+  },
+  { pattern: /(Parse error in file \S+ line \d+): .*/s, replacement: "$1", readableBy: "admin" },
+];
+
+/** Returns a response without the quotations that the caller may not read. The errors keep their locations. */
+export function withoutQuotations<Value>(value: Value, caller: Pick<Caller, "role">): Value {
+  const hidden = quotations.filter(({ readableBy }) => !hasRole(caller, readableBy));
+  const cut = (text: string): string =>
+    hidden.reduce((rest, { pattern, replacement }) => rest.replace(pattern, replacement), text);
+  const visit = (item: unknown): unknown => {
+    if (typeof item === "string") return cut(item);
+    if (Array.isArray(item)) return item.map(visit);
+    if (typeof item !== "object" || item === null || Object.getPrototypeOf(item) !== Object.prototype)
+      return item;
+    const isUnitProblem = "kind" in item && item.kind === "unit" && "message" in item;
+    if (isUnitProblem && !hasRole(caller, "operator"))
+      return { ...item, message: String(item.message).replace(/^failed: .*/s, "failed") };
+    return Object.fromEntries(Object.entries(item).map(([key, field]) => [key, visit(field)]));
+  };
+  return hidden.length === 0 ? value : (visit(value) as Value);
+}
+
+/** Returns a node without the quotations in its problems and update errors. */
+export function nodeWithoutQuotations<Node extends Pick<NodeResponse, "problems" | "updates">>(
+  node: Node,
+  caller: Pick<Caller, "role">,
+): Node {
+  const { problems, updates } = node;
+  return {
+    ...node,
+    ...withoutQuotations({ ...(problems && { problems }), ...(updates && { updates }) }, caller),
+  };
 }

@@ -154,7 +154,15 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "server/web": server("model", "store", "inventory", "use-cases", "http", "api"),
 
   "server/doctor": server("model", "config", "net", "system", ...networkServers),
-  "server/install": server("model", "system", "nat", "logs", "config", "image/workspace.ts", "nfs/kernel.ts"),
+  "server/install": server(
+    "model",
+    "system",
+    "nat",
+    "config",
+    "store/head-files.ts",
+    "image/workspace.ts",
+    "nfs/kernel.ts",
+  ),
   "server/lab": server("model", "config", "net", "system"),
   "server/vagrant": server("model", "config", "system", "image", "lab"),
   "server/simulate": server("model", "config", "net", "system", "dhcp", "tftp"),

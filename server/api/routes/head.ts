@@ -1,8 +1,9 @@
 import { z } from "zod";
 import { toErrorDetail } from "../../lib/errors.ts";
 import { summarizeErrors } from "../../model/inventory-errors.ts";
+import { withoutQuotations } from "../../use-cases/redaction.ts";
 import { jsonRoute, type RouteTable, textRoute } from "../route.ts";
-import { checkSchema, snapshotSchema, statusSchema } from "../../model/responses/head.ts";
+import { backupSchema, checkSchema, snapshotSchema, statusSchema } from "../../model/responses/head.ts";
 
 export const headRoutes = {
   "GET /api/v1/openapi.json": jsonRoute({
@@ -15,7 +16,7 @@ export const headRoutes = {
     summary: "Get the state of the head and its services",
     role: "viewer",
     response: statusSchema,
-    handler: (_, { status }) => status.get(),
+    handler: async (_, { status, caller }) => withoutQuotations(await status.get(), caller),
   }),
   "GET /api/v1/check": jsonRoute({
     summary: "Validate the stored inventory against the current configuration",
@@ -30,14 +31,14 @@ export const headRoutes = {
   "POST /api/v1/backups": jsonRoute({
     summary: "Write a backup to the head's backup directory",
     role: "admin",
-    response: snapshotSchema,
+    response: backupSchema,
     handler: (_, { backups }) => backups.create("manual"),
   }),
   "POST /api/v1/backups/temporary": jsonRoute({
     summary: "Write a backup that the client copies elsewhere and deletes",
     role: "admin",
     localOnly: true,
-    response: snapshotSchema,
+    response: backupSchema,
     handler: (_, { backups }) => backups.create("temporary"),
   }),
   "POST /api/v1/snapshots": jsonRoute({

@@ -63,7 +63,9 @@ export const unversionedRoutes: AdapterRoutes = {
   "POST /api/backups": adapt(
     "POST /api/v1/backups/temporary",
     requests.backup,
-    ({ temporary }, { backups }) => backups.create(temporary === true ? "temporary" : "manual"),
+    async ({ temporary }, { backups }) => ({
+      file: (await backups.create(temporary === true ? "temporary" : "manual")).file,
+    }),
   ),
 
   "GET /api/nodes": adapt("GET /api/v1/nodes", requests.nodes, ({ range, brief }, { queries, caller }) => ({

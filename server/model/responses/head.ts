@@ -57,3 +57,10 @@ export const snapshotSchema = z.strictObject({
   file: text.describe("The path on the head of a copy of the database, which includes secrets."),
 });
 export type SnapshotResponse = z.output<typeof snapshotSchema>;
+
+export const backupSchema = snapshotSchema.extend({
+  omitted: z
+    .array(z.strictObject({ path: text, reason: text }))
+    .describe("What the head needs and the backup does not contain."),
+});
+export type BackupResponse = z.output<typeof backupSchema>;

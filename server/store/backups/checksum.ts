@@ -24,9 +24,14 @@ export async function addChecksum(file: string): Promise<void> {
 export async function matchesChecksum(file: string): Promise<boolean> {
   await using handle = await open(file);
   const header = await readHeader(handle);
-  // Skip the check if the marker is missing or the file is in WAL mode (byte 18 is 2), because both mean that it may have been edited.
-  if (header[18] !== 1 || header.readInt32BE(applicationIdOffset) !== markerOf(header)) return true;
+  if (!isBackupHeader(header)) return true;
   return header.readUInt32BE(userVersionOffset) === (await checksumOf(handle));
+}
+
+/** Returns true if the first 100 bytes of a file are those of a backup with a checksum. */
+export function isBackupHeader(header: Buffer): boolean {
+  // A backup is never in WAL mode (write version 2), in which SQLite does not update the change counter.
+  return header[18] === 1 && header.readInt32BE(applicationIdOffset) === markerOf(header);
 }
 
 function markerOf(header: Buffer): number {

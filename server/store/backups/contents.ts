@@ -1,43 +1,64 @@
 import { DatabaseSync } from "node:sqlite";
+import type { Steps } from "../../lib/steps.ts";
+import type { Omission } from "../head-files.ts";
 import { immutableUri } from "./integrity.ts";
 
-/** The files that a backup holds besides the database. With them, the backup is enough to set up another head. */
-export type HeadFiles = {
-  configuration?: Uint8Array;
-  /** The keys are paths relative to the template directory. */
-  templates: ReadonlyMap<string, Uint8Array>;
-};
+/**
+ * Where a file belongs. A name is relative to the configuration directory (`site`), the template directory or the state
+ * directory. It is absolute for `tls`, and for `parent`, which only records the mode of a directory above another place.
+ */
+export type Place = "configuration" | "site" | "template" | "state" | "tls" | "parent";
+
+/** A directory has no content. */
+export type StoredFile = { place: Place; name: string; mode: number; content?: Uint8Array };
+
+/** The files that a backup holds besides the database, and those that the head needs and the backup lacks. */
+export type HeadFiles = { files: readonly StoredFile[]; omitted: readonly Omission[] };
+
+/** A row of the table `backup`. Release 0.2.0 stored no modes. */
+type Row = { kind: string; name: string | null; value: unknown; mode?: number | null };
 
 /** Names of the nodes whose pending requests were removed. */
 export type CancelledRequests = { wipes: string[]; reboots: string[] };
 
-/** Stores the head's configuration and templates, and the time of the backup, in a copy of the database. */
-export function addHeadFiles(
-  copy: DatabaseSync,
-  { configuration, templates }: HeadFiles,
-  atMs: number,
-): void {
+/** Stores the files and the time in a copy of the database. It yields after each file. */
+export function* addHeadFiles(copy: DatabaseSync, { files, omitted }: HeadFiles, atMs: number): Steps<void> {
   copy.exec(
-    "DROP TABLE IF EXISTS backup; CREATE TABLE backup (kind TEXT NOT NULL, name TEXT, value NOT NULL)",
+    "DROP TABLE IF EXISTS backup; CREATE TABLE backup (kind TEXT NOT NULL, name TEXT, value NOT NULL, mode INTEGER)",
   );
-  const insert = copy.prepare("INSERT INTO backup VALUES (?, ?, ?)");
-  insert.run("time", null, atMs);
-  if (configuration !== undefined) insert.run("configuration", null, configuration);
-  for (const [name, content] of templates) insert.run("template", name, content);
+  const insert = copy.prepare("INSERT INTO backup VALUES (?, ?, ?, ?)");
+  insert.run("time", null, atMs, null);
+  for (const { path, reason } of omitted) insert.run("omitted", path, reason, null);
+  for (const { place, name, mode, content } of files) {
+    // Node binds an empty array as NULL.
+    insert.run(place, name, content === undefined ? "directory" : content.length > 0 ? content : "", mode);
+    yield;
+  }
 }
 
-/** Returns the files in a backup. A backup of an earlier release has none. */
+/** Returns the files in a backup. A backup of the first release has none. */
 export function readHeadFiles(file: string): HeadFiles {
   using backup = new DatabaseSync(immutableUri(file), { readOnly: true });
-  const rowsOf = (kind: string): { name: string; value: Uint8Array }[] =>
-    hasTable(backup, "backup")
-      ? (backup.prepare("SELECT name, value FROM backup WHERE kind = ?").all(kind) as never)
-      : [];
-  const [configuration] = rowsOf("configuration");
+  const rows = hasTable(backup, "backup")
+    ? (backup.prepare("SELECT * FROM backup WHERE kind != 'time' ORDER BY rowid").all() as Row[])
+    : [];
   return {
-    ...(configuration === undefined ? {} : { configuration: configuration.value }),
-    templates: new Map(rowsOf("template").map(({ name, value }) => [name, value])),
+    files: rows.filter(({ kind }) => kind !== "omitted").map(storedFile),
+    omitted: rows
+      .filter(({ kind }) => kind === "omitted")
+      .map(({ name, value }) => ({ path: String(name), reason: String(value) })),
   };
+}
+
+function storedFile({ kind, name, value, mode }: Row): StoredFile {
+  // All users of the command read the configuration. Only the head reads templates, which may hold secrets.
+  const file = {
+    place: kind as Place,
+    name: String(name ?? ""),
+    mode: mode ?? (kind === "configuration" ? 0o644 : 0o600),
+  };
+  if (value === "directory") return file;
+  return { ...file, content: value instanceof Uint8Array ? value : new Uint8Array() };
 }
 
 /**

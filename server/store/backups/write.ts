@@ -1,10 +1,11 @@
 import { randomBytes } from "node:crypto";
-import { mkdirSync, renameSync, statSync } from "node:fs";
-import { rm } from "node:fs/promises";
+import { mkdirSync, renameSync } from "node:fs";
+import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { AppError, messageOf } from "../../lib/errors.ts";
-import { flush } from "../../os/files.ts";
+import { inSlices } from "../../lib/steps.ts";
+import { flush, memoryDirectory } from "../../os/files.ts";
 import { failureOf, writeFailure } from "../database-errors.ts";
 import type { DatabaseHealth } from "../database-health.ts";
 import { keyDamage } from "../key-check.ts";
@@ -12,14 +13,12 @@ import { backupDirectory } from "../state-files.ts";
 import { addChecksum } from "./checksum.ts";
 import { addHeadFiles, type HeadFiles } from "./contents.ts";
 import { copyTo } from "./copy.ts";
-import { backupNames, namesIn, nextBackupName } from "./directory.ts";
+import { backupNames, nextBackupName } from "./directory.ts";
 import { immutableUri, integrityError } from "./integrity.ts";
+import { memoryPrefix, removeLeftovers, removeStaleMemoryDirectories, unfinished } from "./leftovers.ts";
 
 /** Number of backups to retain. Automatic and manual backups are counted separately. */
 const backupsKept = 14;
-
-const unfinished = ".unfinished";
-const dayMs = 86_400_000;
 
 export type BackupOptions = {
   /**
@@ -34,16 +33,48 @@ type Source = { raw: DatabaseSync; stateDirectory: string; health: Pick<Database
 
 /** Writes a backup of an open database and returns its path. A copy that fails verification is discarded. @throws AppError */
 export async function writeBackup(
-  { raw, stateDirectory, health }: Source,
+  source: Source,
   nowMs: number,
-  { kind = "automatic", files = { templates: new Map() } }: BackupOptions = {},
+  options: BackupOptions = {},
 ): Promise<string> {
+  const { stateDirectory, health } = source;
   const directory = backupDirectory(stateDirectory);
-  const draft = join(directory, `${randomBytes(8).toString("hex")}${unfinished}`);
+  await removeStaleMemoryDirectories();
   try {
     mkdirSync(stateDirectory, { recursive: true, mode: 0o711 });
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     await removeLeftovers(directory);
+    return await writeInto(directory, source, nowMs, options);
+  } catch (error) {
+    if (error instanceof AppError) throw error;
+    if (failureOf(error) === "damaged") throw health.damaged(messageOf(error), error);
+    // A backup to another disk is needed most when the state disk is full or failing.
+    if (options.kind === "temporary") return await writeToMemory(source, nowMs, options);
+    throw writeFailure(`a backup to ${directory}`, stateDirectory, error);
+  }
+}
+
+async function writeToMemory(source: Source, nowMs: number, options: BackupOptions): Promise<string> {
+  let directory: string | undefined;
+  try {
+    directory = await mkdtemp(join(memoryDirectory, memoryPrefix));
+    return await writeInto(directory, source, nowMs, options);
+  } catch (error) {
+    if (directory !== undefined) await rm(directory, { recursive: true, force: true });
+    if (error instanceof AppError) throw error;
+    const places = `${source.stateDirectory} or ${memoryDirectory}`;
+    throw writeFailure(`a temporary backup to ${places}`, places, error);
+  }
+}
+
+async function writeInto(
+  directory: string,
+  { raw, health }: Source,
+  nowMs: number,
+  { kind = "automatic", files = { files: [], omitted: [] } }: BackupOptions,
+): Promise<string> {
+  const draft = join(directory, `${randomBytes(8).toString("hex")}${unfinished}`);
+  try {
     await copyTo(raw, draft);
     const damage = kind === "migration" ? undefined : await damageOf(draft);
     if (damage !== undefined) throw health.damaged(damage);
@@ -56,21 +87,8 @@ export async function writeBackup(
     await flush(directory);
     if (kind === "automatic" || kind === "manual") await rotate(directory, name, kind === "manual");
     return join(directory, name);
-  } catch (error) {
+  } finally {
     await rm(draft, { force: true }).catch(() => undefined);
-    if (error instanceof AppError) throw error;
-    if (failureOf(error) === "damaged") throw health.damaged(messageOf(error), error);
-    throw writeFailure(`a backup to ${directory}`, stateDirectory, error);
-  }
-}
-
-/** Removes unfinished and stale temporary backups, which remain when the head or a command is killed. */
-async function removeLeftovers(directory: string): Promise<void> {
-  for (const name of namesIn(directory)) {
-    const file = join(directory, name);
-    const modifiedMs = statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0;
-    const isStale = name.endsWith(".tmp") && Math.abs(Date.now() - modifiedMs) > dayMs;
-    if (isStale || name.includes(unfinished)) await rm(file, { force: true });
   }
 }
 
@@ -86,7 +104,7 @@ async function finish(draft: string, files: HeadFiles, nowMs: number): Promise<v
     using copy = new DatabaseSync(draft);
     // SQLite need not flush here, because `addChecksum` flushes the file afterwards without blocking the event loop.
     copy.exec("PRAGMA synchronous=OFF; PRAGMA journal_mode=MEMORY; BEGIN");
-    addHeadFiles(copy, files, nowMs);
+    await inSlices(addHeadFiles(copy, files, nowMs));
     copy.exec("COMMIT");
   }
   await addChecksum(draft);

@@ -1,22 +1,25 @@
-import { createReadStream, createWriteStream, existsSync, mkdirSync, rmSync, statSync } from "node:fs";
+import { createReadStream, createWriteStream, existsSync, mkdirSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import type { Command } from "commander";
 import { formatBytes } from "../../../../common/sizes.ts";
 import { AppError, messageOf } from "../../../lib/errors.ts";
+import type { BackupResponse } from "../../../model/responses/head.ts";
 import { replaceWithAsync } from "../../../os/files.ts";
 import { nextBackupName } from "../../../store/backups/directory.ts";
+import { draftOf, removeAbandonedDrafts, removeTemporary } from "../../../store/backups/leftovers.ts";
 import { backupDirectory, databaseFile, leaseFile } from "../../../store/state-files.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import { usageError } from "../../output/problem.ts";
 import type { CliContext, Run } from "../../run.ts";
 import { checkAccess } from "./backup-access.ts";
+import { omissionLines } from "./omissions.ts";
 
 const text: CommandText = {
   summary: "back up the database and the configuration",
-  description: `Writes one verified file with the database (inventory, history, boot events and private keys), the configuration file and your templates. It works whether or not the head is running. Images, DHCP leases and the shared directory are not included.
+  description: `Writes one verified file with the database (inventory, history, boot events and private keys), the configuration directory, your templates, the TLS certificates of the API and of HTTP services, and the other files that a new head needs. Links are followed. It works whether or not the head is running, and a backup to another disk works while the state disk is full. The command lists what is not included, such as the images and the shared directory.
 
-Without a destination, the backup goes to the directory "backups" in the state directory, which retains the newest 14 manual and 14 automatic backups. The destination can be a file or a directory; nothing is ever deleted there. Only the owner can read the backup. Keep a copy on another machine.`,
+Without a destination, the backup goes to the directory "backups" in the state directory, which retains the newest 14 manual and 14 automatic backups. The destination can be a file or a directory; no backup is ever deleted there. Only the owner can read the backup. Keep a copy on another machine.`,
   examples: [
     ["sudo provision backup", "back up to the state directory"],
     ["sudo provision backup /mnt/backups/", "write a file that is named after the time into this directory"],
@@ -35,16 +38,20 @@ export function addBackup(program: Command, context: CliContext): void {
     const { dryRun = false, json = false } = run.options;
     const { stateDirectory } = run.config();
     const target = destination === undefined ? undefined : targetFile(run, destination);
-    let file = target ?? backupDirectory(stateDirectory);
-    if (dryRun) await run.head((head) => head.call("GET /api/v1/status"));
-    else if (target === undefined) ({ file } = await run.head((head) => head.call("POST /api/v1/backups")));
-    else await backUpTo(run, target);
-    if (json) run.json({ file, dryRun });
-    else if (dryRun) run.terminal.out(`would back up to ${file}`);
-    else
-      run.terminal.out(
-        `backed up to ${file}${target === undefined ? "" : ` (${formatBytes(statSync(file).size)})`}`,
-      );
+    if (dryRun) {
+      await run.head((head) => head.call("GET /api/v1/status"));
+      const file = target ?? backupDirectory(stateDirectory);
+      return json ? run.json({ file, dryRun }) : run.terminal.out(`would back up to ${file}`);
+    }
+    const { file, omitted } =
+      target === undefined
+        ? await run.head((head) => head.call("POST /api/v1/backups"))
+        : await backUpTo(run, target);
+    if (json) return run.json({ file, dryRun, omitted });
+    run.terminal.out(
+      `backed up to ${file}${target === undefined ? "" : ` (${formatBytes(statSync(file).size)})`}`,
+    );
+    for (const line of omissionLines(omitted)) run.terminal.out(line);
   });
 }
 
@@ -71,18 +78,20 @@ function targetFile(run: Run<Options>, destination: string): string {
   throw new AppError("conflict", `${path} already exists`, { hint: "--force to overwrite it" });
 }
 
-/** The head writes only to its own directory, and this process copies the file with its user's permissions. */
-async function backUpTo(run: Run<Options>, target: string): Promise<void> {
-  const { file } = await run.head((head) => head.call("POST /api/v1/backups/temporary"));
+/** The head writes only to its own directories, and this process copies the file with its user's permissions. */
+async function backUpTo(run: Run<Options>, target: string): Promise<BackupResponse> {
+  const { file, omitted } = await run.head((head) => head.call("POST /api/v1/backups/temporary"));
   const signal = run.context.interrupt();
   const copy = (draft: string): Promise<void> =>
     pipeline(createReadStream(file), createWriteStream(draft, { flags: "wx", mode: 0o600 }), { signal });
   try {
     mkdirSync(dirname(target), { recursive: true, mode: 0o700 });
-    await replaceWithAsync(target, copy, `${target}.${process.pid}.unfinished`);
+    await removeAbandonedDrafts(target);
+    await replaceWithAsync(target, copy, draftOf(target));
+    return { file: target, omitted };
   } catch (error) {
     throw new AppError("environment", `cannot write ${target}: ${messageOf(error)}`, { cause: error });
   } finally {
-    rmSync(file, { force: true });
+    await removeTemporary(file);
   }
 }

@@ -1,15 +1,18 @@
-import { chmodSync, existsSync, mkdirSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join, resolve } from "node:path";
+import { join, resolve } from "node:path";
 import type { Config } from "../../../config/config.ts";
 import { markInitialized, parseConfig } from "../../../config/load.ts";
 import { openCore } from "../../../head/core.ts";
 import { decodeText } from "../../../lib/decode-text.ts";
 import { AppError, messageOf } from "../../../lib/errors.ts";
 import { silentLog } from "../../../lib/log.ts";
-import { type HeadFiles, readHeadFiles } from "../../../store/backups/contents.ts";
+import type { HttpService } from "../../../model/http-service.ts";
+import { readHeadFiles } from "../../../store/backups/contents.ts";
 import { type Backup, backupFiles, inspectBackup } from "../../../store/backups/inspect.ts";
 import { restoreBackup, type Restored, unusableBackup } from "../../../store/backups/restore.ts";
+import { createMissing, type FilePlan, planFiles, setAside } from "../../../store/backups/restore-files.ts";
+import { type Omission, sitePlaces } from "../../../store/head-files.ts";
 import { backupDirectory } from "../../../store/state-files.ts";
 import { headListens } from "../../client.ts";
 import type { Run } from "../../run.ts";
@@ -17,8 +20,15 @@ import { checkAccess } from "./backup-access.ts";
 
 export type RestoreResult = Omit<Restored, "files"> & {
   dryRun: boolean;
-  /** The configuration file and the templates that were missing. */
+  /** The files that were missing. */
   createdFiles: readonly string[];
+  /** The files that differ from the backup. They are left as they are. */
+  differingFiles: readonly string[];
+  /** The directory with the backup's versions of the differing files. */
+  copies?: string;
+  /** The names of the files in the backup that have no place on this head. */
+  refusedFiles: readonly string[];
+  omitted: readonly Omission[];
 };
 
 /** The state directory of a head whose configuration is lost, unless the administrator names a backup. */
@@ -41,18 +51,28 @@ export async function restoreHead(run: Run, source: string | undefined): Promise
       hint: "systemctl stop provision, restore, then systemctl start provision; nodes keep running",
     });
   }
+  let services: readonly HttpService[] = [];
   const { files, ...restored } = await restoreBackup(file, config.stateDirectory, {
     load: async (stateDirectory) => {
       const core = await openCore({ ...config, stateDirectory }, { log: silentLog });
+      services = core.directory.services();
       await core.close();
     },
     ...(dryRun ? { dryRunIn: tmpdir() } : {}),
     nowMs: Date.now(),
     signal,
   });
-  const missing = missingFiles(config, files);
-  if (!dryRun) createFiles(config, missing);
-  return { dryRun, ...restored, createdFiles: [...missing.keys()] };
+  const plan = planFiles(files.files, config, sitePlaces(config, services));
+  const copies = dryRun ? undefined : writeFiles(config, plan);
+  return {
+    dryRun,
+    ...restored,
+    createdFiles: plan.missing.filter(({ content }) => content !== undefined).map(({ path }) => path),
+    differingFiles: plan.differing.map(({ path }) => path),
+    ...(copies === undefined ? {} : { copies }),
+    refusedFiles: plan.refused,
+    omitted: files.omitted,
+  };
 }
 
 async function chooseBackup(run: Run, source: string | undefined, ownDirectory: string): Promise<string> {
@@ -98,7 +118,7 @@ async function chooseBackup(run: Run, source: string | undefined, ownDirectory: 
 async function configOfBackup(file: string, configFile: string): Promise<Config> {
   const backup = await inspectBackup(file);
   if (backup.state !== "ok") throw unusableBackup(backup);
-  const { configuration } = readHeadFiles(file);
+  const configuration = readHeadFiles(file).files.find(({ place }) => place === "configuration")?.content;
   if (configuration !== undefined)
     return parseConfig(decodeText(Buffer.from(configuration), configFile, { exact: true }), configFile);
   throw new AppError(
@@ -110,37 +130,21 @@ async function configOfBackup(file: string, configFile: string): Promise<Config>
   );
 }
 
-function missingFiles(config: Config, { configuration, templates }: HeadFiles): Map<string, Uint8Array> {
-  const files = new Map<string, Uint8Array>(
-    configuration === undefined ? [] : [[config.file, configuration]],
-  );
-  for (const [name, content] of templates) {
-    if (config.templates !== undefined && !name.split("/").includes(".."))
-      files.set(join(config.templates, name), content);
-  }
-  return new Map([...files].filter(([path]) => !existsSync(path)));
-}
-
-function createFiles(config: Config, files: ReadonlyMap<string, Uint8Array>): void {
+/** Returns the directory with the backup's versions of the files that differ, if there are any. */
+function writeFiles(config: Config, plan: FilePlan): string | undefined {
   try {
-    for (const [path, content] of files) {
-      mkdirSync(dirname(path), { recursive: true });
-      // All users of the command read the configuration. Only the head reads templates, which may hold secrets.
-      writeFileSync(path, content, { flag: "wx", mode: path === config.file ? 0o644 : 0o600, flush: true });
-    }
-    if (!files.has(config.file)) return;
-    markInitialized(config.file);
-    mkdirSync(config.imageStore, { recursive: true });
-    if (mkdirSync(config.sharedDirectory, { recursive: true }) !== undefined)
-      chmodSync(config.sharedDirectory, 0o1777);
+    createMissing(plan, () => {
+      markInitialized(config.file);
+      mkdirSync(config.imageStore, { recursive: true });
+      if (mkdirSync(config.sharedDirectory, { recursive: true }) !== undefined)
+        chmodSync(config.sharedDirectory, 0o1777);
+    });
+    return setAside(plan, config.stateDirectory, Date.now());
   } catch (error) {
     throw new AppError(
       "environment",
       `the database was restored, but not all other files: ${messageOf(error)}`,
-      {
-        hint: "fix the cause and restore again",
-        cause: error,
-      },
+      { hint: "fix the cause and restore again", cause: error },
     );
   }
 }

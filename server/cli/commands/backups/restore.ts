@@ -3,6 +3,7 @@ import { foldNames } from "../../../../common/fold-names.ts";
 import { formatAge, formatTime } from "../../../../common/time.ts";
 import { act, type CommandText, define } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
+import { omissionLines } from "./omissions.ts";
 import type { RestoreResult } from "./restore-head.ts";
 
 const text: CommandText = {
@@ -11,7 +12,7 @@ const text: CommandText = {
 
 Given a directory, or nothing, the command takes the newest backup that is intact and has nodes. Disk wipes and reboots that were pending in the backup are cancelled. DHCP leases are left as they are. Running nodes report again when the head starts, even if they booted after the backup was made. Inventory changes made after the backup are lost.
 
-On a new head, do not run provision init. The configuration file and the templates are restored too where they do not exist; existing files are never overwritten.`,
+On a new head, do not run provision init. The configuration directory, the templates, the certificates and the head's other files are restored too where they do not exist. An existing file is never overwritten; if it differs, the backup's version is saved in the state directory.`,
   examples: [
     ["sudo provision restore --dry-run", "verify the newest backup and show what would happen"],
     ["sudo provision restore", "restore the newest backup"],
@@ -39,7 +40,8 @@ export function addRestore(program: Command, context: CliContext): void {
   });
 }
 
-function describe({ dryRun, backup, cancelled, replaced, createdFiles }: RestoreResult): string[] {
+function describe(result: RestoreResult): string[] {
+  const { dryRun, backup, cancelled, replaced, createdFiles, differingFiles, refusedFiles, copies } = result;
   const verb = (done: string, planned: string): string => (dryRun ? `would ${planned}` : done);
   const { file, createdAtMs, nodes, change } = backup;
   const cancel = (what: string, names: readonly string[]): string[] =>
@@ -50,6 +52,12 @@ function describe({ dryRun, backup, cancelled, replaced, createdFiles }: Restore
     ...cancel("disk wipe", cancelled.wipes),
     ...cancel("reboot", cancelled.reboots),
     ...createdFiles.map((created) => `${verb("created", "create")} ${created}`),
+    ...differingFiles.map((path) => `${verb("left", "leave")} ${path} as it is; it differs from the backup`),
+    ...(copies === undefined ? [] : [`saved the backup's versions of those files in ${copies}`]),
+    ...refusedFiles.map(
+      (name) => `${verb("skipped", "skip")} ${JSON.stringify(name)}: the configuration has no place for it`,
+    ),
+    ...omissionLines(result.omitted),
     ...(replaced === undefined ? [] : [`kept the previous database; to undo: provision restore ${replaced}`]),
     dryRun ? "the backup is intact; nothing was changed" : "next: run provision doctor and start the head",
   ];
