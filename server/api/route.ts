@@ -29,6 +29,8 @@ type Access = {
   interactive?: true;
   /** Keeps the connection open for as long as the handler runs. For a request that may rightly take many minutes. */
   slow?: true;
+  /** Sends the response even if the caller's token has ended meanwhile, because the route itself can end it. */
+  mayEndCaller?: true;
 };
 
 type Definition<Request, Response, Result> = Access & {

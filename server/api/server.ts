@@ -92,6 +92,20 @@ async function handle(
   if (transport.kind === "tcp") transport.identify(request);
   const fields = key.isVersioned ? requestFields(key, request, route.request) : route.readFields?.(request);
   const command = printableHeader(request, "x-provision-command") ?? (key.isVersioned ? "api" : "unknown");
+  const { promise: ended, reject: end } = Promise.withResolvers<never>();
+  if (transport.kind === "tcp" && route.mayEndCaller !== true && !closed.signal.aborted) {
+    const unsubscribe = useCases.tokens.onEnd(() => {
+      try {
+        transport.identify(request);
+      } catch (error) {
+        end(error);
+        closed.abort();
+        if (response.headersSent && !response.writableEnded) response.destroy();
+      }
+    });
+    response.once("close", unsubscribe);
+    ended.catch(() => undefined);
+  }
   const context = {
     ...useCases,
     caller,
@@ -100,22 +114,26 @@ async function handle(
     openApi,
   };
 
+  const whileAllowed = <Value>(work: Value | Promise<Value>): Promise<Value> => Promise.race([ended, work]);
+
   switch (route.kind) {
     case "json": {
       const pause = pacer();
       const run = () => route.handler(fields, context);
-      const value = await (route.slow === true ? withoutIdleLimit(response, run) : run());
-      await pause();
+      const value = await whileAllowed(route.slow === true ? withoutIdleLimit(response, run) : run());
+      await whileAllowed(pause());
+      // A token can expire up to a second before the head announces it.
+      if (transport.kind === "tcp" && route.mayEndCaller !== true) transport.identify(request);
       return sendJson(response, value);
     }
     case "text": {
-      const text = await route.handler(fields, context);
+      const text = await whileAllowed(route.handler(fields, context));
       return void response.setHeader("content-type", route.contentType).end(text);
     }
     case "events": {
       const after = route.replay === undefined ? undefined : lastEventId(request);
       return streamEvents(response, {
-        feed: await route.handler(fields, context),
+        feed: await whileAllowed(route.handler(fields, context)),
         missed: after === undefined ? undefined : route.replay?.(fields, context, after),
         isAllowed: () => isStillAuthenticated(transport, request),
       });

@@ -75,7 +75,7 @@ export async function createHead(
     [
       { name: "api", ...createSocketHttpServer(config.socket, createApi(useCases, log, unversionedRoutes)) },
       databaseComponent({ database, leaseLog, backups: useCases.backups }, log),
-      backupComponent(useCases.backups, log),
+      backupComponent(useCases, log),
       imageBuildComponent(core, log),
       ...(accounts === undefined ? [] : [componentOf("accounts", accounts)]),
       componentOf("consoles", useCases.consoles),

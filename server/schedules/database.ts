@@ -4,6 +4,7 @@ import type { Component } from "../system/components.ts";
 import type { BackupUseCases } from "../use-cases/backups.ts";
 import { type CronSchedule, scheduleCron } from "./cron.ts";
 import type { UseCaseDeps } from "../use-cases/deps.ts";
+import type { UseCases } from "../use-cases/use-cases.ts";
 
 type Deps = Pick<UseCaseDeps, "database" | "leaseLog"> & { backups: BackupUseCases };
 
@@ -59,8 +60,12 @@ export function databaseComponent({ database, leaseLog, backups }: Deps, log: Lo
   };
 }
 
-/** Backs up the database once after the start and then every night. */
-export function backupComponent(backups: BackupUseCases, log: Log): Component {
+/** Backs up the database once after the start and then every night, and ends API tokens when they expire. */
+export function backupComponent(
+  { backups, tokens }: Pick<UseCases, "backups" | "tokens">,
+  log: Log,
+): Component {
+  let sweeping: NodeJS.Timeout | undefined;
   let nightly: CronSchedule | undefined;
   let timer: NodeJS.Timeout | undefined;
   const backUp = async (): Promise<void> => {
@@ -76,11 +81,13 @@ export function backupComponent(backups: BackupUseCases, log: Log): Component {
     name: "schedules",
     start: async () => {
       timer = setTimeout(() => void backUp(), firstBackupMs);
+      sweeping = setInterval(() => void tokens.sweep(), checkEveryMs);
       nightly = scheduleCron("17 3 * * *", backUp);
     },
     // Closing the database waits for a backup in progress.
     stop: async () => {
       clearTimeout(timer);
+      clearInterval(sweeping);
       nightly?.destroy();
       nightly = undefined;
     },

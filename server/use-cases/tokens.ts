@@ -2,7 +2,7 @@ import { hash, randomBytes } from "node:crypto";
 import pLimit from "p-limit";
 import { naturalOrder } from "../../common/natural-order.ts";
 import { type Clock, systemClock } from "../lib/clock.ts";
-import { AppError } from "../lib/errors.ts";
+import { AppError, messageOf } from "../lib/errors.ts";
 import { exceedsLimit, limits } from "../lib/limits.ts";
 import type { Caller, Role } from "../model/access.ts";
 import type { NewTokenResponse, TokenResponse } from "../model/responses/tokens.ts";
@@ -11,6 +11,7 @@ import type { UseCaseDeps } from "./deps.ts";
 
 export type AddTokenRequest = { name: string; role: Role; lifetimeSeconds?: number; dryRun?: boolean };
 
+const tokenSuffix = " (token)";
 const daySeconds = 86_400;
 const defaultLifetimeSeconds = 90 * daySeconds;
 /** The time of the last use is written at most this often. */
@@ -21,6 +22,7 @@ export class TokenUseCases {
   readonly #store: UseCaseDeps["tokenStore"];
   readonly #clock: Clock;
   readonly #serially = pLimit(1);
+  readonly #listeners = new Set<() => void>();
 
   constructor({ tokenStore }: Pick<UseCaseDeps, "tokenStore">, clock: Clock = systemClock) {
     this.#store = tokenStore;
@@ -50,13 +52,24 @@ export class TokenUseCases {
       .toSorted((one, other) => naturalOrder(one.name, other.name));
   }
 
-  /** Revokes a token. @throws AppError("not-found") */
+  /** Revokes a token. @throws AppError if it does not exist, or if a restart would make it valid again */
   remove(name: string, dryRun = false): Promise<TokenResponse & { dryRun: boolean }> {
     return this.#serially(async () => {
       const token = this.#named(name);
       if (token === undefined)
         throw new AppError("not-found", `there is no token ${name}`, { hint: "provision list-tokens" });
-      if (!dryRun) await this.#store.remove(token);
+      if (!dryRun)
+        await this.#end(token, "removed").catch((cause: unknown) => {
+          const state = "a running head refuses it now, but it is valid again after the next start";
+          throw new AppError(
+            "environment",
+            `the removal of the token ${name} is not saved; ${state}: ${messageOf(cause)}`,
+            {
+              hint: "repair the disk, then run the command again; a running head saves the removal by itself",
+              cause,
+            },
+          );
+        });
       return { ...this.#response(token), dryRun };
     });
   }
@@ -67,7 +80,7 @@ export class TokenUseCases {
     if (token === undefined)
       throw new AppError("unauthenticated", "the token is invalid or has been removed");
     const nowMs = this.#clock.nowMs();
-    if (token.expiresAtMs <= nowMs)
+    if (this.#hasExpired(token))
       throw new AppError("unauthenticated", `the token ${token.name} has expired`, {
         hint: "create a new one on the head with provision add-token",
       });
@@ -80,8 +93,37 @@ export class TokenUseCases {
   /** Returns a check that fails once the caller's token has expired or been removed. It always passes for a local user. */
   validityOf(caller: Caller): () => boolean {
     const digest = this.#store.all().find((token) => callerName(token) === caller.name)?.digest;
-    return () =>
-      digest === undefined || (this.#store.byDigest(digest)?.expiresAtMs ?? 0) > this.#clock.nowMs();
+    if (digest === undefined) return () => !caller.name.endsWith(tokenSuffix);
+    return () => {
+      const token = this.#store.byDigest(digest);
+      return token !== undefined && !this.#hasExpired(token);
+    };
+  }
+
+  /** Calls `listener` whenever a token has been removed or has expired. Returns a function that unsubscribes. */
+  onEnd(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /** Ends the tokens that have expired, and retries saving earlier endings. The head calls this every second. */
+  async sweep(): Promise<void> {
+    for (const token of this.#store.all()) this.#hasExpired(token);
+    // `status` reports a database that cannot be written.
+    await this.#store.saveEndings().catch(() => undefined);
+  }
+
+  /** Also records an expiry that it sees for the first time. */
+  #hasExpired(token: StoredToken): boolean {
+    if (token.hasExpired !== true && token.expiresAtMs <= this.#clock.nowMs())
+      this.#end(token, "expired").catch(() => undefined);
+    return token.hasExpired === true;
+  }
+
+  #end(token: StoredToken, ending: "removed" | "expired"): Promise<void> {
+    const saved = this.#store.end(token, ending);
+    for (const listener of this.#listeners) listener();
+    return saved;
   }
 
   #validate(name: string, lifetimeSeconds: number): void {
@@ -113,13 +155,13 @@ export class TokenUseCases {
   }
 
   #response(stored: StoredToken): TokenResponse {
-    const { digest: _, ...token } = stored;
-    return { ...token, expired: token.expiresAtMs <= this.#clock.nowMs() };
+    const { digest: _digest, hasExpired: _hasExpired, ...token } = stored;
+    return { ...token, expired: stored.hasExpired === true || token.expiresAtMs <= this.#clock.nowMs() };
   }
 }
 
 function callerName({ name }: StoredToken): string {
-  return `${name} (token)`;
+  return `${name}${tokenSuffix}`;
 }
 
 /** A secret has 256 random bits, so a fast hash without a salt is enough. */

@@ -9,6 +9,7 @@ import { clipped, limits } from "../lib/limits.ts";
 import type { Log } from "../lib/log.ts";
 import { type Caller, hasRole, requireRole } from "../model/access.ts";
 import type { Login } from "../use-cases/logins.ts";
+import { withoutQuotations } from "../use-cases/redaction.ts";
 import type { UseCases } from "../use-cases/use-cases.ts";
 import { actions, roleFor } from "./actions/action-table.ts";
 import { runStep, steps } from "./actions/dialog.ts";
@@ -31,6 +32,8 @@ export function createDashboard(
   { sessions = new Sessions(), live = new LivePages(log) }: Partial<Pick<Deps, "sessions" | "live">> = {},
 ): RequestListener {
   const deps = { useCases, log, sessions, live };
+  // The open pages of a token that has ended reload, and then show the login.
+  useCases.tokens.onEnd(() => live.refresh());
   const app = express();
   app.use(dropSlowReaders, securityHeaders, serveAssets);
   app.use(
@@ -72,21 +75,28 @@ function loginRoutes({ useCases: { logins }, sessions, log }: Deps): Router {
     if (code === "" && sessions.of(request) !== undefined) return response.redirect(303, "/");
     sendPage(response, { template: "login", title: "Log in", data: { code } });
   });
-  router.post("/login", express.urlencoded({ limit: "20kb" }), (request, response, next) => {
-    requireSameOrigin(request);
-    const values = valuesOf(request.body);
-    let login: Login;
-    try {
-      login = values("code") === "" ? logins.withToken(values("token")) : logins.withCode(values("code"));
-    } catch (error) {
-      // Only failures count, so that they cannot lock out a user at the same address.
-      return void failures(request, response, (limited?: unknown) => next(limited ?? error));
-    }
-    sessions.start(login, request, response);
-    log.info({ caller: login.caller.name, role: login.caller.role, address: request.ip }, "dashboard login");
-    // A path that starts with two slashes, or with a backslash after one, would lead to another host.
-    response.redirect(303, /^\/[a-z?][!-~]*$/.test(values("next")) ? values("next") : "/");
-  });
+  router.post(
+    "/login",
+    express.urlencoded({ limit: "20kb", parameterLimit: limits.formFields }),
+    (request, response, next) => {
+      requireSameOrigin(request);
+      const values = valuesOf(request.body);
+      let login: Login;
+      try {
+        login = values("code") === "" ? logins.withToken(values("token")) : logins.withCode(values("code"));
+      } catch (error) {
+        // Only failures count, so that they cannot lock out a user at the same address.
+        return void failures(request, response, (limited?: unknown) => next(limited ?? error));
+      }
+      sessions.start(login, request, response);
+      log.info(
+        { caller: login.caller.name, role: login.caller.role, address: request.ip },
+        "dashboard login",
+      );
+      // A path that starts with two slashes, or with a backslash after one, would lead to another host.
+      response.redirect(303, /^\/[a-z?][!-~]*$/.test(values("next")) ? values("next") : "/");
+    },
+  );
   return router;
 }
 
@@ -97,6 +107,8 @@ function pageRoutes({ useCases, sessions, live }: Deps): Router {
       const session = requireSession(request, sessions);
       requireRole(session.caller, page.role, "this page");
       const view = await viewOf(page, valuesOf(request.query, request.params), session.caller, useCases);
+      // The session may have ended while the page was waiting, for example for a BMC.
+      requireSession(request, sessions);
       sendPage(response, view, { session, section: page.section });
     });
     router.get(`/live${page.path}`, async (request, response) => {
@@ -126,7 +138,7 @@ async function viewOf(page: Page, values: Values, { role }: Caller, useCases: Us
   const can = Object.fromEntries(
     [...actions].map(([name, action]) => [name, hasRole(caller, roleFor(action))]),
   );
-  const view = await page.view({ useCases, values, caller, can });
+  const view = withoutQuotations(await page.view({ useCases, values, caller, can }), caller);
   return { ...view, data: { ...view.data, can } };
 }
 
@@ -143,7 +155,7 @@ function actionRoutes({ useCases, sessions, live, log }: Deps): Router {
     response.set("hx-redirect", "/login").end();
     live.refresh();
   });
-  const form = express.urlencoded({ limit: limits.formBytes });
+  const form = express.urlencoded({ limit: limits.formBytes, parameterLimit: limits.formFields });
   for (const [name, action] of actions) {
     for (const step of steps) {
       router.post(`/actions/${name}/${step}`, guard, form, async (request, response) => {
@@ -153,9 +165,12 @@ function actionRoutes({ useCases, sessions, live, log }: Deps): Router {
         const author = { user: caller.name, command: `dashboard ${name}` };
         const closed = new AbortController();
         response.once("close", () => closed.abort());
+        const abortIfEnded = (): void => (sessions.of(request) === undefined ? closed.abort() : undefined);
+        response.once("close", useCases.tokens.onEnd(abortIfEnded));
         const { template, data, error } = await withoutIdleLimit(response, () =>
           runStep(step, { name, action, values, useCases, author, signal: closed.signal }),
         );
+        requireSession(request, sessions);
         if (error !== undefined) response.status(httpStatusOf[error.code]);
         if (template === "notice") response.set({ "hx-retarget": "#notices", "hx-reswap": "beforeend" });
         sendTemplate(response, template, data);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
@@ -70,4 +70,38 @@ test("the history records the user that the kernel reports, whatever name the cl
     changes.map(({ user }) => user),
     ["alice (as root)", "uid 54321", "nobody"],
   );
+});
+
+test("while the state disk is full, a backup to another disk works and a token stays removed", async (t) => {
+  const { head, state } = await startHead(t);
+  const succeed = async (...words: string[]): Promise<string> => {
+    const { exitCode, stdout, stderr } = await head.provision(...words);
+    assert.equal(exitCode, 0, stderr);
+    return stdout;
+  };
+  const fill = (name: string): void =>
+    assert.throws(() => writeFileSync(join(state, name), Buffer.alloc(17 << 20)), { code: "ENOSPC" });
+  await succeed("add-node", "n1");
+  for (const name of ["first", "second", "kept"]) await succeed("add-token", name, "--role", "viewer");
+  const tokens = async (): Promise<string[] | null> =>
+    (await succeed("list-tokens")).match(/^(?:first|second|kept)/gm);
+
+  fill("filler");
+  await succeed("remove-token", "first");
+  await succeed("backup", join(head.directory, "running.db"));
+  await head.stop("SIGKILL");
+  assert.deepEqual(await tokens(), ["kept", "second"]);
+  fill("more");
+  await succeed("remove-token", "second");
+  await succeed("backup", join(head.directory, "stopped.db"));
+
+  for (const name of ["filler", "more"]) rmSync(join(state, name));
+  assert.deepEqual(await tokens(), ["kept"]);
+  assert.deepEqual(
+    readdirSync(state).filter((name) => name.startsWith("token-")),
+    [],
+  );
+  await succeed("restore", join(head.directory, "stopped.db"));
+  assert.deepEqual(await tokens(), ["kept"]);
+  assert.match(await succeed("list-backups", join(head.directory, "running.db"), "--json"), /"nodes": 1/);
 });

@@ -32,6 +32,7 @@ export const tokenRoutes = {
   "DELETE /api/v1/tokens/:name": jsonRoute({
     summary: "Revoke an API token",
     role: "admin",
+    mayEndCaller: true,
     request: nameSchema.extend({ dryRun }),
     response: tokenSchema.extend({ dryRun: flag }),
     handler: (request, { tokens }) => tokens.remove(request.name, request.dryRun),

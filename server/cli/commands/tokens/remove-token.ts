@@ -5,7 +5,7 @@ import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
   summary: "revoke a token of the REST API",
-  description: `Removes a token. The head refuses it at once, and sends no further events on its open streams. Tokens that were created with it stay valid; provision list-tokens shows who created each one.`,
+  description: `Removes a token. The head refuses it at once, even if its disk is full, and ends its waiting requests, streams and dashboard sessions. Tokens that were created with it stay valid; provision list-tokens shows who created each one.`,
   examples: [
     ["provision remove-token alice", "revoke the token alice"],
     ["provision remove-token alice --dry-run", "check that the token exists"],
