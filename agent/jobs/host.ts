@@ -92,7 +92,7 @@ export class JobHost {
     channel.onMessage = (type, payload) => {
       if (job !== undefined) {
         if (payload.length > jobFrameMost)
-          throw new FrameError(`job frame too large: ${payload.length} bytes`);
+          throw new FrameError(`job frame too large: ${payload.length} bytes; the limit is ${jobFrameMost}`);
         if (isForJob(type)) job.send(type, payload);
         return;
       }

@@ -23,7 +23,8 @@ export function parseJobHello(hello: Uint8Array): JobHello {
   const bytes = Buffer.from(hello.buffer, hello.byteOffset, hello.byteLength);
   if (bytes.length < headBytes || bytes.length !== headBytes + 4 * bytes.readUInt32LE(12))
     throw new FrameError(`job header has an invalid length: ${bytes.length} bytes`);
-  if (bytes.readUInt32LE(12) > groupsMost) throw new FrameError("the job's user is in too many groups");
+  if (bytes.readUInt32LE(12) > groupsMost)
+    throw new FrameError(`the job's user is in more than ${groupsMost} groups`);
   const word = (index: number): number => bytes.readUInt32LE(4 * index);
   return {
     reservation: word(0),

@@ -23,7 +23,7 @@ const commandLimit = 2000;
 export function decodeProcessSpec(payload: Uint8Array): ProcessSpec {
   const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength);
   if (bytes.length > bytesMost)
-    throw new FrameError(`process specification too large: ${bytes.length} bytes`);
+    throw new FrameError(`process specification too large: ${bytes.length} bytes; the limit is ${bytesMost}`);
   const first = need(bytes, 0, 32);
   if (bytes[0] !== version)
     throw new FrameError(
@@ -32,13 +32,17 @@ export function decodeProcessSpec(payload: Uint8Array): ProcessSpec {
   const tty = ((bytes[1] ?? 0) & flags.tty) !== 0;
   const limits = bytes.readUInt32LE(28);
   if (limits > limitsMost)
-    throw new FrameError(`process specification has too many resource limits: ${limits}`);
+    throw new FrameError(
+      `process specification has too many resource limits: ${limits}; the limit is ${limitsMost}`,
+    );
   let offset = first + 20 * limits;
   if (tty) {
     need(bytes, offset, 28);
     const controls = bytes.readUInt32LE(offset + 24);
     if (controls > controlsMost)
-      throw new FrameError(`process specification has too many terminal control characters: ${controls}`);
+      throw new FrameError(
+        `process specification has too many terminal control characters: ${controls}; the limit is ${controlsMost}`,
+      );
     offset += 28 + controls;
   }
   need(bytes, offset, 8);

@@ -24,7 +24,8 @@ export function ask(path: string, request: object, listener: Listener): Socket {
       unread = Buffer.concat([unread, chunk]);
       while (unread.length >= headerBytes) {
         const length = unread.readUInt32LE();
-        if (length > frameLimit) throw new Error(`frame from the agent is too large: ${length} bytes`);
+        if (length > frameLimit)
+          throw new Error(`frame from the agent is too large: ${length} bytes; the limit is ${frameLimit}`);
         if (unread.length < headerBytes + length) break;
         const type = unread.readUInt8(4);
         const text = unread.toString("utf8", headerBytes, headerBytes + length);

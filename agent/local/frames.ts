@@ -75,7 +75,8 @@ export class MuxReader {
     let bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
     while (bytes.length >= muxHeaderBytes) {
       const length = bytes.readUInt32LE(0);
-      if (length > lengthLimit) throw new FrameError(`frame too large: ${length} bytes`);
+      if (length > lengthLimit)
+        throw new FrameError(`frame too large: ${length} bytes; the limit is ${lengthLimit}`);
       const end = muxHeaderBytes + length;
       if (bytes.length < end) break;
       take(bytes[4] ?? 0, bytes.readUInt32LE(5), bytes.subarray(muxHeaderBytes, end));

@@ -92,7 +92,8 @@ export class FrameReader {
 /** Of the payload; a frame that is none is known by its header. */
 function lengthOf(bytes: Buffer): number {
   const length = bytes.readUInt32LE(0);
-  if (length > payloadLimit) throw new PeerFrameError(`frame too large: ${length} bytes`);
+  if (length > payloadLimit)
+    throw new PeerFrameError(`frame too large: ${length} bytes; the limit is ${payloadLimit}`);
   if (!knownTypes.has(bytes[4] ?? 0)) throw new PeerFrameError(`unknown frame type ${bytes[4]}`);
   return length;
 }

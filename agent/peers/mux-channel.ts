@@ -81,7 +81,8 @@ export class MuxChannel implements Channel {
 
   send(kind: number, bytes: Uint8Array): boolean {
     if (this.#ended || this.#isClosed) return true;
-    if (bytes.length > messageLimit) throw new Error(`message too large: ${bytes.length} bytes`);
+    if (bytes.length > messageLimit)
+      throw new Error(`message too large: ${bytes.length} bytes; the limit is ${messageLimit}`);
     this.#queue.push({ kind, bytes, at: 0 });
     this.#flush();
     this.#stuffed = this.#queue.length > 0;

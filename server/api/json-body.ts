@@ -11,18 +11,13 @@ const parse = json({
 /** Parses a JSON body into `request.body`, within the limits on size and nesting. */
 export async function readJsonBody(request: Request, response: Response): Promise<void> {
   const failure = await new Promise<unknown>((resolve) => parse(request, response, resolve));
-  const error = failure === undefined ? keyError(request.body) : named(failure);
+  const error = failure === undefined ? keyError(request.body) : failure;
   if (error !== undefined) throw error;
 }
 
 function keyError(body: unknown): AppError | undefined {
   const faults = limitErrors(protoKeyErrors(body));
   return faults.length === 0 ? undefined : new AppError("invalid", "the request is malformed", { faults });
-}
-
-function named(error: unknown): unknown {
-  if ((error as { type?: unknown }).type !== "entity.too.large") return error;
-  return new AppError("invalid", `the request body ${exceedsLimit(limits.requestBytes, "bytes")}`);
 }
 
 const [quote, backslash, comma, colon] = Buffer.from(String.raw`"\,:`);

@@ -41,7 +41,7 @@ export function encode6(packet: Packet6): Uint8Array {
 export function encodeOptions6(options: readonly Option6[]): Uint8Array {
   const writer = new ByteWriter(256);
   for (const { code, value } of options) {
-    if (value.length > 0xffff) throw new RangeError(`option ${code} is too long`);
+    if (value.length > 0xffff) throw new RangeError(`option ${code} is longer than 65,535 bytes`);
     writer.u16(code).u16(value.length).bytes(value);
   }
   return writer.finish();

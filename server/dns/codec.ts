@@ -59,7 +59,8 @@ const scratch = Buffer.alloc(maxMessageBytes);
 /** Decodes a request. @throws DecodeError if it is malformed or is a response */
 export function decodeQuery(bytes: Buffer): Query {
   if (bytes.length < headerBytes) throw new DecodeError("truncated", bytes.length, "incomplete header");
-  if (bytes.length > maxQueryBytes) throw new DecodeError("too-long", maxQueryBytes, "request is too long");
+  if (bytes.length > maxQueryBytes)
+    throw new DecodeError("too-long", maxQueryBytes, `request longer than ${maxQueryBytes} bytes`);
   if (isResponse(bytes)) throw new DecodeError("bad-value", 2, "expected a request, got a response");
   // The library allocates by these counts before it reads an entry.
   let entries = 0;

@@ -10,7 +10,10 @@ import { problemHandler } from "./problem.ts";
 import { ScriptBatch } from "./boot/script-batch.ts";
 import { Transfers } from "./boot/transfers.ts";
 
-export type NodeFacingDeps = Omit<BootHandlerDeps, "files" | "scripts" | "transfers" | "isExcess"> &
+export type NodeFacingDeps = Omit<
+  BootHandlerDeps,
+  "files" | "scripts" | "transfers" | "isExcess" | "excessText"
+> &
   NodeRouteDeps;
 
 export type NodeFacingLimits = FileCacheLimits & {
@@ -40,8 +43,9 @@ export function nodeFacing(deps: NodeFacingDeps, limits: NodeFacingLimits): Node
   const files = new FileCache(limits, () => deps.clock.nowMs());
   const transfers = new Transfers(limits);
   const isExcess = ({ socket }: IncomingMessage): boolean => gate.isExcess(socket);
-  const boot = bootHandler({ ...deps, files, scripts: new ScriptBatch(), transfers, isExcess });
-  const others = nodeApp(deps, isExcess);
+  const excessText = `too many connections (limit: ${limits.connections}); retry in 5 seconds`;
+  const boot = bootHandler({ ...deps, files, scripts: new ScriptBatch(), transfers, isExcess, excessText });
+  const others = nodeApp(deps, { isExcess, excessText });
   return {
     listener: (request, response) => {
       if (!boot(request, response)) others(request, response);
@@ -69,7 +73,10 @@ export function nodeFacing(deps: NodeFacingDeps, limits: NodeFacingLimits): Node
   };
 }
 
-function nodeApp(deps: NodeRouteDeps, isExcess: (request: IncomingMessage) => boolean): Express {
+function nodeApp(
+  deps: NodeRouteDeps,
+  { isExcess, excessText }: Pick<BootHandlerDeps, "isExcess" | "excessText">,
+): Express {
   const app = express();
   app.disable("x-powered-by");
   app.use((request, response, next) => {
@@ -78,7 +85,7 @@ function nodeApp(deps: NodeRouteDeps, isExcess: (request: IncomingMessage) => bo
       return;
     }
     response.set({ "retry-after": "5", connection: "close" });
-    throw new AppError("unavailable", "too many connections; retry in 5 seconds");
+    throw new AppError("unavailable", excessText);
   });
   app.use(nodeRoutes(deps));
   app.use((request) => {

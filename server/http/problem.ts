@@ -1,5 +1,6 @@
 import type { ErrorRequestHandler, Response } from "express";
 import { AppError, httpStatusOf, messageOf, toErrorDetail } from "../lib/errors.ts";
+import { exceedsLimit, limits } from "../lib/limits.ts";
 import type { Log } from "../lib/log.ts";
 import type { ProblemResponse } from "../model/responses/problems.ts";
 
@@ -30,16 +31,28 @@ export function errorHandler(
     }
     const reported =
       known ??
-      new AppError("internal", `internal error: ${messageOf(error)}`, {
+      new AppError("internal", `internal error: ${withoutQuotedJson(error)}`, {
         hint: "see the head's log for details",
       });
     send(response.status(httpStatusOf[reported.code]), reported);
   };
 }
 
-/** What is no AppError is a defect, but for express's and its body parser's own refusals (bad JSON, too long). */
+/** The message of a JSON error quotes the text, which may be a secret. */
+function withoutQuotedJson(error: unknown): string {
+  return error instanceof SyntaxError ? "a text has invalid syntax" : messageOf(error);
+}
+
+/** Converts the refusals of express and its body parser. Any other error that is not an AppError is a defect. */
 function asAppError(error: unknown): AppError | undefined {
   if (error instanceof AppError) return error;
+  const { type, limit } = Object(error) as { type?: unknown; limit?: unknown };
+  if (type === "entity.too.large" && typeof limit === "number")
+    return new AppError("invalid", `the request body ${exceedsLimit(limit, "bytes")}`);
+  if (type === "parameters.too.many")
+    return new AppError("invalid", `the form ${exceedsLimit(limits.formFields, "fields")}`);
+  // The parser's message quotes the body, and the head records the refusals of nodes' requests.
+  if (type === "entity.parse.failed") return new AppError("invalid", "the request body is not valid JSON");
   if (error instanceof Error && "status" in error && typeof error.status === "number" && error.status < 500) {
     return new AppError(error.status === 404 ? "not-found" : "invalid", error.message);
   }

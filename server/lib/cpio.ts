@@ -88,7 +88,11 @@ type HeaderFields = { inode: number; mode: number; links: number; bytes: number;
 
 /** Header, name and the zeros that bring them to a multiple of four bytes. */
 function header(name: string, fields: HeaderFields): Uint8Array {
-  if (fields.bytes > 0xffffffff) throw new AppError("invalid", `too large for a cpio archive: ${name}`);
+  if (fields.bytes > 0xffffffff)
+    throw new AppError(
+      "invalid",
+      `too large for a cpio archive, whose limit is 4 GiB for each file: ${name}`,
+    );
   const nameBytes = Buffer.from(`${name}\0`);
   const numbers = [
     fields.inode,

@@ -156,7 +156,9 @@ export const nodeReportSchema: z.ZodType<NodeReport> = z.strictObject({
   updates: z
     .strictObject({
       version: word,
-      boot: z.record(word, word).refine((boot) => Object.keys(boot).length <= 64, "too many subjects"),
+      boot: z
+        .record(word, word)
+        .refine((boot) => Object.keys(boot).length <= 64, "has more than 64 subjects"),
     })
     .exactOptional(),
   storage: storageReportSchema.exactOptional(),

@@ -97,7 +97,7 @@ export class DatagramSender {
   /** Queues a datagram, of which it makes a copy. */
   send(bytes: Uint8Array, address: number, port: number): void {
     if (bytes.length > copyBytes)
-      throw new RangeError(`a datagram of ${bytes.length} bytes is too large to send`);
+      throw new RangeError(`a datagram of ${bytes.length} bytes exceeds the limit of ${copyBytes} bytes`);
     if (!this.#makeRoom(bytes.length, 1)) return;
     const at = this.#copied;
     this.#copies.bytes.set(bytes, at);

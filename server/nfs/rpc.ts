@@ -57,7 +57,11 @@ export function replyBytes(received: Uint8Array): number | undefined {
   if ((mark & lastFragment) === 0)
     throw new DecodeError("unsupported", 0, "fragmented RPC replies are not supported");
   if (length > longestReplyBytes)
-    throw new DecodeError("too-long", 0, `the RPC reply is too long: ${length} bytes`);
+    throw new DecodeError(
+      "too-long",
+      0,
+      `the RPC reply is too long: ${length} bytes; the limit is ${longestReplyBytes}`,
+    );
   return length + markBytes;
 }
 

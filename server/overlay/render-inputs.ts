@@ -1,6 +1,6 @@
 import type { Config } from "../config/config.ts";
 import { loadConfig } from "../config/load.ts";
-import { formatError, messageOf } from "../lib/errors.ts";
+import { AppError, formatError, messageOf } from "../lib/errors.ts";
 import { fileVersion } from "../os/file-version.ts";
 import type { Templates } from "../template/engine.ts";
 
@@ -59,7 +59,10 @@ export class RenderInputs {
     try {
       return this.#templates?.compiled(name);
     } catch (error) {
-      return messageOf(error);
+      // The message alone is the same for every error in one template.
+      return error instanceof AppError
+        ? [error.message, ...error.faults.map(formatError)].join()
+        : messageOf(error);
     }
   }
 

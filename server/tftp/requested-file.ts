@@ -35,7 +35,10 @@ export async function openRequested(request: ReadRequest, peer: Ip, open: OpenFi
 async function asNetascii(file: ServedFile): Promise<RequestedFile> {
   try {
     if (file.sizeBytes > netasciiLimitBytes) {
-      return refused(errorCodes.notDefined, "the file is too large for netascii mode; use octet mode");
+      return refused(
+        errorCodes.notDefined,
+        `the file is too large for netascii mode, whose limit is ${netasciiLimitBytes} bytes; use octet mode`,
+      );
     }
     const text = file.sizeBytes === 0 ? new Uint8Array(0) : await file.read(0, file.sizeBytes);
     return { kind: "opened", file: fileInMemory(toNetascii(text)) };

@@ -117,7 +117,11 @@ export class Transfers {
       session: undefined,
     };
     if (waits && !this.#queue.add(peer.address, entry, nowMs)) {
-      this.#refuseAsBusy(entry, "too many requests are waiting");
+      const { queued, queuedPerClient } = this.#options.limits;
+      this.#refuseAsBusy(
+        entry,
+        `too many requests are waiting (limit: ${queued}, and ${queuedPerClient} per address)`,
+      );
       return;
     }
     this.#entries.set(key, entry);

@@ -18,7 +18,8 @@ export function element(tagByte: number, ...contents: Uint8Array[]): Buffer {
   const { length } = content;
   if (length < 0x80) return Buffer.concat([Buffer.from([tagByte, length]), content]);
   if (length < 0x100) return Buffer.concat([Buffer.from([tagByte, 0x81, length]), content]);
-  if (length >= 0x10000) throw new Error(`a DER element of ${length} bytes is too large`);
+  if (length >= 0x10000)
+    throw new Error(`a DER element of ${length} bytes exceeds the limit of 65,535 bytes`);
   return Buffer.concat([Buffer.from([tagByte, 0x82, length >> 8, length & 0xff]), content]);
 }
 

@@ -16,7 +16,7 @@ import { existingGroup } from "./groups.ts";
 import { jobsOfNode } from "./job-rules.ts";
 import { briefNodeResponse, groupResponse, nodeResponse } from "./node-responses.ts";
 import { nodeOrigins } from "./origins.ts";
-import { originsWithoutFileContents, withoutFileContents } from "./redaction.ts";
+import { nodeWithoutQuotations, originsWithoutFileContents, withoutFileContents } from "./redaction.ts";
 
 type Deps = Pick<
   UseCaseDeps,
@@ -35,16 +35,18 @@ type Deps = Pick<
 /** Lists nodes and groups, without their secrets. A method that takes a range throws AppError if it is invalid. */
 export class InventoryQueryUseCases {
   readonly #deps: Deps;
+  readonly #caller: Pick<Caller, "role">;
   readonly #hidesFiles: boolean;
 
-  constructor(deps: Deps, hidesFiles = false) {
+  constructor(deps: Deps, caller: Pick<Caller, "role"> = { role: "admin" }) {
     this.#deps = deps;
-    this.#hidesFiles = hidesFiles;
+    this.#caller = caller;
+    this.#hidesFiles = !hasRole(caller, "admin");
   }
 
   /** Returns the same queries, limited to what the caller's role may see. */
   for(caller: Pick<Caller, "role">): InventoryQueryUseCases {
-    return new InventoryQueryUseCases(this.#deps, !hasRole(caller, "admin"));
+    return new InventoryQueryUseCases(this.#deps, caller);
   }
 
   /** Returns the range of exactly one node, so that text such as `all` cannot select others. @throws AppError("not-found") */
@@ -55,20 +57,20 @@ export class InventoryQueryUseCases {
   /** @throws AppError("not-found") */
   async node(name: string): Promise<NodeResponse> {
     const [node] = await nodeResponses(this.#deps, [nodeNamed(name, this.#deps.directory)]);
-    return this.#visible(node as NodeResponse);
+    return this.#visibleNode(node as NodeResponse);
   }
 
   /** Returns the nodes in the range (default: all) with their settings, state and hardware. */
   nodes(range?: string): LazyList<NodeResponse> {
     return lazyList(this.#select(range), async (nodes) =>
-      (await nodeResponses(this.#deps, nodes)).map((node) => this.#visible(node)),
+      (await nodeResponses(this.#deps, nodes)).map((node) => this.#visibleNode(node)),
     );
   }
 
   /** Like `nodes`, with only the fields that a table shows. */
   briefNodes(range?: string): LazyList<BriefNodeResponse> {
     return lazyList(this.#select(range), async (nodes) =>
-      (await nodeResponses(this.#deps, nodes)).map(briefNodeResponse),
+      (await nodeResponses(this.#deps, nodes)).map((node) => briefNodeResponse(this.#visibleNode(node))),
     );
   }
 
@@ -93,6 +95,10 @@ export class InventoryQueryUseCases {
     return this.#visible(
       groupResponse(existingGroup(name, directory, "provision list-groups"), directory.lineage),
     );
+  }
+
+  #visibleNode(node: NodeResponse): NodeResponse {
+    return this.#hidesFiles ? nodeWithoutQuotations(withoutFileContents(node), this.#caller) : node;
   }
 
   #visible<Owner extends NodeResponse | GroupResponse>(owner: Owner): Owner {

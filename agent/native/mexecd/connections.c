@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -188,7 +189,10 @@ void connection_accept(void) {
   }
   struct user *user = count_in(peer.uid);
   if (user == NULL) {
-    refuse(file, "you have too many open connections to the local agent");
+    char reason[100];
+    snprintf(reason, sizeof reason, "you have too many open connections to the local agent; the limit is %d",
+             CONNECTIONS_OF_ONE_USER);
+    refuse(file, reason);
     return;
   }
   struct connection *connection = must(calloc(1, sizeof *connection));

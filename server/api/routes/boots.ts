@@ -4,6 +4,7 @@ import { defaultPageItems, eventRoute, jsonRoute, pageLimit, pageRoute, type Rou
 import { whySchema } from "../../model/responses/boots.ts";
 import { eventSchema } from "../../model/responses/events.ts";
 import { discoveredMachineSchema, leaseSchema } from "../../model/responses/leases.ts";
+import { withoutQuotations } from "../../use-cases/redaction.ts";
 import { cursorPage, cursorPageSchema } from "../cursor-page.ts";
 
 export const bootRoutes = {
@@ -42,6 +43,7 @@ export const bootRoutes = {
     role: "viewer",
     request: z.strictObject({ subject: z.string().describe("A node name or a MAC address.") }),
     response: whySchema,
-    handler: ({ subject }, { diagnose }) => diagnose.why(subject),
+    handler: async ({ subject }, { diagnose, caller }) =>
+      withoutQuotations(await diagnose.why(subject), caller),
   }),
 } satisfies RouteTable;

@@ -1,5 +1,6 @@
 import { slurmChangeSchema, slurmStatusSchema } from "../../model/responses/slurm.ts";
 import { disableSlurmSchema, enableSlurmSchema } from "../../model/slurm.ts";
+import { withoutQuotations } from "../../use-cases/redaction.ts";
 import { jsonRoute, type RouteTable } from "../route.ts";
 
 export const slurmRoutes = {
@@ -7,7 +8,7 @@ export const slurmRoutes = {
     summary: "Show the state of Slurm's controller and nodes",
     role: "viewer",
     response: slurmStatusSchema,
-    handler: (_request, { slurm }) => slurm.status(),
+    handler: async (_request, { slurm, caller }) => withoutQuotations(await slurm.status(), caller),
   }),
   "POST /api/v1/slurm/enable": jsonRoute({
     summary: "Add a range of nodes to Slurm; their images must have Slurm's packages",

@@ -119,7 +119,8 @@ function readLine(socket: TLSSocket): Promise<string> {
       text += chunk.toString("latin1");
       if (text.length <= maxRequestLength && !chunk.includes("\n")) return;
       socket.off("data", onData);
-      if (text.length > maxRequestLength) reject(new Error("the request is too long"));
+      if (text.length > maxRequestLength)
+        reject(new Error(`the request is longer than ${maxRequestLength} characters`));
       else resolve(text.slice(0, text.indexOf("\n")));
     };
     const onEnd = (): void => reject(new Error("the connection ended before the request was complete"));

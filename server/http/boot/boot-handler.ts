@@ -33,6 +33,8 @@ export type BootHandlerDeps = BootOfDeps & {
   transfers: Transfers;
   /** True for a connection beyond those that are served. */
   isExcess: (request: IncomingMessage) => boolean;
+  /** The response to such a request. It names the limit. */
+  excessText: string;
   /** Builds a node's overlay, which contains its boot token. */
   overlay: (node: ClusterNode, token: string) => Promise<Rope>;
 };
@@ -151,7 +153,7 @@ function putOff(deps: BootHandlerDeps, { request, response }: Exchange, target: 
     return;
   }
   const headers = ["retry-after", "5", "connection", "close"];
-  sendText(response, 503, "too many connections; retry in 5 seconds\n", headers);
+  sendText(response, 503, `${deps.excessText}\n`, headers);
 }
 
 async function sendLoader(

@@ -148,11 +148,10 @@ test("requests above the limits wait, fairly between clients; what waits is boun
   await writer.next();
   const { active, waiting, waited, busy } = server.counters();
   assert.deepEqual({ active, waiting, waited, busy }, { active: 1, waiting: 2, waited: 2, busy: 1 });
-  assert.deepEqual(await others[2]?.next(), {
-    kind: "error",
-    code: 0,
-    message: "too many requests are waiting; try again",
-  });
+  assert.match(
+    JSON.stringify(await others[2]?.next()),
+    /"error","code":0,"message":"too many requests are waiting \(limit: \d+, and \d+ per address\); try again"/,
+  );
   assert.equal((await fetched()).outcome, "refused");
   client.send({ kind: "error", code: 0, message: "enough" });
   assert.equal((await fetched()).outcome, "aborted");
