@@ -47,8 +47,12 @@ export const stateFiles: readonly StateFile[] = [
   // The existence of this file records that Ganesha issued the running nodes' file handles.
   { directory: "nfs", name: /^ganesha\.conf$/, role: "needed", omitted: nfsClientState },
   { directory: "nfs", name: /^recovery$/, role: "needed", omitted: nfsClientState, isCommonName: true },
-  { directory: "nfs", name: /^(?:child\.json|ganesha\.pid|kernel-threads-are-ours)$/, role: "local" },
-  { directory: "nfs", name: /^(?:ganesha|mountd)\.log(?:\.1)?$/, role: "local" },
+  {
+    directory: "nfs",
+    name: /^(?:(?:child|nfsdcld)\.json|ganesha\.pid|kernel-threads-are-ours)$/,
+    role: "local",
+  },
+  { directory: "nfs", name: /^(?:ganesha|mountd|nfsdcld)\.log(?:\.1)?$/, role: "local" },
   { directory: "nfs", name: /^sign-handles-.*$/, role: "generated" },
 
   // These are the last good services and their certificates, which HAProxy keeps if the site's files are invalid.
@@ -72,7 +76,26 @@ export const stateFiles: readonly StateFile[] = [
 export const runtimeFiles = { sockets: ["agent.sock"], links: ["native"], directories: ["slurm"] } as const;
 
 /** The names beside the configuration file that the head reads. All are needed. */
-export const siteFileNames: readonly string[] = ["slurm.conf", "slurm.d", "power", "images.d"];
+export const siteFileNames: readonly string[] = [
+  "slurm.conf",
+  "slurm.d",
+  "acct_gather.conf",
+  "burst_buffer.conf",
+  "burst_buffer.lua",
+  "cgroup.conf",
+  "cli_filter.lua",
+  "gres.conf",
+  "helpers.conf",
+  "job_container.conf",
+  "job_submit.lua",
+  "mpi.conf",
+  "oci.conf",
+  "plugstack.conf",
+  "topology.conf",
+  "topology.yaml",
+  "power",
+  "images.d",
+];
 
 /** The keys of the configuration that locate files. */
 export type HeadPaths = {
