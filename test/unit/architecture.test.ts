@@ -203,6 +203,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
   "server/config": ["export-directory.ts", "load.ts", "machine.ts"],
   "server/store": [
     "backups",
+    "token-store.ts",
     "database.ts",
     "database-file.ts",
     "database-health.ts",

@@ -54,7 +54,7 @@ function storedFile({ kind, name, value, mode }: Row): StoredFile {
   // All users of the command read the configuration. Only the head reads templates, which may hold secrets.
   const file = {
     place: kind as Place,
-    name: String(name ?? ""),
+    name: name ?? "",
     mode: mode ?? (kind === "configuration" ? 0o644 : 0o600),
   };
   if (value === "directory") return file;

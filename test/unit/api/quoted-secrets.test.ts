@@ -38,11 +38,11 @@ async function watched(t: TestContext) {
     token,
     url,
     /** Waits until the viewer sees the error, and checks that no response has the secret. */
-    expectHidden: async (error: RegExp): Promise<void> => {
+    expectHidden: async (wanted: RegExp): Promise<void> => {
       let texts: string[] = [];
-      await until(`the viewer sees ${error}`, async () => {
+      await until(`the viewer sees ${wanted}`, async () => {
         texts = await Promise.all(lines.map(read));
-        return error.test(texts.join("\n"));
+        return wanted.test(texts.join("\n"));
       });
       const leaks = texts.filter((text) => text.includes("hunter"));
       assert.deepEqual(

@@ -187,8 +187,9 @@ test("restore writes neither through links nor to names outside its places", asy
     ["state", "native/head.mjs"],
     ["template", "motd.hbs"],
   ];
+  const mode = 0o6755;
   const values = [...rows, ["parent", `${other}/e`], ["site", "set-id"]].map(
-    ([kind, name]) => `('${kind}', '${name}', x'78', ${0o6755})`,
+    ([kind, name]) => `('${kind}', '${name}', x'78', ${mode})`,
   );
   editDatabase(file, `INSERT INTO backup VALUES ${values.join()}`);
   const { refusedFiles, differingFiles, createdFiles } = await head.json<RestoreResult>("restore", file);

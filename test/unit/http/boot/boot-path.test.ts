@@ -450,5 +450,5 @@ test("a body that is broken or too large is refused as such", async (t) => {
   assert.equal((await send("{")).status, 400);
   const large = await send(JSON.stringify({ phase: "failed", message: "x".repeat(400_000) }));
   assert.equal(large.status, 400);
-  assert.match(await large.text(), /too large/);
+  assert.match(await large.text(), /exceeds the limit of 256 KiB/);
 });
