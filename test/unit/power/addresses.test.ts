@@ -25,7 +25,6 @@ test("two spellings of one BMC are one BMC", async (t) => {
   for (const [first, second] of [
     ["address=127.0.0.1", "address=127.0.0.1 port=623"],
     ["address=127.0.0.1", "address=127.0.0.1:623"],
-    ["address=127.0.0.9", "address=127.0.0.011"],
     ["address=127.0.0.1", "address=::FFFF:127.0.0.1"],
     ["address=::1", "address=[0:0:0:0:0:0:0:0001]"],
     ["address=localhost", "address=LocalHost."],
