@@ -7,11 +7,12 @@ import { resolveInside } from "../image/foreign-tree.ts";
 import { AppError } from "../lib/errors.ts";
 import { shellQuoted } from "../lib/shell-quote.ts";
 import { architectureNames } from "../model/image-architecture.ts";
+import { slurmSiteFiles } from "../model/slurm-files.ts";
 import { makeDirectory, replaceReadable } from "./files.ts";
 import { libraryDirectories, pluginDirectories, type SlurmImageRoot } from "./installation.ts";
 import type { SlurmLayout } from "./layout.ts";
 import { aliasLibrary, findPmix } from "./pmix.ts";
-import { contentOf, isPublic, type SiteFile, standardFiles } from "./site.ts";
+import { contentOf, isPublic, type SiteFile } from "./site.ts";
 
 // Slurm's commands run on the head from the controller's image, with that image's dynamic loader and libraries. They need no
 // privileges, and see the files and accounts of the head.
@@ -74,7 +75,7 @@ export function writeClient(
   makeDirectory(layout.runtime, 0o755);
   const confFile = join(layout.runtime, "slurm.conf");
   replaceReadable(confFile, clientConf(layout, image, conf));
-  for (const name of standardFiles) {
+  for (const name of slurmSiteFiles) {
     const file = files.find((each) => each.name === name && isPublic(each));
     if (file === undefined) rmSync(join(layout.runtime, name), { force: true });
     else replaceReadable(join(layout.runtime, name), contentOf(file));

@@ -1,5 +1,6 @@
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { slurmSiteFiles } from "../model/slurm-files.ts";
 import { readIfExists } from "../os/files.ts";
 import type { SlurmLayout } from "./layout.ts";
 
@@ -9,31 +10,13 @@ export type SiteFile = { name: string; base64: string; mode: number };
 /** What the administrator adds to Slurm's configuration: lines for slurm.conf, and further files. */
 export type Site = { conf: string; files: readonly SiteFile[] };
 
-/** Slurm looks for these files beside slurm.conf, so the head does too. */
-export const standardFiles: readonly string[] = [
-  "acct_gather.conf",
-  "burst_buffer.conf",
-  "burst_buffer.lua",
-  "cgroup.conf",
-  "cli_filter.lua",
-  "gres.conf",
-  "helpers.conf",
-  "job_container.conf",
-  "job_submit.lua",
-  "mpi.conf",
-  "oci.conf",
-  "plugstack.conf",
-  "topology.conf",
-  "topology.yaml",
-];
-
 /** Every node gets the files in its overlay. */
 const maxFiles = 200;
 const maxBytes = 4 * 2 ** 20;
 
 /** @throws if a file cannot be read, or the files exceed a limit */
 export function readSite({ siteConf, siteDirectory }: SlurmLayout): Site {
-  const beside = standardFiles.map((name) => [name, join(dirname(siteConf), name)] as const);
+  const beside = slurmSiteFiles.map((name) => [name, join(dirname(siteConf), name)] as const);
   const sources = new Map(beside.filter(([, file]) => existsSync(file)));
   const visit = (below: string): void => {
     for (const entry of readdirSync(join(siteDirectory, below)).toSorted()) {

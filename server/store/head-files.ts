@@ -1,6 +1,7 @@
 // The table of the head's files. Backups, restores and `uninstall --purge` are derived from it, and
 // test/interop/move-head.test.ts fails if a running head creates a file that it does not list.
 import { dirname, join, relative } from "node:path";
+import { slurmSiteFiles } from "../model/slurm-files.ts";
 
 /**
  * - `needed`: another head needs the file to take over.
@@ -79,20 +80,7 @@ export const runtimeFiles = { sockets: ["agent.sock"], links: ["native"], direct
 export const siteFileNames: readonly string[] = [
   "slurm.conf",
   "slurm.d",
-  "acct_gather.conf",
-  "burst_buffer.conf",
-  "burst_buffer.lua",
-  "cgroup.conf",
-  "cli_filter.lua",
-  "gres.conf",
-  "helpers.conf",
-  "job_container.conf",
-  "job_submit.lua",
-  "mpi.conf",
-  "oci.conf",
-  "plugstack.conf",
-  "topology.conf",
-  "topology.yaml",
+  ...slurmSiteFiles,
   "power",
   "images.d",
 ];

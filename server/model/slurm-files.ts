@@ -1,0 +1,17 @@
+/** Slurm looks for these files beside slurm.conf, so the head does too. */
+export const slurmSiteFiles: readonly string[] = [
+  "acct_gather.conf",
+  "burst_buffer.conf",
+  "burst_buffer.lua",
+  "cgroup.conf",
+  "cli_filter.lua",
+  "gres.conf",
+  "helpers.conf",
+  "job_container.conf",
+  "job_submit.lua",
+  "mpi.conf",
+  "oci.conf",
+  "plugstack.conf",
+  "topology.conf",
+  "topology.yaml",
+];
