@@ -97,7 +97,7 @@ export function nodeJobs(rules: JobRules, phase: Phase, heard: HeardJobs | undef
 }
 
 /** How long a reboot may take. It includes the timeout of a hanging shutdown (nodeconfig/shutdown.ts) and a large server's self-test. */
-const rebootPatienceMs = 15 * 60_000;
+const rebootPatienceMs = 20 * 60_000;
 
 /** Returns true if a node has stopped for a requested reboot, and should have sent a boot request by now. */
 export function isRebootOverdue(

@@ -7,8 +7,8 @@ const units = "/usr/lib/systemd/system";
 /** systemd skips the units that are left after this long. Its default is 30 minutes. */
 const forceSeconds = 240;
 
-/** The kernel resets the machine after this long, in case systemd itself hangs. */
-const resetSeconds = 360;
+/** The kernel resets the machine after this long, in case systemd itself hangs. A forced shutdown has the rest to flush the disks. */
+const resetSeconds = 600;
 
 /**
  * dracut leaves two mounts at /run/rootfsbase: the overlay on top of the NFS root. systemd orders a mount by its type, and drops the

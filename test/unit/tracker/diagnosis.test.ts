@@ -178,13 +178,13 @@ test("a lost node is distinguished from one that reported a shutdown", () => {
   assert.deepEqual(down.findings, []);
 });
 
-test("a node that shut down for a reboot is reported as not back, and as stuck after 15 minutes", () => {
+test("a node that shut down for a reboot is reported as not back, and as stuck after 20 minutes", () => {
   const rules = { rebooting: { atMs: 0, by: "anna", evicts: false } };
   const after = (ms: number) => diagnose(caseOf("down", timeline(9, { kind: "stopping" }), ms, { rules }));
   assert.match(after(30_000).summary, /for a reboot 30 s ago, and has not come back yet$/);
   assert.doesNotMatch(after(30_000).tryNext.join(), /power/);
-  assert.match(after(16 * 60_000).summary, /and has not come back$/);
-  assert.match(after(16 * 60_000).tryNext.join(), /provision power cycle/);
+  assert.match(after(21 * 60_000).summary, /and has not come back$/);
+  assert.match(after(21 * 60_000).tryNext.join(), /provision power cycle/);
 });
 
 test("a stopped head is reported as the cause", () => {
