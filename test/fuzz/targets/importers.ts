@@ -36,6 +36,31 @@ const words: Record<Format, readonly string[]> = {
     "Name : a\n",
   ],
   grendel: ['"bmc":true,', '"ifname":"a",', '"bonds":[{"ifname":"b","peers":["a"]}],', '"tags":["A b"],'],
+  ansible: [
+    "[a:children]\n",
+    "[a:vars]\n",
+    "n[01:03]",
+    " ansible_host=10.0.0.1",
+    " mac=",
+    "hosts:\n",
+    "{{ a }}",
+  ],
+  slurm: [
+    "NodeName=DEFAULT ",
+    "n[1-3]",
+    " NodeAddr=",
+    " Features=a,b",
+    "PartitionName=p Nodes=ALL\n",
+    "Include other\n",
+  ],
+  confluent: [
+    "n1: groups: a,b\n",
+    "net.ib0.",
+    "hardwaremanagement.manager: ",
+    "ipv4_address: ",
+    "/24",
+    "********",
+  ],
   ethers: ["n1", "+\n"],
   hosts: ["::1 ", ".example", "02:00:00:00:00:01 n1\n"],
 };
@@ -46,7 +71,7 @@ export const importerTargets: readonly FuzzTarget[] = (Object.keys(formats) as F
   seeds: [Buffer.from(generatedFile(format, 2))],
   words: [...words[format], '"', "\n", ",", "{", "}", "all"].map((word) => Buffer.from(word)),
   longest: 500,
-  rooms: ["/server/inventory/file/import/"],
+  rooms: ["/server/import/"],
   run: (bytes) => {
     try {
       const text = decodeText(bytes, "input", { exact: false });
