@@ -19,6 +19,8 @@ export type NfsBackend = {
   repair: () => Promise<void>;
   /** Applies the current clients without interrupting any. Returns false if they were unchanged. */
   update: (pid: number) => Promise<boolean>;
+  /** Returns why an export is missing or has an outdated list of clients. `update` retries it. */
+  problem?: () => string | undefined;
   /** Removes what remains after the process has ended. */
   release: () => Promise<void>;
 };

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { closeSync, existsSync, mkdirSync, openSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import pLimit from "p-limit";
-import { AppError } from "../lib/errors.ts";
+import { AppError, messageOf } from "../lib/errors.ts";
 import { readOrEmpty } from "../os/files.ts";
 import type { Command } from "../os/processes.ts";
 import type { NfsBackend, Run } from "./backend.ts";
@@ -34,6 +34,9 @@ const minConnections = 4096;
  */
 const flushDelaysMs = [1000, 10_000];
 
+/** The delay before a failed export is retried doubles, because every run of exportfs flushes the kernel's caches. */
+const retryDelayMs = { first: 5000, max: 300_000 };
+
 /**
  * The kernel's NFS server. There is one in a machine, and somebody else may use it too: when its threads run already
  * and not because of us, our exports are added to it and its connection limit is raised; nothing else is touched.
@@ -42,8 +45,8 @@ export function kernelBackend(options: {
   exports: NfsExports;
   clients: () => NfsClients;
   managesGroups?: boolean;
-  /** Returns a value that changes whenever the groups of the head's users may have changed. */
-  groupsVersion?: () => string;
+  /** Returns a value that changes whenever the groups of the head's users may have changed, or undefined if they are unknown. */
+  groupsVersion?: () => string | undefined;
   directory: string;
   run: Run;
   /** nfsd's control files; elsewhere in tests. */
@@ -86,7 +89,7 @@ export function kernelBackend(options: {
   let flushedGroups = options.groupsVersion?.();
   const flushIfDue = async (): Promise<void> => {
     // The kernel also keeps each user's groups for 30 minutes.
-    const groups = options.groupsVersion?.();
+    const groups = options.groupsVersion?.() ?? flushedGroups;
     if (groups !== flushedGroups) flushesAtMs = [0, ...flushDelaysMs].map((delayMs) => elapsedMs() + delayMs);
     flushedGroups = groups;
     if (elapsedMs() < (flushesAtMs[0] ?? Infinity)) return;
@@ -94,6 +97,7 @@ export function kernelBackend(options: {
     await run({ file: "exportfs", args: ["-f"] });
   };
   let refusal: unknown;
+  let retry: { delayMs: number; atMs: number } | undefined;
   const applyNow = async (): Promise<void> => {
     const current = clients();
     const entries = exportEntries(exports, current.subnets, isOwnFileSystem);
@@ -101,6 +105,8 @@ export function kernelBackend(options: {
     await startThreads();
     await raiseLimits(current);
     applied = current;
+    const waitMs = retry === undefined ? retryDelayMs.first : Math.min(retry.delayMs * 2, retryDelayMs.max);
+    retry = refusal === undefined ? undefined : { delayMs: waitMs, atMs: elapsedMs() + waitMs };
     flushesAtMs = flushDelaysMs.map((delayMs) => elapsedMs() + delayMs);
   };
   // A repair can coincide with an update.
@@ -125,9 +131,11 @@ export function kernelBackend(options: {
     },
     update: async () => {
       const hasChanged = clients() !== applied;
-      await (hasChanged ? apply() : flushIfDue());
+      const isRetryDue = retry !== undefined && elapsedMs() >= retry.atMs;
+      await (hasChanged || isRetryDue ? apply() : flushIfDue());
       return hasChanged;
     },
+    problem: () => (refusal === undefined ? undefined : `cannot update an export: ${messageOf(refusal)}`),
     release: async () => {
       // The threads stop first. Otherwise they would answer that the nodes' files no longer exist.
       if (isOurs(marker)) await run(plan.stopThreads);

@@ -46,11 +46,13 @@ export type NfsServer = {
   checkExports: () => Promise<readonly ({ path: string } & ProbeResult)[]>;
 };
 
+type AccountChanges = { revision: () => number; errors: () => readonly string[] };
+
 export type NfsServerOptions = {
   config: ExportConfig & ClientConfig & Pick<Config, "nfs">;
   nodes: NfsNodes;
   /** Set if nodes get the head's accounts. The server then takes each user's groups from the head, not from the request. */
-  accounts?: { revision: () => number } | undefined;
+  accounts?: AccountChanges | undefined;
   log: Log;
   /** Resolves when the head has its address. Health checks pause until then: a restart would not help. */
   reachable?: () => Promise<void>;
@@ -75,13 +77,11 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
   const directory = path.join(config.stateDirectory, "nfs");
   const clients = trackClients(config, nodes);
   const managesGroups = accounts !== undefined;
-  // Debian's /etc/nfs.conf makes mountd look up groups even if nodes do not get the head's accounts.
-  const groupsVersion = (): string => `${accounts?.revision()} ${fileVersion("/etc/group")}`;
   const kernel = kernelBackend({
     exports,
     clients,
     managesGroups,
-    groupsVersion,
+    groupsVersion: () => groupsVersion(accounts),
     directory,
     run,
     exportsFile: listed,
@@ -152,7 +152,8 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
     },
     status: () => {
       const status = running?.supervisor.status() ?? notStarted(config.nfs.backend);
-      const message = status.message ?? updates?.problem() ?? omitted ?? recorderProblem(recorder);
+      const message =
+        status.message ?? updates?.problem() ?? kernel.problem?.() ?? omitted ?? recorderProblem(recorder);
       return {
         ...status,
         ...(running === undefined ? {} : { backend: running.backend }),
@@ -164,6 +165,13 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
     checkExports: () =>
       Promise.all(exports.directories.map(async ({ path }) => ({ path, ...(await probe.serves(path)) }))),
   };
+}
+
+/** Returns undefined while an account source fails, because the kernel's cached groups are then better than new ones. */
+export function groupsVersion(accounts: AccountChanges | undefined): string | undefined {
+  if (accounts !== undefined && accounts.errors().length > 0) return undefined;
+  // Debian's /etc/nfs.conf makes mountd look up groups even if nodes do not get the head's accounts.
+  return `${accounts?.revision()} ${fileVersion("/etc/group")}`;
 }
 
 function recorderProblem(recorder: Supervisor | undefined): string | undefined {

@@ -42,7 +42,7 @@ export function kernelNfsServer(
       ports: { dhcp: 67, bootServer: 4011, tftp: 69, http: 8080, nfs: 2049 },
     },
     nodes,
-    accounts: { revision: () => 0 },
+    accounts: { revision: () => 0, errors: () => [] },
     log: silentLog,
     searchPath: process.env["PATH"] ?? "/usr/sbin:/usr/bin:/sbin:/bin",
   });

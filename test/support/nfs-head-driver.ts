@@ -25,7 +25,7 @@ const nodes = new FakeNodes(config.nodesRunning);
 const server = createNfsServer({
   config,
   nodes,
-  accounts: config.hasAccounts === true ? { revision: () => 0 } : undefined,
+  accounts: config.hasAccounts === true ? { revision: () => 0, errors: () => [] } : undefined,
   log: silentLog,
   searchPath: process.env["PATH"] ?? "",
 });

@@ -8,6 +8,7 @@ import type { Ipv4 } from "../../../server/lib/ipv4.ts";
 import type { NfsClients } from "../../../server/nfs/clients.ts";
 import { type ExportedDirectory, exportsOf } from "../../../server/nfs/exports.ts";
 import { kernelBackend } from "../../../server/nfs/kernel.ts";
+import { groupsVersion } from "../../../server/nfs/server.ts";
 
 const directory = mkdtempSync(path.join(tmpdir(), "provision-kernel-nfs-"));
 after(() => rmSync(directory, { recursive: true, force: true }));
@@ -33,7 +34,12 @@ function machine(options: { loaded?: boolean; threads?: number; portlist?: strin
   const state = path.join(directory, `state-${machines}`);
   const exportsFile = path.join(directory, `exports.d-${machines}`, "provision.exports");
   const commands: string[] = [];
-  const current = { clients: clientsOf(100, "10.0.1.0", "10.0.2.0"), elapsedMs: 0 };
+  const current = {
+    clients: clientsOf(100, "10.0.1.0", "10.0.2.0"),
+    elapsedMs: 0,
+    revision: 0,
+    errors: [] as string[],
+  };
   const setThreads = (count: number): void => writeFileSync(path.join(control, "threads"), `${count}\n`);
   const load = (): void => {
     mkdirSync(control);
@@ -46,6 +52,7 @@ function machine(options: { loaded?: boolean; threads?: number; portlist?: strin
     kernelBackend({
       exports: { ...exports, port, directories: [...more, ...exports.directories] },
       clients: () => current.clients,
+      groupsVersion: () => groupsVersion({ revision: () => current.revision, errors: () => current.errors }),
       directory: state,
       control,
       exportsFile,
@@ -200,6 +207,36 @@ describe("the kernel's NFS server", () => {
       if (commands.splice(0).includes("exportfs -f")) flushedAtMs.push(current.elapsedMs);
     }
     assert.deepEqual(flushedAtMs, [1000, 10_000]);
+  });
+
+  it("keeps the cached groups while an account source fails, and flushes them when it works again", async () => {
+    const { backend, commands, current } = machine();
+    await backend.prepare();
+    commands.length = 0;
+    Object.assign(current, { revision: 1, errors: ["no response"] });
+    await backend.update(1);
+    assertCommands(commands, []);
+    Object.assign(current, { revision: 2, errors: [] });
+    await backend.update(1);
+    await backend.update(1);
+    assertCommands(commands, ["exportfs -f"]);
+  });
+
+  it("reports a site's export that failed, and retries it with growing delays until it works", async () => {
+    const options: { failing?: string } = { failing: "exportfs -o ro,sync,secure,sec=sys,root_squash" };
+    const { backendOn, commands, current } = machine(options);
+    const backend = backendOn(exports.port, [{ path: "/data", access: "ro", trustRoot: false }]);
+    await backend.prepare();
+    assert.match(backend.problem?.() ?? "", /:\/data" failed/);
+    commands.length = 0;
+    const triedAtMs = [];
+    for (; current.elapsedMs < 100_000; current.elapsedMs += 1000) {
+      if (current.elapsedMs === 20_000) delete options.failing;
+      await backend.update(1);
+      if (commands.splice(0).some((line) => line.endsWith(":/data"))) triedAtMs.push(current.elapsedMs);
+    }
+    assert.deepEqual(triedAtMs, [5000, 15_000, 35_000]);
+    assert.equal(backend.problem?.(), undefined);
   });
 
   it("adds new clients before it removes old ones, including those of a previous head", async () => {
