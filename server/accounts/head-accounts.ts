@@ -11,6 +11,7 @@ import type { ComponentStatus } from "../model/responses/head.ts";
 import { fileVersion } from "../os/file-version.ts";
 import { replaceWithAsync } from "../os/files.ts";
 import { AccessChecks } from "./access-checks.ts";
+import { cachedHomeOwners } from "./home-owners.ts";
 import { describeFinding, type Finding, leftOut } from "./left-out.ts";
 import { type Database, localAccountFiles, nssService, nsswitchFile, servicesOf } from "./nss.ts";
 import { directoryOwners } from "./query.ts";
@@ -52,7 +53,7 @@ export class HeadAccounts {
   readonly #cacheFile: string;
   readonly #log: Log;
   readonly #stopping = new AbortController();
-  readonly #homeRoots: readonly string[];
+  readonly #homeOwners: () => Promise<readonly number[]>;
   readonly #access: AccessChecks;
   #findings: readonly Finding[] = [];
   #logged = new Set<string>();
@@ -72,8 +73,15 @@ export class HeadAccounts {
       checkAccess: accounts.checkAccess,
     };
     this.#pollMs = accounts.pollSeconds * 1000;
-    this.#homeRoots = [...new Set(["/home", ...exports.map(({ path }) => path)])];
-    this.#access = new AccessChecks(this.#pollMs * pollsPerAccessCheck, this.#stopping.signal);
+    const { signal } = this.#stopping;
+    const homeRoots = [...new Set(["/home", ...exports.map(({ path }) => path)])];
+    this.#homeOwners = cachedHomeOwners({
+      scan: () => directoryOwners(homeRoots, signal),
+      onError: (error) => {
+        if (!signal.aborted) log.warn({ error: messageOf(error) }, "cannot list the home directories");
+      },
+    });
+    this.#access = new AccessChecks(this.#pollMs * pollsPerAccessCheck, signal);
     this.#cacheFile = join(stateDirectory, "accounts.json");
     this.#log = log;
     this.#loadCache();
@@ -178,7 +186,7 @@ export class HeadAccounts {
     const accounts = await readService(service, previous, {
       rule: this.#rule,
       members: selectedMembers(this.#sources(), this.#rule),
-      homeOwners: () => directoryOwners(this.#homeRoots, signal),
+      homeOwners: this.#homeOwners,
     });
     if (name !== "sss") return accounts;
     return { ...accounts, users: await this.#access.apply(accounts.users, previous.users) };
