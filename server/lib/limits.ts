@@ -90,6 +90,8 @@ export const limits = {
   backupFileBytes: 16 * mebibyte,
   /** Bytes of all files in a backup, besides the database. */
   backupBytes: 128 * mebibyte,
+  /** The time for reading the files of a backup, besides the database. */
+  backupSeconds: 60,
 } as const;
 
 /** Returns "exceeds the limit of 200,000 nodes", for the end of an error message. `unit` is a plural. */

@@ -1,9 +1,11 @@
 import { constants, type Stats } from "node:fs";
 import { lstat, open, readdir, realpath, stat } from "node:fs/promises";
 import { basename, dirname, join, relative, resolve } from "node:path";
+import pLimit from "p-limit";
 import { errnoOf, messageOf } from "../../lib/errors.ts";
 import { exceedsLimit, limits } from "../../lib/limits.ts";
 import { listOrEmpty } from "../../os/files.ts";
+import { unlessAborted } from "../../os/timers.ts";
 import {
   bulkDirectories,
   type HeadPaths,
@@ -21,44 +23,86 @@ import type { HeadFiles, Place, StoredFile } from "./contents.ts";
 /** The names of a tree are relative to `base`. `wants` selects among the entries of its directories. */
 type Tree = { place: Place; base: string; wants?: (name: string, isDirectory: boolean) => boolean };
 
+type Step = { path: string; read: () => Promise<void> };
+
 /** Directories in which most files belong to the system or to a user. */
 const generalDirectory = /^\/(?:(?!provision$)[^/]*|home\/[^/]+|usr\/local\/etc|var\/(?:lib|tmp))$/;
 
+const oneAtATime = pLimit(1);
+
+/** The walk that has not ended. One that hangs on a mount holds one of the process's four file system threads. */
+let unfinished: Walk | undefined;
+
 /**
  * Reads the files that a backup holds besides the database. Links are followed, so that a restore needs nothing outside
- * the places of the table. A file that cannot be read is listed as omitted: it must not prevent the backup of the database.
+ * the places of the table. A file that cannot be read, or not in time, is listed as omitted: it must not prevent the
+ * backup of the database.
  */
-export async function collectHeadFiles(paths: HeadPaths, places: SitePlaces): Promise<HeadFiles> {
+export function collectHeadFiles(paths: HeadPaths, places: SitePlaces): Promise<HeadFiles> {
+  return oneAtATime(collect, paths, places);
+}
+
+async function collect(paths: HeadPaths, places: SitePlaces): Promise<HeadFiles> {
   const { file, stateDirectory } = paths;
   const { configDirectory, templates, tlsFiles } = places;
   const bulk = bulkDirectories(paths);
-  const apart = await Promise.all([stateDirectory, ...bulk.map(({ path }) => path)].map(realOrGiven));
+  const deadline = AbortSignal.timeout(limits.backupSeconds * 1000);
   // A restore writes the marker of an initialized head itself.
-  const walk = new Walk(apart, [`${file}.initialized`]);
+  const walk = new Walk([stateDirectory, ...bulk.map(({ path }) => path)], [`${file}.initialized`], deadline);
   walk.omitted.push(...bulk, ...systemFiles(paths));
 
   // The most important files come first, because a limit ends the walk.
-  await walk.root({ place: "configuration", base: file }, file);
-  for (const path of tlsFiles)
-    await walk.root({ place: "tls", base: "/", wants: () => false }, resolve(path));
+  const steps: Step[] = [];
+  const add = (tree: Tree, path: string): void =>
+    void steps.push({ path, read: () => walk.root(tree, path) });
+  add({ place: "configuration", base: file }, file);
+  for (const path of tlsFiles) add({ place: "tls", base: "/", wants: () => false }, resolve(path));
   for (const entry of stateFiles) {
     for (const path of pathsOf(entry, stateDirectory, listOrEmpty)) {
       if (entry.omitted !== undefined) walk.omitted.push({ path, reason: entry.omitted });
-      else if (isCopied(entry)) await walk.root({ place: "state", base: stateDirectory }, path);
+      else if (isCopied(entry)) add({ place: "state", base: stateDirectory }, path);
     }
   }
-  if (templates !== undefined)
-    await walk.root({ place: "template", base: templates, wants: mayBeTemplate }, templates);
-  const site: Tree = { place: "site", base: configDirectory };
-  const present = listOrEmpty(configDirectory);
+  if (templates !== undefined) add({ place: "template", base: templates, wants: mayBeTemplate }, templates);
+  steps.push({ path: configDirectory, read: () => readSite(walk, configDirectory) });
+  const late = await runSteps(steps, walk, deadline);
+  // These are copies, because a stuck walk can still add to its lists.
+  return { files: [...walk.files], omitted: [...walk.omitted, ...late] };
+}
+
+/** Returns the steps that did not finish before the deadline. */
+async function runSteps(steps: readonly Step[], walk: Walk, deadline: AbortSignal): Promise<Omission[]> {
+  let finished = 0;
+  const omitRest = (reason: string): Omission[] =>
+    steps.slice(finished).map(({ path }) => ({ path, reason }));
+  if (unfinished !== undefined) return omitRest(`an earlier backup still waits for ${unfinished.current}`);
+  const run = async (): Promise<void> => {
+    for (const { read } of steps) {
+      await read();
+      if (deadline.aborted) return;
+      finished += 1;
+    }
+  };
+  unfinished = walk;
+  await unlessAborted(
+    run().finally(() => (unfinished = undefined)),
+    deadline,
+  );
+  const limit = exceedsLimit(limits.backupSeconds, "seconds");
+  return omitRest(`some or all of it: the backup ${limit} while reading ${walk.current}`);
+}
+
+async function readSite(walk: Walk, directory: string): Promise<void> {
+  const site: Tree = { place: "site", base: directory };
+  walk.current = directory;
+  const present = await readdir(directory).catch((): string[] => []);
   for (const name of siteFileNames.filter((each) => present.includes(each)))
-    await walk.root(site, join(configDirectory, name));
-  const real = await realOrGiven(configDirectory);
-  if (generalDirectory.test(real) || apart.includes(real)) {
+    await walk.root(site, join(directory, name));
+  const real = await realOrGiven(directory);
+  if (generalDirectory.test(real) || (await walk.isApart(real))) {
     const reason = "other files beside the configuration file, whose directory has other uses";
-    walk.omitted.push({ path: configDirectory, reason });
-  } else await walk.root(site, configDirectory);
-  return { files: walk.files, omitted: walk.omitted };
+    walk.omitted.push({ path: directory, reason });
+  } else await walk.root(site, directory);
 }
 
 function mayBeTemplate(name: string, isDirectory: boolean): boolean {
@@ -74,24 +118,43 @@ function realOrGiven(path: string): Promise<string> {
   return realpath(path).catch(() => resolve(path));
 }
 
+/** Makes one file system call at a time, so that a hung mount cannot take all threads. */
 class Walk {
   readonly files: StoredFile[] = [];
   readonly omitted: Omission[] = [];
+  /** The path that is being read. */
+  current = "";
   readonly #apart: readonly string[];
+  #realApart: string[] | undefined;
+  readonly #deadline: AbortSignal;
   /** The paths that are stored or omitted. Trees can overlap. */
   readonly #settled: Set<string>;
   readonly #visited = new Set<string>();
   #bytes = 0;
 
   /** The walk does not enter the directories in `apart`, and it ignores the files in `ignored`. */
-  constructor(apart: readonly string[], ignored: readonly string[]) {
+  constructor(apart: readonly string[], ignored: readonly string[], deadline: AbortSignal) {
     this.#apart = apart;
     this.#settled = new Set(ignored);
+    this.#deadline = deadline;
+  }
+
+  /** Resolves the directories only when it must, so that the most important files are read even if an export hangs. */
+  async isApart(real: string): Promise<boolean> {
+    if (this.#realApart === undefined) {
+      this.#realApart = [];
+      for (const path of this.#apart) {
+        this.current = path;
+        this.#realApart.push(await realOrGiven(path));
+      }
+    }
+    return this.#realApart.includes(real);
   }
 
   /** Stores a file or a tree, and the modes of the directories above it, which may be all that protects a key. */
   async root(tree: Tree, given: string): Promise<void> {
     const path = resolve(given);
+    this.current = path;
     for (const parent of ancestorsOf(path).filter((each) => !this.#settled.has(`${each}/`))) {
       this.#settled.add(`${parent}/`);
       const mode = await modeOfCopy(parent).catch(() => undefined);
@@ -105,14 +168,17 @@ class Walk {
 
   /** `above` has the real paths of the directories that are being read. Returns false at the limit on files. */
   async #visit(tree: Tree, path: string, above: readonly string[]): Promise<boolean> {
+    if (this.#deadline.aborted) return true;
+    this.current = path;
     if (this.#visited.add(path).size > limits.backupFiles) return false;
     try {
-      const [real, status] = await Promise.all([realpath(path), stat(path)]);
+      const real = await realpath(path);
+      const status = await stat(path);
       if (above.length > 0 && tree.wants?.(basename(path), status.isDirectory()) === false) return true;
       if (!status.isDirectory()) await this.#addFile(tree, path, status);
       else if (above.some((directory) => contains(real, directory)))
         this.#omit(path, "a link to a directory that contains it");
-      else if (above.length === 0 || !this.#apart.includes(real)) {
+      else if (above.length === 0 || !(await this.isApart(real))) {
         const names = await readdir(path);
         await this.#store(tree, path);
         // Hidden directories such as .git come last, because they are the most likely to reach a limit.

@@ -15,18 +15,18 @@ export type FilePlan = {
   differing: Placed[];
   /** The names of the files for which the configuration and the inventory have no place. They are never written. */
   refused: string[];
-  /** The modes of the directories above the places, by path. */
-  parents: ReadonlyMap<string, number>;
+  /** The modes that the directories in and above the places had, by path. */
+  directoryModes: ReadonlyMap<string, number>;
 };
 
 /** Decides where each file of a backup goes. The paths come from the table of the head's files, never from the backup alone. */
 export function planFiles(files: readonly StoredFile[], paths: HeadPaths, places: SitePlaces): FilePlan {
-  const parents = new Map<string, number>();
-  const plan: FilePlan = { missing: [], differing: [], refused: [], parents };
+  const directoryModes = new Map<string, number>();
+  const plan: FilePlan = { missing: [], differing: [], refused: [], directoryModes };
   const taken = new Set<string>();
   for (const file of files) {
     if (file.place === "parent") {
-      parents.set(file.name, file.mode);
+      directoryModes.set(file.name, file.mode);
       continue;
     }
     const location = locate(file, paths, places);
@@ -37,6 +37,7 @@ export function planFiles(files: readonly StoredFile[], paths: HeadPaths, places
     const { base, path } = location;
     if (taken.has(path)) continue;
     taken.add(path);
+    if (file.content === undefined) directoryModes.set(path, file.mode);
     if (isFree(base, path)) plan.missing.push({ ...file, path });
     else if (file.content !== undefined && !hasContent(path, file.content))
       plan.differing.push({ ...file, path });
@@ -86,20 +87,36 @@ function hasContent(path: string, content: Uint8Array): boolean {
 }
 
 /** Creates the missing files and directories. The configuration file is last, so that its presence marks a complete restore. */
-export function createMissing({ missing, parents }: FilePlan, beforeConfiguration: () => void): void {
+export function createMissing({ missing, directoryModes }: FilePlan, beforeConfiguration: () => void): void {
   const isConfiguration = ({ place }: Placed): number => Number(place === "configuration");
-  const modes = new Map(parents);
-  for (const { path, mode, content } of missing) if (content === undefined) modes.set(path, mode);
   for (const file of missing.toSorted((one, other) => isConfiguration(one) - isConfiguration(other))) {
     const { path, mode, content } = file;
     for (const directory of [...ancestorsOf(path), ...(content === undefined ? [path] : [])]) {
       if (existsSync(directory)) continue;
       mkdirSync(directory, { mode: 0o700 });
-      chmodSync(directory, ((modes.get(directory) ?? 0o755) & 0o1777) | 0o700);
+      setMode(directory, directoryModes.get(directory) ?? 0o755);
     }
     if (file.place === "configuration") beforeConfiguration();
-    if (content !== undefined) replaceFile(path, content, { mode: mode & 0o777 });
+    if (content === undefined) continue;
+    replaceFile(path, content, { mode: mode & (losesProtection(path, directoryModes) ? 0o700 : 0o777) });
   }
+}
+
+/** Gives directories that the restore of the database has created the modes that they had in the backup. */
+export function restoreModes({ directoryModes }: FilePlan, created: readonly string[]): void {
+  for (const [directory, mode] of directoryModes) if (created.includes(directory)) setMode(directory, mode);
+}
+
+function setMode(directory: string, mode: number): void {
+  chmodSync(directory, (mode & 0o1777) | 0o700);
+}
+
+/** Returns true if other users can enter a directory above `path` that was private in the backup. */
+function losesProtection(path: string, directoryModes: FilePlan["directoryModes"]): boolean {
+  const isPrivate = (mode: number): boolean => (mode & 0o001) === 0;
+  return ancestorsOf(path).some(
+    (directory) => isPrivate(directoryModes.get(directory) ?? 0o755) && !isPrivate(statSync(directory).mode),
+  );
 }
 
 /** Writes the backup's versions of the differing files below a new private directory, and returns that directory. */

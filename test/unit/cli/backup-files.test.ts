@@ -13,6 +13,8 @@ import {
   truncateSync,
   writeFileSync,
 } from "node:fs";
+import promises from "node:fs/promises";
+import { syncBuiltinESMExports } from "node:module";
 import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
 import type { RestoreResult } from "../../../server/cli/commands/backups/restore-head.ts";
@@ -23,6 +25,7 @@ import { collectHeadFiles, contains } from "../../../server/store/backups/collec
 import { sitePlaces } from "../../../server/store/head-files.ts";
 import { editDatabase, offlineHead } from "../../support/offline-head.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
+import { until } from "../../support/until.ts";
 
 function put(file: string, content: string, mode = 0o644): string {
   mkdirSync(dirname(file), { recursive: true });
@@ -87,6 +90,7 @@ test("a restore on an empty machine brings back every needed file with its mode"
   for (const [file, mode] of files)
     assert.deepEqual([readFileSync(file, "utf8"), modeOf(file)], [`content of ${file}`, mode]);
   assert.deepEqual([modeOf(join(other, "private")), modeOf(at("empty.d"))], [0o710, 0o750]);
+  assert.equal(modeOf(head.directory), 0o700);
   assert.equal(readFileSync(at("empty"), "utf8"), "");
   assert.deepEqual(
     unwanted.filter((file) => existsSync(file)),
@@ -155,6 +159,61 @@ test("a backup contains neither earlier backups nor the rest of a directory with
       .map(({ name }) => name);
   assert.deepEqual(await namesWith({}), ["power/pdu", "unrelated"]);
   assert.deepEqual(await namesWith({ sharedDirectory: head.directory }), ["power/pdu"]);
+});
+
+test("a mount that hangs ends the reading of files, and is not read again until it responds", async (t) => {
+  const { head, at } = await scene(t);
+  put(at("state/nfs/handle-key"), "key");
+  const config = loadConfig(head.config);
+  const mount = Promise.withResolvers<void>();
+  const { realpath } = promises;
+  let waiting = 0;
+  t.mock.method(promises, "realpath", async (path: string) => {
+    if (path === config.imageStore || path === config.sharedDirectory) {
+      waiting += 1;
+      await mount.promise;
+    }
+    return realpath(path);
+  });
+  syncBuiltinESMExports();
+  const { backupSeconds } = limits;
+  Object.assign(limits, { backupSeconds: 2 });
+  // A real call that hangs would keep the process alive.
+  const timer = setInterval(() => undefined, 1000);
+  t.after(() => {
+    clearInterval(timer);
+    Object.assign(limits, { backupSeconds });
+    t.mock.restoreAll();
+    syncBuiltinESMExports();
+  });
+  const collect = () => collectHeadFiles(config, sitePlaces(config, []));
+  const [first, second] = await Promise.all([collect(), collect()]);
+  assert.ok(first.files.some(({ name }) => name === "nfs/handle-key"));
+  assert.deepEqual(first.omitted.at(-1), {
+    path: head.directory,
+    reason: `some or all of it: the backup exceeds the limit of 2 seconds while reading ${config.imageStore}`,
+  });
+  assert.deepEqual(
+    second.omitted.find(({ path }) => path === head.config),
+    { path: head.config, reason: `an earlier backup still waits for ${config.imageStore}` },
+  );
+  assert.deepEqual([second.files, waiting], [[], 1]);
+  mount.resolve();
+  await until("files are read again", async () => (await collect()).files.length > 0);
+});
+
+test("a file becomes private if its directory was private and is open on the new head", async (t) => {
+  const { head, other, at, backUp } = await scene(t);
+  const [certificate, key] = [put(join(other, "api.crt"), "x"), put(join(other, "private/api.key"), "x")];
+  const files = [certificate, key, put(at("keys/bmc/password"), "x"), put(at("open/notes"), "x")];
+  appendFileSync(head.config, `api: { tls: { certificate: ${certificate}, key: ${key} } }\n`);
+  const directories = [dirname(key), at("keys")];
+  for (const directory of directories) chmodSync(directory, 0o700);
+  const { file: backup } = await backUp();
+  for (const file of files) rmSync(file);
+  for (const directory of directories) chmodSync(directory, 0o755);
+  await head.run("restore", backup);
+  assert.deepEqual(files.map(modeOf), [0o644, 0o600, 0o600, 0o644]);
 });
 
 test("a differing file stays, and the backup's version is saved", async (t) => {

@@ -38,6 +38,7 @@ const rows: Record<keyof typeof limits, string> = {
   backupFiles: "Files and directories in a backup",
   backupFileBytes: "Size of one file in a backup",
   backupBytes: "Size of all files in a backup",
+  backupSeconds: "Time to read the files of a backup",
   formBytes: "Size of a form",
   templateBytes: "Size of a template",
   templateTokens: "Tokens in a template",

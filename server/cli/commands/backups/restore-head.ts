@@ -8,10 +8,17 @@ import { decodeText } from "../../../lib/decode-text.ts";
 import { AppError, messageOf } from "../../../lib/errors.ts";
 import { silentLog } from "../../../lib/log.ts";
 import type { HttpService } from "../../../model/http-service.ts";
+import { ancestorsOf } from "../../../store/backups/collect.ts";
 import { readHeadFiles } from "../../../store/backups/contents.ts";
 import { type Backup, backupFiles, inspectBackup } from "../../../store/backups/inspect.ts";
 import { restoreBackup, type Restored, unusableBackup } from "../../../store/backups/restore.ts";
-import { createMissing, type FilePlan, planFiles, setAside } from "../../../store/backups/restore-files.ts";
+import {
+  createMissing,
+  type FilePlan,
+  planFiles,
+  restoreModes,
+  setAside,
+} from "../../../store/backups/restore-files.ts";
 import { type Omission, sitePlaces } from "../../../store/head-files.ts";
 import { backupDirectory } from "../../../store/state-files.ts";
 import { headListens } from "../../client.ts";
@@ -51,6 +58,7 @@ export async function restoreHead(run: Run, source: string | undefined): Promise
       hint: "systemctl stop provision, restore, then systemctl start provision; nodes keep running",
     });
   }
+  const absent = ancestorsOf(resolve(config.stateDirectory)).filter((each) => !existsSync(each));
   let services: readonly HttpService[] = [];
   const { files, ...restored } = await restoreBackup(file, config.stateDirectory, {
     load: async (stateDirectory) => {
@@ -63,7 +71,7 @@ export async function restoreHead(run: Run, source: string | undefined): Promise
     signal,
   });
   const plan = planFiles(files.files, config, sitePlaces(config, services));
-  const copies = dryRun ? undefined : writeFiles(config, plan);
+  const copies = dryRun ? undefined : writeFiles(config, plan, absent);
   return {
     dryRun,
     ...restored,
@@ -131,8 +139,9 @@ async function configOfBackup(file: string, configFile: string): Promise<Config>
 }
 
 /** Returns the directory with the backup's versions of the files that differ, if there are any. */
-function writeFiles(config: Config, plan: FilePlan): string | undefined {
+function writeFiles(config: Config, plan: FilePlan, created: readonly string[]): string | undefined {
   try {
+    restoreModes(plan, created);
     createMissing(plan, () => {
       markInitialized(config.file);
       mkdirSync(config.imageStore, { recursive: true });
