@@ -44,10 +44,13 @@ export class Ipmitool {
    */
   async run(words: readonly string[], expected: RegExp = /^/): Promise<string> {
     const { bmc, signal } = this.#target;
+    // Some BMCs report a disabled cipher suite as a lack of resources, so that means busy only if every suite gets it.
+    let isBusy = true;
     for (const cipher of this.#ciphers) {
       const { ok, output, errors } = await runProgram(this.program(words, cipher), signal);
       if (/Unable to establish/.test(errors)) {
         this.#throwIfExplained(errors);
+        isBusy &&= busyPattern.test(errors);
         continue;
       }
       this.#known.set(this.#key(), cipher);
@@ -55,6 +58,7 @@ export class Ipmitool {
       if (ok && expected.test(output)) return output;
       throw this.#commandFailure(lastLine(errors.replaceAll(noisePattern, "")) || "no result");
     }
+    if (isBusy) throw busy(`${bmc.address} is too busy for another IPMI session`);
     throw noResponse(`cannot log in to ${bmc.address} by IPMI`, loginHint);
   }
 
@@ -83,8 +87,7 @@ export class Ipmitool {
   /** Throws if a login has failed for a reason that another cipher suite does not change. */
   #throwIfExplained(errors: string): void {
     const { address, privilege = "administrator" } = this.#target.bmc;
-    if (busyPattern.test(errors)) throw busy(`${address} is too busy for another IPMI session`);
-    if (/Set Session Privilege Level to \w+ failed: /.test(errors)) {
+    if (/Set Session Privilege Level to \w+ failed: /.test(errors) && !busyPattern.test(errors)) {
       throw new AppError(
         "forbidden",
         `${address} does not give bmc.user the IPMI privilege level ${privilege}`,

@@ -41,6 +41,8 @@ esac`;
 
 const cannotLogIn = 'fail "Error: Unable to establish IPMI v2 / RMCP+ session"';
 
+const noResources = `{ echo "Error in open session response message : insufficient resources for session" >&2; ${cannotLogIn}; }`;
+
 const survivable = {
   "behaves as specified": "",
   "forgets the device when the power is cut": '*"power off") echo "20 04" >flags ;;',
@@ -53,7 +55,7 @@ const survivable = {
   "refuses the state that it has just reached": `*"power off") echo off >power; echo off >>switches
     fail "Set Chassis Power Control to Down/Off failed: Command not supported in present state" ;;`,
   "is busy once": '*"power on") first && fail "Set Chassis Power Control to Up/On failed: Node busy" ;;',
-  "has no free session at first": `*) first && { echo "Error in open session response message : insufficient resources for session" >&2; ${cannotLogIn}; } ;;`,
+  "has no free session at first": `*) [ $(wc -l <arguments) -le 3 ] && ${noResources} ;;`,
   "does not respond just after the power is cut": `*) grep -q off power && echo >>lost && [ $(wc -l <lost) -le 5 ] && ${cannotLogIn} ;;`,
 };
 
@@ -94,6 +96,18 @@ test("IPMI does not repeat a login that has never worked", async (t) => {
   const { driver, read } = bmcThat(t, `*) ${cannotLogIn} ;;`);
   assert.match((await switchWith(driver, networkCycle, { cipher: 3 })).error ?? "", /^cannot log in/);
   assert.equal(read("arguments").split("\n").length, 1);
+});
+
+test("IPMI does not repeat a wrong login when another cipher suite lacks resources", async (t) => {
+  const { driver, read } = bmcThat(t, `*"-C 3 "*) ${noResources} ;; *) ${cannotLogIn} ;;`);
+  assert.match((await switchWith(driver, { action: "on" })).error ?? "", /^cannot log in/);
+  assert.equal(read("arguments").split("\n").length, 2);
+});
+
+test("IPMI replaces a remembered cipher suite that has been disabled", async (t) => {
+  const { driver } = bmcThat(t, `*"-C 17 "*) first || ${noResources} ;;`);
+  await switchWith(driver, { action: "on" });
+  assert.deepEqual(await switchWith(driver, { action: "off" }), { state: "off", changed: true });
 });
 
 test("a silent IPMI address gets its hint when the time is up", async (t) => {
