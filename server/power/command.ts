@@ -3,12 +3,16 @@ import type { PowerDriver, PowerTarget } from "../model/power.ts";
 import { noResponse, quoted, refused } from "./failures.ts";
 import { consoleProgram, lastLine, type Program, runProgram } from "./program.ts";
 import { required } from "./required-setting.ts";
+import type { PowerTiming } from "./timing.ts";
 
 /**
  * Runs a site's own program, such as one for a switched PDU. Only programs in `directory` can be named, so that the right
- * to change settings is not the right to run any command on the head. A `status` that hangs fails after `statusMs`.
+ * to change settings is not the right to run any command on the head. An action that hangs counts as no response.
  */
-export function commandDriver(directory: string, statusMs: number): PowerDriver {
+export function commandDriver(
+  directory: string,
+  timing: Pick<PowerTiming, "requestMs" | "changeMs">,
+): PowerDriver {
   const program = (target: PowerTarget, action: string): Program => {
     const { address = "", port = "", user = "", password = "", system = "" } = target.bmc;
     return {
@@ -23,8 +27,15 @@ export function commandDriver(directory: string, statusMs: number): PowerDriver 
       },
     };
   };
-  const run = async (target: PowerTarget, action: string, signal = target.signal): Promise<string> => {
-    const { ok, output, errors } = await runProgram(program(target, action), signal);
+  const run = async (target: PowerTarget, action: string): Promise<string> => {
+    // A program may wait for a shutdown, so one action can take as long as a whole change.
+    const timeout = AbortSignal.timeout(action === "status" ? timing.requestMs : timing.changeMs);
+    const signal = AbortSignal.any([target.signal, timeout]);
+    const { ok, output, errors } = await runProgram(program(target, action), signal).catch(
+      (error: unknown) => {
+        throw timeout.aborted ? noResponse(`${target.bmc.command} ${action} did not finish`) : error;
+      },
+    );
     if (ok) return output.trim().toLowerCase();
     const message = `${target.bmc.command} ${action} failed: ${quoted(lastLine(errors), target.bmc)}`;
     throw action === "status" ? noResponse(message) : refused(message);
@@ -32,12 +43,7 @@ export function commandDriver(directory: string, statusMs: number): PowerDriver 
   return {
     control: (target) => ({
       state: async () => {
-        const timeout = AbortSignal.timeout(statusMs);
-        const state = await run(target, "status", AbortSignal.any([target.signal, timeout])).catch(
-          (error: unknown) => {
-            throw timeout.aborted ? noResponse(`${target.bmc.command} status did not finish`) : error;
-          },
-        );
+        const state = await run(target, "status");
         if (state === "on" || state === "off" || state === "unknown") return state;
         throw noResponse(`${target.bmc.command} status must print on, off or unknown`);
       },

@@ -18,7 +18,7 @@ const systemPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 /** Returns the drivers that `bmc.driver` can name. */
 export function createPowerDrivers(
   { file, stateDirectory, networks }: Site,
-  { pollMs, requestMs }: PowerTiming,
+  { pollMs, requestMs, changeMs }: PowerTiming,
 ): Readonly<Record<NonNullable<Bmc["driver"]>, PowerDriver>> {
   const ipmi = new IpmiDriver(systemPath);
   const certificates = new KnownCertificates(join(stateDirectory, "bmc-certificates"));
@@ -36,6 +36,6 @@ export function createPowerDrivers(
         ipmi.console({ ...target, bmc }, options),
     },
     wol: wakeOnLanDriver(networks),
-    command: commandDriver(join(dirname(file), "power"), requestMs),
+    command: commandDriver(join(dirname(file), "power"), { requestMs, changeMs }),
   };
 }

@@ -96,7 +96,7 @@ export class PowerSwitch {
     // The device is set before the power is cut, so that a refusal leaves the machine running.
     const isDeviceSet = networkBoot && (await this.#setDeviceEarly(passesOff));
     if (!passesOff) return this.#reading === "on" ? undefined : this.#powerOn();
-    if (isCycle) await this.#cutPower(true);
+    if (isCycle) await this.#beforePowerOn(() => this.#cutPower(true));
     else await this.#awaitOff();
     this.#options.limit.allowAtLeast(this.#options.timing.powerOnMs);
     await this.#pause();
@@ -109,6 +109,15 @@ export class PowerSwitch {
       throw new AppError("unavailable", "the machine is on, but the BMC did not confirm that it was off");
     if (deviceError !== undefined)
       throw prefixed("the machine was powered on without a network boot", deviceError);
+  }
+
+  /**
+   * Runs a step that ends by itself, and that the time limit must not interrupt, because the machine would stay off. Its last
+   * request can start just before `changeMs` and take as long again, and the state is then watched for `powerOnMs`.
+   */
+  #beforePowerOn<T>(step: () => Promise<T>): Promise<T> {
+    const { changeMs, requestMs, powerOnMs } = this.#options.timing;
+    return this.#options.limit.extendFor(2 * (changeMs + requestMs) + powerOnMs, powerOnMs, step);
   }
 
   /** Returns false if the BMC will accept the device only when the machine is off. */
@@ -127,14 +136,12 @@ export class PowerSwitch {
 
   /** Some BMCs forget the device when the power is cut. Returns the error, which must not keep the machine off. */
   async #setDeviceWhileOff(wasSet: boolean): Promise<unknown> {
-    const { limit, timing } = this.#options;
     const set = async (): Promise<void> => {
       if (wasSet && (await this.#control.willBootFromNetwork?.()) !== false) return;
       await this.#control.bootFromNetwork?.();
     };
     for (let refusals = 0; ; await this.#pause()) {
-      limit.allowAtLeast(timing.requestMs + timing.powerOnMs);
-      if (await this.#attempt(set)) return undefined;
+      if (await this.#beforePowerOn(() => this.#attempt(set))) return undefined;
       // HPE iLO can report the self-test for a while after the power is off.
       if (!isFailure(this.#lastError, "busy", "no-response", "needs-power-off")) refusals += 1;
       if (refusals === maxRefusals || this.#isLate()) return this.#lastError;
@@ -151,18 +158,22 @@ export class PowerSwitch {
 
   /** Requests `off` until the BMC reports it. A cycle goes on without that report if the state can no longer be read. */
   async #cutPower(isCycle: boolean): Promise<void> {
+    const { limit, timing } = this.#options;
+    const isOverdue = (): boolean => limit.elapsedMs() >= timing.changeMs;
     for (this.#sent = undefined; ; await this.#pause()) {
       // An earlier request may still take effect, so a cycle whose caller has gone watches for that, but sends no other.
       const isWatching = isCycle && this.#cut === "maybe" && this.#options.abandoned.aborted;
       if (!isWatching) this.#stopIfAbandoned();
-      if (!isWatching && this.#isDue("off")) await this.#send("off");
+      if (!isWatching && !isOverdue() && this.#isDue("off")) await this.#send("off");
       if (await this.#hasReached("off")) return this.#switched("off");
       // A site's program can fail after it has cut the power, so a refusal counts only when a reading agrees.
       if (this.#isCurrent && !this.#isInDoubt()) this.#cut = "no";
       if (!isCycle || this.#cut === "no") this.#throwIfFinal();
-      else if (!this.#isCurrent && this.#isLate()) return;
+      else if ((!this.#isCurrent || this.#reading === "unknown") && this.#isLate()) return;
       else if (isWatching && this.#isCurrent && this.#isDue("off") && this.#hasSettled())
         this.#stopIfAbandoned();
+      // The last request gets time to take effect, so that the cycle does not end just before the machine goes off.
+      if (isOverdue() && this.#hasSettled(timing.powerOnMs)) limit.expire();
     }
   }
 
@@ -193,8 +204,8 @@ export class PowerSwitch {
     return this.#sent?.isInDoubt ?? false;
   }
 
-  #hasSettled(): boolean {
-    return performance.now() - (this.#sent?.atMs ?? 0) >= this.#options.timing.settleMs;
+  #hasSettled(waitMs = this.#options.timing.settleMs): boolean {
+    return performance.now() - (this.#sent?.atMs ?? 0) >= waitMs;
   }
 
   async #send(wanted: "on" | "off"): Promise<void> {

@@ -2,7 +2,7 @@
 export type PowerTiming = {
   /** The time limit for reading the state. */
   statusMs: number;
-  /** The time limit for a change. */
+  /** The time limit for a change, and for each action of a site's program other than `status`. */
   changeMs: number;
   /** The time that a cycle keeps for powering on. The limit is extended if powering off has left less. */
   powerOnMs: number;
@@ -49,13 +49,26 @@ export class TimeLimit {
   }
 
   allowAtLeast(ms: number): void {
-    if (this.#endMs - performance.now() >= ms) return;
+    if (this.#endMs - performance.now() < ms) this.#endIn(ms);
+  }
+
+  /** Allows a step at least `stepMs`. Afterwards the former deadline applies again, but no sooner than in `restMs`. */
+  async extendFor<T>(stepMs: number, restMs: number, step: () => Promise<T>): Promise<T> {
+    const formerEndMs = this.#endMs;
+    this.allowAtLeast(stepMs);
+    const result = await step();
+    this.#endIn(Math.max(formerEndMs - performance.now(), restMs));
+    return result;
+  }
+
+  #endIn(ms: number): void {
     this.#endMs = performance.now() + ms;
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.expire(), ms);
   }
 
   expire(): void {
+    this.#endMs = Math.min(this.#endMs, performance.now());
     this.#controller.abort();
   }
 

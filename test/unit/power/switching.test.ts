@@ -1,8 +1,13 @@
 import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { PowerControl } from "../../../server/model/power.ts";
-import { noResponse, refused } from "../../../server/power/failures.ts";
+import { commandDriver } from "../../../server/power/command.ts";
+import { busy, noResponse, refused } from "../../../server/power/failures.ts";
 import { type Fault, RedfishMock, refusal } from "../../support/redfish-mock.ts";
+import { temporaryDirectory } from "../../support/temporary.ts";
 import { switchMock, switchWith } from "./power-fixture.ts";
 
 const cycle = { action: "cycle" } as const;
@@ -103,6 +108,54 @@ describe("a cycle", { concurrency: 4 }, () => {
     });
     assert.deepEqual(await switchWith(driver, cycle), cycled);
   });
+
+  it("powers on when the machine goes off only after the time limit", async () => {
+    const { driver, state } = machine(() => undefined, {
+      set: async (wanted) => {
+        if (wanted === "on") state.power = "on";
+        else if (state.calls.push(wanted) < 3) throw busy("busy");
+        else setTimeout(() => (state.power = "off"), 3100);
+      },
+    });
+    assert.deepEqual(await switchWith(driver, cycle, { timing: { changeMs: 3000 } }), cycled);
+  });
+
+  it("powers on when the BMC is silent from the request to power off until after the time limit", async () => {
+    const { driver, state } = machine((_request, power) => assert.ok(power === "on", noResponse("silence")), {
+      set: async (wanted) => {
+        state.power = wanted;
+        if (wanted === "off") throw await sleep(700, noResponse("silence"));
+      },
+    });
+    await switchWith(driver, cycle, { timing: { changeMs: 600 } });
+    assert.equal(state.power, "on");
+  });
+
+  for (const [action, status] of [
+    ["off", "cat power"],
+    ["off", "echo unknown"],
+    ["network-boot", "cat power"],
+  ]) {
+    it(`powers on after a program hangs in ${action}, if its status is "${status}"`, async (t) => {
+      const directory = temporaryDirectory(t);
+      const script = `#!/bin/sh
+cd ${directory}
+case $1 in status) ${status} ;; on | off) echo $1 >power ;; esac
+[ "$1 $(cat power)" != "${action} off" ] || { touch hung; exec sleep 60; }`;
+      writeFileSync(join(directory, "pdu"), script, { mode: 0o755 });
+      writeFileSync(join(directory, "power"), "on");
+      const timing = { changeMs: 4000, requestMs: 30_000 };
+      const driver = commandDriver(directory, timing);
+      // The driver cannot read the boot device back, so the second setting is forced.
+      const control: typeof driver.control = (target) => ({
+        ...driver.control(target),
+        willBootFromNetwork: async () => false,
+      });
+      await switchWith({ control }, { ...cycle, networkBoot: true }, { command: "pdu", timing });
+      const read = (name: string): string => readFileSync(join(directory, name), "utf8");
+      assert.deepEqual([read("hung"), read("power")], ["", "on\n"]);
+    });
+  }
 
   it("gives up soon when the BMC refuses to power off", async () => {
     const { driver, state } = machine((request) => assert.ok(request !== "off", refused("locked")));
