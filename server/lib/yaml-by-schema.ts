@@ -102,10 +102,13 @@ function readList(node: unknown, schema: z.ZodArray, unclear: UnclearComma[]): u
   return withItems(isSeq(node) ? node : placed(new YAMLSeq(), node), read);
 }
 
-/** Divides `a, b` and `a b` into items, if the whole text is not a valid item and each part is. */
+/** Divides `a, b` and `a b` into items, if the whole text is not a valid item and each part is. A valid part keeps its spaces. */
 function validItems(text: string, element: Schema): string[] {
-  const parts = splitNames(text);
   const isValid = (item: string): boolean => z.safeParse(element, item).success;
+  const parts = text
+    .split(",")
+    .map((part) => part.trim())
+    .flatMap((part) => (part !== "" && isValid(part) ? [part] : splitNames(part)));
   return parts.length > 1 && !isValid(text) && parts.every(isValid) ? parts : [text];
 }
 

@@ -58,6 +58,12 @@ describe("kernel arguments in every YAML file", () => {
     ["[modprobe.blacklist=nouveau,nvidiafb,rd.shell]", "modprobe.blacklist=nouveau,nvidiafb", "rd.shell"],
     ["[pci=realloc,hpiosize=0,selinux=0]", "pci=realloc,hpiosize=0", "selinux=0"],
     ["[quiet, site.roles=a,b]", "quiet", "site.roles=a,b"],
+    ["[intel_iommu=on,iommu=pt,tsc=reliable,nosmt]", "intel_iommu=on", "iommu=pt", "tsc=reliable", "nosmt"],
+    ["[pci=realloc,nmi_watchdog=0]", "pci=realloc", "nmi_watchdog=0"],
+    ["[hugepages=16,nosmt]", "hugepages=16", "nosmt"],
+    ["[mitigations=auto,nosmt,mds=off,nosmt]", "mitigations=auto,nosmt", "mds=off", "nosmt"],
+    ["[efi=runtime,debug]", "efi=runtime,debug"],
+    ["[rootflags=subvol=a,compress=zstd,ro]", "rootflags=subvol=a,compress=zstd,ro"],
     ["[quiet,splash]", "quiet", "splash"],
     ["[a=1,b=2]", "a=1", "b=2"],
     ["[mitigations=off,quiet,8250.nr_uarts=4]", "mitigations=off", "quiet", "8250.nr_uarts=4"],
@@ -91,6 +97,19 @@ describe("kernel arguments in every YAML file", () => {
     assert.deepEqual(config(line).kernelArguments, ["site=a", "b"]);
   });
 
+  it("does not guess that an unknown word belongs to a parameter that takes a list", () => {
+    for (const written of [
+      "tsc=reliable,nosmap",
+      "pci=realloc,site=a",
+      "isolcpus=1,2,nosmap",
+      "root=LABEL=a,nosmap",
+    ])
+      assert.match(
+        cluster(`kernelArguments: [${written}]`).faults.map(formatError).join(),
+        /one item or two/,
+      );
+  });
+
   it("keeps the comma when a cluster file is rewritten", () => {
     const text = "version: 1\nnodes:\n  n001: {kernelArguments: [console=ttyS0,115200]}\n";
     const longer = withNodeCount(parseClusterYaml(text, "").document, readCluster(text, "").description, 2);
@@ -103,6 +122,12 @@ describe("other lists", () => {
     assert.deepEqual(node("groups: [a,b]").groups, ["a", "b"]);
     assert.deepEqual(config("dns: [10.0.1.5,10.0.1.6]").networks[0].dns, ["10.0.1.5", "10.0.1.6"]);
     assert.deepEqual(image(t, "packages: [gcc,make]").packages, ["gcc", "make"]);
+  });
+
+  it("divides one value at spaces only where a part between commas is invalid", (t) => {
+    const { accounts } = config("accounts:\n  extraGroups: Domain Users, HPC Admins");
+    assert.deepEqual(accounts.extraGroups, ["Domain Users", "HPC Admins"]);
+    assert.deepEqual(image(t, "packages: gcc make, git").packages, ["gcc", "make", "git"]);
   });
 
   it("keeps the commas within a mount option, a Slurm parameter and a value in braces", () => {
