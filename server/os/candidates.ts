@@ -13,6 +13,7 @@ export class Candidates<Configuration> {
   #fallback: { applied: Applied<Configuration>; reason: string } | undefined;
   #untried: Applied<Configuration>[] = [];
   #isGood = false;
+  #haveAllFailed = false;
 
   constructor(program: Program<Configuration>, log: Log) {
     this.#program = program;
@@ -26,6 +27,11 @@ export class Candidates<Configuration> {
   /** True if the current configuration is on trial, and another can replace it. */
   get hasFallback(): boolean {
     return this.#untried.length > 0;
+  }
+
+  /** True if the wanted configuration is tried again after all its fallbacks have failed. */
+  get isLastResort(): boolean {
+    return this.#haveAllFailed && this.#fallback === undefined;
   }
 
   /** Why the wanted configuration failed, once a fallback has worked. */
@@ -42,6 +48,7 @@ export class Candidates<Configuration> {
     this.#fallback = undefined;
     this.#untried = [];
     this.#isGood = false;
+    this.#haveAllFailed = false;
   }
 
   /** Replaces the wanted configuration by an equal one, without another trial. Returns false if they differ. */
@@ -90,6 +97,7 @@ export class Candidates<Configuration> {
     if (this.#isGood) return undefined;
     const reason = this.#fallback?.reason;
     this.want(this.#wanted);
+    this.#haveAllFailed = true;
     return reason;
   }
 }

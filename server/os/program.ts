@@ -63,7 +63,7 @@ export type Survival = {
 export type Limits = {
   /** A new process that has not responded after this long is replaced. */
   startMs: number;
-  /** Replaces `startMs` for a configuration that has a fallback. Three times the duration of the last start is added. */
+  /** Replaces `startMs` for a configuration that has a fallback, until that has failed too. Three times the duration of the last start is added. */
   trialMs: number;
   /** A process is replaced after three failed health checks in a row, but only once they have failed for this long. */
   hangMs: number;

@@ -246,7 +246,9 @@ export class Supervisor<Configuration = void> {
   async #untilHang(onResponse: () => void, signal: AbortSignal): Promise<string | undefined> {
     const { checkHealth, checkStart = checkHealth, maintain } = this.#program;
     const { trialMs, hangMs } = this.#limits;
-    const startMs = this.#candidates.hasFallback ? trialMs + 3 * this.#lastStartMs : this.#limits.startMs;
+    const { hasFallback, isLastResort } = this.#candidates;
+    const trialLimitMs = Math.max(trialMs + 3 * this.#lastStartMs, isLastResort ? this.#limits.startMs : 0);
+    const startMs = hasFallback ? trialLimitMs : this.#limits.startMs;
     const early = await this.#repeat(checkStart, startMs, (count) => Math.min(25 * count, 1000), signal);
     if (early !== undefined)
       return `not responding ${Math.round(startMs / 1000)} s after it started: ${early}`;

@@ -399,6 +399,20 @@ describe("the last good configuration", () => {
     );
   });
 
+  it("leaves a slow new one the full time to start once it has failed itself", async () => {
+    const { bench } = withLastGood(["good"]);
+    bench.sickness = "loading";
+    const applying = bench.supervisor.apply("good too");
+    await bench.advance(22_000);
+    assert.equal(bench.loaded, "good");
+    await bench.kill();
+    await applying;
+    await bench.advance(25_000);
+    bench.sickness = undefined;
+    await bench.advance(1000);
+    assert.deepEqual([bench.loaded, bench.status.state, bench.status.pid], ["good too", "running", 102]);
+  });
+
   it("is not overwritten when an adopted process refuses a reload", async () => {
     const { bench, saved } = withLastGood(["good"], true);
     bench.inherit("good");
