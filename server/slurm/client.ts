@@ -11,6 +11,7 @@ import { slurmSiteFiles } from "../model/slurm-files.ts";
 import { makeDirectory, replaceReadable } from "./files.ts";
 import { libraryDirectories, pluginDirectories, type SlurmImageRoot } from "./installation.ts";
 import type { SlurmLayout } from "./layout.ts";
+import { headPlugstack } from "./plugstack.ts";
 import { aliasLibrary, findPmix } from "./pmix.ts";
 import { contentOf, isPublic, type SiteFile } from "./site.ts";
 
@@ -78,7 +79,10 @@ export function writeClient(
   for (const name of slurmSiteFiles) {
     const file = files.find((each) => each.name === name && isPublic(each));
     if (file === undefined) rmSync(join(layout.runtime, name), { force: true });
-    else replaceReadable(join(layout.runtime, name), contentOf(file));
+    else {
+      const content = name === "plugstack.conf" ? headPlugstack(image.root, files) : contentOf(file);
+      replaceReadable(join(layout.runtime, name), content);
+    }
   }
   // Without this option, messages start with the program's full path.
   const name = loaderHas(image, "--argv0") ? ' --argv0 "$command"' : "";

@@ -13,6 +13,7 @@ import { SlurmDrains } from "./drains.ts";
 import type { LastGood } from "./last-good.ts";
 import { type SlurmLayout, slurmLayout } from "./layout.ts";
 import { slurmNodeFiles } from "./node-files.ts";
+import type { Site } from "./site.ts";
 import { slurmConf, type SlurmNode } from "./slurm-conf.ts";
 
 export type SlurmClusterDeps = {
@@ -107,7 +108,7 @@ export class SlurmCluster {
   }
 
   /** Renders slurm.conf for `members`, with the site's own lines. */
-  async render(members: readonly ClusterNode[], site: string, hasPmix: boolean): Promise<string> {
+  async render(members: readonly ClusterNode[], site: Site, hasPmix: boolean): Promise<string> {
     const { directory, hardwareOf } = this.#deps;
     const hardware = await hardwareOf(members.map(({ id }) => id));
     const nodes = await mapInSlices(members, (node): SlurmNode => ({
@@ -117,7 +118,12 @@ export class SlurmCluster {
       hardware: hardware.get(node.id),
       parameters: effectiveSettings(node, directory).slurm?.parameters ?? [],
     }));
-    return slurmConf({ head: this.head, nodes, site, hasPmix });
+    const hasOwnGresConf = (node: ClusterNode): boolean =>
+      effectiveSettings(node, directory).files?.["/etc/slurm/gres.conf"] !== undefined;
+    const hasGresConf =
+      site.files.some(({ name }) => name === "gres.conf") ||
+      (await mapInSlices(members, hasOwnGresConf)).includes(true);
+    return slurmConf({ head: this.head, nodes, site: site.conf, hasPmix, hasGresConf });
   }
 
   /** Gives the nodes a configuration. Call it only with one that the controller has responded with. */

@@ -90,8 +90,8 @@ export class SlurmDrains {
     for (const [name, node] of states) {
       const former = this.#foreignReasons.get(name);
       if (!isDrained(node) || firstReason(node) === drainReason) this.#foreignReasons.delete(name);
-      else if (node.flags.includes("invalid_reg")) continue;
       else if (!isMismatch(node)) this.#foreignReasons.set(name, firstReason(node));
+      else if (node.flags.includes("invalid_reg")) continue;
       else if (former !== undefined) await update(run, [{ name }], "State=DRAIN", `Reason=${former}`);
     }
   }

@@ -18,7 +18,10 @@ const maxBytes = 4 * 2 ** 20;
 export function readSite({ siteConf, siteDirectory }: SlurmLayout): Site {
   const beside = slurmSiteFiles.map((name) => [name, join(dirname(siteConf), name)] as const);
   const sources = new Map(beside.filter(([, file]) => existsSync(file)));
-  const visit = (below: string): void => {
+  /** The names of the files below a directory that other users cannot enter. */
+  const enclosed = new Set<string>();
+  const visit = (below: string, isParentClosed: boolean): void => {
+    const isClosed = isParentClosed || (statSync(join(siteDirectory, below)).mode & 0o001) === 0;
     for (const entry of readdirSync(join(siteDirectory, below)).toSorted()) {
       // Editors and version control leave such files.
       if (/^[.#]|~$/.test(entry)) continue;
@@ -28,12 +31,13 @@ export function readSite({ siteConf, siteDirectory }: SlurmLayout): Site {
         throw new Error(`${file}: a name may have only letters, digits and . _ + -`);
       if (name === "slurm.conf") throw new Error(`${file} belongs in ${dirname(siteConf)}`);
       if (sources.has(name)) throw new Error(`${file} and ${sources.get(name)} both exist; remove one`);
-      if (statSync(file).isDirectory()) visit(name);
+      if (statSync(file).isDirectory()) visit(name, isClosed);
       else sources.set(name, file);
+      if (isClosed) enclosed.add(name);
       if (sources.size > maxFiles) throw new Error(`${siteDirectory} has more than ${maxFiles} files`);
     }
   };
-  if (existsSync(siteDirectory)) visit("");
+  if (existsSync(siteDirectory)) visit("", false);
   let bytes = 0;
   const files = [...sources].map(([name, file]): SiteFile => {
     const stat = statSync(file);
@@ -41,7 +45,7 @@ export function readSite({ siteConf, siteDirectory }: SlurmLayout): Site {
     bytes += stat.size;
     if (bytes > maxBytes) throw new Error(`with ${file}, Slurm's files exceed ${maxBytes / 2 ** 20} MiB`);
     // Only root may write them, and only root reads a file that is not public on the head.
-    const mode = stat.mode & ((stat.mode & 0o004) === 0 ? 0o700 : 0o755);
+    const mode = stat.mode & ((stat.mode & 0o004) === 0 || enclosed.has(name) ? 0o700 : 0o755);
     return { name, base64: readFileSync(file, "base64"), mode };
   });
   return { conf: readIfExists(siteConf) ?? "", files };

@@ -18,6 +18,8 @@ export type SlurmConfInput = {
   site: string;
   /** True if `srun` can use PMIx on all nodes and on the head. */
   hasPmix?: boolean;
+  /** True if the site gives any node a gres.conf. */
+  hasGresConf?: boolean;
 };
 
 /** Location of the controller's state directory in its sandbox. */
@@ -64,10 +66,19 @@ const reserved = [
 const memoryShare = 0.95;
 
 /** Returns the text of slurm.conf. */
-export function slurmConf({ head, nodes, site, hasPmix = false }: SlurmConfInput): string {
+export function slurmConf({
+  head,
+  nodes,
+  site,
+  hasPmix = false,
+  hasGresConf = false,
+}: SlurmConfInput): string {
   const parsed = parseConf(site);
   const described = nodes.map((node) => ({ node, values: pairsOf(nodeLine(node)) }));
-  const lineValues = described.map(({ values }) => values);
+  const gresTypes = gresTypesOf(
+    described.map(({ values }) => values),
+    hasGresConf,
+  );
   const unknown = described.filter(
     ({ node, values }) => node.hardware === undefined && !values.has("realmemory"),
   );
@@ -76,7 +87,7 @@ export function slurmConf({ head, nodes, site, hasPmix = false }: SlurmConfInput
     described.filter(({ node }) => !guessed.has(node)).map(({ values }) => values),
     parsed,
   );
-  const settings = { ...defaults, ...derivedDefaults(parsed, lineValues, memoryPerCpu, hasPmix) };
+  const settings = { ...defaults, ...derivedDefaults(parsed, gresTypes, memoryPerCpu, hasPmix) };
   const hasPartition = parsed.records.some(
     (pairs) => !isDefaultsName(pairs.get("partitionname") ?? "default"),
   );
@@ -108,7 +119,7 @@ export function slurmConf({ head, nodes, site, hasPmix = false }: SlurmConfInput
 /** Returns the defaults that depend on the nodes, or that conflict with other keys of the site. */
 function derivedDefaults(
   { settings }: ParsedConf,
-  nodes: readonly Pairs[],
+  gresTypes: readonly string[],
   memoryPerCpu: number | undefined,
   hasPmix: boolean,
 ): Record<string, string | number> {
@@ -125,14 +136,32 @@ function derivedDefaults(
   // RDMA needs locked memory, and jobs would inherit the small limit of the user's shell.
   if (!settings.has("propagateresourcelimits")) derived["PropagateResourceLimitsExcept"] = "MEMLOCK";
   // Slurm ignores a node's Gres whose type is not listed here.
-  const types = new Set(nodes.flatMap((pairs) => pairs.get("gres")?.match(/(?<=^|,)[^:,]+/g) ?? []));
-  if (types.size > 0) derived["GresTypes"] = [...types].join(",");
+  if (gresTypes.length > 0) derived["GresTypes"] = gresTypes.join(",");
   return derived;
+}
+
+function gresTypesOf(nodes: readonly Pairs[], hasGresConf: boolean): string[] {
+  const types = new Set(nodes.flatMap((pairs) => pairs.get("gres")?.match(/(?<=^|,)[^:,]+/g) ?? []));
+  // Without gres.conf, slurmd finds no GPU and no share of one, and the node would be invalid.
+  return [...types].filter((type) => hasGresConf || !["gpu", "mps", "shard"].includes(type));
+}
+
+/** Returns the site's own nodes, with the values of the NodeName=DEFAULT lines before them. */
+function siteNodes(records: readonly Pairs[]): Pairs[] {
+  let inherited: Pairs = new Map();
+  return records.flatMap((pairs) => {
+    const name = pairs.get("nodename");
+    if (name === undefined) return [];
+    const values = new Map([...inherited, ...pairs]);
+    if (!isDefaultsName(name)) return [values];
+    inherited = values;
+    return [];
+  });
 }
 
 /** Returns the MiB per CPU with which every node can run a job on each of its CPUs, or undefined if no node's memory is known. */
 function defaultMemoryPerCpu(nodes: readonly Pairs[], { settings, records }: ParsedConf): number | undefined {
-  const all = [...nodes, ...records.filter((pairs) => pairs.has("nodename"))];
+  const all = [...nodes, ...siteNodes(records)].filter((pairs) => pairs.has("realmemory"));
   if (all.length === 0) return undefined;
   const shareOf = (pairs: Pairs): number =>
     (numberOf(pairs, "realmemory", 1) - numberOf(pairs, "memspeclimit", 0)) / cpusOf(pairs);

@@ -255,7 +255,7 @@ export class SlurmSupervisor {
     site: Site,
   ): Promise<ControllerInput> {
     const { nodes } = this.#members();
-    const conf = await this.#deps.cluster.render(nodes, site.conf, this.#currentSource()?.hasPmix === true);
+    const conf = await this.#deps.cluster.render(nodes, site, this.#currentSource()?.hasPmix === true);
     return { ...base, nodes, site, conf };
   }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { readIfExists } from "../../../server/os/files.ts";
 import { mpiProgram, twoRanks } from "../../support/mpi-program.ts";
 import { startSlurmRack } from "../../support/slurm-rack.ts";
 import { until } from "../../support/until.ts";
@@ -143,14 +143,17 @@ test("a drain is released once the node's line matches its hardware again", asyn
 });
 
 test("a node whose GPU was missing takes jobs once gres.conf lists it", async () => {
+  const writeGresConf = async (text: string): Promise<void> => {
+    rack.write("gres.conf", text);
+    const copy = join(rack.directory, "state/slurm/etc/slurm/gres.conf");
+    await until("the controller has the file", () => readIfExists(copy) === text);
+  };
+  await writeGresConf("AutoDetect=off\n");
   await provision("set-node", "n1", "--setting", "slurm.parameters=Gres=gpu:1");
   await shows(/^gpu:1/, "sinfo", "-hN", "-n", "n1", "-o", "%G");
   await rack.startSlurmd("n1", processors.n1);
   await nodeIs("n1", /^inval gres\/gpu count/);
-  rack.write("gres.conf", "NodeName=n1 Name=gpu File=/dev/zero\n");
-  await until("the controller has the file", () =>
-    existsSync(join(rack.directory, "state/slurm/etc/slurm/gres.conf")),
-  );
+  await writeGresConf("NodeName=n1 Name=gpu File=/dev/zero\n");
   await rack.startSlurmd("n1", processors.n1);
   await nodeIs("n1", /^idle /);
   assert.equal(await slurm("srun", "--gres=gpu:1", "hostname"), "n1");

@@ -103,6 +103,16 @@ it("restores an administrator's drain whose reason Slurm has replaced", async ()
   assert.equal(slurm.nodes["n1"], "idle+drain|bad fan");
 });
 
+it("keeps a drain that an administrator sets while the node is invalid", async () => {
+  const slurm = slurmWith({ n1: "" });
+  for (const state of ["+invalid_reg|bad fan", "+invalid_reg|Low CPUs", "|Low CPUs"]) {
+    slurm.nodes["n1"] = `idle+drain${state}`;
+    slurm.nowMs += 10_000;
+    await slurm.apply(node("n1"));
+  }
+  assert.equal(slurm.nodes["n1"], "idle+drain|bad fan");
+});
+
 it("asks Slurm only every ten seconds while nothing drains", async () => {
   const slurm = slurmWith({ n1: "idle|none" });
   const counts = [];

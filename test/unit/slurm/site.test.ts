@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { it, type TestContext } from "node:test";
+import { writeClient } from "../../../server/slurm/client.ts";
 import { switchClusterIdentity } from "../../../server/slurm/cluster-identity.ts";
 import { lastGoodSite } from "../../../server/slurm/last-good.ts";
 import { slurmLayout } from "../../../server/slurm/layout.ts";
@@ -44,6 +45,39 @@ it("gives nodes Slurm's standard files and all of slurm.d, and keeps a private f
       ["/etc/slurm/hooks/prolog", 0o755, false],
       ["/etc/slurm/jwt.key", 0o600, true],
     ],
+  );
+});
+
+it("keeps a file private if other users cannot enter a directory above it", (t) => {
+  const { root, write, layout } = headIn(t);
+  write("slurm.d/keys/old/jwt.key");
+  write("slurm.d/prolog", "", 0o755);
+  const modes = (): number[] => readSite(layout).files.map(({ mode }) => mode);
+  chmodSync(join(root, "slurm.d/keys"), 0o750);
+  assert.deepEqual(modes(), [0o600, 0o755]);
+  chmodSync(join(root, "slurm.d"), 0o700);
+  assert.deepEqual(modes(), [0o600, 0o700]);
+});
+
+it("gives the head's commands the image's paths of the plugins in plugstack.conf", (t) => {
+  const { root, write, layout } = headIn(t);
+  for (const name of ["ld-linux-x86-64.so.2", "slurm/auth_munge.so", "a.so", "b.so"])
+    write(`image/usr/lib64/${name}`);
+  write("plugstack.conf", "required /usr/lib64/a.so x=1 # first\ninclude stack.d/*.conf\nrequired /opt/c.so");
+  write("image/etc/slurm/stack.d/1.conf", "required /usr/lib64/b.so\ninclude ../plugstack.conf");
+  write("slurm.d/stack.d/2.conf", "required d.so");
+  write("slurm.d/stack.d/3.conf", "required e.so token=secret", 0o600);
+  const [runtime, image] = [join(root, "run"), join(root, "image")];
+  const { files } = readSite(layout);
+  writeClient(
+    { ...layout, runtime, client: join(runtime, "client") },
+    { root: image, architecture: "amd64" },
+    "",
+    files,
+  );
+  assert.equal(
+    readFileSync(join(runtime, "plugstack.conf"), "utf8"),
+    `required ${image}/usr/lib64/a.so x=1\nrequired ${image}/usr/lib64/b.so\nrequired d.so\noptional /opt/c.so\n`,
   );
 });
 

@@ -85,6 +85,16 @@ it("gives each CPU the memory that the smallest node has for it", () => {
     assert.doesNotMatch(confOf({}, site), /DefMemPerCPU|CR_Core_Memory\n[^]*(?:CR_CPU|linear)/);
 });
 
+it("counts the site's own nodes with their defaults, and only if their memory is known", () => {
+  const chosen = (site: string): string | undefined =>
+    linesOf({ hardware: { cpu, memoryBytes: 2 ** 36 } }, site).find((line) => line.startsWith("DefMem"));
+  assert.equal(chosen("NodeName=login1 State=DRAIN"), "DefMemPerCPU=1945");
+  assert.equal(
+    chosen("NodeName=DEFAULT RealMemory=800\nNodeName=DEFAULT CPUs=2\nNodeName=x CPUs=4"),
+    "DefMemPerCPU=200",
+  );
+});
+
 it("keeps efficiency cores if the site has its own SlurmdParameters", () => {
   assert.deepEqual(
     linesOf({}, "slurmdparameters=l3cache_as_socket").filter((line) => /slurmdparameters/i.test(line)),
@@ -92,6 +102,10 @@ it("keeps efficiency cores if the site has its own SlurmdParameters", () => {
   );
 });
 
-it("declares the types of the nodes' generic resources", () => {
-  assert.ok(linesOf({ parameters: ["Gres=gpu:a100:2,shard:8"] }).includes("GresTypes=gpu,shard"));
+it("declares the types of the nodes' generic resources, but GPUs only with a gres.conf", () => {
+  const parameters = ["Gres=gpu:a100:2,shard:8,scratch:4"];
+  const nodes = [{ name: "n1", address: "", groups: [], hardware: undefined, parameters }];
+  const input = { head: { name: "pc1", address: "" }, nodes, site: "" };
+  assert.match(slurmConf({ ...input, hasGresConf: true }), /^GresTypes=gpu,shard,scratch$/m);
+  assert.match(slurmConf(input), /^GresTypes=scratch$/m);
 });
