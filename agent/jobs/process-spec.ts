@@ -1,6 +1,6 @@
 import { FrameError } from "../local/frames.ts";
 
-/** What the agent wants to know of a process that is to run elsewhere. The rest of it is for mexecd (agent/native/mexecd/process.h). */
+/** The fields of a remote job's process that the agent reads. Only mexecd reads the others (agent/native/mexecd/process.h). */
 export type ProcessSpec = {
   directory: string;
   command: readonly string[];

@@ -19,9 +19,9 @@ export type ObservedDisk = {
   readOnly: boolean;
   /** Current uses of the disk and its partitions, such as `held by dm-0`. Membership in an md array is not listed. */
   uses: readonly string[];
-  /** What was found in the sampled areas of the disk. The ownership marker does not count as data. */
+  /** The contents of the sampled areas of the disk. The ownership marker does not count as data. */
   signatures: readonly string[];
-  /** What the signature areas and samples across the disk contain, apart from the ownership marker. */
+  /** The contents of the signature areas and of samples across the disk, apart from the ownership marker. */
   content: "zero" | "data" | "unreadable";
   /** Why a partition could not be probed. The disk then counts as unreadable. */
   probeError?: string;

@@ -2,7 +2,7 @@ import { failureText, type Run } from "./command.ts";
 import type { RaidMember, Signature } from "./observed.ts";
 import { parseBlkid, parseExamine, parseWipefs, signatureOf } from "./parse.ts";
 
-/** What a partition or array contains. If `error` is set, the contents are unknown and the device must not be treated as empty. */
+/** The contents of a partition or array. If `error` is set, the contents are unknown and the device must not be treated as empty. */
 export type Probed = { guid: string; signature?: Signature; error?: string };
 
 const blkid = ["blkid", "--probe", "--output", "export"];

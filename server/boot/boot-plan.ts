@@ -8,7 +8,7 @@ import type { ClusterNode } from "../model/node.ts";
 
 /** The image that a node boots. `image` is absent if the image store has no usable version of `reference` (see `lacking`). */
 export type BootPlan = {
-  /** Where the image is configured: `node`, a group (`group compute`) or `site` (the head's configuration). */
+  /** The level that sets the image: `node`, a group (`group compute`) or `site` (the head's configuration). */
   reference: string;
   /** The level that sets the image, such as `node`, `group compute` or `site`. */
   from: string;

@@ -12,7 +12,7 @@ export type SecretStore = {
   headKey: (make: () => string) => Promise<string>;
 };
 
-/** What a request's bearer token is: an unused boot token, a used one (`spent-token`), the node's credential, or invalid (`nothing`). */
+/** The kind of a request's bearer token: an unused boot token, a used one (`spent-token`), the node's credential, or invalid (`nothing`). */
 export type Proof = "boot-token" | "spent-token" | "credential" | "nothing";
 
 /** New boot IDs are collected for this long and then written in one batch. */

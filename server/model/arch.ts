@@ -63,7 +63,7 @@ export const debianLoaderDirectories = [
   "/usr/lib/syslinux/modules/bios",
 ] as const;
 
-/** Where to find the arm64 boot loaders if they are not installed on the head: in this directory of this image's arm64 version. */
+/** The image and the directory in it that supply the arm64 boot loaders, if they are not installed on the head. */
 export const loaderImage = {
   name: "debian-13",
   directory: "usr/lib/provision/loaders",

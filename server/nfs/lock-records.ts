@@ -7,7 +7,7 @@ import { readOrEmpty } from "../os/files.ts";
 import { isRunning, requireProgram, run } from "../os/processes.ts";
 import { Supervisor } from "../os/supervisor.ts";
 
-/** Where Debian mounts the file system through which the kernel reaches nfsdcld. */
+/** Debian's mount point for the file system through which the kernel reaches nfsdcld. */
 const pipeDirectory = "/run/rpc_pipefs";
 
 /**
