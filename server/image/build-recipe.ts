@@ -14,6 +14,7 @@ import {
   containerBuildDigest,
   type ContainerOptions,
 } from "./edit/from-container.ts";
+import type { Warn } from "./definition.ts";
 import { type BuildRequest, type Recipe, resolveRecipe } from "./recipe.ts";
 import { createImageCatalog, findUnreadable, manifestOf } from "./versions.ts";
 
@@ -33,7 +34,7 @@ export async function buildRequested(request: BuildRequest, options: RequestOpti
 /** Validates a request. Returns the existing version with identical inputs, or undefined if a build is needed. */
 export async function findRequested(
   request: BuildRequest,
-  options: PlanOptions & { force?: boolean },
+  options: PlanOptions & { force?: boolean; onNote?: Warn },
 ): Promise<ImageVersion | undefined> {
   const recipe = resolveRecipe(request, options);
   return options.force === true ? undefined : await findBuilt(recipe, withNodeFor(options), []);

@@ -2,7 +2,7 @@ import { accessSync, constants, readFileSync } from "node:fs";
 import path from "node:path";
 import { z } from "zod";
 import { decodeText } from "../lib/decode-text.ts";
-import { AppError, errnoOf, messageOf, type ValidationError } from "../lib/errors.ts";
+import { AppError, errnoOf, formatError, messageOf, type ValidationError } from "../lib/errors.ts";
 import { parsePlacedYaml } from "../lib/placed-yaml.ts";
 import { plainMessages } from "../lib/schema-messages.ts";
 import { listSyntax } from "../lib/yaml-by-schema.ts";
@@ -120,11 +120,14 @@ export function readDefinitionText(directory: string): string {
   }
 }
 
+/** Receives a message about text that is valid, but can be read in two ways. */
+export type Warn = ((message: string) => void) | undefined;
+
 /** Reads an image definition directory. Throws one error that lists every validation error. */
-export function readDefinition(directory: string): ImageDefinition {
+export function readDefinition(directory: string, warn?: Warn): ImageDefinition {
   const file = path.join(directory, definitionFile);
   const text = readDefinitionText(directory);
-  const definition = parseDefinition(text, file);
+  const definition = parseDefinition(text, file, warn);
   const script = path.join(directory, customizeScript);
   try {
     accessSync(script, constants.X_OK);
@@ -135,15 +138,20 @@ export function readDefinition(directory: string): ImageDefinition {
 }
 
 /** Parses the text of `image.yaml`. `file` is used in error messages. */
-export function parseDefinition(text: string, file: string): ImageDefinition {
-  return parseDefinitionWith(schema, text, file);
+export function parseDefinition(text: string, file: string, warn?: Warn): ImageDefinition {
+  return parseDefinitionWith(schema, text, file, warn);
 }
 
 /** Parses `image.yaml` with a schema. Throws one error that lists every validation error with its line. */
-export function parseDefinitionWith<Value>(shape: z.ZodType<Value>, text: string, file: string): Value {
+export function parseDefinitionWith<Value>(
+  shape: z.ZodType<Value>,
+  text: string,
+  file: string,
+  warn: Warn,
+): Value {
   const yaml = parsePlacedYaml(text, file, { schema: shape });
-  const textErrors = [...yaml.faults, ...yaml.unclear];
-  if (textErrors.length > 0) throw invalid(file, textErrors);
+  if (yaml.faults.length > 0) throw invalid(file, yaml.faults);
+  for (const comma of yaml.unclear) warn?.(formatError(comma));
   const result = shape.safeParse(yaml.value ?? {}, plainMessages);
   if (result.success) return result.data;
   // A missing key has the line of what should hold it, or none at the top level.

@@ -4,7 +4,7 @@ import { hostArchitecture, type ImageArchitecture } from "../model/image-archite
 import { imageNameOf, isImageName, parseReference } from "../model/image-reference.ts";
 import { imageDefinitions } from "../paths.ts";
 import { parseContainerReference } from "./edit/container-reference.ts";
-import { readDefinition } from "./definition.ts";
+import { readDefinition, type Warn } from "./definition.ts";
 import {
   type DerivedDefinition,
   isDerivedDefinition,
@@ -25,6 +25,7 @@ export type BuildRequest = {
 };
 
 export type RecipeContext = {
+  onNote?: Warn;
   store: string;
   siteDirectory: string;
   tag: string | undefined;
@@ -99,9 +100,9 @@ export function resolveRecipe(request: BuildRequest, context: RecipeContext): Re
   }
   const additions = packages.length === 0 ? {} : { additions: { packages } };
   const definition = isDerivedDefinition(directory)
-    ? readDerivedDefinition(directory, name, context.architecture ?? hostArchitecture)
+    ? readDerivedDefinition(directory, name, context.architecture ?? hostArchitecture, context.onNote)
     : undefined;
-  if (definition === undefined) checkDefinedName(directory, name);
+  if (definition === undefined) checkDefinedName(directory, name, context.onNote);
   if (definition === undefined || parseContainerReference(definition.from) !== undefined) {
     if (packages.length === 0) return { name, bootstrap: directory };
     return { name, bootstrap: directory, derived: { ...noChanges, from: name, packages }, ...additions };
@@ -113,8 +114,8 @@ export function resolveRecipe(request: BuildRequest, context: RecipeContext): Re
   return { name, derived, ...additions };
 }
 
-function checkDefinedName(directory: string, name: string): void {
-  const defined = readDefinition(directory).name;
+function checkDefinedName(directory: string, name: string, warn: Warn): void {
+  const defined = readDefinition(directory, warn).name;
   if (defined === name) return;
   throw new AppError("invalid", `${directory} defines the image ${defined}, not ${name}`, {
     hint: `set name to ${name} in its image.yaml`,

@@ -15,6 +15,7 @@ export type Described = {
 
 export type ReadDescription = {
   description: Description;
+  warnings?: readonly string[];
   check: (faults: readonly ValidationError[]) => Promise<void>;
 };
 

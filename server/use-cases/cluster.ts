@@ -43,8 +43,8 @@ export function clusterFile({ text, file, merge = false }: PlanRequest): Describ
     // The prefix gives a merge its own plan hash.
     text: `merge\0${text}`,
     read: async () => {
-      const { description, check } = await readClusterAside(text, file);
-      return { description: { ...description, merge }, check };
+      const read = await readClusterAside(text, file);
+      return { ...read, description: { ...read.description, merge } };
     },
   };
 }
@@ -112,7 +112,7 @@ export class ClusterUseCases {
 
   async #plan({ text, read }: Described, view: InventoryView): Promise<Plan> {
     const { changeNumber, isUp, newTemplateErrors } = this.#inventory;
-    const { description, check } = await read();
+    const { description, warnings = [], check } = await read();
     const tooLarge = await inSlices(sizeErrors(description, view.directory));
     if (tooLarge.length > 0) await check(tooLarge);
     const { target, faults } = await inSlices(planTarget(description, view));
@@ -120,6 +120,7 @@ export class ClusterUseCases {
     const answer = await inSlices(
       planResponse(target, view.directory, { hash: planHash(changeNumber, text), isUp }),
     );
+    if (warnings.length > 0) answer.warnings = warnings;
     await check(await newTemplateErrors(touchedNodes(target, answer), target.directory));
     await this.#inventory.checkServers(target);
     const plan = { target, answer: this.#liveUpdates ? withLiveUpdates(answer) : answer };

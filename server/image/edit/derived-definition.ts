@@ -12,6 +12,7 @@ import {
   initrdName,
   kernelArguments,
   parseDefinitionWith,
+  type Warn,
   readDefinitionText,
 } from "../definition.ts";
 import { isPackageName, packageFileFormat } from "./package-names.ts";
@@ -58,9 +59,10 @@ export function readDerivedDefinition(
   directory: string,
   name: string,
   architecture: ImageArchitecture,
+  warn?: Warn,
 ): DerivedDefinition {
   const file = path.join(directory, definitionFile);
-  const fields = parseDefinitionWith(schemaFor(directory, name), readDefinitionText(directory), file);
+  const fields = parseDefinitionWith(schemaFor(directory, name), readDefinitionText(directory), file, warn);
   const ifPresent = (entry: string): string | undefined =>
     existsSync(path.join(directory, entry)) ? entry : undefined;
   const files = fields.files ?? ifPresent("rootfs");

@@ -4,6 +4,7 @@ import type { ValidationError } from "../../lib/errors.ts";
 import { inSlices, type Steps } from "../../lib/steps.ts";
 import type { DescribedNode, Description } from "../../model/description.ts";
 import { workerEntryPoints } from "../../paths.ts";
+import type { ReadDescription } from "../former.ts";
 import { checkFaults } from "./read-cluster.ts";
 
 /** What the thread is given; `found`: faults of the description, whose places in the text are wanted. */
@@ -18,6 +19,7 @@ export type ReadRequest = {
 type Summary = Pick<Description, "groups" | "services"> & {
   faults: readonly ValidationError[];
   ownFaults: number;
+  warnings: readonly string[];
 };
 
 /** The thread sends one summary, and then the nodes in batches. */
@@ -30,13 +32,18 @@ const mostLocated = 10_000;
  * Parses a cluster file in a worker thread, because a thousand nodes would block the event loop for a third of a second.
  * Errors found later are rare, so `check` parses the text again to locate them.
  */
-export async function readClusterAside(
-  text: string,
-  file: string,
-): Promise<{ description: Description; check: (found: readonly ValidationError[]) => Promise<void> }> {
-  const { groups, nodes, services = [], faults, ownFaults } = await readInThread({ text, file, found: [] });
+export async function readClusterAside(text: string, file: string): Promise<ReadDescription> {
+  const {
+    groups,
+    nodes,
+    services = [],
+    faults,
+    ownFaults,
+    warnings,
+  } = await readInThread({ text, file, found: [] });
   return {
     description: { groups, nodes, ...(services.length === 0 ? {} : { services }) },
+    warnings,
     check: async (found) => {
       const placed =
         found.length === 0

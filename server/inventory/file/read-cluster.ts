@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { readOptionItems } from "../../dhcp/option-text.ts";
-import { AppError, messageOf, type ValidationError } from "../../lib/errors.ts";
+import { AppError, formatError, messageOf, type ValidationError } from "../../lib/errors.ts";
 import { exceedsLimit, limits } from "../../lib/limits.ts";
 import type { PlacedYaml } from "../../lib/placed-yaml.ts";
 import { protoKeyErrors } from "../../lib/reserved-keys.ts";
@@ -35,6 +35,8 @@ export type ReadCluster = {
   description: Description;
   /** Errors in the text itself. */
   faults: readonly ValidationError[];
+  /** Messages about text that is valid, but may not mean what its author intended. */
+  warnings: readonly string[];
   /** Adds the position in the text to an error of a node or group. */
   placed: (error: ValidationError) => ValidationError;
 };
@@ -42,7 +44,7 @@ export type ReadCluster = {
 /** Parses a cluster file. `file` is the name used in error locations. */
 export function readCluster(text: string, file: string): ReadCluster {
   const yaml = parseClusterYaml(text, file);
-  const faults: ValidationError[] = [...yaml.faults, ...yaml.unclear];
+  const faults: ValidationError[] = [...yaml.faults];
   const add = (path: readonly string[], message: string): void =>
     void faults.push(placedAt(yaml, file, path, message));
   const entryOf = new Map<string, string>();
@@ -81,7 +83,8 @@ export function readCluster(text: string, file: string): ReadCluster {
     const detail = entry[1] === name ? message : `${name}: ${message}`;
     return placedAt(yaml, file, [...entry, ...path], detail);
   };
-  return { description: { groups, nodes, ...(services.length === 0 ? {} : { services }) }, faults, placed };
+  const description = { groups, nodes, ...(services.length === 0 ? {} : { services }) };
+  return { description, faults, warnings: firstFaults(yaml.unclear).map(formatError), placed };
 }
 
 /** Returns the errors that are reported: the first ones in the order of the text. */

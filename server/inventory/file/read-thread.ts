@@ -10,12 +10,13 @@ const nodesPerMessage = 1000;
 /** A thread of its own: reads one cluster file, and ends. */
 function answer({ text, file, found, port }: ReadRequest): void {
   const post = (message: ReadMessage): void => port.postMessage(message, []);
-  const { description, faults, placed } = readCluster(text, file);
+  const { description, faults, warnings, placed } = readCluster(text, file);
   post({
     groups: description.groups,
     services: description.services ?? [],
     faults: firstFaults([...faults, ...found.map(placed)]),
     ownFaults: faults.length,
+    warnings,
   });
   if (found.length === 0) for (const nodes of inBatches(description.nodes, nodesPerMessage)) post({ nodes });
 }

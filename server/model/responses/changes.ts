@@ -56,6 +56,9 @@ export const planSchema = named("Plan", "The changes that lead to a cluster file
     "The nodes with changes, including inherited ones, that take effect only at the next boot.",
   ),
   protected: texts.describe("The nodes that are up and would be removed, which requires `force`."),
+  warnings: texts
+    .exactOptional()
+    .describe("Places in the file that can be read in two ways. Absent if there are none."),
   applied: flag.describe("True if the inventory was changed."),
   number: optionalNumber.describe("The number of the change in the history, once it is applied."),
 });

@@ -12,6 +12,7 @@ import { readCluster } from "../../../server/inventory/file/read-cluster.ts";
 import { formatError } from "../../../server/lib/errors.ts";
 import { withNodeCount } from "../../../server/vagrant/more-nodes.ts";
 import { temporaryDirectory } from "../../support/temporary.ts";
+import { headDirectory, provision } from "../cli/fake-head.ts";
 
 const network = {
   interface: "eth1",
@@ -85,14 +86,23 @@ describe("kernel arguments in every YAML file", () => {
     });
   }
 
-  it("refuses an unclear comma, except in the configuration, which only warns", (t) => {
+  it("reads two arguments at an unclear comma, as earlier releases did, and warns", async (t) => {
     const line = "kernelArguments: [site=a,b]";
     const advice = /site=a,b may be one item or two; put it in quotes/;
-    assert.match(cluster(line).faults.map(formatError).join(), advice);
-    assert.match(
-      errorOf(() => image(t, line)),
-      advice,
-    );
+    assert.deepEqual(node(line).kernelArguments, ["site=a", "b"]);
+    assert.deepEqual(image(t, line).kernelArguments, ["site=a", "b"]);
+
+    const head = headDirectory(t);
+    const file = join(head.directory, "image.yaml");
+    const run = (...words) => provision([...words, "--config", head.config]);
+    writeFileSync(file, `version: 1\ngroups:\n  a:\n    ${line}\n`);
+    const applied = await run("apply", file, "--merge");
+    assert.equal(applied.status, 0, applied.stderr);
+    assert.match(applied.stderr, advice);
+    assert.match(JSON.parse((await run("plan", file, "--merge", "--json")).stdout).warnings[0], advice);
+    writeFileSync(file, `from: debian-13\n${line}\n`);
+    assert.match((await run("build-image", "work", "--definition", file, "--dry-run")).stderr, advice);
+
     assert.match(config(line).warnings?.map(formatError).join() ?? "", advice);
     assert.deepEqual(config(line).kernelArguments, ["site=a", "b"]);
   });
@@ -104,10 +114,7 @@ describe("kernel arguments in every YAML file", () => {
       "isolcpus=1,2,nosmap",
       "root=LABEL=a,nosmap",
     ])
-      assert.match(
-        cluster(`kernelArguments: [${written}]`).faults.map(formatError).join(),
-        /one item or two/,
-      );
+      assert.match(cluster(`kernelArguments: [${written}]`).warnings.join(), /one item or two/);
   });
 
   it("keeps the comma when a cluster file is rewritten", () => {

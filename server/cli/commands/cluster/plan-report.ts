@@ -31,6 +31,7 @@ export function reportPlan({ terminal }: Run, answer: PlanResponse): void {
   if (groups.length + nodes.length + services.length === 0) terminal.out("no changes");
   else terminal.out(countsText(answer));
   for (const line of rebootLines(reboots)) terminal.out(line);
+  for (const warning of answer.warnings ?? []) terminal.err(`provision: warning: ${warning}`);
   if (answer.protected.length > 0 && !answer.applied)
     terminal.out(
       terminal.paint("red", `removing nodes that are up requires --force: ${foldNames(answer.protected)}`),

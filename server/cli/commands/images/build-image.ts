@@ -86,7 +86,7 @@ export function addBuildImage(program: Command, context: CliContext): void {
       force: run.options.force === true,
     };
     const result =
-      run.options.dryRun === true ? await plan(request, settings) : await build(run, request, settings);
+      run.options.dryRun === true ? await plan(run, request, settings) : await build(run, request, settings);
     if (run.options.json === true) run.json(result);
     else run.terminal.out(describe(name, settings.tag, result, run.options.dryRun === true));
   });
@@ -136,9 +136,12 @@ async function build(run: Run<Options>, request: BuildRequest, settings: Setting
 /** `version` is absent where one would have to be built. */
 type Outcome = Partial<BuildResult> & { durationMs?: number };
 
-async function plan(request: BuildRequest, settings: Settings): Promise<Outcome> {
+async function plan(run: Run<Options>, request: BuildRequest, settings: Settings): Promise<Outcome> {
   const { findRequested } = await import("../../../image/build-recipe.ts");
-  const version = await findRequested(request, settings);
+  const version = await findRequested(request, {
+    ...settings,
+    onNote: (note) => run.terminal.err(`provision: note: ${note}`),
+  });
   return version === undefined ? { cached: false } : { version, cached: true };
 }
 

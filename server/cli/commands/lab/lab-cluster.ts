@@ -34,7 +34,7 @@ export type ClusterLab = {
  * @throws AppError with every validation error in the file
  */
 export function planClusterLab(text: string, file: string, options: ClusterLabOptions): ClusterLab {
-  const { description, faults } = readCluster(text, file);
+  const { description, faults, warnings } = readCluster(text, file);
   checkFaults(file, faults);
   const candidates = candidatesOf(description, options);
   const wanted = options.nodes ?? "";
@@ -53,7 +53,7 @@ export function planClusterLab(text: string, file: string, options: ClusterLabOp
   return {
     machines: chosen.map(({ machine }) => machine),
     addresses: labAddresses(ips),
-    notes: [...notesOf(chosen), ...leftOutNote(leftOut)],
+    notes: [...warnings, ...notesOf(chosen), ...leftOutNote(leftOut)],
   };
 }
 
