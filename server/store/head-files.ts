@@ -40,6 +40,14 @@ export const stateFiles: readonly StateFile[] = [
   { directory: "backups", name: /^provision-\d{4}-.*\.db(?:[.-].*)?$/, role: "local" },
   { directory: "backups", name: /^[0-9a-f]{16}\.(?:unfinished.*|tmp)$/, role: "local" },
 
+  // A restored backup must be a single head, so it gets neither the membership nor etcd's data.
+  {
+    directory: "heads",
+    name: /^(?:membership\.json|(?:authority|member)\.(?:crt|key)|data\.key)$/,
+    role: "local",
+  },
+  { directory: "heads", name: /^(?:etcd-[0-9a-f]+|\.provision-[0-9a-f]{16})$/, role: "local" },
+
   { directory: "bmc-certificates", name: /\.sha256$/, role: "needed" },
   { directory: "consoles", name: /\.log(?:\.1)?$/, role: "local" },
   { directory: "logs", name: /^\d+-[0-9a-f]{32}\.jsonl(?:\.1)?(?:\.new)?$/, role: "local" },

@@ -60,6 +60,20 @@ export function certify(
   ]);
 }
 
+/** Returns a PEM certificate for a head or witness. It is valid for servers and clients, because etcd uses one for both. */
+export function certifyMachine(
+  { name, address }: { name: string; address: string },
+  publicKey: string,
+  { key }: Pick<Authority, "key">,
+): string {
+  const ipAddress = element(0x87, Buffer.from(address.split(".").map(Number)));
+  return signed(name, createPublicKey(publicKey), createPrivateKey(key), [
+    extension(extensionIds.basicConstraints, sequence(), true),
+    extension(extensionIds.keyUsage, keyUsages.member, true),
+    extension(extensionIds.subjectAltName, sequence(ipAddress), false),
+  ]);
+}
+
 /** Whether it is a key that can be certified: whatever else comes is no business of the signer. */
 export function isMemberKey(publicKey: string): boolean {
   try {

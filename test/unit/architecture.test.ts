@@ -69,6 +69,7 @@ const belowUseCases = [
   "accounts",
   "frontend",
   "head-agent",
+  "heads",
   "overlay",
   ...protocols,
   ...networkServers,
@@ -132,6 +133,16 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
     "nfs/exports.ts",
   ),
   "server/power": server("model", "config", "system"),
+
+  "server/heads": server(
+    "model",
+    "config",
+    "net",
+    "system",
+    "store",
+    "trust/authority.ts",
+    "http/problem.ts",
+  ),
 
   "server/head-agent": [
     ...server("config", "frontend/load-link.ts", "trust/registry.ts"),

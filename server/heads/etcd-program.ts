@@ -1,0 +1,107 @@
+import { once } from "node:events";
+import type { IncomingMessage } from "node:http";
+import { get } from "node:https";
+import { text } from "node:stream/consumers";
+import { requireProgram } from "../os/processes.ts";
+import type { Program } from "../os/program.ts";
+import { readMemberTls } from "./certificates.ts";
+import { memberFiles, memberPorts, type Membership, ownEntry, type RosterMember } from "./membership.ts";
+
+export const etcdLimits = {
+  /** etcd warns above 10 MiB, because a large entry delays the heartbeats. */
+  requestBytes: 10 * 1024 * 1024,
+  transactionOperations: 100_000,
+  /** Above this size, etcd raises the alarm NOSPACE and refuses writes. */
+  databaseBytes: 2 * 1024 ** 3,
+} as const;
+
+export function peerUrl({ address }: Pick<RosterMember, "address">): string {
+  return `https://${address}:${memberPorts.etcdPeer}`;
+}
+
+/** Declares a member's etcd. The member must have a seat. A change of the other members needs no restart. */
+export function etcdProgram(stateDirectory: string, searchPath: string): Program<Membership> {
+  let self: Membership["self"];
+  return {
+    name: "etcd",
+    digest: (membership) => `${ownEntry(membership)?.seat?.id} ${membership.roster.takeoverMs}`,
+    command: (membership) => {
+      self = membership.self;
+      return {
+        file: requireProgram("etcd", "etcd-server", searchPath),
+        args: Object.entries(etcdFlags(stateDirectory, membership)).map(
+          ([flag, value]) => `--${flag}=${value}`,
+        ),
+        // etcd exits if a variable such as ETCD_NAME repeats a flag, and version 3.4 runs on arm64 only with this one.
+        extendEnv: false,
+        env: process.arch === "arm64" ? { ETCD_UNSUPPORTED_ARCH: "arm64" } : {},
+      };
+    },
+    // The client port responds only after etcd has found a majority, and a restart does not help with that.
+    checkHealth: async () => {
+      const options = { ...readMemberTls(stateDirectory), agent: false, signal: AbortSignal.timeout(5000) };
+      const [response] = await once(get(`${peerUrl(self)}/version`, options), "response");
+      await text(response as IncomingMessage);
+    },
+    explainExit,
+    limits: { startMs: 120_000, hangMs: 30_000, stopMs: 3000 },
+  };
+}
+
+function etcdFlags(
+  stateDirectory: string,
+  membership: Membership,
+): Record<string, string | number | boolean> {
+  const { cluster, self, roster } = membership;
+  const seat = ownEntry(membership)?.seat;
+  if (seat === undefined) throw new Error(`${self.name} is not a member of etcd`);
+  const files = memberFiles(stateDirectory);
+  const clientUrl = `https://${self.address}:${memberPorts.etcdClient}`;
+  const peers = roster.members.filter(({ name }) => seat.peers.includes(name));
+  // A founder that has lost its data must not create a second cluster beside the other members.
+  const isFounder =
+    seat.peers.length === 1 && roster.members.every((each) => each.id === self.id || !each.seat);
+  // etcd elects after one to two of these timeouts, and that must be over before the active head gives up.
+  const electionMs = Math.round(roster.takeoverMs / 4);
+  const tls = { "cert-file": files.certificate, "key-file": files.key, "trusted-ca-file": files.authority };
+  return {
+    name: self.name,
+    "data-dir": files.etcdData(seat.id),
+    "listen-client-urls": clientUrl,
+    "advertise-client-urls": clientUrl,
+    "listen-peer-urls": peerUrl(self),
+    "initial-advertise-peer-urls": peerUrl(self),
+    "initial-cluster": peers.map((peer) => `${peer.name}=${peerUrl(peer)}`).join(","),
+    "initial-cluster-state": isFounder || roster.revision === 0 ? "new" : "existing",
+    "initial-cluster-token": `${cluster}-${roster.generation}`,
+    ...tls,
+    ...Object.fromEntries(Object.entries(tls).map(([flag, file]) => [`peer-${flag}`, file])),
+    "client-cert-auth": true,
+    "peer-client-cert-auth": true,
+    // A connection may come from the moving address or from another interface, which the certificate does not name.
+    "experimental-peer-skip-client-san-verification": true,
+    // A member that returns from a partition must not force an election.
+    "pre-vote": true,
+    "election-timeout": electionMs,
+    "heartbeat-interval": Math.round(electionMs / 10),
+    // This check would keep the cluster at two votes for 5 s longer. seats.ts orders the changes safely.
+    "strict-reconfig-check": false,
+    "max-request-bytes": etcdLimits.requestBytes,
+    "max-txn-ops": etcdLimits.transactionOperations,
+    "quota-backend-bytes": etcdLimits.databaseBytes,
+    "auto-compaction-mode": "revision",
+    "auto-compaction-retention": 1000,
+    // etcd keeps this many entries in memory. The default of version 3.4 is 100,000.
+    "snapshot-count": 10_000,
+    logger: "zap",
+    "log-level": "warn",
+  };
+}
+
+/** Returns the message of etcd's last fatal log line. */
+function explainExit(output: string): string | undefined {
+  const line = output.split("\n").findLast((each) => /^(?:panic: |\{"level":"(?:fatal|panic)")/.test(each));
+  if (line === undefined) return output.trim().split("\n").at(-1);
+  const fields = [...line.matchAll(/"(?:msg|error)":"((?:[^"\\]|\\.)*)"/g)].map(([, value]) => value);
+  return fields.length === 0 ? line : fields.join(": ");
+}
