@@ -40,6 +40,8 @@ chmod 0755 "$root/usr/local/bin/node"
 # The kernel, and of its modules those that a rack has a use for. modules.dep goes on naming the others; kmod's own index files are not read.
 rm -rf "$root/usr/lib/modules"
 cp "$KERNEL_TREE/boot/vmlinuz" "$KERNEL_TREE/boot/initrd.img" "$root/boot/"
+rm -f "$root/boot/initrd-features"
+[ ! -e "$KERNEL_TREE/boot/initrd-features" ] || cp "$KERNEL_TREE/boot/initrd-features" "$root/boot/"
 cp -R "$KERNEL_TREE/usr/lib/modules" "$root/usr/lib/"
 for modules in "$root"/usr/lib/modules/*; do
     rm -f "$modules"/*.bin

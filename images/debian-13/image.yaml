@@ -18,6 +18,7 @@ packages:
   - kmod
   - dracut
   - dracut-network
+  - dmsetup # sets up dm-verity in the initrd
   - nfs-common
   - nfs-kernel-server # installed, not enabled
   - openssh-server

@@ -19,7 +19,7 @@ export type BootPlan = {
   architecture?: ImageArchitecture;
 };
 
-export type RootPlace = "nfs" | "ram";
+export type RootPlace = "nfs" | "nfs-directory" | "ram";
 
 /**
  * Returns which image a node boots and where its root file system is. If the image was not built for `architecture`, the result contains a
@@ -47,7 +47,7 @@ export function planBoot(
 
 /** Explains why a plan has no image. */
 export function lacking({ reference, root }: BootPlan): string {
-  return root === "nfs"
+  return root !== "ram"
     ? `image ${reference} is not in the image store`
     : `image ${reference} is not in the image store, or was built without the squashfs file that a root in RAM requires`;
 }
@@ -58,8 +58,8 @@ export type KernelArgumentInput = {
   directory: Directory;
   /** Kernel arguments for all nodes, from the head's configuration. */
   siteArguments: readonly string[];
-  /** The value of `root=`, such as `nfs4:10.0.1.1:/images/…:ro,vers=4.1` or `ram:http://10.0.1.1:8080/…/root.squashfs`. */
-  rootArgument: string;
+  /** The arguments that locate and verify the root (root-arguments.ts). */
+  rootArguments: readonly string[];
 };
 
 /**
@@ -70,7 +70,7 @@ export type KernelArgumentInput = {
 export function kernelArguments(input: KernelArgumentInput): string[] {
   const { node, image, directory } = input;
   return [
-    `root=${input.rootArgument}`,
+    ...input.rootArguments,
     ...image.kernelArguments,
     `nfs.nfs4_unique_id=${node.machineId}`,
     `systemd.hostname=${node.name}`,

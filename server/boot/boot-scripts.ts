@@ -18,6 +18,7 @@ import { type BootPlan, kernelArguments, lacking, planBoot, type RootPlace } fro
 import { type Asker, ipxeAsker, type ScriptResponse, scriptView } from "./boot-script.ts";
 import type { BootFile, BootUrls, Dialect, IpFamily } from "./boot-urls.ts";
 import type { Credentials } from "./credentials.ts";
+import { rootArguments, type RootForm } from "./root-arguments.ts";
 import { ScriptCache } from "./script-cache.ts";
 
 export type BootScriptsDeps = {
@@ -46,7 +47,7 @@ export type BootScriptsDeps = {
   image: string;
   kernelArguments: readonly string[];
   /** Returns the value of `root=`, such as `nfs4:10.0.1.1:/var/lib/…/rootfs:ro,vers=4.1`. */
-  rootArgument: (image: ImageVersion) => string;
+  rootArgument: (image: ImageVersion, form: RootForm) => string;
   admission: Admission;
   /** Returns a monotonic time in milliseconds, for the boot queue. */
   elapsedMs: () => number;
@@ -138,10 +139,12 @@ export class BootScripts {
   /** Returns the node's kernel arguments. `machine` is used in the URL of the root image if the root is in RAM. */
   argumentsOf(machine: BootIdentity, node: ClusterNode, { image, root }: RootedImage): string[] {
     const { directory, kernelArguments: siteArguments, urls } = this.#deps;
-    // The initrd always has an IPv4 address, even if the firmware booted over IPv6.
-    const rootArgument =
-      root === "ram" ? `ram:${urls.ipv4.rootImage(machine, image)}` : this.#deps.rootArgument(image);
-    return kernelArguments({ node, image, directory, siteArguments, rootArgument });
+    const list = rootArguments(image, root, {
+      onNfs: (form) => this.#deps.rootArgument(image, form),
+      // The initrd always has an IPv4 address, even if the firmware booted over IPv6.
+      url: () => urls.ipv4.rootImage(machine, image),
+    });
+    return kernelArguments({ node, image, directory, siteArguments, rootArguments: list });
   }
 
   /**

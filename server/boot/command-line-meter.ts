@@ -10,13 +10,14 @@ import { type BootPlan, kernelArguments, planBoot } from "./boot-plan.ts";
 import { fileUrl } from "./boot-script.ts";
 import type { BootFile, BootUrls } from "./boot-urls.ts";
 import { commandLineLength } from "./command-line.ts";
+import { rootArguments, type RootForm } from "./root-arguments.ts";
 
 export type MeterDeps = {
   site: { image: string; loader: LoaderKind; kernelArguments: readonly string[] };
   catalog: Pick<ImageCatalog, "find">;
   urls: BootUrls;
   /** Returns the value of `root=` for a root on NFS. */
-  rootArgument: (image: ImageVersion) => string;
+  rootArgument: (image: ImageVersion, form: RootForm) => string;
 };
 
 /** A placeholder for nodes that have no MAC address yet. Only its length matters. */
@@ -24,7 +25,11 @@ const anyMac = parseMac("02:00:00:00:00:00") as Mac;
 const anyBootId = "0".repeat(40);
 
 /** Placeholders of typical length for an image that has not been built yet. */
-const unbuilt = { version: "0".repeat(17), rootArgument: "0".repeat(128) };
+const unbuilt = {
+  version: "0".repeat(17),
+  rootArgument: "0".repeat(128),
+  verity: { rootHash: "0".repeat(64), dataBytes: 1e9 },
+};
 
 /**
  * Returns a function that computes the length of a node's kernel command line. The function caches image lookups, so create a new one for
@@ -40,14 +45,16 @@ export function commandLineMeter({
   const measure = (node: ClusterNode, directory: Directory, plan: BootPlan): number => {
     const image = plan.image ?? { name: plan.reference, version: unbuilt.version, kernelArguments: [] };
     const machine = identityOf(node.macs[0] ?? anyMac, node);
-    const onNfs = plan.image === undefined ? unbuilt.rootArgument : rootArgument(plan.image);
-    const root = plan.root === "ram" ? `ram:${urls.rootImage(machine, image)}` : onNfs;
+    const root = rootArguments(plan.image ?? unbuilt, plan.root, {
+      onNfs: (form) => (plan.image === undefined ? unbuilt.rootArgument : rootArgument(plan.image, form)),
+      url: () => urls.rootImage(machine, image),
+    });
     const list = kernelArguments({
       node,
       image,
       directory,
       siteArguments: site.kernelArguments,
-      rootArgument: root,
+      rootArguments: root,
     });
     const loader = inherited("loader", node, directory, site).value;
     const dialect = loader === "shim" ? "grub" : loader;

@@ -7,6 +7,7 @@ import { hostArchitecture, type ImageArchitecture } from "../model/image-archite
 import { imageNameOf, parseReference } from "../model/image-reference.ts";
 import { buildCommand } from "./architecture-fault.ts";
 import { type BootPlan, lacking } from "./boot-plan.ts";
+import { rootFormOf } from "./root-arguments.ts";
 
 const bios = { file: "undionly.kpxe", debianPackage: "ipxe" };
 const uefi = { file: "snponly.efi", debianPackage: "ipxe" };
@@ -59,12 +60,13 @@ export function diskFaults(plan: BootPlan, loaderPlaces: readonly string[], load
     if (problem !== undefined)
       faults.push({ stops: step, message: `the ${step} ${image[step]} ${problem}`, fix: rebuild });
   }
-  const root = plan.root === "ram" ? (image.squashfs ?? "") : join(image.root, "usr");
+  const isFile = rootFormOf(image, plan.root) === "file";
+  const root = isFile ? (image.squashfs ?? "") : join(image.root, "usr");
   const rootProblem = unreadable(root);
   if (rootProblem !== undefined)
     faults.push({
       stops: "root",
-      message: `the root file system ${plan.root === "ram" ? root : image.root} ${rootProblem}`,
+      message: `the root file system ${isFile ? root : image.root} ${rootProblem}`,
       fix: rebuild,
     });
   for (const { file, debianPackage } of files[plan.architecture ?? image.architecture][loader]) {

@@ -25,7 +25,8 @@ import type { ImageVersion } from "../model/image.ts";
 import { inherited } from "../model/inherited.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { Phase } from "../model/phase.ts";
-import { exportsOf, rootMount } from "../nfs/exports.ts";
+import type { RootForm } from "../boot/root-arguments.ts";
+import { exportsOf, rootFileMount, rootMount } from "../nfs/exports.ts";
 import { generateSshHostKey } from "../nodeconfig/ssh-host-key.ts";
 import { accountSource } from "../overlay/account-source.ts";
 import { LiveUpdates } from "../overlay/live-updates.ts";
@@ -331,11 +332,12 @@ function labDriverOf({ file }: Config): UseCaseDeps["labDriver"] {
 }
 
 /** Returns a function that gives the value of `root=` for an image on NFS. */
-function rootArgumentOf(config: Config): (image: ImageVersion) => string {
+function rootArgumentOf(config: Config): (image: ImageVersion, form: RootForm) => string {
   const nfsExports = exportsOf(config);
-  return (image) => {
-    const { source, options } = rootMount(nfsExports, image.root);
-    return `nfs4:${source}:${options}`;
+  return ({ root, squashfs = "" }, form) => {
+    const { source, options } =
+      form === "file" ? rootFileMount(nfsExports, squashfs) : rootMount(nfsExports, root);
+    return `${form === "file" ? "nfsfile" : "nfs4"}:${source}:${options}`;
   };
 }
 

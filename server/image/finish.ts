@@ -15,11 +15,11 @@ import type { ImageSystem } from "../model/image-system.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { Tree } from "./foreign-tree.ts";
 import { assembleInitrd, commonInitrdPlace } from "./initrd/initrd.ts";
-import { installKernel, type Kernel, onlyKernel, readsZstd } from "./initrd/kernel.ts";
+import { installKernel, type Kernel, onlyKernel } from "./initrd/kernel.ts";
 import { imageFormatVersion, type Manifest, versionFiles, versionName } from "./manifest.ts";
 import { packagesOf } from "./packages.ts";
 import { type BuildProgress, packingFrom, sealingFrom } from "./progress.ts";
-import { packSquashfs } from "./squashfs.ts";
+import { createRootFile } from "./root-file.ts";
 import { connectOverlay, systemOf } from "./adapt/system.ts";
 import { moveTag } from "./tags.ts";
 import { sealTree } from "./tree.ts";
@@ -80,8 +80,7 @@ export async function finishVersion(
   );
   onProgress({ phase: "creating the squashfs image", percent: packingFrom });
   const file = path.join(workspace, versionFiles.squashfs);
-  const zstd = readsZstd(tree, kernel, "SQUASHFS_ZSTD");
-  const squashfsBytes = await packSquashfs({ root, file, epochSeconds, zstd, signal, environment });
+  const rootFile = await createRootFile(tree, kernel, file, finishing);
   onProgress({ phase: "flushing to disk", percent: 99 });
   await flush(workspace);
   signal.throwIfAborted();
@@ -94,7 +93,7 @@ export async function finishVersion(
     builtAtMs: Date.now(),
     rootDigest: measure.digest,
     bytes: measure.bytes,
-    squashfsBytes,
+    ...rootFile,
     packages,
   };
 }

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { imageSystemSchema } from "../model/image-system.ts";
 import { imageArchitectures } from "../model/image-architecture.ts";
+import { rootVeritySchema } from "../model/root-verity.ts";
 
 /** The format of manifests and tag histories. Data without `formatVersion` has version 1. */
 export const imageFormatVersion = 1;
@@ -22,8 +23,12 @@ export const manifestSchema = z.object({
   source: z.string().exactOptional(),
   /** The values of build-image's --from and --package, which later builds of the image keep. */
   additions: z.object({ from: z.string().exactOptional(), packages: z.array(z.string()) }).exactOptional(),
-  /** Of the squashfs. */
+  /** The size of the root file, including its hash tree. */
   squashfsBytes: z.int().exactOptional(),
+  /** Present if the version's initrd and kernel can open the root file under dm-verity. */
+  verity: rootVeritySchema.exactOptional(),
+  /** What the version's initrd can do, such as `root-file`. Versions of earlier releases have no list. */
+  initrdFeatures: z.array(z.string()).exactOptional(),
   /** The digest of images/common that the version's initrd was built from. Only versions that built it themselves have one. */
   commonDigest: z.string().exactOptional(),
   /** Only versions with the common initrd have this. */
@@ -49,7 +54,7 @@ export const versionFiles = {
   root: "rootfs",
   kernel: "vmlinuz",
   initrd: "initrd.img",
-  /** The root once more, for nodes that have it in memory. */
+  /** The root file: the tree as a squashfs, followed by its hash tree if the manifest has `verity`. */
   squashfs: "rootfs.squashfs",
   manifest: "manifest.json",
 } as const;

@@ -1,4 +1,3 @@
-import { statSync } from "node:fs";
 import { execa } from "execa";
 import { AppError, errnoOf, notInstalled } from "../lib/errors.ts";
 import { lastWords } from "./failure.ts";
@@ -15,7 +14,7 @@ export type SquashfsJob = {
   environment: Readonly<Record<string, string | undefined>>;
 };
 
-/** Nodes hold the squashfs in memory, so it omits what they have already loaded: kernel, initrd and CPU microcode. */
+/** Nodes may hold the squashfs in memory, so it omits what they have already loaded: kernel, initrd and CPU microcode. */
 const leftOut = [
   "boot/vmlinuz",
   "boot/initrd.img",
@@ -24,8 +23,8 @@ const leftOut = [
   "usr/lib/firmware/amd-ucode",
 ];
 
-/** Packs the tree into one file, which nodes hold in their memory; gives its bytes (mksquashfs(1)). */
-export async function packSquashfs(job: SquashfsJob): Promise<number> {
+/** Packs the tree into a squashfs (mksquashfs(1)). */
+export async function packSquashfs(job: SquashfsJob): Promise<void> {
   const { PATH } = job.environment;
   const options = [
     ...(job.zstd ? ["-comp", "zstd", "-Xcompression-level", "9"] : ["-comp", "gzip"]),
@@ -53,5 +52,4 @@ export async function packSquashfs(job: SquashfsJob): Promise<number> {
       ["mksquashfs failed to pack the root file system:", ...words].join("\n"),
     );
   }
-  return statSync(job.file).size;
 }

@@ -115,6 +115,8 @@ function imageOf(
     ...(manifest.squashfsBytes === undefined
       ? {}
       : { squashfs: place(versionFiles.squashfs), squashfsBytes: manifest.squashfsBytes }),
+    ...(manifest.verity === undefined ? {} : { verity: manifest.verity }),
+    ...(manifest.initrdFeatures === undefined ? {} : { initrdFeatures: manifest.initrdFeatures }),
     ...(manifest.source === undefined ? {} : { source: manifest.source }),
     ...(manifest.system === undefined ? {} : { system: manifest.system }),
     bytes: manifest.bytes,

@@ -110,6 +110,14 @@ export function rootMount(exports: NfsExports, rootDirectory: string): Mount {
 }
 
 /**
+ * Returns how a node reaches a root file. `timeo` also sets the TCP keepalive, so a node that waits for a response from a dead head
+ * notices the head's successor after 3 s instead of 60 s.
+ */
+export function rootFileMount(exports: NfsExports, file: string): Mount {
+  return mountOf(exports, file, "ro,timeo=30,retrans=4");
+}
+
+/**
  * For how many seconds a node believes what it knows of a directory: in a build, what other nodes have made since is to be found. mpmake asks about
  * anything younger (agent/native/mpsh/coherence.c); the price is a call a second for each directory in use.
  */

@@ -12,6 +12,7 @@ export const headPackages: readonly string[] = [
   // For provision build-image.
   "mmdebstrap",
   "squashfs-tools",
+  "cryptsetup-bin",
   // For cluster files that select another loader than iPXE.
   "pxelinux",
   "syslinux-common",

@@ -40,7 +40,7 @@ const awkwardText = fc.oneof(
 const settings: fc.Arbitrary<Settings> = fc
   .record(
     {
-      root: fc.constantFrom("nfs", "ram"),
+      root: fc.constantFrom("nfs", "nfs-directory", "ram"),
       network: fc.constant({ renderer: "ifupdown" }),
       interfaces: fc.dictionary(
         fc.constantFrom("eth0", "eth1", "on", "e1.2"),

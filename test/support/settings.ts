@@ -34,7 +34,7 @@ const addressing = {
 /** Settings that the schema takes, of few names, so that layers meet. */
 export const anySettings: fc.Arbitrary<Settings> = fields({
   boot: fc.constantFrom("network", "local"),
-  root: fc.constantFrom("nfs", "ram"),
+  root: fc.constantFrom("nfs", "nfs-directory", "ram"),
   network: fields({ renderer: fc.constantFrom("networkd", "ifupdown") }),
   interfaces: named(
     links,

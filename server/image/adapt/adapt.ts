@@ -9,7 +9,7 @@ import { removeContainerUser } from "./clean-tree.ts";
 import { readDefinition } from "../definition.ts";
 import { lastWords } from "../failure.ts";
 import { Tree } from "../foreign-tree.ts";
-import { commonInitrdPlace, initrdScriptPlace } from "../initrd/initrd.ts";
+import { commonInitrdPlace, initrdFeaturesPlace, initrdScriptPlace } from "../initrd/initrd.ts";
 import { commonFilesDigest } from "../inputs.ts";
 import { runInside } from "../inside.ts";
 import { type Kernel, moduleFiles, onlyKernel } from "../initrd/kernel.ts";
@@ -57,6 +57,7 @@ export async function adaptTree(root: string, options: AdaptOptions): Promise<st
         "the image's initrd is replaced by the common one, which ignores the image's dracut configuration",
       );
     tree.copy(lender.file(commonInitrdPlace) ?? "", commonInitrdPlace, 0o644);
+    tree.write(initrdFeaturesPlace, lender.text(initrdFeaturesPlace));
     // In an image of an earlier release, this script would build an initrd with the tree's own dracut.
     tree.remove(initrdScriptPlace);
     const lent = lendPrograms(tree, lender);

@@ -8,12 +8,10 @@ import type { Tree } from "../foreign-tree.ts";
 import { rootModules } from "../initrd/initrd-modules.ts";
 import {
   bootableKernel,
-  builtInModules,
   type Kernel,
   kernelArchitecture,
   kernelsOf,
-  moduleFiles,
-  moduleName,
+  presentModules,
 } from "../initrd/kernel.ts";
 import { findLibrary } from "./lend.ts";
 import { elfArchitecture } from "../node-binary.ts";
@@ -116,9 +114,7 @@ function checkKernel(check: Check): void {
 }
 
 function checkModules({ tree, architecture, report }: Check, kernel: Kernel): void {
-  const present = builtInModules(tree, kernel).union(
-    new Set(moduleFiles(tree, kernel.modules).map(moduleName)),
-  );
+  const present = presentModules(tree, kernel);
   for (const name of rootModules.filter((each) => !present.has(each))) {
     report(kernel.modules, `the kernel has no module ${name}, which is needed to mount the root`, {
       debian: `linux-image-${architecture}`,

@@ -10,9 +10,14 @@ import type { Module } from "./module-index.ts";
 /** A node cannot mount its root without these. */
 export const rootModules = ["nfs", "nfsv4", "overlay", "squashfs", "loop"] as const;
 
+/** Without this module, a node mounts the image's directory instead of the root file. */
+export const verityModule = "dm_verity";
+
 /** Programs and other modules load these by name, so no dependency leads to them. */
 const supportModules = [
   ...rootModules,
+  verityModule,
+  ..."sha256_generic sha256_ssse3 sha2_ce".split(" "),
   ..."unix af_packet ipv6 autofs4 efivarfs dmi_sysfs bonding 8021q bridge macvlan ipvlan".split(" "),
   ..."crc32c_generic crc32c_intel crc32_generic vmxnet3 virtio_net hv_netvsc xen_netfront pci_hyperv".split(
     " ",

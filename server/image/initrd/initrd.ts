@@ -22,6 +22,9 @@ import { type Module, readModuleIndex, withDependencies } from "./module-index.t
 /** The part of the initrd that is the same for all images of an architecture. images/common/build-initrd creates it. */
 export const commonInitrdPlace = "/boot/initrd-common.img";
 
+/** Lists what the initrd can do, one feature per line. It is copied together with the initrd. */
+export const initrdFeaturesPlace = "/boot/initrd-features";
+
 /** The script that creates the common initrd. Only debian-13 and the images that are derived from it have it. */
 export const initrdScriptPlace = "/usr/lib/provision/build-initrd";
 

@@ -69,6 +69,11 @@ export function builtInModules(tree: Tree, { modules }: Kernel): Set<string> {
   return new Set(tree.text(`${modules}/modules.builtin`).split("\n").filter(Boolean).map(moduleName));
 }
 
+/** Returns the names of the kernel's modules, both built-in and loadable. */
+export function presentModules(tree: Tree, kernel: Kernel): Set<string> {
+  return builtInModules(tree, kernel).union(new Set(moduleFiles(tree, kernel.modules).map(moduleName)));
+}
+
 /** Returns whether the kernel was built with an option such as `RD_ZSTD`, or undefined if the tree lacks its configuration. */
 export function kernelHas(tree: Tree, { version, modules }: Kernel, option: string): boolean | undefined {
   const config = tree.text(`/boot/config-${version}`) || tree.text(`${modules}/config`);

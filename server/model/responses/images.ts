@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { imageArchitectures } from "../image-architecture.ts";
 import { imageSystemSchema } from "../image-system.ts";
+import { rootVeritySchema } from "../root-verity.ts";
 import { dryRun, flag, named, number, optionalNumber, optionalText, text, texts } from "./fields.ts";
 
 const users = z.strictObject({
@@ -23,8 +24,10 @@ export const imageSchema = named("Image", "One immutable version of a node image
   inputsDigest: text.describe("The SHA-256 of the definition and all inputs: the cache key of a build."),
   current: flag.describe("True for the version that nodes boot if they specify only the image's name."),
   tags: texts.describe("All tags of this version, including `current`, in sorted order."),
-  squashfs: optionalText.describe("The root file system as one file, for nodes that load it into memory."),
+  squashfs: optionalText.describe("The root file system as one compressed file."),
   squashfsBytes: optionalNumber.describe("The size of the `squashfs` file."),
+  verity: rootVeritySchema.exactOptional().describe("Present if nodes check `squashfs` with dm-verity."),
+  initrdFeatures: texts.exactOptional().describe("What the initrd can do. Absent in older images."),
   source: optionalText.describe("The origin of an image that was not built from a definition."),
   system: imageSystemSchema.exactOptional().describe("Absent without systemd, and in older images."),
   bytes: number.describe("The size of the root file system, the kernel and the initrd."),

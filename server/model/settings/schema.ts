@@ -393,10 +393,10 @@ export const settingsSchema = z.strictObject(
     /** What the node starts: its image from the head (`network`) or the system on its own disk (`local`). Default: `network`. */
     boot: choice(["network", "local"]).exactOptional(),
     /**
-     * Where the root file system is: `nfs` mounts it from the head, `ram` downloads it into memory (squashfs over HTTP).
-     * Default: `nfs`.
+     * Where the root file system is: `nfs` reads the image's root file from the head, `nfs-directory` mounts the image's directory
+     * instead, and `ram` downloads the root file into memory. Default: `nfs`.
      */
-    root: choice(["nfs", "ram"]).exactOptional(),
+    root: choice(["nfs", "nfs-directory", "ram"]).exactOptional(),
     /** Settings for the node's network configuration as a whole. */
     network: thing({
       /** The program in the image that configures the network. Default: the one that the image uses. */

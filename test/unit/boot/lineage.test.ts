@@ -15,7 +15,13 @@ const image = { kernelArguments: ["image"] } as never;
 
 test("kernel arguments are ordered from general to specific, with a group after its parents", () => {
   const directory = { ...directoryOf([node]), lineage: lineagesOf((name) => groups[name]) };
-  const list = kernelArguments({ node, image, directory, siteArguments: ["site"], rootArgument: "x" });
+  const list = kernelArguments({
+    node,
+    image,
+    directory,
+    siteArguments: ["site"],
+    rootArguments: ["root=x"],
+  });
   assert.deepEqual(
     list.filter((word) => !word.includes("=")),
     ["image", "site", "rack1", "compute", "own"],

@@ -3,12 +3,11 @@
 # never learns about.
 command -v getarg >/dev/null || . /lib/dracut-lib.sh
 . /usr/lib/provision-lib.sh
+. /usr/lib/provision-root.sh
 
-# emergency.sh reports the message to the head.
 provision_fail() {
     /usr/bin/provision-report root "root mounted" </dev/null >/dev/null 2>&1
-    printf '%s\n' "$1" >/run/provision-error
-    die "$1"
+    provision_give_up "$1"
 }
 
 if getargbool 0 rd.live.overlay.overlayfs && ! grep -q " $NEWROOT overlay " /proc/mounts; then

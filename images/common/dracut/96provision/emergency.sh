@@ -3,10 +3,12 @@
 # command line gives a shell instead.
 command -v getarg >/dev/null || . /lib/dracut-lib.sh
 . /usr/lib/provision-lib.sh
+. /usr/lib/provision-root.sh
 
 if [ ! -e /run/provision-failed ]; then
     : >/run/provision-failed
-    _reason=$(cat /run/provision-error 2>/dev/null || provision_reason)
+    # A damaged block of the root file is the cause of whatever failed after it.
+    _reason=$(provision_root_damage || cat /run/provision-error 2>/dev/null || provision_reason)
     /usr/bin/provision-report failed "$_reason" </dev/null >/dev/null 2>&1
     printf 'provision: boot failed\n%s\n' "$_reason" >/dev/console
 fi

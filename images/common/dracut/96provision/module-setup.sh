@@ -11,6 +11,7 @@ depends() {
 }
 
 install() {
+    inst_multiple awk dmesg dmsetup losetup umount
     inst_multiple bash cat chmod chown chroot cp cut date find grep head ip journalctl kill ln mkdir modprobe mount mv readlink rm sed sleep stat tail timeout touch tr uniq
     inst_multiple -o systemd-sysusers
     # kmod loads these only when it meets a compressed module, so dracut does not see that they are needed.
@@ -19,14 +20,16 @@ install() {
     inst_script "$moddir/provision-fetch.sh" /usr/bin/provision-fetch
     inst_script "$moddir/watch-boot.sh" /usr/bin/provision-watch-boot
     inst_script "$moddir/ram-root.sh" /sbin/ramroot
+    inst_script "$moddir/nfs-file-root.sh" /sbin/nfsfileroot
     inst_script "$moddir/describe-network.sh" /usr/bin/provision-describe-network
     inst_simple "$moddir/provision-lib.sh" /usr/lib/provision-lib.sh
+    inst_simple "$moddir/provision-root.sh" /usr/lib/provision-root.sh
     inst_simple "$moddir/provision-ports.sh" /usr/lib/provision-ports.sh
     # Waits before the initqueue, which knows better what to do when nothing comes up.
     inst_simple "$moddir/wait-online.conf" /usr/lib/systemd/system/systemd-networkd-wait-online.service.d/99-provision.conf
     inst_simple "$moddir/journald.conf" /usr/lib/systemd/system/systemd-journald.service.d/99-provision.conf
 
-    inst_hook cmdline 91 "$moddir/ram-root-config.sh"   # after parse-nfsroot (90)
+    inst_hook cmdline 91 "$moddir/root-config.sh" # after parse-nfsroot (90)
     inst_hook cmdline 98 "$moddir/boot-interface.sh" # before networkd-config (99)
     inst_hook initqueue/online 50 "$moddir/report-online.sh"
     inst_hook initqueue/settled 97 "$moddir/network-fallback.sh"

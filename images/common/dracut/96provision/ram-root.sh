@@ -1,7 +1,9 @@
 #!/bin/sh
-# ramroot INTERFACE ram:URL NEWROOT: fetches a squashfs into memory of its own, goes on where an earlier try was cut off, and mounts it.
-# Silent until something is wrong; the head sees the download itself.
+# ramroot INTERFACE ram:URL NEWROOT: downloads the root file into a tmpfs, checks it and mounts it. It resumes an interrupted download.
+# It reports no progress, because the head sees the download itself.
 PATH=/usr/sbin:/usr/bin:/sbin:/bin
+command -v getarg >/dev/null || . /lib/dracut-lib.sh
+. /usr/lib/provision-root.sh
 _place=/run/provision-image
 _file=$_place/root.squashfs
 
@@ -12,10 +14,16 @@ if [ ! -d "$_place" ]; then
     mount -t tmpfs -o mode=0700,size=95% provision-image "$_place" || exit 1
 fi
 provision-fetch "${2#ram:}" "$_file" || exit 1
-modprobe -q -a loop squashfs
-if ! mount -t squashfs -o ro,loop "$_file" "$3"; then
-    echo "provision: cannot mount $_file ($(stat -c %s "$_file") bytes); it will be downloaded again" >&2
-    rm -f "$_file" "$_file.etag"
-    exit 1
-fi
+provision_open_root "$_file" "$3" whole
+case $? in
+    0) ;;
+    2)
+        # A second download repairs an error in transit, but not a damaged file on the head.
+        [ ! -e /run/provision-downloaded-again ] || provision_give_up "$root_damage"
+        : >/run/provision-downloaded-again
+        rm -f "$_file" "$_file.etag"
+        exit 1
+        ;;
+    *) exit 1 ;;
+esac
 [ -e /dev/root ] || ln -s null /dev/root

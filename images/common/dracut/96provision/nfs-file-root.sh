@@ -1,0 +1,21 @@
+#!/bin/sh
+# nfsfileroot INTERFACE nfsfile:SERVER:FILE:OPTIONS NEWROOT: mounts the root file from NFS. The node reads only the blocks that it uses.
+PATH=/usr/sbin:/usr/bin:/sbin:/bin
+command -v getarg >/dev/null || . /lib/dracut-lib.sh
+. /usr/lib/provision-root.sh
+_place=/run/provision-nfs
+_source=${2#nfsfile:}
+_options=${_source##*:}
+_source=${_source%:*}
+
+[ -d "$3/proc" ] && exit 0
+mkdir -p "$_place"
+mount -t nfs4 -o "$_options" "${_source%/*}" "$_place" || exit 1
+provision_open_root "$_place/${_source##*/}" "$3"
+_status=$?
+# The loop device keeps the file open. If the mount stayed visible, systemd would fail to unmount it at every shutdown.
+umount --lazy --no-canonicalize --internal-only "$_place"
+# Another attempt would read the same bytes.
+[ "$_status" != 2 ] || provision_give_up "$root_damage"
+[ "$_status" = 0 ] || exit 1
+[ -e /dev/root ] || ln -s null /dev/root
