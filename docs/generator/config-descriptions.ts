@@ -10,6 +10,7 @@ const additions: Readonly<Record<string, string>> = {
   "networks[].dns": "Overrides `dns` in this subnet.",
   "networks[].domain": "Overrides `domain` in this subnet.",
   "networks[].leaseSeconds": "Overrides `leaseSeconds` in this subnet.",
+  "networks[].cache": "The rack cache for the nodes of this subnet. The global `cache` is not inherited.",
   "networks[].options": "DHCP options for this subnet. Each overrides the same option in `options`.",
   "api.tls.certificate": "The PEM file with the certificate, followed by any intermediate certificates.",
   "api.tls.key": "The PEM file with the unencrypted private key.",

@@ -3,7 +3,16 @@ import type { BootIdentity } from "../model/boot-identity.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { imageNameOf } from "../model/image-reference.ts";
 import type { ClusterNode } from "../model/node.ts";
-import type { BootFile, BootOf, BootUrls, Dialect, IpFamily, Via } from "./boot-urls.ts";
+import { cacheName, type RackCache } from "../model/rack-cache.ts";
+import {
+  type BootFile,
+  type BootOf,
+  type BootUrls,
+  cachedBootUrls,
+  type Dialect,
+  type IpFamily,
+  type Via,
+} from "./boot-urls.ts";
 import { scriptArguments } from "./command-line.ts";
 
 /**
@@ -23,6 +32,8 @@ export type ScriptResponse =
       image: ImageVersion;
       nonce: string;
       arguments: readonly string[];
+      /** The rack cache that the loader tries before the head. */
+      cache?: RackCache | undefined;
     }
   | { kind: "busy"; machine: BootIdentity; node: ClusterNode; before: number; seconds: number }
   | { kind: "denied"; machine: BootIdentity; reason: string; seconds: number }
@@ -58,6 +69,26 @@ export function fileUrl(
   }
 }
 
+/**
+ * Returns true if the loader may be sent to a rack cache. PXELINUX never is, because its configuration cannot name a second source.
+ * A cache has only HTTP and an IPv4 address.
+ */
+export function usesCaches({ dialect, via, family }: Asker): boolean {
+  return dialect !== "pxelinux" && via === "http" && family === "ipv4";
+}
+
+/** Returns the template variable `cache`. */
+function cacheView(cache: RackCache, files: Record<BootFile, string>, dialect: Dialect): object {
+  const url = (file: BootFile): string =>
+    dialect === "grub" ? files[file].replace(/^http:\/\/([^/]+)/, "(http,$1)") : files[file];
+  return {
+    name: cacheName(cache),
+    kernelUrl: url("kernel"),
+    initrdUrl: url("initrd"),
+    overlayUrl: url("overlay"),
+  };
+}
+
 /** Returns the variables for the template of a boot script. The template's name is `KIND.DIALECT`, such as `boot.ipxe`. */
 export function scriptView(
   answer: ScriptResponse,
@@ -74,7 +105,7 @@ export function scriptView(
   };
   switch (answer.kind) {
     case "boot": {
-      const { machine, nonce, node, image } = answer;
+      const { machine, nonce, node, image, cache } = answer;
       const boot = { nonce, image };
       const url = (file: BootFile): string => fileUrl({ dialect, via }, urls, machine, boot, file);
       return {
@@ -84,6 +115,8 @@ export function scriptView(
         kernelUrl: url("kernel"),
         initrdUrl: url("initrd"),
         overlayUrl: url("overlay"),
+        cache:
+          cache === undefined ? false : cacheView(cache, cachedBootUrls(urls, cache, machine, boot), dialect),
         arguments: scriptArguments(answer.arguments, { dialect, mac: machine.mac, url }),
       };
     }

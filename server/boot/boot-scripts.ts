@@ -9,14 +9,22 @@ import type { ImageArchitecture } from "../model/image-architecture.ts";
 import { cachedFind, type ImageCatalog, type ImageVersion } from "../model/image.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { Phase } from "../model/phase.ts";
+import type { RackCache } from "../model/rack-cache.ts";
 import { bootsLocally } from "../model/settings/local-boot.ts";
 import type { Templates } from "../template/engine.ts";
 import { type BootAccess, denialText } from "./access.ts";
 import type { Admission } from "./admission.ts";
 import { architectureFault, architectureOfFirmware } from "./architecture-fault.ts";
 import { type BootPlan, kernelArguments, lacking, planBoot, type RootPlace } from "./boot-plan.ts";
-import { type Asker, ipxeAsker, type ScriptResponse, scriptView } from "./boot-script.ts";
-import type { BootFile, BootUrls, Dialect, IpFamily } from "./boot-urls.ts";
+import { type Asker, ipxeAsker, type ScriptResponse, scriptView, usesCaches } from "./boot-script.ts";
+import {
+  type BootFile,
+  type BootUrls,
+  cachedBootUrls,
+  cacheUrl,
+  type Dialect,
+  type IpFamily,
+} from "./boot-urls.ts";
 import type { Credentials } from "./credentials.ts";
 import { rootArguments, type RootForm } from "./root-arguments.ts";
 import { ScriptCache } from "./script-cache.ts";
@@ -49,6 +57,11 @@ export type BootScriptsDeps = {
   /** Returns the value of `root=`, such as `nfs4:10.0.1.1:/var/lib/…/rootfs:ro,vers=4.1`. */
   rootArgument: (image: ImageVersion, form: RootForm) => string;
   admission: Admission;
+  /** Returns a node's rack cache if it may be used: `working` for a root file, `verified` for a kernel and an initrd. */
+  caches: {
+    working: (node: ClusterNode) => RackCache | undefined;
+    verified: (node: ClusterNode, image: ImageVersion) => RackCache | undefined;
+  };
   /** Returns a monotonic time in milliseconds, for the boot queue. */
   elapsedMs: () => number;
 };
@@ -144,7 +157,34 @@ export class BootScripts {
       // The initrd always has an IPv4 address, even if the firmware booted over IPv6.
       url: () => urls.ipv4.rootImage(machine, image),
     });
-    return kernelArguments({ node, image, directory, siteArguments, rootArguments: list });
+    const cache = root === "ram" ? this.#rootCache(node, image) : undefined;
+    return [
+      ...kernelArguments({ node, image, directory, siteArguments, rootArguments: list }),
+      // This argument is last, so that it is the first to be omitted from a command line that is too long.
+      ...(cache === undefined ? [] : [`provision.cache=${cacheUrl(cache, image, "root")}`]),
+    ];
+  }
+
+  /** Returns the URLs from which the node can download a root file: its rack cache if that works, and then the head. */
+  rootUrls(machine: BootIdentity, node: ClusterNode, image: ImageVersion): string[] {
+    const cache = this.#rootCache(node, image);
+    const fromHead = this.#deps.urls.ipv4.rootImage(machine, image);
+    return cache === undefined ? [fromHead] : [cacheUrl(cache, image, "root"), fromHead];
+  }
+
+  /** Returns the cache for a root file. A file without a hash tree always comes from the head, because the node cannot verify it. */
+  #rootCache(node: ClusterNode, image: ImageVersion | undefined): RackCache | undefined {
+    return image?.verity && this.#deps.caches.working(node);
+  }
+
+  /** Returns the URLs of a boot through the node's rack cache, or undefined if the node must download from the head. */
+  cachedBoot(
+    machine: BootIdentity,
+    node: ClusterNode,
+    boot: { nonce: string; image: ImageVersion },
+  ): Record<BootFile, string> | undefined {
+    const cache = this.#deps.caches.verified(node, boot.image);
+    return cache && cachedBootUrls(this.#deps.urls.ipv4, cache, machine, boot);
   }
 
   /**
@@ -236,6 +276,11 @@ export class BootScripts {
     return this.peek({ mac }, asker, architecture);
   }
 
+  /** Returns true if the node has started its image. A root file that it downloads then is for a later boot. */
+  hasStarted(node: ClusterNode): boolean {
+    return runningPhases.has(this.#deps.bootFactsOf?.(node).phase ?? "new");
+  }
+
   /** Records that the node has downloaded part of its kernel, initrd, overlay or root image. */
   progress(node: ClusterNode): void {
     this.#deps.admission.progress(node.id, this.#deps.elapsedMs());
@@ -249,13 +294,14 @@ export class BootScripts {
   }
 
   /**
-   * Records a finished download, and releases the download slot after the last file. The last file is the root image if the root is in RAM,
-   * and otherwise the overlay.
+   * Records a finished download, and releases the download slot after the last file. The last file is the root image if the root is in RAM
+   * and comes from the head, and otherwise the overlay.
    */
   loaded(node: ClusterNode, file: BootFile | "image"): void {
     if (file === "initrd") this.#deps.admission.initrd(node.id, true);
-    const last = this.planOf(node).root === "ram" ? "image" : "overlay";
-    if (file === last) this.#deps.admission.done(node.id);
+    const { root, image } = this.planOf(node);
+    const awaitsRoot = root === "ram" && this.#rootCache(node, image) === undefined;
+    if (file === "image" || (file === "overlay" && !awaitsRoot)) this.#deps.admission.done(node.id);
   }
 
   /** Returns the number of machines ahead of this node in the boot queue, or undefined if it is not queued. */
@@ -283,8 +329,10 @@ export class BootScripts {
     }: Omit<Extract<ScriptResponse, { kind: "boot" }>, "kind" | "arguments"> & RootedImage,
     asker: Asker,
   ): { text: string; bytes: number } {
-    const { directory } = this.#deps;
+    const { directory, caches } = this.#deps;
     const source = {
+      loaderCache: usesCaches(asker) ? caches.verified(node, image) : undefined,
+      rootCache: this.#rootCache(node, image),
       node,
       image,
       lineage: directory.lineage(node.groups),
@@ -299,6 +347,7 @@ export class BootScripts {
           node,
           image,
           nonce: placeholder,
+          cache: source.loaderCache,
           arguments: this.argumentsOf(machine, node, { image, root }),
         },
         asker,

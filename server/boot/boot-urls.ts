@@ -2,6 +2,7 @@ import { hyphenated, parseMac } from "../lib/mac.ts";
 import type { BootIdentity } from "../model/boot-identity.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { isNodeName } from "../model/node.ts";
+import { cacheDirectoryOf, cacheName, type ImageBuild, type RackCache } from "../model/rack-cache.ts";
 
 /** The script languages of the supported loaders. Each name is also a script file extension and a directory (templates/DIALECT). */
 export const dialects = ["ipxe", "grub", "pxelinux"] as const;
@@ -31,6 +32,8 @@ export type BootUrls = {
   file: (machine: BootIdentity, boot: BootOf, file: BootFile) => string;
   /** Like `file`, but in GRUB's syntax: `(PROTOCOL,SERVER)/PATH`. */
   grubFile: (via: Via, machine: BootIdentity, boot: BootOf, file: BootFile) => string;
+  /** URL of the overlay for a loader that has the kernel and the initrd from a rack cache. It tells the head which version those are. */
+  overlayAfterCache: (machine: BootIdentity, boot: BootOf) => string;
   /** URL of the squashfs that the initrd downloads for a root in RAM. It has no boot ID, because all boots share the file. */
   rootImage: (machine: BootIdentity, image: Pick<ImageVersion, "name" | "version">) => string;
   /** Path of the boot script for GRUB. If `machine` is undefined, it contains a variable that GRUB replaces with its MAC address. */
@@ -61,6 +64,8 @@ export function bootUrls(address: string, port: number): BootUrls {
     base,
     script: (machine) => `${base}/${own(machine)}/script.ipxe`,
     file: (machine, boot, file) => `${base}/${own(machine)}/${fileSegments(boot, file)}`,
+    overlayAfterCache: (machine, { nonce, image }) =>
+      `${base}/${own(machine)}/${nonce}/${image.name}/${image.version}/overlay`,
     rootImage: (machine, { name, version }) => `${base}/${own(machine)}/${name}/${version}/${rootImageFile}`,
     grubScript: (via, machine) =>
       `${device(via)}/${machine === undefined ? "boot/${net_default_mac}" : own(machine)}/script.grub`,
@@ -76,6 +81,25 @@ export function bootUrls(address: string, port: number): BootUrls {
 
 /** Last segment of a root image's path. */
 export const rootImageFile = "root.squashfs";
+
+/** Returns the URL of an image file in a rack cache. It names no machine and no boot, so that all nodes share one copy. */
+export function cacheUrl(cache: RackCache, image: ImageBuild, file: "kernel" | "initrd" | "root"): string {
+  return `http://${cacheName(cache)}${cacheDirectoryOf(image)}/${file === "root" ? rootImageFile : file}`;
+}
+
+/** Returns the URLs of a boot through a rack cache. The overlay contains secrets, so it comes from the head, and must be fetched last. */
+export function cachedBootUrls(
+  urls: BootUrls,
+  cache: RackCache,
+  machine: BootIdentity,
+  boot: { nonce: string; image: ImageBuild },
+): Record<BootFile, string> {
+  return {
+    kernel: cacheUrl(cache, boot.image, "kernel"),
+    initrd: cacheUrl(cache, boot.image, "initrd"),
+    overlay: urls.overlayAfterCache(machine, boot),
+  };
+}
 
 function fileSegments({ nonce, image }: BootOf, file: BootFile): string {
   return file === "overlay" ? `${nonce}/${file}` : `${nonce}/${image.name}/${image.version}/${file}`;

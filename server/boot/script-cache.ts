@@ -1,12 +1,16 @@
 import type { ImageVersion } from "../model/image.ts";
 import type { Lineage } from "../model/lineage.ts";
 import type { ClusterNode } from "../model/node.ts";
+import type { RackCache } from "../model/rack-cache.ts";
 
 /** All inputs of a boot script except the boot ID. They are compared with `===`, because every change creates a new object. */
 export type ScriptSource = {
   node: ClusterNode;
   image: ImageVersion;
   lineage: Lineage;
+  /** The rack caches that the script names: for the kernel and the initrd, and for the root file. */
+  loaderCache: RackCache | undefined;
+  rootCache: RackCache | undefined;
   /** The compiled template. */
   template: unknown;
 };
@@ -51,6 +55,8 @@ function isSame(left: ScriptSource, right: ScriptSource): boolean {
   return (
     left.node === right.node &&
     left.image === right.image &&
+    left.loaderCache === right.loaderCache &&
+    left.rootCache === right.rootCache &&
     left.template === right.template &&
     left.lineage === right.lineage
   );

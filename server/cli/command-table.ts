@@ -15,6 +15,7 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
     doctor: async () => (await import("./commands/setup/doctor.ts")).addDoctor,
     serve: async () => (await import("./commands/setup/serve.ts")).addServe,
     status: async () => (await import("./commands/setup/status.ts")).addStatus,
+    "cache-config": async () => (await import("./commands/setup/cache-config.ts")).addCacheConfig,
     uninstall: async () => (await import("./commands/setup/uninstall.ts")).addUninstall,
   },
   "Nodes:": {

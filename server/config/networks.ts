@@ -12,6 +12,7 @@ import {
 } from "../lib/ipv4.ts";
 import type { Network } from "../model/network.ts";
 import type { DhcpOption } from "../model/node.ts";
+import type { RackCache } from "../model/rack-cache.ts";
 
 /** The configuration keys of one network. `subnet` is absent only if it failed validation. */
 type NetworkSettings = {
@@ -25,14 +26,18 @@ type NetworkSettings = {
   domain?: string;
   leaseSeconds?: number;
   options?: readonly DhcpOption[];
+  cache?: RackCache;
 };
 
 /** The configuration keys that define the head's networks. */
-export type NetworkFields = Required<Omit<NetworkSettings, "pool" | "router" | "sharedNetwork" | "wire">> & {
+export type NetworkFields = Required<
+  Omit<NetworkSettings, "pool" | "router" | "cache" | "sharedNetwork" | "wire">
+> & {
   interface: string;
   address: Ipv4;
   pool?: readonly Ipv4Range[];
   router?: Ipv4;
+  cache?: RackCache;
   networks: readonly NetworkSettings[];
 };
 
@@ -41,7 +46,7 @@ export type NetworkFields = Required<Omit<NetworkSettings, "pool" | "router" | "
  * Without `sharedNetwork`, a network is on its own segment behind a relay. The local segment is named after the interface.
  */
 export function networksOf(fields: NetworkFields): readonly [Network, ...Network[]] {
-  const { subnet, pool, router, dns, domain, leaseSeconds } = fields;
+  const { subnet, pool, router, dns, domain, leaseSeconds, cache } = fields;
   const own: Network = {
     subnet,
     wire: fields.interface,
@@ -51,6 +56,7 @@ export function networksOf(fields: NetworkFields): readonly [Network, ...Network
     domain,
     leaseSeconds,
     options: [],
+    ...(cache && { cache }),
   };
   const further = fields.networks.flatMap((network): Network[] => {
     if (network.subnet === undefined) return [];
@@ -64,6 +70,7 @@ export function networksOf(fields: NetworkFields): readonly [Network, ...Network
         domain: network.domain ?? domain,
         leaseSeconds: network.leaseSeconds ?? leaseSeconds,
         options: network.options ?? [],
+        ...(network.cache && { cache: network.cache }),
       },
     ];
   });
@@ -99,7 +106,7 @@ export function* networkClashes(fields: Partial<NetworkFields>): Generator<Valid
 
 function* clashesWithin(
   at: readonly string[],
-  { subnet, pool = [], router, address }: NetworkSettings & { address?: Ipv4 },
+  { subnet, pool = [], router, cache, address }: NetworkSettings & { address?: Ipv4 },
 ): Generator<ValidationError> {
   if (subnet !== undefined) {
     for (const [key, ip] of [
@@ -118,6 +125,8 @@ function* clashesWithin(
       yield { path, message: `the pool contains the head's own address ${address}` };
     if (router !== undefined && rangeContains(range, router))
       yield { path, message: `the pool contains the router address ${router}` };
+    if (cache !== undefined && cache.address !== address && rangeContains(range, cache.address))
+      yield { path, message: `the pool contains the cache's address ${cache.address}` };
     const other = pool.slice(0, index).find((earlier) => rangesOverlap(earlier, range));
     if (other !== undefined)
       yield { path, message: `${formatIpv4Range(range)} overlaps ${formatIpv4Range(other)}` };

@@ -11,6 +11,7 @@ import { listSyntax } from "../lib/yaml-by-schema.ts";
 import { kernelArgumentSyntax } from "../model/kernel-argument-list.ts";
 import { kernelArgumentError } from "../model/kernel-arguments.ts";
 import type { DhcpOption } from "../model/node.ts";
+import { parseRackCache } from "../model/rack-cache.ts";
 import { loaderKinds } from "../model/arch.ts";
 import { currentTag, isImageName, isTagName, parseReference } from "../model/image-reference.ts";
 import type { UserRule } from "../../common/membership.ts";
@@ -133,6 +134,8 @@ const segmentName = z
   .string()
   .regex(/^[^\s/]{1,63}$/, "expected a name of 1 to 63 characters without spaces or slashes");
 
+const rackCache = parsed(parseRackCache, "an HTTP URL with an IPv4 address, such as http://10.0.2.5:8080");
+
 const furtherNetwork = z.strictObject({
   subnet,
   sharedNetwork: segmentName.exactOptional(),
@@ -144,6 +147,7 @@ const furtherNetwork = z.strictObject({
   domain: domainName.exactOptional(),
   leaseSeconds: leaseSeconds.exactOptional(),
   options: dhcpOptions.exactOptional(),
+  cache: rackCache.exactOptional(),
 });
 
 const accountNames = z
@@ -174,6 +178,7 @@ export const configSchema = z.strictObject({
   domain: domainName.default("cluster.lan"),
   router: ipv4.exactOptional(),
   dns: z.array(ipv4).default([]),
+  cache: rackCache.exactOptional(),
   networks: z.array(furtherNetwork).default([]),
   options: dhcpOptions.default([]),
   networkServices: z
@@ -362,6 +367,7 @@ export function checkConfig(
     pool: _pool,
     router: _router,
     dns: _dns,
+    cache: _cache,
     leaseSeconds: _seconds,
     ...rest
   } = result.data;

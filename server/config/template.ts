@@ -113,6 +113,14 @@ function entriesOf(values: ConfigValues): Entry[] {
         "The IPv4 addresses of the nodes' DNS servers. If empty, it is the head if networkServices.dns is true.",
     },
     {
+      key: "cache",
+      value: undefined,
+      fallback: "http://10.0.1.5:8080",
+      comment:
+        "An HTTP cache from which the nodes of this subnet download kernels, initrds and root files. Each entry of\n" +
+        "`networks` may name its own. See: provision help cache-config",
+    },
+    {
       key: "networkServices",
       value: values.networkServices,
       fallback: { dns: false, nat: false, ntp: false, logs: false, logMebibytes: 1024 },

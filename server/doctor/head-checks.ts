@@ -246,8 +246,10 @@ function storeChecks(config: Config, { store }: HeadFacts): readonly Check[] {
   const database = hasProcess(status)
     ? ok("database", `in use by the head, process ${status.pid}`)
     : ok("database", `opened successfully in ${config.stateDirectory}`);
+  // The rack caches have a check of their own, because nodes boot without them.
   const idle = status.parts.filter(
-    ({ name, state }) => state !== "running" && !problems.some(({ subject }) => subject === name),
+    ({ name, state }) =>
+      state !== "running" && name !== "caches" && !problems.some(({ subject }) => subject === name),
   );
   return [
     ...(problems.some(({ subject }) => subject === "database") ? [] : [database]),

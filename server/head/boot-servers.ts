@@ -40,6 +40,7 @@ export function httpComponent(core: Core, log: Log): Component {
       directory,
       catalog,
       bootScripts,
+      caches: core.caches,
       credentials,
       access,
       addresses,

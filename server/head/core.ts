@@ -9,6 +9,7 @@ import { BootScripts } from "../boot/boot-scripts.ts";
 import { type BootUrls, bootUrls } from "../boot/boot-urls.ts";
 import { commandLineMeter } from "../boot/command-line-meter.ts";
 import { Credentials } from "../boot/credentials.ts";
+import { RackCaches } from "../caches/rack-caches.ts";
 import type { Config } from "../config/config.ts";
 import { initializedMarker } from "../config/load.ts";
 import { Frontend } from "../frontend/frontend.ts";
@@ -178,7 +179,15 @@ async function compose(config: Config, database: Database, log: Log, searchPath:
   const nodeFiles = new NodeFiles(config, urls.base);
   if (accounts !== undefined) nodeFiles.addSource(accountSource(accounts));
   nodeFiles.addSource(slurm.fileSource);
-  const bootScripts = new BootScripts({
+  const caches: RackCaches = new RackCaches({
+    networks: config.networks,
+    headAddress: config.address,
+    nodes: directory.nodes,
+    planner: () => bootScripts.planner(),
+    log,
+  });
+  const bootScripts: BootScripts = new BootScripts({
+    caches,
     directory,
     nodeSeenAt: (mac) => tracker.nodeSeenAt(mac),
     firmwareOf: (node, mac) => tracker.firmwareOf(node, mac),
@@ -287,6 +296,7 @@ async function compose(config: Config, database: Database, log: Log, searchPath:
     frontend,
     accounts,
     nodeFiles,
+    caches,
     bootScripts,
     liveUpdates,
     overlay,

@@ -104,6 +104,7 @@ export async function createHead(
         proxyDhcpComponent(core, log),
         ...(dhcp === undefined ? [] : [dhcpComponent(config, dhcp, log)]),
       ].map((component) => boundToInterface(component, link, log)),
+      ...(config.networks.some(({ cache }) => cache) ? [componentOf("caches", core.caches)] : []),
       ...(config.cluster.agent ? [reachedByInterface(agentComponent(core, searchPath, log), link)] : []),
     ],
     log,

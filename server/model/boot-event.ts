@@ -19,7 +19,7 @@ type EventOf<Kind extends BootEventKind> = Extract<BootEvent, { kind: Kind }>;
 /** The machine that an event is about: the MAC address that sent the request, and the node ID if it is known. */
 export type Subject = Pick<BootEvent, "mac" | "nodeId">;
 
-export type Transfer = Pick<EventOf<"loader">, "file" | "bytes" | "durationMs" | "via">;
+export type Transfer = Pick<EventOf<"loader">, "file" | "bytes" | "durationMs" | "via" | "cache">;
 export type DhcpClientKind = EventOf<"offered">["client"];
 export type StorageChange = Pick<EventOf<"storage">, "change" | "message">;
 export type BondChange = EventOf<"bond">["change"];

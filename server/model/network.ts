@@ -7,6 +7,7 @@ import {
   type Subnet,
 } from "../lib/ipv4.ts";
 import type { DhcpOption } from "./node.ts";
+import type { RackCache } from "./rack-cache.ts";
 
 /** An IPv4 network that the head serves. */
 export type Network = {
@@ -23,6 +24,8 @@ export type Network = {
   domain: string;
   leaseSeconds: number;
   options: readonly DhcpOption[];
+  /** The HTTP cache for the nodes of this network. If absent, they download from the head. */
+  cache?: RackCache;
 };
 
 /** Returns the network in which `ip` is a valid host address. */

@@ -34,7 +34,8 @@ export function stepsOf(events: readonly BootEvent[], phase: Phase, stuck: boole
   return bootSteps.flatMap((step, index): WhyStep[] => {
     const event = seen[index];
     if (event !== undefined) {
-      const transfer = "durationMs" in event ? { durationMs: event.durationMs } : {};
+      const transfer =
+        "durationMs" in event && event.cache === undefined ? { durationMs: event.durationMs } : {};
       const bytes = "bytes" in event ? { bytes: event.bytes } : {};
       return [
         {

@@ -104,7 +104,8 @@ function initrdMessage(message: string): string {
   return message.replace(fallbackReport, (report) => networkFallbackText(report) ?? report);
 }
 
-function transferText({ bytes, durationMs, via }: Transfer): string {
+function transferText({ bytes, durationMs, via, cache }: Transfer): string {
+  if (cache !== undefined) return `from the cache ${cache}, ${formatBytes(bytes)}`;
   return `via ${via.toUpperCase()}, ${formatBytes(bytes)} in ${(durationMs / 1000).toFixed(1)} s`;
 }
 

@@ -3,6 +3,7 @@ import type { AddressBook } from "../boot/address-book.ts";
 import type { BootScripts } from "../boot/boot-scripts.ts";
 import type { BootUrls } from "../boot/boot-urls.ts";
 import type { Credentials } from "../boot/credentials.ts";
+import type { RackCaches } from "../caches/rack-caches.ts";
 import type { Config } from "../config/config.ts";
 import type { Frontend } from "../frontend/frontend.ts";
 import type { Inventory } from "../inventory/inventory.ts";
@@ -57,6 +58,7 @@ export type UseCaseDeps = {
   catalog: ImageCatalog;
   bootScripts: BootScripts;
   urls: BootUrls;
+  caches: RackCaches;
   leaseLog: LeaseLog;
   bootStore: BootStore;
   storage: StorageWatch;

@@ -16,6 +16,7 @@ import { bootsLocally } from "../model/settings/local-boot.ts";
 import { storageFindings } from "../model/storage-word.ts";
 import { isAccessRefusal, withAccessFindings } from "../tracker/access-findings.ts";
 import { linkTroubles } from "../tracker/bond-changes.ts";
+import { withCacheFindings } from "../tracker/cache-findings.ts";
 import { diagnose } from "../tracker/diagnosis.ts";
 import { withNodeFindings } from "../tracker/node-findings.ts";
 import { withUpdateFindings } from "../tracker/update-findings.ts";
@@ -26,6 +27,7 @@ type Deps = Pick<
   UseCaseDeps,
   | "config"
   | "catalog"
+  | "caches"
   | "directory"
   | "tracker"
   | "jobRules"
@@ -95,7 +97,9 @@ export class DiagnoseUseCases {
     const plan = deps.bootScripts.planOf(node);
     findings.push(...(await this.#mexecFindings(plan.image?.architecture)));
     const updates = await deps.liveUpdates.stateOf(node, plan);
-    const withPower = await this.#power.withPowerState({ ...answer, findings }, node, powerOf);
+    const cacheProblems = running === undefined ? [] : deps.caches.problemsOf(node);
+    const withCaches = withCacheFindings({ ...answer, findings }, timeline, cacheProblems);
+    const withPower = await this.#power.withPowerState(withCaches, node, powerOf);
     const { problems, wait } = tracker.statusOf(node);
     return withNodeFindings(withUpdateFindings(withPower, updates), {
       ip: node.ip,

@@ -9,6 +9,8 @@ import { Admission, type AdmissionLimits, defaultTurnLimits } from "../../server
 import { BootScripts } from "../../server/boot/boot-scripts.ts";
 import { bootUrls } from "../../server/boot/boot-urls.ts";
 import { Credentials } from "../../server/boot/credentials.ts";
+import { defaultCacheTiming, RackCaches } from "../../server/caches/rack-caches.ts";
+import type { RackCache } from "../../server/model/rack-cache.ts";
 import { defaultNodeFacingLimits, nodeFacing, type NodeFacingLimits } from "../../server/http/node-app.ts";
 import {
   type ConnectionLimits,
@@ -52,6 +54,9 @@ export async function openBootRack(
     overlay?: Buffer;
     /** The time by which turns are counted. */
     elapsedMs?: () => number;
+    /** The rack cache of n1's network. The test starts the checks with `caches.start()`. */
+    cache?: RackCache;
+    cacheTiming?: Partial<typeof defaultCacheTiming>;
   } = {},
 ) {
   const { inventory, directory, database } = await openInventory(state, {
@@ -141,7 +146,20 @@ export async function openBootRack(
   const { port } = server.address() as AddressInfo;
   const urls = bootUrls("127.0.0.1", port);
   const urls6 = bootUrls("::1", port);
-  const bootScripts = new BootScripts({
+  const network = {
+    subnet: { base: "10.0.1.0" as Ipv4, bits: 24 },
+    ...(options.cache && { cache: options.cache }),
+  };
+  const caches: RackCaches = new RackCaches({
+    networks: [network],
+    headAddress: "127.0.0.1",
+    nodes: directory.nodes,
+    planner: () => bootScripts.planner(),
+    log: silentLog,
+    timing: { ...defaultCacheTiming, ...options.cacheTiming },
+  });
+  const bootScripts: BootScripts = new BootScripts({
+    caches,
     directory,
     nodeSeenAt: (mac) => tracker.nodeSeenAt(mac),
     credentials,
@@ -210,6 +228,7 @@ export async function openBootRack(
       refusals,
       catalog,
       bootScripts,
+      caches,
       tracker,
       clock,
       record: tracker.record,
@@ -224,6 +243,7 @@ export async function openBootRack(
   const close = async (): Promise<void> => {
     server.closeAllConnections();
     server.close();
+    await caches.stop();
     await tracker.stop();
     await credentials.stop();
     await addresses.stop();
@@ -241,6 +261,7 @@ export async function openBootRack(
     base: urls.base,
     urls,
     bootScripts,
+    caches,
     directory,
     inventory,
     tracker,

@@ -1,3 +1,4 @@
+import { statSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { BootScripts } from "../../boot/boot-scripts.ts";
 import { bootOf, type BootOfDeps, imageOf, nodeOf, overlayOf } from "../../boot/boot-of.ts";
@@ -12,9 +13,11 @@ import type { Record as RecordEvent, Subject } from "../../model/boot-event.ts";
 import { type BootIdentity, nodeOfIdentity, subjectOf } from "../../model/boot-identity.ts";
 import type { ImageCatalog, ImageVersion } from "../../model/image.ts";
 import type { ClusterNode } from "../../model/node.ts";
+import { cacheName, type RackCache } from "../../model/rack-cache.ts";
 import { clientAddress } from "../client-address.ts";
 import { type FileSending, sendBytes, sendFile, sendText } from "./boot-response.ts";
 import { type BootTarget, readBootTarget } from "./boot-target.ts";
+import { type CacheOriginDeps, sendToCache } from "./cache-origin.ts";
 import type { FileCache } from "./file-cache.ts";
 import { memoryFile } from "./open-file.ts";
 import type { ScriptBatch } from "./script-batch.ts";
@@ -23,6 +26,7 @@ import type { Transfers } from "./transfers.ts";
 export type BootHandlerDeps = BootOfDeps & {
   catalog: Pick<ImageCatalog, "find">;
   bootScripts: BootScripts;
+  caches: CacheOriginDeps["caches"] & { configured: (node: ClusterNode) => RackCache | undefined };
   record: RecordEvent;
   clock: Clock;
   log: Log;
@@ -56,7 +60,9 @@ type Exchange = { request: IncomingMessage; response: ServerResponse };
  *     /grub/grub.cfg                        what a GRUB looks for, there and beside its loader
  *     /boot/MACHINE/NUMBER/overlay
  *     /boot/MACHINE/NUMBER/IMAGE/VERSION/{kernel,initrd}
+ *     /boot/MACHINE/NUMBER/IMAGE/VERSION/overlay    after a kernel and an initrd from a rack cache
  *     /boot/MACHINE/IMAGE/VERSION/root.squashfs
+ *     /images/…                             for rack caches
  */
 export function bootHandler(deps: BootHandlerDeps): BootHandler {
   return (request, response) => {
@@ -105,6 +111,9 @@ function answer(deps: BootHandlerDeps, exchange: Exchange, target: BootTarget): 
     }
     case "image-file": {
       return sendImageFile(deps, exchange, target);
+    }
+    case "for-cache": {
+      return sendToCache(deps, request, response, target.path);
     }
     case "malformed": {
       throw new AppError(
@@ -207,6 +216,11 @@ async function sendImageFile(
     throw missing(deps, subject, step, `${file} ${faultOf(error)}`);
   });
   const { bootScripts } = deps;
+  if (step === "image" && bootScripts.hasStarted(node)) {
+    // This download is no step of a boot, so it records no event and takes no download slot.
+    sendFile(request, response, opened, { ...sending, onSent: () => undefined });
+    return;
+  }
   if (request.method === "GET") bootScripts.begins(node, step);
   sendFile(request, response, opened, {
     ...sending,
@@ -221,7 +235,7 @@ async function sendImageFile(
 function storedImage(
   deps: BootHandlerDeps,
   subject: Subject,
-  { image, file }: Extract<BootTarget, { kind: "image-file" }>,
+  { image, file }: Pick<Extract<BootTarget, { kind: "image-file" }>, "image" | "file">,
 ): ImageVersion {
   try {
     return imageOf(deps.catalog, image);
@@ -240,7 +254,7 @@ function storedImage(
 async function sendOverlay(
   deps: BootHandlerDeps,
   { request, response }: Exchange,
-  target: { machine: string; nonce: string },
+  target: Extract<BootTarget, { kind: "overlay" }>,
 ): Promise<void> {
   const { bootScripts } = deps;
   const { nonce } = target;
@@ -250,6 +264,8 @@ async function sendOverlay(
     { machine: machineOf(target.machine), address, file: "overlay" },
     nonce,
   );
+  if (target.cached !== undefined && request.method === "GET")
+    recordCached(deps, subject, node, target.cached);
   const sending = sendingOf(deps, subject, "overlay", "overlay");
   const archive = await overlayOf(deps, node, { nonce, address });
   const onProgress = (): void => bootScripts.progress(node);
@@ -258,6 +274,18 @@ async function sendOverlay(
     bootScripts.loaded(node, "overlay");
   };
   sendBytes(request, response, memoryFile(archive), { ...sending, onProgress, onSent });
+}
+
+/** Records the downloads from a rack cache, which the head does not see. They determine which image version the node runs. */
+function recordCached(deps: BootHandlerDeps, subject: Subject, node: ClusterNode, reference: string): void {
+  const image = storedImage(deps, subject, { image: reference, file: "kernel" });
+  const cache = deps.caches.configured(node);
+  if (cache === undefined) throw new AppError("not-found", "the network of this node has no cache");
+  for (const kind of ["kernel", "initrd"] as const) {
+    const bytes = statSync(image[kind]).size;
+    const transfer = { file: reference, bytes, durationMs: 0, via: "http", cache: cacheName(cache) } as const;
+    deps.record({ kind, ...subject, atMs: deps.clock.nowMs(), ...transfer });
+  }
 }
 
 /** Records a transfer once all of it has gone out. A HEAD, a part and a broken connection are none. */

@@ -33,6 +33,8 @@ export function sendText(
 export type FileSending = {
   transfers: Transfers;
   nowMs: number;
+  /** Replaces the ETag of the file. */
+  etag?: string;
   /** A piece has been taken. */
   onProgress?: () => void;
   /** All of it has gone out, or what was missing of it: `bytes` of them. */
@@ -47,8 +49,10 @@ export function sendFile(
   sending: FileSending,
 ): void {
   const method = request.method === "HEAD" ? "HEAD" : "GET";
-  const selection = select(method, request.headers, file, sending.nowMs);
-  const validators = validatorsOf(file, sending.nowMs);
+  const { sizeBytes, modifiedAtMs } = file;
+  const representation = { sizeBytes, modifiedAtMs, etag: sending.etag ?? file.etag };
+  const selection = select(method, request.headers, representation, sending.nowMs);
+  const validators = validatorsOf(representation, sending.nowMs);
   if (selection.status === 200 || selection.status === 206) {
     const { status, from, to } = selection;
     const range = status === 206 ? ["Content-Range", `bytes ${from}-${to - 1}/${file.sizeBytes}`] : [];

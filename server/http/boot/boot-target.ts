@@ -7,7 +7,10 @@ export type BootTarget =
   /** What a GRUB looks for that has just started; `machine` undefined: it has to put in its own port. */
   | { kind: "grub-config"; machine: BootIdentity | undefined }
   | { kind: "loader"; machine: string; file: string }
-  | { kind: "overlay"; machine: string; nonce: string }
+  /** `cached` is the version (`name@version`) whose kernel and initrd the loader has from a rack cache. */
+  | { kind: "overlay"; machine: string; nonce: string; cached?: string }
+  /** A request of a rack cache, below `/images/`. */
+  | { kind: "for-cache"; path: string }
   /** `image`: `name@version`, for the image store to read. */
   | { kind: "image-file"; machine: string; nonce: string; image: string; file: "kernel" | "initrd" }
   /** The root for a machine's memory: of no boot. */
@@ -25,6 +28,7 @@ export function readBootTarget(target: string): BootTarget | undefined {
   const plain = /^\/boot\/([^/?%]+)\/script\.ipxe$/.exec(target);
   if (plain !== null) return { kind: "script", machine: plain[1] ?? "", dialect: "ipxe" };
   const path = /^(?:[a-z][a-z0-9+.-]*:\/\/[^/?#]*)?(?<path>\/[^?#]*)/i.exec(target)?.groups?.["path"] ?? "";
+  if (path.startsWith("/images/")) return { kind: "for-cache", path };
   const segments = path.split("/").filter((segment) => segment !== "");
   if (segments[0] !== "boot" && segments[0] !== "grub") return undefined;
   try {
@@ -53,6 +57,8 @@ function targetOf(segments: readonly string[]): BootTarget {
       return { kind: "image-file", machine, image: `${second}@${third}`, file: "image" };
     }
     case 5: {
+      if (fifth === "overlay")
+        return { kind: "overlay", machine, nonce: second, cached: `${third}@${fourth}` };
       if (fifth !== "kernel" && fifth !== "initrd") return { kind: "nothing" };
       return { kind: "image-file", machine, nonce: second, image: `${third}@${fourth}`, file: fifth };
     }

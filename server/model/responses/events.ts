@@ -53,6 +53,7 @@ const variants = [
     bytes: number.describe("The size of the download."),
     durationMs: number.describe("The duration of the download."),
     via: z.enum(["tftp", "http"]).describe("The protocol of the download."),
+    cache: optionalText.describe("The rack cache that sent the file. The duration is then unknown, and 0."),
   }),
   event(["script"], "The loader fetched its boot script.", {
     bytes: number.describe("The size of the script."),

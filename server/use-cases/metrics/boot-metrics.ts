@@ -49,7 +49,8 @@ export class BootMetrics {
   observe(recorded: RecordedEvent): void {
     const { event, nodeId } = recorded;
     this.#events.inc({ kind: event.kind });
-    if ("via" in event) this.#bytes.inc({ protocol: event.via, file: event.kind }, event.bytes);
+    if ("via" in event && event.cache === undefined)
+      this.#bytes.inc({ protocol: event.via, file: event.kind }, event.bytes);
     if (nodeId !== undefined) this.#advance(nodeId, recorded);
   }
 

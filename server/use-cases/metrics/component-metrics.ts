@@ -119,6 +119,12 @@ export const componentFamilies: readonly Family<Statuses>[] = [
     /^(?<state>loading|waiting)$/,
   ),
   family(
+    "provision_rack_cache_up",
+    "1 if a rack cache passes the head's checks, otherwise 0.",
+    /^caches$/,
+    /^up\.(?<cache>.+)/,
+  ),
+  family(
     "provision_live_updates_total",
     "File updates for running nodes by outcome.",
     http,

@@ -3,6 +3,7 @@ import type { Config } from "../../../config/config.ts";
 import { accountChecks } from "../../../doctor/account-checks.ts";
 import { apiChecks } from "../../../doctor/api-checks.ts";
 import { architectureChecks } from "../../../doctor/architecture-checks.ts";
+import { cacheChecks } from "../../../doctor/cache-checks.ts";
 import { type Check, fail } from "../../../doctor/check.ts";
 import { readHeadFacts, readMachineFacts } from "../../../doctor/facts.ts";
 import { type HeadFacts, headChecks } from "../../../doctor/head-checks.ts";
@@ -19,7 +20,7 @@ import type { Style, Terminal } from "../../output/terminal.ts";
 
 const text: CommandText = {
   summary: "check the head's machine and configuration, and suggest fixes",
-  description: `Checks the Node.js version, privileges, required programs, the configuration, the network interface and its address, boot loaders, the NFS server, TCP and UDP ports, the network services (DNS, NAT, NTP and node logs), the accounts that nodes do not get, disk space, the database, the default image, the packages for nodes of another architecture, and the head itself if it is running. Ports that the head is not using are tested by binding them briefly. Nothing is changed.
+  description: `Checks the Node.js version, privileges, required programs, the configuration, the network interface and its address, boot loaders, the NFS server, TCP and UDP ports, the network services (DNS, NAT, NTP and node logs), the accounts that nodes do not get, rack caches, disk space, the database, the default image, the packages for nodes of another architecture, and the head itself if it is running. Ports that the head is not using are tested by binding them briefly. Nothing is changed.
 
 Each line starts with "ok", "!" (a warning: the head can run, but something is missing) or "x" (a failure that you must fix).`,
   examples: [
@@ -75,6 +76,7 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
       ...(await missingCrossPackages(architecture)),
     ])),
     ...accountChecks("status" in store ? store.status.parts : []),
+    ...cacheChecks("status" in store ? store.status.parts : []),
     ...apiChecks(config.api, "status" in store ? store.status.api : undefined, Date.now()),
     ...(await serverChecks(config, "status" in store ? store.status.parts : [], searchPath)),
   ];

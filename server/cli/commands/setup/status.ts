@@ -85,12 +85,15 @@ function describe(answer: StatusResponse, terminal: Terminal): string {
   return [renderFields(fields, paint), ...parts].join("\n");
 }
 
-/** Returns the table of components. The accounts that nodes do not get follow it, because a cell would cut off their names. */
+/** Returns the table of components. The findings about accounts and rack caches follow it, because a cell would cut them off. */
 function describeComponents(components: readonly ComponentStatus[], terminal: Terminal): string[] {
-  const accounts = components.find(({ name }) => name === "accounts");
-  const [summary = "", ...findings] = accounts?.detail?.split("; ") ?? [];
-  const rows = components.map((each) => (each === accounts ? { ...each, detail: summary } : each));
-  const lines = findings.map((finding) => `${terminal.paint("yellow", "accounts:")} ${finding}`);
+  const lines: string[] = [];
+  const rows = components.map((each) => {
+    if (each.name !== "accounts" && each.name !== "caches") return each;
+    const [summary = "", ...findings] = each.detail?.split("; ") ?? [];
+    lines.push(...findings.map((finding) => `${terminal.paint("yellow", `${each.name}:`)} ${finding}`));
+    return { ...each, detail: summary };
+  });
   return [renderTable(componentColumns, rows, terminal), ...(lines.length === 0 ? [] : ["", ...lines])];
 }
 
