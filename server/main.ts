@@ -2,13 +2,19 @@ import process from "node:process";
 import { pino } from "pino";
 import { escapeControlsInLines } from "../common/escape-controls.ts";
 import { createHead } from "./head/head.ts";
-import { asProxy } from "./config/config.ts";
+import type { HeadFactory } from "./head/member.ts";
+import { readMembership } from "./heads/membership.ts";
+import { asProxy, type Config } from "./config/config.ts";
 import { loadConfig } from "./config/load.ts";
 import type { Log } from "./lib/log.ts";
+import type { Restart } from "./model/member.ts";
+
+/** A request that restarts the head has this long to send its response. */
+const responseMs = 50;
 
 /**
  * Runs the head until SIGTERM, SIGINT or SIGHUP, then shuts it down cleanly. A second signal does not interrupt pending
- * writes. `proxy` forces proxyDHCP mode, regardless of the configuration.
+ * writes. `proxy` forces proxyDHCP mode, regardless of the configuration. A head of a pair serves only while it is the active one.
  * @returns the exit status
  * @throws AppError if the head cannot start
  */
@@ -23,38 +29,62 @@ export async function serve(
   const stopped = Promise.withResolvers<NodeJS.Signals>();
   const signals: NodeJS.Signals[] = ["SIGTERM", "SIGINT", "SIGHUP"];
   for (const signal of signals) process.on(signal, () => stopped.resolve(signal));
-  const loaded = loadConfig(configFile);
-  const config = proxy ? asProxy(loaded) : loaded;
   const stopping = new AbortController();
-  void stopped.promise.then(() => stopping.abort());
-  const searchPath = process.env["PATH"] ?? "";
-  const head = await createHead(config, {
-    log,
-    searchPath,
-    interfaceTimeoutMs,
-    signal: stopping.signal,
-    apiDescriptor: inheritedApiSocket(),
+  void stopped.promise.then((signal) => {
+    log.info({ signal }, "the head is shutting down");
+    stopping.abort();
   });
-  try {
-    await head.start();
-  } catch (error) {
-    if (error === stopping.signal.reason) return 0;
-    throw error;
+  const readConfig = (): Config => (proxy ? asProxy(loadConfig(configFile)) : loadConfig(configFile));
+  // The listener closes the inherited socket when it stops, so only the first head of this process gets it.
+  const apiDescriptors = [inheritedApiSocket()];
+  const searchPath = process.env["PATH"] ?? "";
+  while (!stopping.signal.aborted) {
+    const restarted = Promise.withResolvers<Parameters<Restart>[0]>();
+    const restart: Restart = (between) => void setTimeout(restarted.resolve, responseMs, between);
+    const newHead: HeadFactory = async (config, options) => {
+      const apiDescriptor = apiDescriptors.pop();
+      const head = await createHead(config, {
+        log,
+        searchPath,
+        interfaceTimeoutMs,
+        apiDescriptor,
+        restart,
+        ...options,
+      });
+      return { ...head, start: () => head.start().then(() => logServing(config, log)) };
+    };
+    const config = readConfig();
+    const membership = readMembership(config.stateDirectory);
+    const running =
+      membership === undefined
+        ? await newHead(config, { signal: stopping.signal })
+        : (await import("./head/member.ts")).createMember({
+            config,
+            membership,
+            readConfig,
+            createHead: newHead,
+            restart,
+            searchPath,
+            log,
+          });
+    try {
+      await running.start();
+    } catch (error) {
+      if (error === stopping.signal.reason) return 0;
+      throw error;
+    }
+    const between = await Promise.race([restarted.promise, stopped.promise.then(() => undefined)]);
+    await running.stop();
+    await between?.();
   }
+  return 0;
+}
+
+function logServing({ file, interface: device, address, dhcp }: Config, log: Log): void {
   log.info(
-    {
-      config: config.file,
-      interface: config.interface,
-      address: config.address,
-      dhcp: config.dhcp.mode,
-      pid: process.pid,
-    },
+    { config: file, interface: device, address, dhcp: dhcp.mode, pid: process.pid },
     "the head serves",
   );
-  const signal = await stopped.promise;
-  log.info({ signal }, "the head is shutting down");
-  await head.stop();
-  return 0;
 }
 
 /** Returns the listening socket that a lab passes to its head, whose own loopback interface is out of a browser's reach. */

@@ -76,6 +76,8 @@ export type DhcpServerOptions = {
   urls: BootUrls;
   directory: Directory;
   store: LeaseStore;
+  /** Returns false while another head may be serving. No reply is sent then. */
+  isActive?: (() => boolean) | undefined;
   record: RecordEvent;
   note?: NoteContact;
   /** Default: a port bound to the interface. */
@@ -364,6 +366,7 @@ class Server {
 
   #send(request: DhcpRequest, { packet, type, to }: Reply, bytes: Uint8Array): void {
     if (this.#port === undefined) return; // stopped meanwhile: the client asks again
+    if (this.#options.isActive?.() === false) return this.#drop(request, "not-active");
     const { mac } = request;
     this.#contacts.answered(request, type, packet);
     this.#options.log.debug({ mac, type, ip: packet.yiaddr, to: to.address }, "DHCP reply");

@@ -24,6 +24,8 @@ export type Dhcp6ServerOptions = {
   mac: () => Mac | undefined;
   /** Undefined if IPv6 is not configured. Router solicitations from known nodes then get a "no router" reply. */
   site: Omit<Site6, "duid"> | undefined;
+  /** Returns false while another head may be serving. No DHCPv6 reply is sent then. */
+  isActive?: (() => boolean) | undefined;
   directory: Directory;
   record: RecordEvent;
   note?: NoteContact;
@@ -197,6 +199,7 @@ class Server {
   }
 
   #send(bytes: Uint8Array, port: number, to: string): void {
+    if (this.#options.isActive?.() === false) return this.#count("dropped.not-active");
     this.#socket?.send(bytes, port, to, (error) => {
       if (error === null) return;
       this.#count("send-failed");

@@ -4,6 +4,7 @@ import { loaderDirectories } from "../boot/loader-directories.ts";
 import { tftpContact } from "../boot/tftp-contact.ts";
 import { createTftpFiles } from "../boot/tftp-files.ts";
 import type { Config } from "../config/config.ts";
+import type { LeaseStore } from "../dhcp/lease-writer.ts";
 import { createProxyServer } from "../dhcp/proxy-server.ts";
 import { createDhcpServer, type DhcpServer } from "../dhcp/server.ts";
 import { createDhcp6Server, type Dhcp6ServerOptions } from "../dhcp6/server.ts";
@@ -142,6 +143,7 @@ export function dhcp6Component(core: Core, mac: Dhcp6ServerOptions["mac"], log: 
     device,
     mac,
     site: ipv6Site(core),
+    isActive: core.fence?.holds,
     directory,
     record: tracker.record,
     note: tracker.contacts.note,
@@ -199,12 +201,14 @@ export function proxyDhcpComponent(
 
 /** Creates the DHCP server that assigns addresses. There is none in proxy mode. */
 export function createAddressServer(
-  { config, loaderFor, urls, directory, tracker, leaseLog }: Core,
+  { config, loaderFor, urls, directory, tracker, fence }: Core,
+  store: LeaseStore,
   log: Log,
 ): DhcpServer {
   return createDhcpServer({
     config: { ...config, loaderFor, bootsLocally: (node) => bootsLocally(node, directory) },
-    store: leaseLog,
+    store,
+    isActive: fence?.holds,
     urls,
     directory,
     record: tracker.record,

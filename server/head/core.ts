@@ -13,6 +13,9 @@ import { RackCaches } from "../caches/rack-caches.ts";
 import type { Config } from "../config/config.ts";
 import { initializedMarker } from "../config/load.ts";
 import { Frontend } from "../frontend/frontend.ts";
+import type { ActiveHead } from "../heads/member.ts";
+import { readMembership } from "../heads/membership.ts";
+import { withoutActiveHead } from "../heads/publisher.ts";
 import { createImageCatalog } from "../image/versions.ts";
 import { Inventory } from "../inventory/inventory.ts";
 import { LiveDirectory } from "../inventory/live-directory.ts";
@@ -24,6 +27,7 @@ import { JournalStore } from "../logs/store.ts";
 import { hostArchitecture } from "../model/image-architecture.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { inherited } from "../model/inherited.ts";
+import type { Restart } from "../model/member.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { Phase } from "../model/phase.ts";
 import type { RootForm } from "../boot/root-arguments.ts";
@@ -73,20 +77,28 @@ export type Core = UseCaseDeps & {
   close: () => Promise<void>;
 };
 
+type CoreOptions = {
+  log: Log;
+  purpose?: "init" | "serve";
+  searchPath?: string;
+  active?: ActiveHead | undefined;
+  restart?: Restart | undefined;
+};
+
 /**
  * Opens and locks the store. With the `purpose` of `init` it may create a cluster where one was before.
  * @throws AppError if another process holds it, or it is lost, damaged or from a newer version
  */
-export async function openCore(
-  config: Config,
-  { log, purpose, searchPath = "" }: { log: Log; purpose?: "init" | "serve"; searchPath?: string },
-): Promise<Core> {
+export async function openCore(config: Config, options: CoreOptions): Promise<Core> {
+  const { purpose, active } = options;
   const isKnown = config.salvaged === true || existsSync(initializedMarker(config.file));
   const creation = purpose === "init" ? "explicitly" : isKnown ? "never" : "if-unused";
-  const database = await openDatabase(config.stateDirectory, creation);
+  const isMember = readMembership(config.stateDirectory) !== undefined;
+  const replication = active?.publisher ?? (isMember && purpose !== "serve" ? withoutActiveHead : undefined);
+  const database = await openDatabase(config.stateDirectory, creation, replication);
   try {
     database.checkKeys();
-    const core = await compose(config, database, log, searchPath);
+    const core = await compose(config, database, options);
     if (purpose === "serve") core.inventory.checkServable();
     return core;
   } catch (error) {
@@ -96,7 +108,8 @@ export async function openCore(
 }
 
 /** Creates the objects of the core, each after those that it uses, and loads their stored state. */
-async function compose(config: Config, database: Database, log: Log, searchPath: string): Promise<Core> {
+async function compose(config: Config, database: Database, options: CoreOptions): Promise<Core> {
+  const { log, searchPath = "", active, restart } = options;
   const retryLog = withoutRepeatedErrors(log, clock);
   const directory = new LiveDirectory();
   const catalog = createImageCatalog(config.imageStore);
@@ -304,6 +317,9 @@ async function compose(config: Config, database: Database, log: Log, searchPath:
     crossPrograms: nodeFiles.crossPrograms,
     loaderFor: (node) => inherited("loader", node, directory, config).value,
     labDriver: labDriverOf(config),
+    member: active?.member,
+    fence: active?.fence,
+    restart,
     running: () => running,
     setRunning: (value) => void (running = value),
     close: async () => {

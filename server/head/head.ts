@@ -6,12 +6,14 @@ import { makeGrubImages } from "../boot/grub-image.ts";
 import { builtLoaders } from "../boot/loader-directories.ts";
 import type { Config } from "../config/config.ts";
 import { checkMachine } from "../config/machine.ts";
+import type { ActiveHead } from "../heads/member.ts";
 import { createSocketHttpServer } from "../http/server.ts";
 import { systemClock as clock } from "../lib/clock.ts";
 import { messageOf, toErrorDetail } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import { summarizeErrors } from "../model/inventory-errors.ts";
 import type { HeadFault } from "../model/head-fault.ts";
+import type { Restart } from "../model/member.ts";
 import { createNfsServer } from "../nfs/server.ts";
 import { backupComponent, databaseComponent } from "../schedules/database.ts";
 import { buildByCommand, createImageSchedules } from "../schedules/image-builds.ts";
@@ -43,16 +45,19 @@ export type HeadOptions = {
   signal: AbortSignal;
   /** An inherited listening socket for the REST API and the dashboard. */
   apiDescriptor?: number | undefined;
+  restart?: Restart;
+  /** Set for the active head of a pair. */
+  active?: ActiveHead;
 };
 
 /** Builds the head: the core and its network servers. */
 export async function createHead(
   config: Config,
-  { log, searchPath, interfaceTimeoutMs, signal, apiDescriptor }: HeadOptions,
+  { log, searchPath, interfaceTimeoutMs, signal, apiDescriptor, restart, active }: HeadOptions,
 ): Promise<Lifecycle> {
   const link = new InterfaceMonitor(config, log);
   if (interfaceTimeoutMs === 0) checkMachine(config, link.network);
-  const core = await openCore(config, { log, purpose: "serve", searchPath });
+  const core = await openCore(config, { log, purpose: "serve", searchPath, restart, active });
   const { accounts, database, directory, frontend, leaseLog, tracker, useCases } = core;
   const nfs = createNfsServer({
     config,
@@ -62,7 +67,8 @@ export async function createHead(
     reachable: () => link.usable(),
     searchPath,
   });
-  const dhcp = config.dhcp.mode === "proxy" ? undefined : createAddressServer(core, log);
+  const dhcp =
+    config.dhcp.mode === "proxy" ? undefined : createAddressServer(core, active?.publisher ?? leaseLog, log);
   const networkApp = createNetworkApp(useCases, log, {
     pages: createDashboard(useCases, log),
     adapter: unversionedRoutes,

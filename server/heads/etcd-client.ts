@@ -28,6 +28,8 @@ export type Transaction = {
   when?: readonly Condition[];
   run: readonly Operation[];
   otherwise?: readonly Operation[];
+  /** Lets a member without a majority answer a transaction that only reads. */
+  mayBeStale?: boolean;
 };
 
 /** `results` has the entries that each operation returned. Only `get` returns any. */
@@ -61,7 +63,7 @@ export class EtcdClient {
 
   constructor(options: EtcdOptions) {
     this.#options = options;
-    this.#agent = new Agent({ ...options.tls, keepAlive: true, noDelay: true });
+    this.#agent = new Agent({ ...options.tls, keepAlive: true });
   }
 
   /**
@@ -87,11 +89,12 @@ export class EtcdClient {
    * a request to etcd's leader, and reports only after seven seconds that a dead leader has lost it.
    * @throws EtcdError
    */
-  async transact({ when = [], run, otherwise = [] }: Transaction, signal?: AbortSignal): Promise<Outcome> {
+  async transact(transaction: Transaction, signal?: AbortSignal): Promise<Outcome> {
+    const { when = [], run, otherwise = [], mayBeStale = false } = transaction;
     const body = JSON.stringify({
       compare: when.map(encodeCondition),
-      success: run.map(encodeOperation),
-      failure: otherwise.map(encodeOperation),
+      success: run.map((operation) => encodeOperation(operation, mayBeStale)),
+      failure: otherwise.map((operation) => encodeOperation(operation, mayBeStale)),
     });
     const response = (await this.#firstResponse("/v3/kv/txn", body, signal)) as GatewayOutcome;
     return {
@@ -192,10 +195,10 @@ function encodeCondition(condition: Condition): object {
     : { key, target: "MOD", mod_revision: String(condition.revision) };
 }
 
-function encodeOperation(operation: Operation): object {
+function encodeOperation(operation: Operation, serializable: boolean): object {
   if ("put" in operation)
     return { request_put: { key: base64(operation.put), value: base64(operation.value) } };
   if ("delete" in operation) return { request_delete_range: encodeRange(operation.delete) };
   const { get, limit, keysOnly } = operation;
-  return { request_range: { ...encodeRange(get), limit, keys_only: keysOnly } };
+  return { request_range: { ...encodeRange(get), limit, keys_only: keysOnly, serializable } };
 }

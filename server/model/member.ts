@@ -54,6 +54,12 @@ export type Member = {
   forget: (name: string) => Promise<void>;
 };
 
+/**
+ * Makes `provision serve` stop everything, run `between`, and start again as a single head or as a member, according to
+ * its files. It returns at once, because the API that calls it stops too.
+ */
+export type Restart = (between?: () => Promise<void>) => void;
+
 /** Prevents a deposed head from acting on the outside world. */
 export type Fence = {
   /** Returns true while no other head can have taken over. It only reads a clock, so it can run for each packet. */

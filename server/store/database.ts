@@ -11,7 +11,8 @@ import { checkPresent, type Creation, displayedTables, firstDamage, openExclusiv
 import { DatabaseHealth } from "./database-health.ts";
 import { DurableWriter } from "./durable-writer.ts";
 import { keyDamage } from "./key-check.ts";
-import { migrate } from "./migrations/migrate.ts";
+import { appliedMigrations, migrate } from "./migrations/migrate.ts";
+import { type Replication, writeReplicated } from "./replication.ts";
 import { sqliteDialect } from "./sqlite-dialect.ts";
 import { backupDirectory, databaseFile } from "./state-files.ts";
 import type { Write } from "./statements.ts";
@@ -23,6 +24,8 @@ export type Database = {
   /** Runs the writes in one transaction. Resolves when they are on disk, with the rows that each statement returned. */
   write: (writes: readonly Write[]) => Promise<unknown[][]>;
   file: string;
+  /** True if a write is saved only when a majority of the heads and the witness has it. */
+  isReplicated: boolean;
   close: () => Promise<void>;
   /** Writes and verifies a backup, deletes the oldest ones, and returns its path. Does not block the event loop. */
   backup: (nowMs: number, options?: BackupOptions) => Promise<string>;
@@ -45,22 +48,35 @@ export type Database = {
 export async function openDatabase(
   stateDirectory: string,
   creation: Creation = "if-unused",
+  replication?: Replication,
 ): Promise<Database> {
   let raw: DatabaseSync | undefined;
+  let database: Database | undefined;
   try {
     checkPresent(stateDirectory, creation);
     // Mode 0711 lets users reach the agent's socket in this directory. Each secret file has its own restrictive mode.
     mkdirSync(stateDirectory, { recursive: true, mode: 0o711 });
     raw = openExclusive(stateDirectory, creation);
     chmodSync(databaseFile(stateDirectory), 0o600);
-    return await prepare(raw, stateDirectory);
+    const migrations = appliedMigrations(raw).length;
+    database = await prepare(raw, stateDirectory, replication);
+    await replication?.opened({
+      snapshot: database.snapshot,
+      wasMigrated: appliedMigrations(raw).length > migrations,
+    });
+    return database;
   } catch (error) {
-    raw?.close();
+    if (database === undefined) raw?.close();
+    else await database.close();
     throw explainFailure(error, stateDirectory) ?? error;
   }
 }
 
-async function prepare(raw: DatabaseSync, stateDirectory: string): Promise<Database> {
+async function prepare(
+  raw: DatabaseSync,
+  stateDirectory: string,
+  replication?: Replication,
+): Promise<Database> {
   const file = databaseFile(stateDirectory);
   const health = new DatabaseHealth(stateDirectory);
   const db = new Kysely<Tables>({ dialect: sqliteDialect(raw, (error) => health.failed(error)) });
@@ -78,6 +94,7 @@ async function prepare(raw: DatabaseSync, stateDirectory: string): Promise<Datab
   return {
     db,
     file,
+    isReplicated: replication !== undefined,
     health: {
       problem: () => health.lostFile() ?? writer.failure() ?? health.problem(),
       lostFile: () => health.lostFile(),
@@ -85,8 +102,13 @@ async function prepare(raw: DatabaseSync, stateDirectory: string): Promise<Datab
     },
     write: async (writes) => {
       const lost = health.lostFile();
-      if (lost !== undefined) throw lost;
-      const rows = await writer.write(writes).catch((error: unknown) => {
+      if (lost !== undefined) {
+        replication?.diskFailed(lost);
+        throw lost;
+      }
+      const written =
+        replication === undefined ? writer.write(writes) : writeReplicated(writer, replication, writes);
+      const rows = await written.catch((error: unknown) => {
         throw health.failed(error);
       });
       health.written();

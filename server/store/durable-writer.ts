@@ -7,6 +7,9 @@ import type { Write } from "./statements.ts";
 /** A write with more rows than this is split into slices, so that it does not block the event loop. */
 const rowsAtOnce = 2000;
 
+/** Runs directly after a commit, before any other write and before the flush. */
+type OnCommit = (returned: unknown[][]) => void;
+
 type Prepared = { statement: StatementSync; returns: boolean };
 
 /**
@@ -32,11 +35,13 @@ export class DurableWriter {
    * Runs the writes atomically. Resolves when they are on disk, with the rows that each statement returned.
    * @throws SQLite's error if nothing was written; AppError("unavailable") once a flush has failed
    */
-  async write(writes: readonly Write[]): Promise<unknown[][]> {
+  async write(writes: readonly Write[], onCommit?: OnCommit): Promise<unknown[][]> {
     while (this.#long !== undefined) await this.#long;
     this.#log.check();
     const isLong = writes.reduce((sum, { rows }) => sum + rows.length, 0) > rowsAtOnce;
-    const returned = isLong ? await this.#inSlices(writes) : atOnce(this.#transaction(writes));
+    const returned = isLong
+      ? await this.#inSlices(writes, onCommit)
+      : atOnce(this.#transaction(writes, onCommit));
     await this.#log.sync();
     return returned;
   }
@@ -52,7 +57,7 @@ export class DurableWriter {
     await this.#log.close();
   }
 
-  async #inSlices(writes: readonly Write[]): Promise<unknown[][]> {
+  async #inSlices(writes: readonly Write[], onCommit?: OnCommit): Promise<unknown[][]> {
     const { promise, resolve } = Promise.withResolvers<undefined>();
     this.#long = promise;
     const pages = Number(this.#raw.prepare("PRAGMA wal_autocheckpoint").get()?.["wal_autocheckpoint"]);
@@ -60,7 +65,7 @@ export class DurableWriter {
       // Disable SQLite's automatic checkpoint, because it would block this thread while it flushes the large write-ahead log.
       // The log is flushed in the background first, and the checkpoint follows.
       this.#raw.exec("PRAGMA wal_autocheckpoint=0");
-      const returned = await inSlices(this.#transaction(writes));
+      const returned = await inSlices(this.#transaction(writes, onCommit));
       await this.#log.sync();
       await pollSockets();
       this.#checkpoint();
@@ -81,12 +86,13 @@ export class DurableWriter {
     }
   }
 
-  *#transaction(writes: readonly Write[]): Steps<unknown[][]> {
+  *#transaction(writes: readonly Write[], onCommit?: OnCommit): Steps<unknown[][]> {
     this.#run("begin");
     try {
       const returned: unknown[][] = [];
       for (const write of writes) returned.push(yield* this.#each(write));
       this.#run("commit");
+      onCommit?.(returned);
       return returned;
     } catch (error) {
       // Roll back only if the transaction is still open, because SQLite has already done so after some errors, such as a full disk.

@@ -32,13 +32,10 @@ export class SecretStore {
 
   /** Returns the head's key, from which boot tokens are derived. Stores the result of `make` if there is no key yet. */
   async headKey(make: () => string): Promise<string> {
-    await this.#database.write([{ sql: keepSetting, rows: [["head-key", make()]] }]);
-    const row = await this.#database.db
-      .selectFrom("settings")
-      .select("value")
-      .where("key", "=", "head-key")
-      .executeTakeFirstOrThrow();
-    return row.value;
+    const stored = this.#database.db.selectFrom("settings").select("value").where("key", "=", "head-key");
+    if ((await stored.executeTakeFirst()) === undefined)
+      await this.#database.write([{ sql: keepSetting, rows: [["head-key", make()]] }]);
+    return (await stored.executeTakeFirstOrThrow()).value;
   }
 }
 

@@ -92,6 +92,8 @@ export class TokenStore {
     try {
       await this.saveEndings();
     } catch (error) {
+      // The other head would not see a marker.
+      if (this.#database.isReplicated) throw error;
       try {
         writeFileSync(marker, "", { mode: 0o600 });
         flushSync(dirname(marker));

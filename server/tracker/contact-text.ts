@@ -24,6 +24,7 @@ const reasons: ReadonlyMap<string, string> = new Map(
     "no-client-id": "it has no client identifier",
     "no-router": "IPv6 is not configured",
     "not-saved": "the lease could not be written to disk",
+    "not-active": "the head had lost contact with the other head and the witness",
     probing: "the head was checking that the address is free",
     busy: "the head was overloaded",
     overloaded: "the head was overloaded",

@@ -13,6 +13,7 @@ import type { LoaderKind } from "../model/arch.ts";
 import type { Directory } from "../model/directory.ts";
 import type { HeadFault } from "../model/head-fault.ts";
 import type { ImageCatalog, ImageVersion } from "../model/image.ts";
+import type { Fence, Member, Restart } from "../model/member.ts";
 import type { ClusterNode, Lease } from "../model/node.ts";
 import type { PowerDriver } from "../model/power.ts";
 import type { OverlayFile } from "../nodeconfig/overlay-file.ts";
@@ -81,6 +82,11 @@ export type UseCaseDeps = {
   crossPrograms: CrossPrograms;
   /** Loads the power driver for the machines of a lab. Undefined unless this is the head of a lab. */
   labDriver: (() => Promise<PowerDriver>) | undefined;
+  /** These two are undefined unless this is the active head of a pair. */
+  member: Member | undefined;
+  fence: Fence | undefined;
+  /** Undefined when a command has opened the store because no head is running. */
+  restart: Restart | undefined;
   /** Returns undefined when a command has opened the store because no head is running. */
   running: () => RunningHead | undefined;
 };

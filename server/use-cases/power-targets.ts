@@ -7,7 +7,7 @@ import { parseBmcAddress, systemId } from "../model/settings/bmc-address.ts";
 import { powerTiming } from "../power/timing.ts";
 import type { UseCaseDeps } from "./deps.ts";
 
-export type PowerDeps = Pick<UseCaseDeps, "config" | "directory" | "tracker" | "labDriver">;
+export type PowerDeps = Pick<UseCaseDeps, "config" | "directory" | "tracker" | "labDriver" | "fence">;
 
 /** Chooses the driver for a node, and gives it what it needs to know. */
 export class PowerTargets {

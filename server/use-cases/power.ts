@@ -6,6 +6,7 @@ import type { PowerRequest } from "../model/requests.ts";
 import type { WhyResponse } from "../model/responses/boots.ts";
 import type { PowerResponse, PowerResult } from "../model/responses/power.ts";
 import { BmcQueue, type Turn } from "../power/bmc-queue.ts";
+import { fenced } from "../power/fenced.ts";
 import { errorFields, type PowerOutcome, PowerSwitch } from "../power/switching.ts";
 import { powerTiming, TimeLimit } from "../power/timing.ts";
 import type { PowerDeps, PowerTargets } from "./power-targets.ts";
@@ -156,7 +157,7 @@ export class PowerUseCases {
     const converse = async (abandoned: AbortSignal): Promise<PowerOutcome> => {
       using limit = new TimeLimit(turn.kind === "read" ? powerTiming.statusMs : powerTiming.changeMs);
       const { driver, target } = await this.#targets.open(node, { signal: limit.signal, acceptCertificate });
-      const control = driver.control(target);
+      const control = fenced(driver.control(target), this.#deps.fence);
       const { silenceHint } = driver;
       try {
         return await use(

@@ -181,7 +181,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "server/simulate": server("model", "config", "net", "system", "dhcp", "tftp"),
 
   "server/head": server("lab/paths.ts", "lab/power-driver.ts", "schedules", ...belowHead),
-  "server/main.ts": server("config", "head"),
+  "server/main.ts": server("model", "config", "head", "heads"),
   "server/cli": ["server"],
 
   "agent/lib": [],
@@ -225,6 +225,7 @@ const ioFiles: Readonly<Record<string, readonly string[]>> = {
     "state-files.ts",
     "disk-sync.ts",
     "durable-writer.ts",
+    "replication.ts",
     "sqlite-dialect.ts",
     "leases",
   ],

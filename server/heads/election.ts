@@ -1,0 +1,99 @@
+import { randomUUID } from "node:crypto";
+import type { Entry, EtcdClient } from "./etcd-client.ts";
+import { keys } from "./keys.ts";
+import { type Leader, Term } from "./term.ts";
+
+type Observation = {
+  leader: Leader | undefined;
+  leaderRevision: number;
+  heartbeatRevision: number;
+  /** When these revisions were first seen, on the clock of `performance.now`. */
+  sinceMs: number;
+};
+
+/** `waitMs` is how long the previous head may still be serving. It is zero unless the term was taken from a live head. */
+export type Victory = { term: Term; waitMs: number };
+
+const reads = [{ get: { key: keys.leader } }, { get: { key: keys.heartbeat } }];
+
+/**
+ * Decides which head is active. A head takes the term by compare-and-swap when the heartbeat has not changed for the
+ * takeover time on its own clock. An etcd lease would take twice as long, because a new etcd leader extends all leases.
+ */
+export class Election {
+  readonly #etcd: EtcdClient;
+  readonly #self: Pick<Leader, "name" | "takeoverMs">;
+  #seen: Observation | undefined;
+
+  constructor(etcd: EtcdClient, self: Pick<Leader, "name" | "takeoverMs">) {
+    this.#etcd = etcd;
+    this.#self = self;
+  }
+
+  /**
+   * Reads the heartbeat from one member, so that the waiting time also runs while etcd elects a leader. A stale result
+   * is safe, because `claim` compares it. @throws EtcdError
+   */
+  async observe(signal: AbortSignal): Promise<void> {
+    this.#note((await this.#etcd.transact({ run: reads, mayBeStale: true }, signal)).results);
+  }
+
+  /** Returns the number of the latest term, and the name of its head unless that is gone. */
+  current(): { term: number; active: string | undefined } {
+    return {
+      term: this.#seen?.leaderRevision ?? 0,
+      active: this.isVacant() ? undefined : this.#seen?.leader?.name,
+    };
+  }
+
+  isVacant(): boolean {
+    return this.#seen !== undefined && this.#remainingMs(this.#seen) === 0;
+  }
+
+  /** Takes the term, unless it has changed or been renewed since it was last observed. @throws EtcdError */
+  async claim(signal: AbortSignal): Promise<Victory | undefined> {
+    const seen = this.#seen;
+    if (seen === undefined) return undefined;
+    const leader: Leader = { id: randomUUID(), ...this.#self };
+    const sentAtMs = performance.now();
+    const { results } = await this.#etcd.transact(
+      {
+        when: [
+          { key: keys.leader, revision: seen.leaderRevision },
+          { key: keys.heartbeat, revision: seen.heartbeatRevision },
+        ],
+        run: [
+          { put: keys.leader, value: JSON.stringify(leader) },
+          { put: keys.heartbeat, value: "" },
+          { put: keys.commits, value: "0" },
+          ...reads,
+        ],
+        otherwise: reads,
+      },
+      signal,
+    );
+    // The claim has also succeeded if a repetition of the request finds this ID.
+    const now = this.#note(results.slice(-reads.length));
+    if (now.leader?.id !== leader.id) return undefined;
+    return {
+      term: new Term(this.#etcd, leader, now.leaderRevision, sentAtMs),
+      waitMs: this.#remainingMs(seen),
+    };
+  }
+
+  #remainingMs({ leader, sinceMs }: Observation): number {
+    if (leader === undefined || leader.isReleased === true) return 0;
+    return Math.max(0, sinceMs + leader.takeoverMs - performance.now());
+  }
+
+  #note(results: readonly Entry[][]): Observation {
+    const [leader, heartbeat] = results.map(([entry]) => entry);
+    const leaderRevision = leader?.revision ?? 0;
+    const heartbeatRevision = heartbeat?.revision ?? 0;
+    if (this.#seen?.leaderRevision !== leaderRevision || this.#seen.heartbeatRevision !== heartbeatRevision) {
+      const parsed = leader && (JSON.parse(leader.value.toString()) as Leader);
+      this.#seen = { leader: parsed, leaderRevision, heartbeatRevision, sinceMs: performance.now() };
+    }
+    return this.#seen;
+  }
+}

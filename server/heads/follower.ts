@@ -1,0 +1,128 @@
+import type { Lease } from "../model/node.ts";
+import { DatabaseCopy, removeDatabase } from "../store/replication.ts";
+import { databaseFile } from "../store/state-files.ts";
+import type { Entry } from "./etcd-client.ts";
+import { keys, numbered, valueBytes } from "./keys.ts";
+import { LeaseCopy } from "./lease-copy.ts";
+import { LogDecoder } from "./log-format.ts";
+import {
+  downloadDatabase,
+  downloadLeases,
+  OutdatedError,
+  parseSnapshot,
+  type Snapshot,
+  type Storage,
+} from "./snapshot.ts";
+
+/** What a head knows about the log. The follower builds it, and the publisher continues it after a takeover. */
+export type LogState = {
+  snapshot: Snapshot | undefined;
+  /** The number of the next entry. */
+  next: number;
+  /** The size of the entries that this head has read or written since the snapshot. */
+  bytes: number;
+  leases: LeaseCopy;
+};
+
+/** The number of entries in one request: `few` unless the previous ones were small. */
+const pageEntries = { few: 8, many: 128 } as const;
+
+/** Keeps a copy of the committed state: the snapshot, and every complete change in the log after it. */
+export class Follower {
+  readonly state: LogState;
+  /** A migration of the copy that this version of Provision does not know. Only a new epoch changes the schema. */
+  unknownMigration: string | undefined;
+  readonly #storage: Storage;
+  readonly #decoder = new LogDecoder();
+  #copy: DatabaseCopy | undefined;
+  /** The revision of the last entry that was applied. */
+  #lastRevision: number | undefined;
+
+  private constructor(storage: Storage, snapshot: Snapshot, leases: readonly Lease[]) {
+    this.#storage = storage;
+    this.state = { snapshot, next: snapshot.from, bytes: 0, leases: new LeaseCopy(leases) };
+  }
+
+  /**
+   * Reads the committed state and replaces the local database with it. The local database is never reused, because it
+   * may hold writes that no majority has. Without `stateDirectory`, only the leases are read.
+   */
+  static async load(
+    storage: Storage,
+    snapshot: Snapshot,
+    { stateDirectory, signal }: { stateDirectory?: string; signal: AbortSignal },
+  ): Promise<Follower> {
+    const follower = new Follower(storage, snapshot, await downloadLeases(storage, snapshot, signal));
+    if (stateDirectory === undefined) await follower.catchUp(signal);
+    else await follower.#loadDatabase(snapshot, stateDirectory, signal);
+    return follower;
+  }
+
+  /**
+   * Applies every entry that was committed before the call.
+   * @throws EtcdError, after which it can be called again. After any other error the follower must be closed.
+   */
+  async catchUp(signal: AbortSignal): Promise<void> {
+    for (let count: number = pageEntries.few; ;) {
+      const entries = await this.#read(count, signal);
+      for (const entry of entries) this.#apply(entry);
+      if (entries.length < count) return this.#copy?.flushInBackground();
+      count = entries.every(({ value }) => value.length < valueBytes / 8)
+        ? pageEntries.many
+        : pageEntries.few;
+    }
+  }
+
+  close(): void {
+    this.#copy?.close();
+  }
+
+  async #loadDatabase(snapshot: Snapshot, stateDirectory: string, signal: AbortSignal): Promise<void> {
+    const draft = `${databaseFile(stateDirectory)}.loading`;
+    removeDatabase(draft);
+    try {
+      await downloadDatabase(this.#storage, snapshot, draft, signal);
+      this.#copy = new DatabaseCopy(draft);
+      this.unknownMigration = this.#copy.unknownMigration();
+      await this.catchUp(signal);
+      this.#copy = this.#copy.install(stateDirectory);
+    } catch (error) {
+      this.close();
+      removeDatabase(draft);
+      throw error;
+    }
+  }
+
+  async #read(count: number, signal: AbortSignal): Promise<Entry[]> {
+    const { state } = this;
+    const { next } = state;
+    const run = [
+      { get: { key: keys.snapshot } },
+      { get: { key: numbered(keys.log, next - 1) }, keysOnly: true },
+      { get: { key: numbered(keys.log, next), end: numbered(keys.log, next + count) } },
+    ];
+    const [current, [last] = [], entries = []] = (await this.#storage.etcd.transact({ run }, signal)).results;
+    const snapshot = parseSnapshot(current);
+    if (snapshot === undefined || snapshot.epoch !== state.snapshot?.epoch)
+      throw new OutdatedError("the database was migrated or restored");
+    if (next < snapshot.from && entries.length === 0) throw new OutdatedError("the log was trimmed");
+    // `provision head force` can continue with a member of etcd that lacks the last entries.
+    if (next > snapshot.from && last?.revision !== this.#lastRevision)
+      throw new OutdatedError("the log was rewound");
+    if (snapshot.id !== state.snapshot.id) state.bytes = 0;
+    state.snapshot = snapshot;
+    return entries;
+  }
+
+  #apply({ key, value, revision }: Entry): void {
+    const { state } = this;
+    if (key !== numbered(keys.log, state.next)) throw new OutdatedError("the log was trimmed");
+    for (const change of this.#decoder.decode(this.#storage.cipher.decrypt(key, value))) {
+      if ("leases" in change) state.leases.update(change.leases);
+      else this.#copy?.apply(change.number, change.writes);
+    }
+    state.next += 1;
+    state.bytes += value.length;
+    this.#lastRevision = revision;
+  }
+}

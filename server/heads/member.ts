@@ -1,0 +1,293 @@
+import { once } from "node:events";
+import type { Config } from "../config/config.ts";
+import { systemClock } from "../lib/clock.ts";
+import { AppError, messageOf } from "../lib/errors.ts";
+import { type Log, withoutRepeatedErrors } from "../lib/log.ts";
+import type { Fence, HeadReport, Member, MemberRole, MemberStatus } from "../model/member.ts";
+import { pause } from "../os/timers.ts";
+import { provisionVersion } from "../paths.ts";
+import type { Lifecycle } from "../system/components.ts";
+import { MovingAddress } from "./address.ts";
+import { Election } from "./election.ts";
+import { EtcdError, type Operation } from "./etcd-client.ts";
+import { Publisher } from "./publisher.ts";
+import { type OwnReport, Reports } from "./reports.ts";
+import type { Storage } from "./snapshot.ts";
+import { removeSourceMarker } from "./source-marker.ts";
+import { asAppError, Standby, type Takeover } from "./standby.ts";
+import { noMajorityError, notActiveError } from "./term.ts";
+
+/** What the active head of a pair has in addition to a single head. */
+export type ActiveHead = {
+  member: Member;
+  fence: Fence;
+  publisher: Pick<Publisher, "opened" | "check" | "append" | "diskFailed" | "loadLeases" | "saveLeases">;
+};
+
+export type MemberOptions = Storage & {
+  name: string;
+  takeoverMs: number;
+  config: Config;
+  log: Log;
+  /** Returns why this head must not become active. */
+  obstacle: () => string | undefined;
+  /** Returns why a takeover would be incomplete. */
+  warning: () => string | undefined;
+  /** Creates what runs while this head is not active. */
+  createStandby: () => Lifecycle;
+  /** Runs after the election, and returns the configuration to serve. */
+  beforeTakeover: () => Promise<Config>;
+  createHead: (config: Config, active: ActiveHead, signal: AbortSignal) => Promise<Lifecycle>;
+  /** Runs in a planned stop or handover, after the head has stopped and while it still has the term. */
+  beforeRelease: () => Promise<void>;
+};
+
+/** The life cycle of a head in a pair: it is the standby until it wins an election, and again after its term. */
+export class HeadMember implements Member, Lifecycle {
+  readonly #options: MemberOptions;
+  readonly #log: Log;
+  readonly #pollMs: number;
+  readonly #election: Election;
+  readonly #reports: Reports;
+  readonly #standby: Standby;
+  readonly #stopping = new AbortController();
+  #address: MovingAddress;
+  #leading: (Takeover & { role: MemberRole; stepDown: AbortController }) | undefined;
+  /** Keeps this head from claiming the term, so that the other head gets it. */
+  #restraint: { untilMs: number; failure?: AppError } = { untilMs: -Infinity };
+  #running: Promise<unknown> | undefined;
+
+  constructor(options: MemberOptions) {
+    const { etcd, cipher, name, takeoverMs, config } = options;
+    this.#options = options;
+    this.#log = withoutRepeatedErrors(options.log, systemClock);
+    this.#pollMs = Math.min(takeoverMs / 20, 300);
+    this.#address = new MovingAddress(config);
+    this.#election = new Election(etcd, { name, takeoverMs });
+    this.#reports = new Reports(etcd, takeoverMs);
+    this.#standby = new Standby({
+      etcd,
+      cipher,
+      stateDirectory: config.stateDirectory,
+      election: this.#election,
+      pollMs: this.#pollMs,
+      retryMs: takeoverMs,
+      mayLead: () => options.obstacle() === undefined && performance.now() > this.#restraint.untilMs,
+      log: this.#log,
+    });
+  }
+
+  /** Returns without waiting for a majority. @throws AppError if this process may not change addresses */
+  async start(): Promise<void> {
+    this.#address.release();
+    this.#running = Promise.all([
+      this.#alternate(),
+      this.#repeat(this.#pollMs, (signal) => this.#observe(signal)),
+      this.#repeat(3 * this.#pollMs, (signal) => this.#reports.exchange(this.#ownReport(), signal)),
+    ]);
+  }
+
+  /** An active head hands its term over. Afterwards the local database and the lease file are complete. */
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#running;
+  }
+
+  role(): MemberRole {
+    return this.#leading?.role ?? (this.#standby.position === undefined ? "loading" : "standby");
+  }
+
+  status(): MemberStatus {
+    const { name } = this.#options;
+    const term = this.#leading?.term;
+    const hasMajority = term?.holds() ?? this.#reports.hasMajority();
+    const problem = hasMajority ? this.#problem() : noMajorityError();
+    return {
+      name,
+      role: this.role(),
+      hasMajority,
+      ...(term === undefined ? this.#election.current() : { term: term.number, active: name }),
+      heads: this.#reports.all(this.#ownReport()),
+      ...(problem && {
+        problem: { message: problem.message, ...(problem.hint !== undefined && { hint: problem.hint }) },
+      }),
+    };
+  }
+
+  handover(): string {
+    if (this.role() !== "active") throw new AppError("conflict", "this head is not the active head");
+    const other = this.#otherHead();
+    const obstacle = other && (obstacleOf(other) ?? other.warning);
+    if (other === undefined || obstacle !== undefined) {
+      const message =
+        other === undefined ? "there is no standby head" : `${other.name} is not ready: ${obstacle}`;
+      throw new AppError("conflict", message, { hint: "provision head status" });
+    }
+    this.#log.info({ to: other.name }, "handing over");
+    this.#stepDown();
+    return other.name;
+  }
+
+  forget(name: string): Promise<void> {
+    return this.#reports.forget(name);
+  }
+
+  /** Commits operations under this head's term. @throws AppError("unavailable") if it has none */
+  async commit(operations: readonly Operation[]): Promise<void> {
+    if (this.#leading === undefined) throw notActiveError();
+    await this.#leading.term.commit(operations);
+  }
+
+  /** Returns true during a term that began by replacing the state in etcd with this head's. */
+  isSource(): boolean {
+    return this.#leading?.marker !== undefined;
+  }
+
+  async #alternate(): Promise<void> {
+    const { signal } = this.#stopping;
+    while (!signal.aborted) {
+      const components = this.#options.createStandby();
+      await this.#logFailure("cannot start the standby's components", components.start);
+      const takeover = await this.#standby.run(signal);
+      this.#leading = takeover && { ...takeover, role: "taking-over", stepDown: new AbortController() };
+      await this.#logFailure("cannot stop the standby's components", components.stop);
+      if (this.#leading !== undefined) await this.#lead(this.#leading);
+      this.#leading = undefined;
+    }
+  }
+
+  async #lead(leading: Takeover & { role: MemberRole; stepDown: AbortController }): Promise<void> {
+    const { term, state, marker } = leading;
+    const { cipher, config, takeoverMs, log } = this.#options;
+    const over = AbortSignal.any([this.#stopping.signal, term.ended, leading.stepDown.signal]);
+    const publisher = new Publisher({
+      term,
+      cipher,
+      state,
+      source:
+        marker === undefined
+          ? undefined
+          : { marker, onPublished: () => removeSourceMarker(config.stateDirectory) },
+      onDiskFailure: (error) => this.#leaveFailedDisk(error),
+      log: this.#log,
+    });
+    log.info({ term: term.number }, "taking over");
+    let head: Lifecycle | undefined;
+    let failure: AppError | undefined;
+    try {
+      head = await this.#startHead(leading, publisher, over);
+      leading.role = "active";
+      if (!over.aborted) await once(over, "abort");
+    } catch (error) {
+      if (!over.aborted) failure = asAppError(error);
+      if (failure !== undefined)
+        log.error({ error: failure.message, hint: failure.hint }, "cannot take over");
+    }
+    leading.role = "stepping-down";
+    const isDeposed = term.ended.aborted;
+    if (isDeposed) log.warn({ hint: asAppError(term.ended.reason).hint }, messageOf(term.ended.reason));
+    await this.#logFailure("the head did not shut down cleanly", async () => head?.stop());
+    if (head !== undefined && !term.ended.aborted)
+      await this.#logFailure("cannot prepare the handover", this.#options.beforeRelease);
+    await term.release();
+    log.info({ term: term.number }, "the head has stepped down");
+    if (!isDeposed)
+      this.#restraint = { untilMs: performance.now() + takeoverMs, ...(failure && { failure }) };
+    await publisher.close();
+    await this.#logFailure("cannot close the lease file", () => state.leases.close());
+  }
+
+  async #startHead({ term, waitMs }: Takeover, publisher: Publisher, over: AbortSignal): Promise<Lifecycle> {
+    const { beforeTakeover, createHead, log } = this.#options;
+    if (waitMs > 0) await pause(waitMs, over);
+    over.throwIfAborted();
+    const config = await beforeTakeover();
+    const address = (this.#address = new MovingAddress(config));
+    const holder = await address.waitUntilFree(over);
+    if (holder !== undefined) log.warn({ mac: holder }, `another machine has the address ${config.address}`);
+    over.throwIfAborted();
+    term.onChange = () =>
+      void this.#logFailure("cannot update the head's address", async () =>
+        term.holds() ? address.holdUntil(term.exclusiveUntilMs) : address.release(),
+      );
+    await term.confirm();
+    const head = await createHead(config, { member: this, fence: term, publisher }, over);
+    await head.start();
+    return head;
+  }
+
+  #stepDown(): void {
+    const leading = this.#leading;
+    if (leading?.role !== "active") return;
+    leading.role = "stepping-down";
+    // The request that has asked for this gets its response first.
+    setTimeout(() => leading.stepDown.abort(), 20);
+  }
+
+  /** Without a standby that is ready, the head continues as a single head with a full disk does. */
+  #leaveFailedDisk(error: unknown): void {
+    const other = this.#otherHead();
+    if (this.role() !== "active" || other === undefined || obstacleOf(other) !== undefined) return;
+    this.#log.error({ error: messageOf(error), to: other.name }, "handing over because the disk has failed");
+    this.#stepDown();
+  }
+
+  async #observe(signal: AbortSignal): Promise<void> {
+    if (this.#leading !== undefined) return;
+    // The system's network configuration can add the address at any time.
+    this.#address.release();
+    await this.#election.observe(signal);
+  }
+
+  #otherHead(): HeadReport | undefined {
+    const others = this.#reports.all(this.#ownReport()).filter(({ name }) => name !== this.#options.name);
+    return others.find(({ isAlive }) => isAlive) ?? others[0];
+  }
+
+  #problem(): AppError | undefined {
+    if (this.#leading !== undefined) return undefined;
+    const { untilMs, failure } = this.#restraint;
+    if (failure !== undefined && performance.now() < untilMs) return failure;
+    const obstacle = this.#options.obstacle();
+    return (
+      this.#standby.problem() ?? (obstacle === undefined ? undefined : new AppError("unavailable", obstacle))
+    );
+  }
+
+  #ownReport(): OwnReport {
+    const problem = this.#problem()?.message;
+    const warning = this.#leading === undefined ? this.#options.warning() : undefined;
+    return {
+      name: this.#options.name,
+      role: this.role(),
+      version: provisionVersion,
+      position: this.#leading?.state.next ?? this.#standby.position ?? 0,
+      ...(problem !== undefined && { problem }),
+      ...(warning !== undefined && { warning }),
+    };
+  }
+
+  /** Runs a step until the member stops. A failure of etcd is not logged, because the status shows it. */
+  async #repeat(pauseMs: number, step: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    const { signal } = this.#stopping;
+    while (!signal.aborted) {
+      await step(signal).catch((error: unknown) => {
+        if (!(error instanceof EtcdError)) this.#log.error({}, messageOf(error));
+      });
+      await pause(pauseMs, signal);
+    }
+  }
+
+  async #logFailure(message: string, action: () => Promise<unknown>): Promise<void> {
+    try {
+      await action();
+    } catch (error) {
+      this.#log.error({ error: messageOf(error) }, message);
+    }
+  }
+}
+
+function obstacleOf({ isAlive, problem, role }: HeadReport): string | undefined {
+  if (!isAlive) return "it does not respond";
+  return problem ?? (role === "standby" ? undefined : "it is loading the cluster's state");
+}

@@ -1,0 +1,151 @@
+import pLimit from "p-limit";
+import { AppError } from "../lib/errors.ts";
+import type { Fence } from "../model/member.ts";
+import { pause } from "../os/timers.ts";
+import type { EtcdClient, Operation, Transaction } from "./etcd-client.ts";
+import { keys } from "./keys.ts";
+
+/** The holder of a term. It states its own `takeoverMs`, so that a standby with a lower setting does not take over too early. */
+export type Leader = { id: string; name: string; takeoverMs: number; isReleased?: true };
+
+/** The timers of a term, as multiples of `takeoverMs`. */
+const timers = {
+  renew: 1 / 8,
+  /** The rest is a margin for packets in flight and for clocks that run at different rates. */
+  hold: 5 / 6,
+  /** Until then the head only pauses, so that an election in etcd does not restart its servers. */
+  giveUp: 2,
+} as const;
+
+export function noMajorityError(): AppError {
+  return new AppError("unavailable", "this head cannot reach a majority of the heads and the witness", {
+    hint: "start the other head or the witness; if both are lost for good, run provision head force",
+  });
+}
+
+export function notActiveError(): AppError {
+  return new AppError("unavailable", "this head is no longer the active head", {
+    hint: "run provision head status",
+  });
+}
+
+/**
+ * The period in which this head is the active one. The standby waits for `takeoverMs` after it has seen a heartbeat, so
+ * no other head is active until that long after the heartbeat was sent. All times are monotonic.
+ */
+export class Term implements Fence {
+  /** The revision of etcd in which the term began. */
+  readonly number: number;
+  /** Runs after each heartbeat, and when the fence stops holding. */
+  onChange: () => void = () => undefined;
+  readonly #etcd: EtcdClient;
+  readonly #leader: Leader;
+  readonly #end = new AbortController();
+  readonly #serially = pLimit(1);
+  #confirmedAtMs = -Infinity;
+  #lapse: NodeJS.Timeout | undefined;
+  #commits = 0;
+
+  /** `claimedAtMs` is the time at which the claim was sent. */
+  constructor(etcd: EtcdClient, leader: Leader, number: number, claimedAtMs: number) {
+    this.#etcd = etcd;
+    this.#leader = leader;
+    this.number = number;
+    this.#confirmed(claimedAtMs);
+    void this.#keepRenewing();
+  }
+
+  /** Aborted with an AppError when the term is over. */
+  get ended(): AbortSignal {
+    return this.#end.signal;
+  }
+
+  /** The earliest time at which another head can take over. */
+  get exclusiveUntilMs(): number {
+    return this.#confirmedAtMs + this.#leader.takeoverMs;
+  }
+
+  readonly holds = (): boolean =>
+    !this.ended.aborted && performance.now() < this.#confirmedAtMs + timers.hold * this.#leader.takeoverMs;
+
+  readonly confirm = async (): Promise<void> => {
+    do {
+      await this.#renew();
+      this.ended.throwIfAborted();
+    } while (!this.holds());
+  };
+
+  /**
+   * Commits the operations exactly once, and in the order of the calls. A request with an unknown outcome is repeated
+   * until the outcome is known, so the only failure is the end of the term.
+   * @throws AppError("unavailable") if the term has ended; the operations may have been committed nevertheless
+   */
+  commit(operations: readonly Operation[]): Promise<void> {
+    return this.#serially(async () => {
+      // The counter makes a repeated or delayed request fail its condition.
+      const when = [{ key: keys.commits, value: String(this.#commits++) }];
+      const run = [...operations, { put: keys.commits, value: String(this.#commits) }];
+      while (!(await this.#send({ when, run }))) this.ended.throwIfAborted();
+    });
+  }
+
+  /** Ends the term, and lets the other head take over without waiting. Never rejects. */
+  async release(): Promise<void> {
+    if (this.ended.aborted) return;
+    this.#finish(notActiveError());
+    const released: Leader = { ...this.#leader, isReleased: true };
+    const run = [{ put: keys.leader, value: JSON.stringify(released) }];
+    // If this fails, the other head takes over after the usual time.
+    await this.#etcd.transact({ when: [this.#isCurrent()], run }).catch(() => undefined);
+  }
+
+  async #keepRenewing(): Promise<void> {
+    while (!this.ended.aborted) {
+      await Promise.all([this.#renew(), pause(timers.renew * this.#leader.takeoverMs, this.ended)]);
+    }
+  }
+
+  /** A heartbeat is a real write, because a leader of etcd that is cut off still confirms its leases for a while. */
+  async #renew(): Promise<void> {
+    const sentAtMs = performance.now();
+    if (await this.#send({ run: [{ put: keys.heartbeat, value: "" }] })) this.#confirmed(sentAtMs);
+    else if (performance.now() > this.#confirmedAtMs + timers.giveUp * this.#leader.takeoverMs)
+      this.#finish(noMajorityError());
+  }
+
+  /** Returns true if etcd has processed the transaction within this term. */
+  async #send({ when = [], run }: Transaction): Promise<boolean> {
+    const transaction = {
+      when: [this.#isCurrent(), ...when],
+      run,
+      otherwise: [{ get: { key: keys.leader } }],
+    };
+    const outcome = await this.#etcd.transact(transaction, this.ended).catch(() => undefined);
+    if (outcome === undefined) return false;
+    if (outcome.succeeded || outcome.results[0]?.[0]?.value.toString() === this.#isCurrent().value)
+      return true;
+    this.#finish(notActiveError());
+    return false;
+  }
+
+  #isCurrent(): { key: string; value: string } {
+    return { key: keys.leader, value: JSON.stringify(this.#leader) };
+  }
+
+  #confirmed(sentAtMs: number): void {
+    if (this.ended.aborted || sentAtMs <= this.#confirmedAtMs) return;
+    this.#confirmedAtMs = sentAtMs;
+    clearTimeout(this.#lapse);
+    // Node.js can run a timer slightly early.
+    const lapseInMs = sentAtMs + timers.hold * this.#leader.takeoverMs - performance.now() + 10;
+    this.#lapse = setTimeout(() => this.onChange(), Math.max(0, lapseInMs));
+    this.onChange();
+  }
+
+  #finish(reason: AppError): void {
+    if (this.ended.aborted) return;
+    clearTimeout(this.#lapse);
+    this.#end.abort(reason);
+    this.onChange();
+  }
+}

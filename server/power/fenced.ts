@@ -1,0 +1,15 @@
+import type { Fence } from "../model/member.ts";
+import type { PowerControl } from "../model/power.ts";
+
+/** Returns a session that changes a machine only after a majority has confirmed that this head is still active. */
+export function fenced(control: PowerControl, fence: Fence | undefined): PowerControl {
+  if (fence === undefined) return control;
+  const bootFromNetwork = control.bootFromNetwork?.bind(control);
+  return {
+    state: () => control.state(),
+    set: (state) => fence.confirm().then(() => control.set(state)),
+    ...(bootFromNetwork && { bootFromNetwork: () => fence.confirm().then(bootFromNetwork) }),
+    ...(control.willBootFromNetwork && { willBootFromNetwork: control.willBootFromNetwork.bind(control) }),
+    close: async () => control.close?.(),
+  };
+}
