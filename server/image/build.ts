@@ -4,7 +4,7 @@ import type { Log } from "../lib/log.ts";
 import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { type ImageDefinition, readDefinition } from "./definition.ts";
-import { changesOnly, finishVersion, publishVersion, storedVersion } from "./finish.ts";
+import { changesOnly, finishVersion, publishVersion, tagVersion } from "./finish.ts";
 import { Tree } from "./foreign-tree.ts";
 import { commonInitrdPlace } from "./initrd/initrd.ts";
 import { commonFilesDigest, type Inputs, inputsDigest } from "./inputs.ts";
@@ -14,7 +14,6 @@ import { type NodeBinary, inspectNodeBinary } from "./node-binary.ts";
 import { installNodeFiles } from "./adapt/node-runtime.ts";
 import { selectUnits } from "./adapt/node-units.ts";
 import { type BuildProgress, createProgressReader } from "./progress.ts";
-import { moveTag } from "./tags.ts";
 import { createImageCatalog } from "./versions.ts";
 import { openWorkspace, removeWorkspace } from "./workspace.ts";
 
@@ -61,20 +60,17 @@ export async function buildImage(options: BuildOptions): Promise<BuildResult> {
 export async function buildVersion(
   name: string,
   digest: string,
-  options: Pick<BuildOptions, "store" | "force" | "tag" | "signal" | "log" | "partOf">,
+  options: Pick<BuildOptions, "store" | "force" | "tag" | "signal" | "log" | "partOf" | "onProgress">,
   fill: (workspace: string) => Promise<Omit<Manifest, "version">>,
 ): Promise<BuildResult> {
-  const { store, tag } = options;
+  const { store } = options;
   const known = options.force ? undefined : versionWithDigest(store, name, digest);
-  if (known !== undefined) {
-    if (tag !== undefined) moveTag(store, name, { atMs: Date.now(), tag, version: known.version });
-    return { version: storedVersion(store, known), cached: true };
-  }
+  if (known !== undefined) return { version: await tagVersion(known, options), cached: true };
   const workspace = await openWorkspace(store, name, options.partOf);
+  let version: ImageVersion;
   try {
-    const version = publishVersion(workspace, await fill(workspace), options);
+    version = publishVersion(workspace, await fill(workspace), store);
     options.log.info({ image: version.name, version: version.version }, "image version built");
-    return { version, cached: false };
   } catch (error) {
     await removeWorkspace(workspace);
     if (options.signal.aborted) {
@@ -84,6 +80,7 @@ export async function buildVersion(
     }
     throw error;
   }
+  return { version: await tagVersion(version, options), cached: false };
 }
 
 /** Returns the existing version with identical inputs, or undefined if a build is needed. */

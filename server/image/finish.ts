@@ -21,6 +21,7 @@ import { packagesOf } from "./packages.ts";
 import { type BuildProgress, packingFrom, sealingFrom } from "./progress.ts";
 import { createRootFile } from "./root-file.ts";
 import { connectOverlay, systemOf } from "./adapt/system.ts";
+import { waitForStandby } from "./standby.ts";
 import { moveTag } from "./tags.ts";
 import { sealTree } from "./tree.ts";
 import { createImageCatalog } from "./versions.ts";
@@ -129,11 +130,11 @@ export function changesOnly(
   };
 }
 
-/** From one moment to the next the workspace is a version, and then the tagged one. */
+/** Turns the workspace into an untagged version in one step. */
 export function publishVersion(
   workspace: string,
   built: Omit<Manifest, "version">,
-  { store, tag }: { store: string; tag: string | undefined },
+  store: string,
 ): ImageVersion {
   const directory = path.join(store, built.name);
   const version = versionName(built.builtAtMs, built.inputsDigest, new Set(readdirSync(directory)));
@@ -142,11 +143,22 @@ export function publishVersion(
   // The tag is on the disk at once: what it names has to be there before.
   writeFileSync(path.join(workspace, versionFiles.manifest), text, { flush: true });
   renameSync(workspace, path.join(directory, version));
-  if (tag !== undefined) moveTag(store, built.name, { atMs: built.builtAtMs, tag, version });
   return storedVersion(store, { name: built.name, version });
 }
 
-export function storedVersion(
+/** Tags a version as soon as the standby head has it too, if there is one. */
+export async function tagVersion(
+  image: ImageVersion,
+  options: { store: string; tag: string | undefined } & Pick<Finishing, "onProgress" | "signal">,
+): Promise<ImageVersion> {
+  const { store, tag } = options;
+  if (tag === undefined || image.tags.includes(tag)) return image;
+  await waitForStandby(image, { ...options, tag });
+  moveTag(store, image.name, { atMs: Date.now(), tag, version: image.version });
+  return storedVersion(store, image);
+}
+
+function storedVersion(
   store: string,
   { name, version }: Pick<ImageVersion, "name" | "version">,
 ): ImageVersion {

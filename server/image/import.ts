@@ -12,7 +12,7 @@ import { prepareArchitecture } from "./cross-build.ts";
 import { customizeScript, type ImageDefinition, readDefinition } from "./definition.ts";
 import { distributionOf } from "./distribution.ts";
 import { lastWords } from "./failure.ts";
-import { changesOnly, finishVersion, publishVersion } from "./finish.ts";
+import { changesOnly, finishVersion, publishVersion, tagVersion } from "./finish.ts";
 import { Tree } from "./foreign-tree.ts";
 import { runInside, shareDefinition, sharedFiles, sharedPlace } from "./inside.ts";
 import { type Manifest, versionFiles } from "./manifest.ts";
@@ -77,6 +77,7 @@ export async function adoptTree(
   const node = await inspectNodeBinary(options.nodeBinary, options.architecture);
   const kernelOf = kernelVersionOf(definition, options);
   const workspace = await openWorkspace(store, name);
+  let version: ImageVersion;
   try {
     chmodSync(workspace, 0o700);
     const root = path.join(workspace, versionFiles.root);
@@ -113,14 +114,13 @@ export async function adoptTree(
     );
     chmodSync(workspace, 0o755);
     const inputsDigest = createHash("sha256").update(`tree ${built.rootDigest}\n`).digest("hex");
-    const version = publishVersion(workspace, { ...built, inputsDigest }, options);
+    version = publishVersion(workspace, { ...built, inputsDigest }, store);
     options.log.info(
       { image: name, version: version.version },
       "image version created from a root file system",
     );
     for (const note of [...notes, ...(built.system === undefined ? [] : systemNotes(built.system))])
       options.onNote?.(note);
-    return version;
   } catch (error) {
     await removeWorkspace(workspace);
     if (signal.aborted) {
@@ -130,6 +130,7 @@ export async function adoptTree(
     }
     throw error;
   }
+  return await tagVersion(version, { ...options, onProgress });
 }
 
 /** Runs the definition's customize.sh inside the tree. It installs the agent's runtime, an init, and the kernel of another image. */

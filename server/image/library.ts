@@ -10,6 +10,7 @@ import { currentTag, imageNameOf, isTagName, parseReference } from "../model/ima
 import { nearestName } from "../model/nearest-name.ts";
 import { removeVersions, sweepRemovals } from "./removal.ts";
 import { collectable } from "./retention.ts";
+import { checkStandbyHas } from "./standby.ts";
 import {
   checkHistoryReaches,
   earlierVersions,
@@ -46,7 +47,13 @@ export class ImageLibrary {
   }
 
   /** Points `tag` at the versions that `reference` resolves to: that of every architecture, unless one is given. */
-  promote(reference: string, tag: string, dryRun: boolean, architecture?: ImageArchitecture): ImageChange {
+  promote(
+    reference: string,
+    tag: string,
+    dryRun: boolean,
+    architecture?: ImageArchitecture,
+    withoutStandby = false,
+  ): ImageChange {
     if (!isTagName(tag)) {
       throw new AppError("invalid", `${JSON.stringify(tag)} is not a valid tag`, {
         hint: "a tag of lower-case letters, digits and hyphens that starts with a letter and does not end with a hyphen, such as canary",
@@ -57,6 +64,7 @@ export class ImageLibrary {
     const images =
       architecture === undefined ? this.#findAll(reference) : [this.#find(reference, architecture)];
     for (const image of images) checkWhole(image);
+    if (!withoutStandby) for (const image of images) checkStandbyHas(store, image, tag);
     const left = tagLinks(store, name, tag).filter(
       (link) =>
         link.architecture !== undefined && images.every((image) => image.architecture !== link.architecture),
@@ -77,7 +85,13 @@ export class ImageLibrary {
   }
 
   /** Points a tag back at its previous version. Each call goes back one more version. */
-  rollback(name: string, tag: string, dryRun: boolean, architecture?: ImageArchitecture): ImageChange {
+  rollback(
+    name: string,
+    tag: string,
+    dryRun: boolean,
+    architecture?: ImageArchitecture,
+    withoutStandby = false,
+  ): ImageChange {
     const { store, clock } = this.#deps;
     this.#checkName(name);
     // A link may name what is no version any more: then, above all, it has to go back.
@@ -105,6 +119,7 @@ export class ImageLibrary {
       });
     }
     checkWhole(image);
+    if (!withoutStandby) checkStandbyHas(store, image, tag);
     return this.#move(image, { atMs: clock.nowMs(), tag, back: true }, { dryRun, isMixed });
   }
 

@@ -4,16 +4,18 @@ import path from "node:path";
 import { AppError, messageOf } from "../lib/errors.ts";
 import type { ImageVersion } from "../model/image.ts";
 
+type VersionName = Pick<ImageVersion, "name" | "version">;
+
 /** What is being taken away: no version any more, from the rename on. */
 const prefix = ".removing-";
 
 /** From one moment to the next all of them are gone, so that nobody can begin to use one; then, off the event loop, their files. */
-export async function removeVersions(store: string, versions: readonly ImageVersion[]): Promise<void> {
+export async function removeVersions(store: string, versions: readonly VersionName[]): Promise<void> {
   const doomed = versions.map((version) => takeAway(store, version));
   for (const directory of doomed) await rm(directory, { recursive: true, force: true });
 }
 
-function takeAway(store: string, { name, version }: ImageVersion): string {
+function takeAway(store: string, { name, version }: VersionName): string {
   const directory = path.join(store, name);
   const doomed = path.join(directory, `${prefix}${version}`);
   try {

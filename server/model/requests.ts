@@ -55,7 +55,15 @@ export type PowerRequest = z.output<typeof powerRequestSchema>;
 
 /** Limits a request about an image to one of its architectures. */
 export const architecture = z.enum(imageArchitectures).exactOptional();
-const tagMove = { tag: optionalText.describe("The tag to move. Default: `current`."), architecture, dryRun };
+const tagMove = {
+  tag: optionalText.describe("The tag to move. Default: `current`."),
+  architecture,
+  dryRun,
+  withoutStandby: z
+    .boolean()
+    .exactOptional()
+    .describe("Move the tag even if the standby head lacks the version."),
+};
 
 export const promoteImageSchema = z.strictObject({
   reference: text.describe("The version, as `NAME@VERSION` or `NAME:TAG`."),

@@ -46,8 +46,9 @@ export class ImageUseCases {
     tag = currentTag,
     dryRun = false,
     architecture,
+    withoutStandby,
   }: PromoteImageRequest): ImageChangeResponse {
-    return this.#library.promote(reference, tag, dryRun, architecture);
+    return this.#library.promote(reference, tag, dryRun, architecture, withoutStandby);
   }
 
   /** Moves a tag back to its previous version. */
@@ -56,8 +57,9 @@ export class ImageUseCases {
     tag = currentTag,
     dryRun = false,
     architecture,
+    withoutStandby,
   }: RollbackImageRequest): ImageChangeResponse {
-    return this.#library.rollback(name, tag, dryRun, architecture);
+    return this.#library.rollback(name, tag, dryRun, architecture, withoutStandby);
   }
 
   /** Removes an image, a version or a tag. */

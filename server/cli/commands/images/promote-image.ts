@@ -30,15 +30,16 @@ export function addPromoteImage(program: Command, context: CliContext): void {
       "--architecture <name>",
       "promote only the version for amd64 or arm64 (default: every architecture of the tag)",
       architectureFlag,
-    );
-  act<{ tag?: string } & ArchitectureOption>(
+    )
+    .option("--without-standby", "move the tag even if the standby head lacks the version");
+  act<{ tag?: string; withoutStandby?: boolean } & ArchitectureOption>(
     command,
     text,
     "changes",
     context,
     async (run, reference = "") => {
-      const { tag, architecture, dryRun } = run.options;
-      const request = { reference, tag, architecture, dryRun };
+      const { tag, architecture, dryRun, withoutStandby } = run.options;
+      const request = { reference, tag, architecture, dryRun, withoutStandby };
       const answer = await run.head((head) => head.call("POST /api/v1/images/promote", request));
       reportImageChange(run, "move", answer);
     },

@@ -20,11 +20,18 @@ export function addRollbackImage(program: Command, context: CliContext): void {
   const command = define(program, "rollback-image", text)
     .argument("<image>", "image name")
     .option("--tag <name>", "tag to roll back (default: current)")
-    .option("--architecture <name>", "amd64 or arm64; required if the tag has both", architectureFlag);
-  act<{ tag?: string } & ArchitectureOption>(command, text, "changes", context, async (run, name = "") => {
-    const { tag, architecture, dryRun } = run.options;
-    const request = { name, tag, architecture, dryRun };
-    const answer = await run.head((head) => head.call("POST /api/v1/images/rollback", request));
-    reportImageChange(run, "move", answer);
-  });
+    .option("--architecture <name>", "amd64 or arm64; required if the tag has both", architectureFlag)
+    .option("--without-standby", "move the tag even if the standby head lacks the version");
+  act<{ tag?: string; withoutStandby?: boolean } & ArchitectureOption>(
+    command,
+    text,
+    "changes",
+    context,
+    async (run, name = "") => {
+      const { tag, architecture, dryRun, withoutStandby } = run.options;
+      const request = { name, tag, architecture, dryRun, withoutStandby };
+      const answer = await run.head((head) => head.call("POST /api/v1/images/rollback", request));
+      reportImageChange(run, "move", answer);
+    },
+  );
 }
