@@ -25,6 +25,8 @@ export type Config = {
   file: string;
   /** Set if the file has errors and this is only its valid part. No head runs with it. */
   salvaged?: true;
+  /** Set while this machine is one of two heads. It is not a key of the file. */
+  isMember?: true;
   /** The one interface that is served. */
   interface: string;
   /** The head's own address on it. */
@@ -66,6 +68,10 @@ export type Config = {
   api: ApiConfig;
   /** Directory that nodes mount read-write as /shared. */
   sharedDirectory: string;
+  /** The NFS server from which nodes mount /shared, as `HOST:/PATH`. If it is absent, the head exports `sharedDirectory`. */
+  sharedSource?: string;
+  /** The directory for Slurm's queue. If it is absent, the queue is in the state directory. */
+  slurmDirectory?: string;
   /** More directories that the head exports over NFS. */
   exports: readonly HeadExport[];
   /** The loader that machines are given. */
@@ -129,6 +135,11 @@ export type Config = {
   /** `bootServer`: PXE's own port for boot servers and proxyDHCP, 4011. */
   ports: { dhcp: number; bootServer: number; tftp: number; http: number; nfs: number; logs: number };
 };
+
+/** Returns the configuration with which one of two heads serves. */
+export function asMember(config: Config): Config {
+  return { ...config, isMember: true };
+}
 
 /** Returns the configuration in proxyDHCP mode, without pools and DHCPv6. */
 export function asProxy(config: Config): Config {

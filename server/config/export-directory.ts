@@ -26,7 +26,7 @@ export function exportObstacle({
 /** @throws AppError("invalid") if this machine cannot export one of the configured directories */
 export function checkExportedDirectories({ exports }: { exports: readonly HeadExport[] }): void {
   const faults = exports.flatMap((each) => {
-    const obstacle = exportObstacle(each);
+    const obstacle = each.source === undefined ? exportObstacle(each) : undefined;
     return obstacle === undefined
       ? []
       : [{ path: ["exports"], message: `${obstacle.message}; ${obstacle.fix}` }];

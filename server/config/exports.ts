@@ -2,10 +2,16 @@ import { z } from "zod";
 import { isWithin, pathsOverlap } from "../../common/paths.ts";
 import type { ValidationError } from "../lib/errors.ts";
 import { systemPlace } from "../model/mount-points.ts";
-import type { HeadExport } from "../model/mounts.ts";
+import { headAlias, type HeadExport, parseNfsSource } from "../model/mounts.ts";
 import { isCleanPath } from "../model/settings/words.ts";
 
 const flag = z.boolean({ error: "expected true or false" });
+
+/** An export of a file server, which nodes mount in place of a directory of the head. */
+export const nfsSourceSchema = z.string().refine((text) => {
+  const source = parseNfsSource(text);
+  return source !== undefined && source.host !== headAlias && /^[\w/.+@-]+$/.test(source.path);
+}, "expected a file server's export as HOST:/PATH, such as 10.0.1.5:/export/home");
 
 const entry = z.strictObject({
   access: z.enum(["rw", "ro"], { error: "expected rw or ro" }).default("rw"),
@@ -15,6 +21,7 @@ const entry = z.strictObject({
     .exactOptional(),
   required: flag.default(true),
   rootSquash: flag.default(true),
+  source: nfsSourceSchema.exactOptional(),
 });
 
 /** The `exports` key: a map from directories to their options, which may be empty. */

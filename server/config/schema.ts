@@ -18,7 +18,7 @@ import type { UserRule } from "../../common/membership.ts";
 import { apiSchema } from "./api-schema.ts";
 import type { Config } from "./config.ts";
 import { cronPatterns } from "./cron.ts";
-import { exportClashes, exportsSchema } from "./exports.ts";
+import { exportClashes, exportsSchema, nfsSourceSchema } from "./exports.ts";
 import { serverClashes, withServerDefaults } from "./network-services.ts";
 import { networkClashes, type NetworkFields, networksOf } from "./networks.ts";
 
@@ -233,6 +233,8 @@ export const configSchema = z.strictObject({
   socket: absolutePath.default("/run/provision/api.sock"),
   api: apiSchema(port, absolutePath),
   sharedDirectory: absolutePath.default("/srv/provision/shared"),
+  sharedSource: nfsSourceSchema.exactOptional(),
+  slurmDirectory: absolutePath.exactOptional(),
   exports: exportsSchema,
   loader: z.enum(loaderKinds).default("ipxe"),
   loaderDirectory: absolutePath.default("/usr/lib/ipxe"),

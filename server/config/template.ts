@@ -20,6 +20,7 @@ export type ConfigValues = {
   stateDirectory?: string;
   socket?: string;
   sharedDirectory?: string;
+  slurmDirectory?: string;
   exports?: Readonly<Record<string, { access?: string; mountPoint?: string }>>;
   loader?: string;
   loaderDirectory?: string;
@@ -243,6 +244,22 @@ function entriesOf(values: ConfigValues): Entry[] {
       comment: "The directory on the head that every node mounts read-write at /shared.",
     },
     {
+      key: "sharedSource",
+      value: undefined,
+      fallback: "10.0.1.5:/export/shared",
+      comment:
+        "A file server from which nodes mount /shared over NFSv4, so that it does not depend on one head.\n" +
+        "The head then does not export sharedDirectory. Mount the same export there yourself.",
+    },
+    {
+      key: "slurmDirectory",
+      value: values.slurmDirectory,
+      fallback: "/mnt/slurm",
+      comment:
+        "A directory for Slurm's queue that both heads mount from a file server. The head moves an existing queue there.\n" +
+        "If unset, the queue is in the state directory.",
+    },
+    {
       key: "exports",
       value: values.exports,
       fallback: { "/home": {}, "/opt": { access: "ro" } },
@@ -252,7 +269,8 @@ function entriesOf(values: ConfigValues): Entry[] {
         "mountPoint: where nodes mount the directory. The default is its path on the head. With `none`, only nodes that name it in\n" +
         "  their `mounts` setting mount it.\n" +
         "required: whether a node is `up` only once it has mounted the directory.\n" +
-        "rootSquash: whether root on a node is mapped to `nobody`.",
+        "rootSquash: whether root on a node is mapped to `nobody`.\n" +
+        "source: a file server's export, as HOST:/PATH, that nodes mount instead. The head then does not export the directory.",
     },
     {
       key: "loader",

@@ -31,6 +31,7 @@ export function nfsAccessChecks({ nfs, file }: Config, component: ComponentStatu
 export function exportChecks({ exports }: Config): Check[] {
   return exports.map((each) => {
     const name = `export ${each.path}`;
+    if (each.source !== undefined) return ok(name, `nodes mount it from ${each.source}`);
     const obstacle = exportObstacle(each);
     if (obstacle !== undefined) return fail(name, obstacle.message, `${obstacle.fix}, then restart the head`);
     const access = each.access === "rw" ? "read-write" : "read-only";

@@ -63,12 +63,16 @@ export class Frontend {
     void this.sync();
   }
 
-  /** Leaves HAProxy running. Its weights no longer follow the load, so nodes that are busy get requests again. */
+  /**
+   * Leaves HAProxy running, unless another head takes over. Its weights no longer follow the load, so nodes that are busy get
+   * requests again.
+   */
   async stop(): Promise<void> {
     if (!this.#isStarted) return;
     this.#isStarted = false;
     await this.#exclusive(async () => {
       clearTimeout(this.#timer);
+      if (this.#deps.config.isMember === true) return await this.#haproxy.supervisor.stop();
       await this.#haproxy.supervisor.leave();
       this.#usage = new Map();
       const observed = await this.#haproxy.observe();

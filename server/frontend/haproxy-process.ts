@@ -26,6 +26,7 @@ export function haproxyProgram(
   directory: string,
   api: RuntimeApi,
   searchPath: string,
+  endsWithHead = false,
 ): Program<HaproxyConfig> {
   const [file, logFile] = [join(directory, configFile), join(directory, "haproxy.log")];
   const loadedDigest = async (): Promise<string> =>
@@ -60,6 +61,7 @@ export function haproxyProgram(
     outlivesHead: {
       record: join(directory, "child.json"),
       logFile,
+      endsWithHead,
       findUnrecorded: () => findHaproxy(directory),
     },
     explainExit: alertsIn,

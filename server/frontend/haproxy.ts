@@ -26,7 +26,7 @@ import { Listeners } from "./listeners.ts";
 import { RuntimeApi, type ServerStatus } from "./runtime-api.ts";
 
 export type HaproxyDeps = {
-  config: HeadPorts & Pick<Config, "stateDirectory">;
+  config: HeadPorts & Pick<Config, "stateDirectory" | "isMember">;
   searchPath: string;
   log: Log;
 };
@@ -81,7 +81,7 @@ export class Haproxy {
         return kept.length === 0 ? [] : [configOf(kept, serversOf)];
       },
     };
-    const program = haproxyProgram(this.#directory, this.api, deps.searchPath);
+    const program = haproxyProgram(this.#directory, this.api, deps.searchPath, deps.config.isMember);
     this.supervisor = new Supervisor<ServiceConfig>({ ...program, lastGood }, deps.log);
     this.#listeners = new Listeners(this.#directory, deps.config);
   }

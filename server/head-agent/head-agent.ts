@@ -8,6 +8,7 @@ import type { LoadLink } from "../frontend/load-link.ts";
 import type { Clock } from "../lib/clock.ts";
 import { messageOf, orUndefined } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
+import { exportedPaths } from "../model/mounts.ts";
 import type { Launch, Program } from "../os/program.ts";
 import { pause } from "../os/timers.ts";
 import { pinnedNode } from "../paths.ts";
@@ -17,7 +18,10 @@ import type { Registry } from "../trust/registry.ts";
 type Programs = { head: Uint8Array; migration: Uint8Array; native?: string; fault?: string };
 
 export type HeadAgentDeps = {
-  config: Pick<Config, "address" | "socket" | "stateDirectory" | "sharedDirectory" | "exports">;
+  config: Pick<
+    Config,
+    "address" | "socket" | "stateDirectory" | "sharedDirectory" | "sharedSource" | "exports"
+  >;
   registry: Pick<Registry, "certify" | "membership" | "version">;
   /** The head's own name as a member. */
   name: string;
@@ -140,6 +144,6 @@ async function sendMembers(
 }
 
 /** Returns the directories that nodes can mount, each as `ADDRESS:PATH`. */
-function exportLocations({ address, sharedDirectory, exports }: HeadAgentDeps["config"]): string[] {
-  return [sharedDirectory, ...exports.map(({ path }) => path)].map((path) => `${address}:${path}`);
+function exportLocations(config: HeadAgentDeps["config"]): string[] {
+  return exportedPaths(config).map((path) => `${config.address}:${path}`);
 }

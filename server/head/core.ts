@@ -11,6 +11,7 @@ import { commandLineMeter } from "../boot/command-line-meter.ts";
 import { Credentials } from "../boot/credentials.ts";
 import { RackCaches } from "../caches/rack-caches.ts";
 import type { Config } from "../config/config.ts";
+import { headName } from "../config/head-name.ts";
 import { initializedMarker } from "../config/load.ts";
 import { Frontend } from "../frontend/frontend.ts";
 import type { ActiveHead } from "../heads/member.ts";
@@ -35,7 +36,7 @@ import { exportsOf, rootFileMount, rootMount } from "../nfs/exports.ts";
 import { generateSshHostKey } from "../nodeconfig/ssh-host-key.ts";
 import { accountSource } from "../overlay/account-source.ts";
 import { LiveUpdates } from "../overlay/live-updates.ts";
-import { headName, NodeFiles } from "../overlay/node-files.ts";
+import { NodeFiles } from "../overlay/node-files.ts";
 import { templateDirectory } from "../paths.ts";
 import { SlurmCluster } from "../slurm/cluster.ts";
 import { checkSlurmInventory } from "../slurm/inventory-check.ts";
@@ -111,6 +112,7 @@ export async function openCore(config: Config, options: CoreOptions): Promise<Co
 async function compose(config: Config, database: Database, options: CoreOptions): Promise<Core> {
   const { log, searchPath = "", active, restart } = options;
   const retryLog = withoutRepeatedErrors(log, clock);
+  const name = headName(config);
   const directory = new LiveDirectory();
   const catalog = createImageCatalog(config.imageStore);
   const urls = bootUrls(config.address, config.ports.http);
@@ -169,7 +171,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   const slurm = new SlurmCluster({
     config,
     directory,
-    headName: headName(),
+    headName: name,
     store: new SlurmStore(database),
     hardwareOf: (nodeIds) => tracker.hardwareOf(nodeIds),
   });
@@ -180,7 +182,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     inputs: () => [directory.revision(), jobRules.revision(), slurm.setup],
     groupsOf: ({ groups }) => directory.lineage(groups).map(({ group }) => group.name),
     backends: () => frontend.backendIds(),
-    head: { name: headName(), address: config.address },
+    head: { name, address: config.address },
     users: config.cluster.users,
     rootJobs: config.cluster.rootJobs,
   });
@@ -259,7 +261,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
       directory,
       site: config,
       hasImage: (reference) => catalog.find(reference) !== undefined,
-      headName: headName(),
+      headName: name,
       commandLineLength: commandLineMeter({ site: config, catalog, urls, rootArgument }),
       get discovered() {
         return tracker.discovered();

@@ -1,5 +1,5 @@
 // The wiring of a head that is one of a pair.
-import type { Config } from "../config/config.ts";
+import { asMember, type Config } from "../config/config.ts";
 import { readDataKey, readMemberTls } from "../heads/certificates.ts";
 import { Cipher } from "../heads/cipher.ts";
 import { EtcdClient, type Operation } from "../heads/etcd-client.ts";
@@ -98,7 +98,7 @@ export function createMember(deps: MemberDeps): Lifecycle {
     warning: () => features.warning(),
     createStandby: () => lifecycleOf(features.standbyComponents(), log),
     beforeTakeover: () => features.beforeTakeover().then(readConfig),
-    createHead: (current, active, signal) => createHead(current, { active, signal }),
+    createHead: (current, active, signal) => createHead(asMember(current), { active, signal }),
     beforeRelease: () => features.beforeRelease(),
   });
   const features = featuresOf({

@@ -1,6 +1,7 @@
 import { formatBytes } from "../../common/sizes.ts";
 import { equal } from "../boot/boot-number.ts";
 import type { Config } from "../config/config.ts";
+import { headName } from "../config/head-name.ts";
 import type { DhcpServer } from "../dhcp/server.ts";
 import { LiveHosts } from "../dns/hosts.ts";
 import { DnsServer } from "../dns/server.ts";
@@ -17,7 +18,6 @@ import { readTable, removeNat } from "../nat/kernel.ts";
 import { natTable } from "../nat/ruleset.ts";
 import { chronyProgram } from "../ntp/chrony.ts";
 import { ntpPort } from "../ntp/probe.ts";
-import { headName } from "../overlay/node-files.ts";
 import type { Component } from "../system/components.ts";
 import { optionalComponent } from "../system/optional-component.ts";
 import { findServerProgram, requireServerProgram } from "../system/server-programs.ts";
@@ -48,7 +48,7 @@ export function serverComponents(
 
 function dnsComponent({ config, directory }: Core, dhcp: DhcpServer | undefined, log: Log): Component {
   const { interface: device, address, domain, ipv6, networks } = config;
-  const head = { name: headName(), addresses: [address, ipv6?.address ?? []].flat() };
+  const head = { name: headName(config), addresses: [address, ipv6?.address ?? []].flat() };
   const { dnsForwarders } = config.networkServices;
   const firstSerial = Math.floor(clock.nowMs() / 1000);
   const server = new DnsServer({

@@ -1,11 +1,11 @@
 import type { Config } from "../config/config.ts";
+import { headName } from "../config/head-name.ts";
 import { agentProgram, agentSocket } from "../head-agent/head-agent.ts";
 import { systemClock as clock } from "../lib/clock.ts";
 import type { Log } from "../lib/log.ts";
 import type { HeadFault } from "../model/head-fault.ts";
 import type { NfsNodes } from "../nfs/clients.ts";
 import type { NfsServer } from "../nfs/server.ts";
-import { headName } from "../overlay/node-files.ts";
 import { SlurmSupervisor } from "../slurm/supervisor.ts";
 import type { Component } from "../system/components.ts";
 import { supervisedComponent } from "../system/supervised-component.ts";
@@ -60,7 +60,7 @@ export function agentComponent(
     registry,
     programs: nodeFiles.programs,
     loadLink: frontend.loadLink,
-    name: headName(),
+    name: headName(config),
     searchPath,
     clock,
     log,

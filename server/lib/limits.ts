@@ -90,6 +90,8 @@ export const limits = {
   backupFileBytes: 16 * mebibyte,
   /** Bytes of all files in a backup, besides the database. */
   backupBytes: 128 * mebibyte,
+  /** The compressed size of a file that is copied to the standby head. */
+  mirroredFileBytes: mebibyte,
   /** The time for reading the files of a backup, besides the database. */
   backupSeconds: 60,
 } as const;

@@ -9,7 +9,23 @@ export type HeadExport = {
   /** The mount point on every node. If undefined, only nodes that list the export in their `mounts` setting mount it. */
   mountPoint: string | undefined;
   required: boolean;
+  /** The export of a file server, as `HOST:/PATH`. Nodes mount it instead, and the head does not export the directory. */
+  source?: string;
 };
+
+/** The keys of the configuration that determine which directories the head exports besides the images. */
+export type ExportingConfig = {
+  sharedDirectory?: string;
+  sharedSource?: string;
+  exports?: readonly HeadExport[];
+};
+
+/** Returns the paths of the directories that the head exports itself, besides the images. */
+export function exportedPaths({ sharedDirectory, sharedSource, exports = [] }: ExportingConfig): string[] {
+  return [{ path: sharedDirectory, source: sharedSource }, ...exports].flatMap(({ path, source }) =>
+    path === undefined || source !== undefined ? [] : [path],
+  );
+}
 
 /** The host name that stands for the head in the source of a mount. */
 export const headAlias = "head";
@@ -44,9 +60,10 @@ export function mountsOf(
 ): Map<string, NodeMount> {
   const all = new Map<string, NodeMount>();
   const local = Object.keys(filesystems);
-  for (const { path, mountPoint, required } of exports) {
-    if (mountPoint !== undefined && !local.some((each) => pathsOverlap(each, mountPoint)))
-      all.set(mountPoint, { source: `${headAlias}:${path}`, required });
+  for (const { path, mountPoint, required, source, access } of exports) {
+    if (mountPoint === undefined || local.some((each) => pathsOverlap(each, mountPoint))) continue;
+    const options = source !== undefined && access === "ro" ? { options: ["ro"] } : {};
+    all.set(mountPoint, { source: source ?? `${headAlias}:${path}`, required, ...options });
   }
   for (const [target, mount] of Object.entries(mounts)) {
     const replaces = mount.source !== undefined || mount.type !== undefined;

@@ -16,7 +16,10 @@ export type NfsExports = {
   directories: readonly ExportedDirectory[];
   /** The image store as a whole: a new image version needs no reload of the server. */
   images: ExportedDirectory;
+  /** It is not among `directories` if nodes mount /shared from a file server. */
   shared: ExportedDirectory;
+  /** Set if another head can take over the address. */
+  isMovable?: true;
 };
 
 export type ExportedDirectory = {
@@ -43,7 +46,7 @@ export type ExportConfig = Pick<
   Config,
   "address" | "imageStore" | "sharedDirectory" | "stateDirectory" | "ports"
 > &
-  Partial<Pick<Config, "exports">>;
+  Partial<Pick<Config, "exports" | "sharedSource" | "isMember">>;
 
 /** Returns the exports for a configuration. Throws if a directory is unsafe to export or its path is invalid. */
 export function exportsOf(config: ExportConfig): NfsExports {
@@ -62,15 +65,14 @@ export function exportsOf(config: ExportConfig): NfsExports {
     port: config.ports.nfs,
     directories: [
       images,
-      shared,
-      ...(config.exports ?? []).map(({ path, access, rootSquash }) => ({
-        path,
-        access,
-        trustRoot: !rootSquash,
-      })),
+      ...(config.sharedSource === undefined ? [shared] : []),
+      ...(config.exports ?? [])
+        .filter(({ source }) => source === undefined)
+        .map(({ path, access, rootSquash }) => ({ path, access, trustRoot: !rootSquash })),
     ],
     images,
     shared,
+    ...(config.isMember && { isMovable: true }),
   };
 }
 
@@ -128,10 +130,19 @@ export function sharedMount(exports: NfsExports): Mount {
   return mountOf(exports, exports.shared.path, `rw,nosuid,nodev,${believedDirectories}`);
 }
 
+/**
+ * An NFSv4 client repeats a request only on a new connection. If a head dies after acknowledging a request, only a TCP keepalive
+ * probe shows that the connection is gone, and Linux sends one after `timeo` tenths of a second (net/sunrpc/xprtsock.c).
+ */
+const takeoverOptions = ",timeo=20,retrans=5";
+
 // 4.1 and not 4.2: with Ganesha 4.3 and an overlay on top, 4.2 ends in "/sbin/init: Input/output error".
 function mountOf(exports: NfsExports, path: string, options: string): Mount {
   const port = exports.port === standardPort ? "" : `,port=${exports.port}`;
-  return { source: `${exports.address}:${path}`, options: `${options},vers=4.1${port}` };
+  return {
+    source: `${exports.address}:${path}`,
+    options: `${options},vers=4.1${port}${exports.isMovable ? takeoverOptions : ""}`,
+  };
 }
 
 /** The path goes onto kernel command lines, into Ganesha's configuration and into exportfs arguments unquoted. */

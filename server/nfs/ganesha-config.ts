@@ -92,6 +92,7 @@ function exportIds({ directories, images, shared }: NfsExports): Map<number, Exp
     while (ids.has(id)) id = (id % maxExportId) + 1;
     ids.set(id, directory);
   }
+  if (!directories.includes(shared)) ids.delete(sharedId);
   return ids;
 }
 

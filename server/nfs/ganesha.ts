@@ -15,6 +15,11 @@ export function ganeshaConfigFile(directory: string): string {
   return path.join(directory, "ganesha.conf");
 }
 
+/** Returns the directory in which Ganesha records the clients that may reclaim their locks after a restart. */
+export function recoveryDirectory(directory: string): string {
+  return path.join(directory, "recovery");
+}
+
 /** NFS-Ganesha, in the foreground. Everything it writes lies in `directory`. */
 export function ganeshaBackend(options: {
   program: string;
@@ -30,7 +35,7 @@ export function ganeshaBackend(options: {
     config: ganeshaConfigFile(directory),
     log: path.join(directory, "ganesha.log"),
     pid: path.join(directory, "ganesha.pid"),
-    recovery: path.join(directory, "recovery"),
+    recovery: recoveryDirectory(directory),
   };
   const render = (subnets: NfsClients["subnets"]): string =>
     ganeshaConfig(exports, subnets, files.recovery, options);

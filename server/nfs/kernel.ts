@@ -52,6 +52,8 @@ export function kernelBackend(options: {
   /** nfsd's control files; elsewhere in tests. */
   control?: string;
   exportsFile: string;
+  /** Ends the grace period of new threads at once, because the recorded clients have used another head since. */
+  skipsGrace?: boolean;
   elapsedMs?: () => number;
 }): NfsBackend {
   const { exports, clients, directory, run, exportsFile: listed } = options;
@@ -75,6 +77,7 @@ export function kernelBackend(options: {
     await must(plan.startThreads);
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     writeFileSync(marker, mark);
+    if (options.skipsGrace === true) writeFileSync(path.join(control, "v4_end_grace"), "Y\n");
   };
   const raiseLimits = async ({ connections }: NfsClients): Promise<void> => {
     const limit = path.join(control, "max_connections");

@@ -13,6 +13,7 @@ export type NfsProgramDeps = {
   directory: string;
   searchPath: string;
   log: Log;
+  endsWithHead?: boolean;
 };
 
 export function recordFile(directory: string): string {
@@ -21,7 +22,7 @@ export function recordFile(directory: string): string {
 
 /** Declares the NFS server for the supervisor. Nodes have their roots on it, so it outlives a head that is killed. */
 export function nfsProgram(deps: NfsProgramDeps): Program {
-  const { backend, probe, directory, searchPath } = deps;
+  const { backend, probe, directory, searchPath, endsWithHead = false } = deps;
   return {
     name: "the NFS server",
     command: async () => {
@@ -34,8 +35,10 @@ export function nfsProgram(deps: NfsProgramDeps): Program {
     },
     maintain: () => restoreExports(deps),
     digest: () => backend.digest,
-    outlivesHead: { record: recordFile(directory), logFile: backend.logFile },
+    outlivesHead: { record: recordFile(directory), logFile: backend.logFile, endsWithHead },
     release: backend.release,
+    // A handover waits for the stop, and nodes send the writes that they have not committed again.
+    ...(endsWithHead ? { limits: { stopMs: 100 } } : {}),
   };
 }
 

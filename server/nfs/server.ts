@@ -13,7 +13,7 @@ import { chooseBackend } from "./choice.ts";
 import { ClientUpdates } from "./client-updates.ts";
 import { type ClientConfig, type NfsNodes, trackClients } from "./clients.ts";
 import { type ExportConfig, type NfsExports, exportsOf } from "./exports.ts";
-import { ganeshaBackend, ganeshaConfigFile } from "./ganesha.ts";
+import { ganeshaBackend, ganeshaConfigFile, recoveryDirectory } from "./ganesha.ts";
 import { hasHandleKey, prepareHandleSigning, signsHandles } from "./handle-signing.ts";
 import { exportsFile, kernelBackend } from "./kernel.ts";
 import { lockRecorder } from "./lock-records.ts";
@@ -76,6 +76,7 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
   const run = runIn(searchPath);
   const directory = path.join(config.stateDirectory, "nfs");
   const clients = trackClients(config, nodes);
+  const isMember = config.isMember === true;
   const managesGroups = accounts !== undefined;
   const kernel = kernelBackend({
     exports,
@@ -85,6 +86,7 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
     directory,
     run,
     exportsFile: listed,
+    skipsGrace: isMember,
   });
   let running: { supervisor: Supervisor; backend: BackendName } | undefined;
   let recorder: Supervisor | undefined;
@@ -101,6 +103,8 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
       }
       if (omitted !== undefined) log.error({ problem: omitted }, "some directories are not exported");
       prepareDirectories(exports);
+      // Ganesha would otherwise refuse to open files until the clients of this head's last term are back.
+      if (isMember) rmSync(recoveryDirectory(directory), { recursive: true, force: true });
       const found = await findServers(searchPath, run);
       // File handles work only with the server that issued them, so running nodes keep Ganesha and its kind of handles.
       const isGaneshaInUse = existsSync(ganeshaConfigFile(directory)) && nodes.anyRunning();
@@ -123,7 +127,7 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
       if (wasKernel && backend !== kernel) await kernel.release();
       const paths = exports.directories.map((each) => each.path);
       const supervisor = new Supervisor(
-        nfsProgram({ backend, paths, probe, directory, searchPath, log }),
+        nfsProgram({ backend, paths, probe, directory, searchPath, log, endsWithHead: isMember }),
         log,
       );
       running = { supervisor, backend: backend.name };
@@ -147,7 +151,7 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
     },
     leave: async () => {
       await updates?.stop();
-      const isInUse = running?.supervisor.hasInherited === true;
+      const isInUse = !isMember && running?.supervisor.hasInherited === true;
       for (const each of [running?.supervisor, recorder]) await (isInUse ? each?.leave() : each?.stop());
     },
     status: () => {
@@ -181,7 +185,10 @@ function recorderProblem(recorder: Supervisor | undefined): string | undefined {
 
 /** Leaves out the configured directories that cannot be exported: either server would fail, and no node could boot. */
 function availableExports(config: ExportConfig): { exports: NfsExports; problem: string | undefined } {
-  const checked = (config.exports ?? []).map((entry) => ({ entry, obstacle: exportObstacle(entry) }));
+  const checked = (config.exports ?? []).map((entry) => ({
+    entry,
+    obstacle: entry.source === undefined ? exportObstacle(entry) : undefined,
+  }));
   const available = checked.flatMap(({ entry, obstacle }) => (obstacle === undefined ? [entry] : []));
   const reasons = checked.flatMap(({ obstacle }) => obstacle?.message ?? []);
   return {
@@ -247,7 +254,7 @@ function makeDirectory(directory: string, mode: number): void {
 /** Longer than any of these commands takes on a healthy machine. */
 const commandTimeoutMs = 30_000;
 
-function runIn(searchPath: string): Run {
+export function runIn(searchPath: string): Run {
   return async ({ file, args }) => {
     const result = await execa(file, args, {
       all: true,

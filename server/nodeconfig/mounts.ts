@@ -24,7 +24,7 @@ export type ExportingHead = {
 };
 
 /** Other servers get the same short directory cache as the head's exports, so that new files appear within a second. */
-const nfsDefaults = ["nosuid", "nodev", "acdirmin=1", "acdirmax=1"];
+export const nfsDefaults = ["nosuid", "nodev", "acdirmin=1", "acdirmax=1"];
 
 /** The agent repeats a failed mount and reports its error, so each attempt gives up early. */
 const nfsRetries = ["hard", "retry=0"];

@@ -11,7 +11,7 @@ import type { EffectiveSettings } from "../model/settings/settings.ts";
 import type { NodePrograms } from "./agent-bundle.ts";
 import type { Templates } from "../template/engine.ts";
 import type { OverlayFile } from "./overlay-file.ts";
-import { type FstabEntry, fstabEntries } from "./mounts.ts";
+import { type FstabEntry, fstabEntries, nfsDefaults } from "./mounts.ts";
 import type { HeadServers } from "./head-servers.ts";
 import { portNames } from "./network/resolve.ts";
 
@@ -45,6 +45,8 @@ export type OverlayInput = {
   storage?: StorageConfig | undefined;
   /** What /shared is mounted from (`10.0.1.1:/shared`), and the options that the NFS server needs (`vers=4.1`). */
   sharedMount: { source: string; options: string };
+  /** The file server's export that nodes mount as /shared instead. */
+  sharedSource?: string | undefined;
   /** The other directories that the head exports. */
   exports?: readonly HeadExport[];
   /** Empty: the node has no resolver. */
@@ -89,7 +91,9 @@ export function nodeView(input: OverlayInput, clusterFaults: readonly Validation
       faults,
     });
   }
-  const { node, head, token, dns, search, authorizedKeys, sharedMount } = input;
+  const { node, head, token, dns, search, authorizedKeys, sharedMount, sharedSource } = input;
+  const external =
+    sharedSource === undefined ? undefined : { source: sharedSource, options: nfsDefaults.join() };
   return {
     node: { name: node.name, ip: node.ip, macs: node.macs, machineId: node.machineId, groups: node.groups },
     url: `${head.url}/node/${node.id}`,
@@ -101,7 +105,7 @@ export function nodeView(input: OverlayInput, clusterFaults: readonly Validation
     // A DHCP option can hold any bytes, and resolv.conf has no quoting.
     search: search.filter((name) => /^[\w.-]+$/.test(name)),
     authorizedKeys,
-    shared: { ...sharedMount, target: sharedTarget },
+    shared: { ...(external ?? sharedMount), target: sharedTarget },
     mounts: fstabEntries(input.settings, {
       address: head.address,
       exports: input.exports ?? [],

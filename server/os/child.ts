@@ -86,7 +86,8 @@ async function startAttached(launch: Launch): Promise<Child> {
 }
 
 /** Starts and records a process that outlives the head. @throws AppError("environment") if it cannot be started */
-async function startSurvivor(launch: Launch, { record, logFile }: Survival, digest: string): Promise<Child> {
+async function startSurvivor(launch: Launch, survival: Survival, digest: string): Promise<Child> {
+  const { record, logFile, endsWithHead = false } = survival;
   const { file, args, ...context } = launch;
   const write = (content: ChildRecord): void => replaceFile(record, JSON.stringify(content), { mode: 0o600 });
   for (const each of [record, logFile]) mkdirSync(dirname(each), { recursive: true, mode: 0o700 });
@@ -97,7 +98,13 @@ async function startSurvivor(launch: Launch, { record, logFile }: Survival, dige
   // Execa passes a file stream as its descriptor, so the output does not go through the head.
   const log = createWriteStream(logFile, { flags: "a", mode: 0o600 });
   await once(log, "open");
-  const running = execa(file, args, { ...common, ...context, stdio: ["ignore", log, log] });
+  const running = endsWithHead
+    ? execa("/bin/sh", ["-c", whileInputIsOpen, "sh", file, ...args], {
+        ...common,
+        ...context,
+        stdio: ["pipe", log, log],
+      })
+    : execa(file, args, { ...common, ...context, stdio: ["ignore", log, log] });
   log.close();
   running.nodeChildProcess.unref();
   const exited = running.then(async (result) => exitOf(result, await newOutput()));

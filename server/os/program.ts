@@ -56,6 +56,8 @@ export type Survival = {
   record: string;
   /** Receives the output, because a pipe would close with the head. */
   logFile: string;
+  /** Makes the process end with the head after all, and prevents its adoption. Another machine continues its work then. */
+  endsWithHead?: boolean;
   /** Finds a process that an earlier release started without a record. */
   findUnrecorded?: () => ProcessIdentity | undefined;
 };

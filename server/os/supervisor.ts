@@ -134,6 +134,7 @@ export class Supervisor<Configuration = void> {
     const { signal } = this.#cancel;
     this.#hasInherited = true;
     this.#child = found.child;
+    if (outlivesHead?.endsWithHead === true) return;
     this.#set({ state: "starting", pid });
     const exit = new AbortController();
     void found.child.exited.then(() => exit.abort());

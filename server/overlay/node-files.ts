@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
-import { hostname } from "node:os";
 import { join } from "node:path";
 import type { Config } from "../config/config.ts";
+import { headName } from "../config/head-name.ts";
 import { AppError, formatError, messageOf, type ValidationError } from "../lib/errors.ts";
 import { ntpServersOf, resolverOf } from "../dhcp/option-settings.ts";
 import { inSlices, mapInSteps, pollSockets } from "../lib/steps.ts";
@@ -12,7 +12,7 @@ import type { ImageVersion } from "../model/image.ts";
 import { similarityKey } from "../model/inventory-errors.ts";
 import { namesText } from "../model/names-text.ts";
 import { effectiveSettings, settingOrigins } from "../model/settings/effective.ts";
-import { type ClusterNode, isNodeName, nameClash } from "../model/node.ts";
+import type { ClusterNode } from "../model/node.ts";
 import { exportsOf, sharedMount } from "../nfs/exports.ts";
 import { type Bundles, bundlePrograms, type NodePrograms } from "../nodeconfig/agent-bundle.ts";
 import { ClusterFiles } from "../nodeconfig/cluster-files.ts";
@@ -88,6 +88,7 @@ async function makePrograms(stateDirectory: string): Promise<Programs> {
 export class NodeFiles {
   readonly #config: Config;
   readonly #url: string;
+  readonly #headName: string;
   readonly #sharedMount: OverlayInput["sharedMount"];
   readonly #templates = createTemplates(templateDirectory("node"), "templates/node");
   readonly #own: Templates | undefined;
@@ -101,6 +102,7 @@ export class NodeFiles {
   constructor(config: Config, url: string) {
     this.#config = config;
     this.#url = url;
+    this.#headName = headName(config);
     this.#sharedMount = sharedMount(exportsOf(config));
     this.#own = config.templates === undefined ? undefined : createTemplates(config.templates);
     this.#inputs = new RenderInputs(config, this.#own);
@@ -225,7 +227,7 @@ export class NodeFiles {
         else known.nodes.push(node.name);
       }
     };
-    if (nodes.length > 0) await inSlices(listedNodes(directory.nodes(), headName(), directory));
+    if (nodes.length > 0) await inSlices(listedNodes(directory.nodes(), this.#headName, directory));
     await inSlices(mapInSteps(nodes, take));
     return [...found.values()].map(({ fault, nodes: names }) => ({
       ...fault,
@@ -286,10 +288,11 @@ export class NodeFiles {
       storage: storageConfig(settings, storage),
       nodes: directory.nodes(),
       directory,
-      head: { name: headName(), address, domain, url: this.#url },
+      head: { name: this.#headName, address, domain, url: this.#url },
       authorizedKeys: this.#inputs.authorizedKeys(),
       accounts: accounts.enabled,
       sharedMount: this.#sharedMount,
+      sharedSource: this.#config.sharedSource,
       exports: this.#config.exports,
       ...resolverOf(node, this.#config, directory),
       headServers: {
@@ -325,10 +328,4 @@ function ownerOf(node: ClusterNode, file: string, directory: Directory): Owner {
   return from === "node"
     ? { kind: "node", name: node.name }
     : { kind: "group", name: from.slice("group ".length).split(" > ").at(-1) ?? "" };
-}
-
-/** The head's own name, as nodes have it in /etc/hosts; a name that is no label there becomes `head`. */
-export function headName(): string {
-  const name = hostname().split(".")[0]?.toLowerCase() ?? "";
-  return isNodeName(name) && nameClash(name) === undefined ? name : "head";
 }

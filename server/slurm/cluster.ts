@@ -31,6 +31,8 @@ export type SlurmClusterDeps = {
 export class SlurmCluster {
   readonly layout: SlurmLayout;
   readonly head: { name: string; address: string };
+  /** True if this machine is one of two heads. */
+  readonly hasTwoHeads: boolean;
   readonly drains = new SlurmDrains();
   /** Why the configuration is not current. */
   confError: string | undefined;
@@ -43,6 +45,7 @@ export class SlurmCluster {
   constructor(deps: SlurmClusterDeps) {
     this.#deps = deps;
     this.layout = slurmLayout(deps.config);
+    this.hasTwoHeads = deps.config.isMember === true;
     this.head = { name: deps.headName, address: deps.config.address };
   }
 

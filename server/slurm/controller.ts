@@ -12,6 +12,7 @@ import { switchClusterIdentity } from "./cluster-identity.ts";
 import { makeDirectory, replaceReadable } from "./files.ts";
 import type { LastGood } from "./last-good.ts";
 import type { SlurmLayout } from "./layout.ts";
+import { prepareQueue } from "./queue.ts";
 import { contentOf } from "./site.ts";
 import { controllerState } from "./slurm-conf.ts";
 
@@ -35,6 +36,8 @@ wait $controller`;
 
 type ControllerDeps = {
   layout: SlurmLayout;
+  /** True if this machine is one of two heads. */
+  hasTwoHeads?: boolean;
   run: RunSlurm;
   onStart: () => void;
   searchPath: string;
@@ -47,6 +50,7 @@ type ControllerDeps = {
  */
 export function controllerProgram({
   layout,
+  hasTwoHeads = false,
   run,
   onStart,
   searchPath,
@@ -54,7 +58,8 @@ export function controllerProgram({
 }: ControllerDeps): Program<ControllerInput> {
   return {
     name: "slurmctld",
-    command: (input) => {
+    command: async (input) => {
+      await prepareQueue(layout, hasTwoHeads);
       writeClient(layout, input.image, input.conf, input.site.files);
       writeSettings(layout, input);
       const sandboxed = insideCommand({

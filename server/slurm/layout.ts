@@ -9,8 +9,12 @@ export type SlurmLayout = {
   siteDirectory: string;
   /** Private and persistent. */
   state: string;
-  /** The controller's queue, below `state`. */
+  /** The controller's queue: `localQueue`, or a directory in `slurmDirectory`. */
   queue: string;
+  /** The queue's default place, below `state`. */
+  localQueue: string;
+  /** Holds the ID of the current queue while there are two heads. */
+  queueId: string;
   /** The controller's /etc, below `state`. */
   etc: string;
   /** The configuration with which the controller last responded, below `state`. */
@@ -29,14 +33,18 @@ export function slurmLayout({
   file,
   stateDirectory,
   socket,
-}: Pick<Config, "file" | "stateDirectory" | "socket">): SlurmLayout {
+  slurmDirectory,
+}: Pick<Config, "file" | "stateDirectory" | "socket" | "slurmDirectory">): SlurmLayout {
   const state = join(stateDirectory, "slurm");
+  const localQueue = join(state, "queue");
   const runtime = join(dirname(socket), "slurm");
   return {
     siteConf: join(dirname(file), "slurm.conf"),
     siteDirectory: join(dirname(file), "slurm.d"),
     state,
-    queue: join(state, "queue"),
+    queue: slurmDirectory === undefined ? localQueue : join(slurmDirectory, "provision-queue"),
+    localQueue,
+    queueId: join(state, "queue-id"),
     etc: join(state, "etc"),
     lastGood: join(state, "last-good.json"),
     formerSiteConf: join(state, "site.conf"),

@@ -1,4 +1,5 @@
 import { existsSync, rmSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { isDeepStrictEqual } from "node:util";
 import { type Accounts, noAccounts } from "../../common/accounts.ts";
 import { findAll } from "../image/versions.ts";
@@ -102,10 +103,10 @@ export class SlurmSupervisor {
   constructor(deps: SupervisorDeps) {
     this.#deps = deps;
     const { cluster, searchPath, log } = deps;
-    const { layout, drains } = cluster;
+    const { layout, drains, hasTwoHeads } = cluster;
     this.run = slurmRunner(layout, this.#stopping.signal);
     const onStart = (): void => drains.reset({ hasController: true });
-    const program = controllerProgram({ layout, run: this.run, onStart, searchPath, log });
+    const program = controllerProgram({ layout, hasTwoHeads, run: this.run, onStart, searchPath, log });
     const save = (input: ControllerInput): void => {
       if (input === this.#running) return;
       this.#running = input;
@@ -277,6 +278,8 @@ export class SlurmSupervisor {
     await this.#stopController("Slurm is disabled");
     for (const directory of [layout.runtime, layout.state])
       rmSync(directory, { recursive: true, force: true });
+    // The queue can be on a file server that does not respond.
+    await rm(layout.queue, { recursive: true, force: true });
     this.#writeAccounts.invalidate();
     this.#lacksImage = false;
     this.#problem = notStarted;

@@ -30,7 +30,7 @@ const nfsClientState = "the state of NFS clients; reboot the nodes after a move"
 export const stateFiles: readonly StateFile[] = [
   { directory: "", name: /^provision\.db(?:[.-].*)?$/, role: "needed", isDatabase: true },
   { directory: "", name: /^leases\.log$/, role: "needed", omitted: "DHCP leases, which clients renew" },
-  { directory: "", name: /^accounts\.json$/, role: "needed" },
+  { directory: "", name: /^(?:accounts\.json|head-name)$/, role: "needed" },
   { directory: "", name: /^token-[0-9a-f]{64}\.(?:removed|expired)$/, role: "needed" },
   { directory: "", name: /^(?:leases\.log|accounts\.json)[.-].*$/, role: "local" },
   { directory: "", name: /^snapshot-[0-9a-f]{16}\.db(?:[.-].*)?$/, role: "local" },
@@ -46,7 +46,7 @@ export const stateFiles: readonly StateFile[] = [
     name: /^(?:membership\.json|(?:authority|member)\.(?:crt|key)|data\.key)$/,
     role: "local",
   },
-  { directory: "heads", name: /^(?:etcd-[0-9a-f]+|\.provision-[0-9a-f]{16})$/, role: "local" },
+  { directory: "heads", name: /^(?:etcd-[0-9a-f]+|mirror\.json|\.provision-[0-9a-f]{16})$/, role: "local" },
 
   { directory: "bmc-certificates", name: /\.sha256$/, role: "needed" },
   { directory: "consoles", name: /\.log(?:\.1)?$/, role: "local" },
@@ -70,7 +70,7 @@ export const stateFiles: readonly StateFile[] = [
   { directory: "frontend", name: /^(?:haproxy\.(?:pid|log(?:\.1)?)|child\.json)$/, role: "local" },
   { directory: "frontend", name: /^(?:(?:master|admin)\.sock|empty)$/, role: "local", isCommonName: true },
 
-  { directory: "slurm", name: /^(?:last-good\.json|site\.conf)$/, role: "needed" },
+  { directory: "slurm", name: /^(?:last-good\.json|site\.conf|queue-id)$/, role: "needed" },
   // The controller changes these files at any time, and an old queue would run finished jobs again.
   { directory: "slurm", name: /^queue$/, role: "needed", omitted: "Slurm's queue" },
   { directory: "slurm", name: /^(?:etc|candidate\.conf)$/, role: "generated" },

@@ -142,6 +142,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
     "net",
     "system",
     "store",
+    "image",
     "trust/authority.ts",
     "http/problem.ts",
   ),

@@ -2,8 +2,9 @@ import { posix } from "node:path";
 import { isWithin, pathsOverlap } from "../../../common/paths.ts";
 import { systemPlace } from "../../model/mount-points.ts";
 import {
+  exportedPaths,
+  type ExportingConfig,
   headAlias,
-  type HeadExport,
   isMemoryType,
   isNfsType,
   mountsOf,
@@ -14,11 +15,7 @@ import type { EffectiveSettings, NodeMount } from "../../model/settings/settings
 import { below, entriesOf, entryOf, type Report } from "./report.ts";
 
 /** The part of the head's configuration that mounts refer to. */
-export type ExportingSite = {
-  exports?: readonly HeadExport[];
-  sharedDirectory?: string;
-  nfs?: { backend: string };
-};
+export type ExportingSite = ExportingConfig & { nfs?: { backend: string } };
 
 /** Validates the `mounts` setting, also against the head's exports and the node's local file systems. */
 export function checkMounts(settings: EffectiveSettings, site: ExportingSite, report: Report): void {
@@ -61,8 +58,7 @@ function checkSource(mount: NodeMount, site: ExportingSite, report: Report): voi
   const nfs = parseNfsSource(source);
   if (nfs === undefined) report(["source"], `expected HOST:/PATH for NFS, got ${source}`);
   if (nfs?.host !== headAlias || site.nfs?.backend === "none") return;
-  const exported = [site.sharedDirectory ?? [], site.exports?.map(({ path }) => path) ?? []].flat();
-  if (!exported.some((directory) => isWithin(directory, posix.normalize(nfs.path))))
+  if (!exportedPaths(site).some((directory) => isWithin(directory, posix.normalize(nfs.path))))
     report(["source"], `the head does not export ${nfs.path}; add it to exports in the configuration`);
 }
 

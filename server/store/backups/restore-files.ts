@@ -87,7 +87,10 @@ function hasContent(path: string, content: Uint8Array): boolean {
 }
 
 /** Creates the missing files and directories. The configuration file is last, so that its presence marks a complete restore. */
-export function createMissing({ missing, directoryModes }: FilePlan, beforeConfiguration: () => void): void {
+export function createMissing(
+  { missing, directoryModes }: Pick<FilePlan, "missing" | "directoryModes">,
+  beforeConfiguration: () => void,
+): void {
   const isConfiguration = ({ place }: Placed): number => Number(place === "configuration");
   for (const file of missing.toSorted((one, other) => isConfiguration(one) - isConfiguration(other))) {
     const { path, mode, content } = file;
@@ -120,7 +123,11 @@ function losesProtection(path: string, directoryModes: FilePlan["directoryModes"
 }
 
 /** Writes the backup's versions of the differing files below a new private directory, and returns that directory. */
-export function setAside({ differing }: FilePlan, stateDirectory: string, nowMs: number): string | undefined {
+export function setAside(
+  { differing }: Pick<FilePlan, "differing">,
+  stateDirectory: string,
+  nowMs: number,
+): string | undefined {
   if (differing.length === 0) return undefined;
   const time = new Date(nowMs).toISOString().replaceAll(/[:.]/g, "-");
   const directory = mkdtempSync(join(stateDirectory, `restored-${time}-`));

@@ -31,6 +31,9 @@ const invalid: readonly [exports: unknown, message: RegExp][] = [
   [{ "/home/ro": { access: "ro" }, "/home": {} }, /inside the writable export \/home/],
   [{ "/usr/local": {} }, /cannot mount it at \/usr\/local/],
   [{ "/a": { mountPoint: "/b" }, "/b": {} }, /\/a is mounted there/],
+  [{ "/a": { source: "files" } }, /HOST:\/PATH/],
+  [{ "/a": { source: "head:/a" } }, /file server/],
+  [{ "/a": { source: "files:/a b" } }, /HOST:\/PATH/],
   [{ "/a": { mode: "ro" } }, /no such setting/],
 ];
 

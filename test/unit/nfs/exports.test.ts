@@ -14,6 +14,19 @@ const config = {
 };
 
 describe("exports", () => {
+  it("leave out the directories that nodes mount from a file server", () => {
+    const home = {
+      path: "/home",
+      mountPoint: "/home",
+      access: "rw",
+      rootSquash: true,
+      required: true,
+    } as const;
+    const exports = [{ ...home, source: "files:/home" }];
+    const { directories, images } = exportsOf({ ...config, sharedSource: "files:/shared", exports });
+    assert.deepEqual(directories, [images]);
+  });
+
   it("are the image store, read-only, and the shared directory, where root is nobody", () => {
     const images = { path: "/var/lib/provision/images", access: "ro", trustRoot: true };
     const shared = { path: "/srv/shared", access: "rw", trustRoot: false };

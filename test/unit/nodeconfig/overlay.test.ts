@@ -81,6 +81,19 @@ function textOf(input: OverlayInput, path: string): string {
 }
 
 describe("files of a node", () => {
+  it("mount /shared and exports from a file server without the options of the head's server", () => {
+    const opt = { path: "/opt", mountPoint: "/opt", access: "ro", rootSquash: true, required: true } as const;
+    const input = inputOf({
+      sharedMount: { source: "10.0.1.1:/shared", options: "vers=4.1,port=2050" },
+      sharedSource: "10.0.1.5:/export/shared",
+      exports: [{ ...opt, source: "10.0.1.5:/export/opt" }],
+    });
+    const fstab = textOf(input, "/etc/fstab");
+    assert.match(fstab, /^10\.0\.1\.5:\/export\/shared \/shared nfs4 nosuid,nodev,/m);
+    assert.match(fstab, /^10\.0\.1\.5:\/export\/opt \/opt nfs ro,nosuid,nodev,/m);
+    assert.doesNotMatch(fstab, /port=|10\.0\.1\.1/);
+  });
+
   it("follow the image's network renderer and time service, unless the settings name a renderer", () => {
     const system = { networkRenderer: "networkmanager", timeService: "chrony", ssh: true, selinux: true };
     const input = inputOf({

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test, type TestContext } from "node:test";
+import { execa } from "execa";
 import { type Child, children, readRecord } from "../../../server/os/child.ts";
 import { identify, isRunning, signalProcess } from "../../../server/os/processes.ts";
 import type { Launch } from "../../../server/os/program.ts";
@@ -138,4 +140,20 @@ test("the exit of an attached process is noticed although its own child keeps th
   const grandchild = identify(Number(output)) ?? assert.fail("the exit was noticed only after the child's");
   signalProcess(grandchild, "SIGKILL");
   assert.equal(status, "exit status 3");
+});
+
+test("a recorded process with endsWithHead exits when the head is killed", async (t) => {
+  const { survival, find, logged } = scene(t);
+  const launch: Launch = { file: "sh", args: ["-c", idle, survival.record] };
+  const script = `import { children } from ${JSON.stringify(import.meta.resolve("../../../server/os/child.ts"))};
+    await children.startSurvivor(${JSON.stringify(launch)}, ${JSON.stringify({ ...survival, endsWithHead: true })}, "");
+    console.log("started");
+    setInterval(() => {}, 1000);`;
+  const head = execa(process.execPath, ["--input-type=module", "-e", script], { reject: false });
+  await once(head.stdout, "data");
+  await logged("up");
+  const child = find()?.child ?? assert.fail("the process was not recorded");
+  t.after(() => child.end(0));
+  head.kill("SIGKILL");
+  await until("the process has exited", () => !isRunning(child.process));
 });

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Asker, ipxeAsker } from "../../../server/boot/boot-script.ts";
+import { headName } from "../../../server/config/head-name.ts";
 import { parseConfig } from "../../../server/config/load.ts";
 import { kernelArgumentChecks } from "../../../server/doctor/kernel-argument-checks.ts";
 import { formatError } from "../../../server/lib/errors.ts";
 import type { ClusterNode } from "../../../server/model/node.ts";
-import { headName } from "../../../server/overlay/node-files.ts";
 import { NodeStore } from "../../../server/store/node-store.ts";
 import { type ServedHead, serveHead } from "../../support/served-head.ts";
 
@@ -89,9 +89,9 @@ test("the arguments of all levels together must fit the kernel's command line", 
 });
 
 test("names that would not resolve to the node are refused", async (t) => {
-  const { run, refuse, write } = await serveHead(t);
+  const { core, run, refuse, write } = await serveHead(t);
   await run("add-node", "alder");
-  for (const name of ["localhost", "ip6-allnodes", headName(), "1042", "0x7f"]) {
+  for (const name of ["localhost", "ip6-allnodes", headName(core.config), "1042", "0x7f"]) {
     assert.match(await refuse("add-node", name), /reserved|head's own name|is a number/);
     assert.match(await refuse("set-node", "alder", "--rename", name), /reserved|head's own name|is a number/);
   }
