@@ -24,6 +24,7 @@ import { mountsAndUnits } from "./problems/mounts.ts";
 import { nfsHealth } from "./problems/nfs-health.ts";
 import { pendingOwners } from "./problems/owners.ts";
 import { recordedProblems } from "./problems/recorded.ts";
+import { rootDamage } from "./problems/root-damage.ts";
 import { FailedUnits, missingUnits } from "./problems/units.ts";
 import { type Run, runProgram } from "./storage/command.ts";
 import { RebootOrder } from "./membership/reboot-order.ts";
@@ -205,6 +206,7 @@ function problemMonitor(updater: Updater): ProblemMonitor {
     pendingOwners(join(stateDirectory, "pending-owners"), runBriefly),
     () => recordedProblems(join(stateDirectory, "problems")),
     missingUnits(),
+    ...(readText("/proc/cmdline")?.includes(" provision.verity=") === true ? [rootDamage()] : []),
     () => updater.problems(),
   ];
   return new ProblemMonitor(sources, say);

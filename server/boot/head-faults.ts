@@ -5,6 +5,7 @@ import { grub, loaderImage, type LoaderKind, placesOfLoader, pxelinux, shim } fr
 import type { HeadFault } from "../model/head-fault.ts";
 import { hostArchitecture, type ImageArchitecture } from "../model/image-architecture.ts";
 import { imageNameOf, parseReference } from "../model/image-reference.ts";
+import type { ImageVersion } from "../model/image.ts";
 import { buildCommand } from "./architecture-fault.ts";
 import { type BootPlan, lacking } from "./boot-plan.ts";
 import { rootFormOf } from "./root-arguments.ts";
@@ -54,7 +55,7 @@ export function diskFaults(plan: BootPlan, loaderPlaces: readonly string[], load
       },
     ];
   }
-  const rebuild = `${build} --force`;
+  const rebuild = rebuildCommand(image);
   for (const step of ["kernel", "initrd"] as const) {
     const problem = unreadable(image[step]);
     if (problem !== undefined)
@@ -81,6 +82,10 @@ export function diskFaults(plan: BootPlan, loaderPlaces: readonly string[], load
     faults.push({ stops: "loader", message, fix });
   }
   return faults;
+}
+
+export function rebuildCommand({ name, architecture }: ImageVersion): string {
+  return `provision build-image ${name}${architecture === hostArchitecture ? "" : ` --architecture ${architecture}`} --force`;
 }
 
 function unreadable(path: string): string | undefined {

@@ -27,19 +27,36 @@ export async function appendHashTree(file: string, signal: AbortSignal): Promise
   return { rootHash, dataBytes };
 }
 
+/** Reads a whole root file, and describes its first damage. Returns undefined if the file is intact or cannot be opened. */
+export async function findDamage(
+  file: string,
+  { rootHash, dataBytes }: RootVerity,
+  expectedBytes: number,
+): Promise<string | undefined> {
+  const { size } = statSync(file);
+  if (size !== expectedBytes) return `it has ${size} bytes instead of ${expectedBytes}`;
+  const { output } = await veritysetup(["verify", ...layout(dataBytes), file, file, rootHash]);
+  const position = /Verification failed at position (\d+)/.exec(output)?.[1];
+  if (position !== undefined)
+    return `block ${Math.floor(Number(position) / verityBlockBytes)} does not match its checksum`;
+  return /Verification of root hash failed|Spare area is not zeroed/.test(output)
+    ? "its hash tree is wrong"
+    : undefined;
+}
+
 async function veritysetup(
   args: readonly string[],
-  signal: AbortSignal,
+  signal?: AbortSignal,
 ): Promise<{ failed: boolean; output: string }> {
   const result = await execa("veritysetup", args, {
     all: true,
     reject: false,
     stdin: "ignore",
-    cancelSignal: signal,
+    ...(signal && { cancelSignal: signal }),
     extendEnv: false,
     env: { PATH: "/usr/sbin:/usr/bin:/sbin:/bin", LC_ALL: "C" },
   });
-  signal.throwIfAborted();
+  signal?.throwIfAborted();
   if (errnoOf(result.cause) === "ENOENT") throw notInstalled("veritysetup", "cryptsetup-bin");
   return { failed: result.failed, output: result.all };
 }

@@ -63,6 +63,10 @@ function hintFor(kind: string, node: string, ip: string): string | undefined {
   return new Map([
     ["mount", "provision status    (shows the state of the NFS server)"],
     ["nfs", `ssh root@${ip} findmnt -t nfs,nfs4    (shows the server of each mount)`],
+    [
+      "root",
+      `provision reboot ${node}    (if the damage returns, rebuild the image with provision build-image --force)`,
+    ],
     ["unit", `ssh root@${ip} systemctl status --failed`],
     ["account", "change the ID or the name on the head (usermod, groupmod), or in the image"],
     ["file", `provision show-node ${node} --origins    (shows the node's files and where they are set)`],

@@ -1,6 +1,7 @@
 import { architectureFault } from "../boot/architecture-fault.ts";
-import { diskFaults } from "../boot/head-faults.ts";
+import { diskFaults, rebuildCommand } from "../boot/head-faults.ts";
 import { loaderDirectories } from "../boot/loader-directories.ts";
+import { RootFileChecks } from "../image/root-check.ts";
 import { findUnreadable } from "../image/versions.ts";
 import { systemClock } from "../lib/clock.ts";
 import { AppError } from "../lib/errors.ts";
@@ -40,10 +41,14 @@ type Deps = Pick<
   | "crossPrograms"
 >;
 
+/** A healthy node is up well within this time after its initrd has started. */
+const slowStartMs = 120_000;
+
 /** Explains how far a boot got and why it stopped. */
 export class DiagnoseUseCases {
   readonly #deps: Deps;
   readonly #power: PowerUseCases;
+  readonly #rootChecks = new RootFileChecks();
 
   constructor(deps: Deps, power: PowerUseCases) {
     this.#deps = deps;
@@ -85,7 +90,7 @@ export class DiagnoseUseCases {
       events: timeline.filter((event) => !isAccessRefusal(event)),
       contacts: this.#contactsOf(node, mac),
       bootsLocally: node !== undefined && bootsLocally(node, directory),
-      headFaults: this.#faultsFor(node, timeline),
+      headFaults: [...this.#faultsFor(node, timeline), ...(await this.#rootDamage(node))],
       unknownMachines: tracker.discovered(),
       headRuns: running !== undefined,
       nowMs: systemClock.nowMs(),
@@ -115,6 +120,21 @@ export class DiagnoseUseCases {
     if (error === undefined) return [];
     const fix = error.hint === undefined ? "" : `; ${error.hint}, then reboot the node`;
     return [`it cannot run jobs: ${error.message}${fix}`];
+  }
+
+  /** Checks the head's copy of the root file that a node has booted. That reads the whole file, so it is done only for a node in trouble. */
+  async #rootDamage(node: ClusterNode | undefined): Promise<HeadFault[]> {
+    if (node === undefined) return [];
+    const { tracker, catalog } = this.#deps;
+    const nowMs = systemClock.nowMs();
+    const { phase, phaseSinceMs } = tracker.stateOf(node);
+    const isSlow = (phase === "starting" || phase === "root") && nowMs - phaseSinceMs > slowStartMs;
+    if (!isSlow && phase !== "failed" && phase !== "lost") return [];
+    const image = catalog.find(tracker.bootFactsOf(node).image ?? "");
+    const damage = image && (await this.#rootChecks.damageOf(image, nowMs));
+    if (image === undefined || damage === undefined) return [];
+    const message = `the root file ${image.squashfs} is damaged on the head: ${damage}`;
+    return [{ stops: "root", message, fix: rebuildCommand(image) }];
   }
 
   #faultsFor(node: ClusterNode | undefined, events: readonly BootEvent[]): HeadFault[] {

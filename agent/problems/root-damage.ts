@@ -1,0 +1,45 @@
+import { constants, openSync, readSync } from "node:fs";
+import type { ProblemSource } from "./monitor.ts";
+
+/** The kernel's longest log record, with its metadata (CONSOLE_EXT_LOG_MAX). */
+const recordBytes = 8192;
+
+/** Matches a record of the kernel itself (a priority below 8) from drivers/md/dm-verity-target.c. */
+const corruption = /^[0-7],[^;]*;device-mapper: verity: \S+ (\w+ block \d+) is corrupted/;
+
+/** The initrd logs this for each attempt (provision-root.sh). Earlier errors belong to a copy that it has discarded. */
+const opening = "provision: opening the root file";
+
+/**
+ * Reports the first block of the root file that dm-verity has rejected. The problem lasts until the node reboots. `newRecords` returns
+ * the kernel's log records since its last call.
+ */
+export function rootDamage(newRecords: () => Iterable<string> = kernelLog()): ProblemSource {
+  let block: string | undefined;
+  return () => {
+    for (const record of newRecords())
+      block = record.includes(opening) ? undefined : (block ?? corruption.exec(record)?.[1]);
+    if (block === undefined) return [];
+    const message = `damaged: ${block} does not match its checksum, so the files in it cannot be read`;
+    return [{ kind: "root", subject: "file", message }];
+  };
+}
+
+/** Reads /dev/kmsg directly, because a program such as dmesg may itself be in a damaged block. */
+function kernelLog(): () => Generator<string> {
+  const buffer = Buffer.alloc(recordBytes);
+  let descriptor: number | undefined;
+  return function* () {
+    descriptor ??= openSync("/dev/kmsg", constants.O_RDONLY | constants.O_NONBLOCK);
+    for (;;) {
+      try {
+        yield buffer.toString("latin1", 0, readSync(descriptor, buffer));
+      } catch (error) {
+        const { code } = error as NodeJS.ErrnoException;
+        if (code === "EAGAIN") return;
+        // EPIPE means that unread records were overwritten. The next read continues with the oldest one.
+        if (code !== "EPIPE") throw error;
+      }
+    }
+  };
+}
