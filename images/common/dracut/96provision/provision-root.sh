@@ -52,18 +52,22 @@ provision_open_root() {
     losetup --direct-io=on "$_loop" 2>/dev/null
     _table="0 $((_blocks * 8)) verity 1 $_loop $_loop 4096 4096 $_blocks $_blocks sha256 ${_verity%:*} -"
     # The initrd has no udev rules for the device mapper, so dmsetup creates the device file.
-    DM_DISABLE_UDEV=1 dmsetup create provision-root --readonly --table "$_table"
+    _output=$(DM_DISABLE_UDEV=1 dmsetup create provision-root --readonly --table "$_table" 2>&1)
     _created=$?
     # The kernel defers this until the device mapper releases the loop device.
     losetup --detach "$_loop"
     if [ "$_created" != 0 ]; then
-        echo "provision: cannot set up dm-verity for $1" >&2
+        echo "provision: cannot set up dm-verity for $1: $_output" >&2
         return 1
     fi
 
     _device=/dev/mapper/provision-root
-    { [ "${3-}" != whole ] || cat "$_device" >/dev/null; } && mount -t squashfs -o ro "$_device" "$2" && return 0
-    DM_DISABLE_UDEV=1 dmsetup remove --retry provision-root
+    if { [ "${3-}" != whole ] || cat "$_device" >/dev/null; } && mount -t squashfs -o ro "$_device" "$2"; then
+        # squashfs always reads a whole block of 128 KiB. With the default read-ahead, a page fault would also fetch a neighbouring one.
+        echo 16 >"/sys/class/bdi/$(stat -L -c %Hr:%Lr "$_device")/read_ahead_kb"
+        return 0
+    fi
+    DM_DISABLE_UDEV=1 dmsetup remove --retry provision-root 2>/dev/null
     if root_damage=$(provision_root_damage); then
         echo "provision: $root_damage" >&2
         return 2
