@@ -333,6 +333,7 @@ export class BootScripts {
     const source = {
       loaderCache: usesCaches(asker) ? caches.verified(node, image) : undefined,
       rootCache: this.#rootCache(node, image),
+      rootOnNfs: this.#deps.rootArgument(image, "file"),
       node,
       image,
       lineage: directory.lineage(node.groups),

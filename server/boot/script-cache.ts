@@ -11,6 +11,8 @@ export type ScriptSource = {
   /** The rack caches that the script names: for the kernel and the initrd, and for the root file. */
   loaderCache: RackCache | undefined;
   rootCache: RackCache | undefined;
+  /** The location of the root file on NFS, which changes if the head cannot mount the file. */
+  rootOnNfs: string;
   /** The compiled template. */
   template: unknown;
 };
@@ -57,6 +59,7 @@ function isSame(left: ScriptSource, right: ScriptSource): boolean {
     left.image === right.image &&
     left.loaderCache === right.loaderCache &&
     left.rootCache === right.rootCache &&
+    left.rootOnNfs === right.rootOnNfs &&
     left.template === right.template &&
     left.lineage === right.lineage
   );

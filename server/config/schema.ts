@@ -261,6 +261,7 @@ export const configSchema = z.strictObject({
     .strictObject({
       backend: z.enum(["auto", "ganesha", "kernel", "none"]).default("auto"),
       clients: z.enum(["nodes", "subnet"]).default("subnet"),
+      portableRoots: z.boolean().exactOptional(),
     })
     .prefault({}),
   tftp: z

@@ -347,7 +347,9 @@ function entriesOf(values: ConfigValues): Entry[] {
         "backend: the NFS server to run: `kernel`, `ganesha`, `auto` (the default: the kernel server if available, otherwise Ganesha),\n" +
         "  or `none` (you export the directories yourself).\n" +
         "clients: who can mount the exports: `nodes` (only the nodes in the inventory) or `subnet` (every host in the\n" +
-        "  configured subnets). `provision init` writes `nodes`.",
+        "  configured subnets). `provision init` writes `nodes`.\n" +
+        "portableRoots: if `true`, running nodes keep their root file when another machine takes over the head's address and\n" +
+        "  images. It needs loop devices and EROFS on the head, and applies to nodes that boot afterwards. The default is `false`.",
     },
     {
       key: "cluster",

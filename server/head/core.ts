@@ -33,6 +33,7 @@ import type { ClusterNode } from "../model/node.ts";
 import type { Phase } from "../model/phase.ts";
 import type { RootForm } from "../boot/root-arguments.ts";
 import { exportsOf, rootFileMount, rootMount } from "../nfs/exports.ts";
+import { PortableRoots } from "../nfs/portable-roots.ts";
 import { generateSshHostKey } from "../nodeconfig/ssh-host-key.ts";
 import { accountSource } from "../overlay/account-source.ts";
 import { LiveUpdates } from "../overlay/live-updates.ts";
@@ -67,6 +68,7 @@ export type Core = UseCaseDeps & {
   useCases: UseCases;
   directory: LiveDirectory;
   refusals: RefusalLog;
+  portableRoots: PortableRoots;
   /** The boot URLs for IPv6, if the site has it. */
   urls6: BootUrls | undefined;
   /** Undefined unless nodes get the head's accounts. */
@@ -117,7 +119,10 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   const catalog = createImageCatalog(config.imageStore);
   const urls = bootUrls(config.address, config.ports.http);
   const urls6 = config.ipv6 === undefined ? undefined : bootUrls(config.ipv6.address, config.ports.http);
-  const rootArgument = rootArgumentOf(config);
+  const portableRoots = new PortableRoots(
+    (config.nfs.portableRoots === true || config.isMember === true) && config.nfs.backend !== "none",
+  );
+  const rootArgument = rootArgumentOf(config, portableRoots);
 
   // These stores depend on nothing but their files.
   const nodeStore = new NodeStore(database);
@@ -293,6 +298,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     catalog,
     urls,
     urls6,
+    portableRoots,
     history,
     tokenStore,
     bootStore,
@@ -360,11 +366,14 @@ function labDriverOf({ file }: Config): UseCaseDeps["labDriver"] {
 }
 
 /** Returns a function that gives the value of `root=` for an image on NFS. */
-function rootArgumentOf(config: Config): (image: ImageVersion, form: RootForm) => string {
+function rootArgumentOf(
+  config: Config,
+  roots: PortableRoots,
+): (image: ImageVersion, form: RootForm) => string {
   const nfsExports = exportsOf(config);
-  return ({ root, squashfs = "" }, form) => {
+  return (image, form) => {
     const { source, options } =
-      form === "file" ? rootFileMount(nfsExports, squashfs) : rootMount(nfsExports, root);
+      form === "file" ? rootFileMount(nfsExports, roots.pathOf(image)) : rootMount(nfsExports, image.root);
     return `${form === "file" ? "nfsfile" : "nfs4"}:${source}:${options}`;
   };
 }

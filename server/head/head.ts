@@ -12,6 +12,7 @@ import { systemClock as clock } from "../lib/clock.ts";
 import { messageOf, toErrorDetail } from "../lib/errors.ts";
 import type { Log } from "../lib/log.ts";
 import { summarizeErrors } from "../model/inventory-errors.ts";
+import { neededRootFiles } from "../use-cases/image-uses.ts";
 import type { HeadFault } from "../model/head-fault.ts";
 import type { Restart } from "../model/member.ts";
 import { createNfsServer } from "../nfs/server.ts";
@@ -62,6 +63,7 @@ export async function createHead(
   const nfs = createNfsServer({
     config,
     nodes: nfsNodes(core),
+    roots: { mounts: core.portableRoots, wanted: () => neededRootFiles(core) },
     accounts,
     log,
     reachable: () => link.usable(),

@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { execa } from "execa";
 import { AppError } from "../lib/errors.ts";
+import { mountedRoots } from "../nfs/root-mounts.ts";
 import { readState, removeFile, writeState } from "./files.ts";
 import { localUnit, packagedUnit, unitName } from "./head-layout.ts";
 import type { Session } from "./session.ts";
@@ -20,7 +21,7 @@ export async function isUnitActive(session: Session): Promise<boolean> {
   return ["active", "activating", "deactivating"].includes(stdout);
 }
 
-/** Stops the head, and an NFS server that a crashed head has left. */
+/** Stops the head, and removes the NFS server and the mounts that a crashed head has left. */
 export async function stopUnit(session: Session): Promise<void> {
   if (await isUnitActive(session)) {
     if (!session.dryRun) await systemctl("stop", unitName);
@@ -29,6 +30,7 @@ export async function stopUnit(session: Session): Promise<void> {
   if (!hasSystemd(session) || session.dryRun) return;
   // Both fail if there is nothing to do.
   for (const verb of ["kill", "reset-failed"]) await execa("systemctl", [verb, unitName], { reject: false });
+  for (const mountPoint of mountedRoots()) await execa("umount", ["--lazy", mountPoint], { reject: false });
 }
 
 export function disableUnit(session: Session): void {

@@ -1,8 +1,8 @@
 import { type Ipv4, ipv4FromNumber, ipv4ToNumber, type Subnet, subnetContains } from "../lib/ipv4.ts";
 import { reconcile } from "../lib/reconcile.ts";
 
-/** Who may mount the exports, and how many connections the server must hold. */
-export type NfsClients = { subnets: readonly Subnet[]; connections: number };
+/** What changes while the server runs: who may mount, how many connections it must hold, and the mount points of root files. */
+export type NfsClients = { subnets: readonly Subnet[]; connections: number; roots?: readonly string[] };
 
 /** What the NFS server needs to know about the inventory. */
 export type NfsNodes = {
@@ -25,13 +25,22 @@ export type ClientConfig = {
 const connectionsPerNode = 2;
 const spareConnections = 64;
 
+const noRoots: readonly string[] = [];
+
 /** Returns a function that returns the current clients. It returns the same object for as long as they are unchanged. */
-export function trackClients(config: ClientConfig, nodes: NfsNodes): () => NfsClients {
+export function trackClients(
+  config: ClientConfig,
+  nodes: NfsNodes,
+  roots: () => readonly string[] = () => noRoots,
+): () => NfsClients {
   const distinct = reconcile({
     inputs: (clients: NfsClients) => [JSON.stringify(clients)],
     run: (clients) => clients,
   });
-  return reconcile({ inputs: nodes.inputs, run: () => distinct(clientsOf(config, nodes)) });
+  return reconcile({
+    inputs: () => [...nodes.inputs(), roots()],
+    run: () => distinct({ ...clientsOf(config, nodes), ...(roots().length > 0 && { roots: roots() }) }),
+  });
 }
 
 function clientsOf({ address, networks, nfs, boot }: ClientConfig, nodes: NfsNodes): NfsClients {

@@ -30,6 +30,8 @@ export type ExportedDirectory = {
    * all. False for /shared, so that no node can leave setuid-root files on the head.
    */
   trustRoot: boolean;
+  /** Set for the file system around one root file (root-mounts.ts). */
+  isRootFile?: true;
 };
 
 /** What mount(8) is given. */
@@ -74,6 +76,17 @@ export function exportsOf(config: ExportConfig): NfsExports {
     shared,
     ...(config.isMember && { isMovable: true }),
   };
+}
+
+/** Adds the mount points of root files, which come and go while the server runs. */
+export function withRoots(exports: NfsExports, roots: readonly string[]): NfsExports {
+  const added = roots.map((path): ExportedDirectory => ({
+    path,
+    access: "ro",
+    trustRoot: true,
+    isRootFile: true,
+  }));
+  return { ...exports, directories: [...exports.directories, ...added] };
 }
 
 /** Everything that keeps the configured directories from being exported; empty when all is well. */

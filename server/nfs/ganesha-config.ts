@@ -88,12 +88,21 @@ function exportIds({ directories, images, shared }: NfsExports): Map<number, Exp
   ]);
   const others = directories.filter((each) => each !== images && each !== shared);
   for (const directory of others.toSorted((left, right) => (left.path < right.path ? -1 : 1))) {
-    let id = (crc32(directory.path) % maxExportId) + 1;
+    let id = preferredId(directory.path);
     while (ids.has(id)) id = (id % maxExportId) + 1;
     ids.set(id, directory);
   }
   if (!directories.includes(shared)) ids.delete(sharedId);
   return ids;
+}
+
+function preferredId(path: string): number {
+  return (crc32(path) % maxExportId) + 1;
+}
+
+/** Returns true if exporting `path` besides `exports` and `others` changes no export's number. */
+export function hasOwnExportId(path: string, exports: NfsExports, others: readonly string[]): boolean {
+  return ![...exportIds(exports).keys(), ...others.map(preferredId)].includes(preferredId(path));
 }
 
 // PrivilegedPort: only root on a node may state which user a request is from.
@@ -103,11 +112,12 @@ function exportBlock(
   clients: readonly Subnet[],
   managesGroups: boolean,
 ): string {
+  const isImage = id === imagesId || directory.isRootFile === true;
   // The head changes the directories without going through Ganesha, and a build needs its files on the nodes at once.
-  const attributeCacheSeconds = id === imagesId ? 1 : 0;
+  const attributeCacheSeconds = isImage ? 1 : 0;
   const squash = directory.trustRoot ? "No_Root_Squash" : "Root_Squash";
   // The files of an image belong to the image's groups, and nodes must boot while a directory server hangs.
-  const manageGids = managesGroups && id !== imagesId;
+  const manageGids = managesGroups && !isImage;
   return `EXPORT {
   Export_Id = ${id};
   Path = "${directory.path}";

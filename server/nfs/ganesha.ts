@@ -7,7 +7,7 @@ import { ownerOfPort } from "../net/port-owner.ts";
 import { replaceFile } from "../os/files.ts";
 import type { NfsBackend } from "./backend.ts";
 import type { NfsClients } from "./clients.ts";
-import type { NfsExports } from "./exports.ts";
+import { type NfsExports, withRoots } from "./exports.ts";
 import { ganeshaConfig } from "./ganesha-config.ts";
 
 /** Returns the path of Ganesha's configuration. The file exists if Ganesha was the last server that the head ran. */
@@ -25,6 +25,8 @@ export function ganeshaBackend(options: {
   program: string;
   release?: number;
   managesGroups?: boolean;
+  /** Set if the head mounts what it exports. A Ganesha in another mount namespace would not see that, and is restarted. */
+  mountNamespace?: string | undefined;
   exports: NfsExports;
   clients: () => NfsClients;
   directory: string;
@@ -37,16 +39,20 @@ export function ganeshaBackend(options: {
     pid: path.join(directory, "ganesha.pid"),
     recovery: recoveryDirectory(directory),
   };
-  const render = (subnets: NfsClients["subnets"]): string =>
-    ganeshaConfig(exports, subnets, files.recovery, options);
+  const render = ({ subnets, roots = [] }: Omit<NfsClients, "connections">): string =>
+    ganeshaConfig(withRoots(exports, roots), subnets, files.recovery, options);
   let applied: NfsClients | undefined;
-  const writeConfig = ({ subnets }: NfsClients): void =>
-    replaceFile(files.config, render(subnets), { mode: 0o600 });
+  const writeConfig = (current: NfsClients): void =>
+    replaceFile(files.config, render(current), { mode: 0o600 });
   return {
     name: "ganesha",
     command: { file: program, args: ["-F", "-f", files.config, "-L", files.log, "-p", files.pid] },
     context: { cwd: directory, env },
-    digest: createHash("sha256").update(render([])).update(JSON.stringify(env)).digest("hex"),
+    digest: createHash("sha256")
+      .update(render({ subnets: [] }))
+      .update(JSON.stringify(env))
+      .update(options.mountNamespace ?? "")
+      .digest("hex"),
     logFile: files.log,
     prepare: async () => {
       await checkPortFree(exports);

@@ -71,7 +71,7 @@ export function exportEntries(
  * exports(5). `secure`: only root on a node may state which user a request is from. `fsid`: file handles survive a reboot
  * of the head, also on file systems without a UUID. `subtree_check`: without it, a guessed file handle reaches any file
  * on the same file system. It changes the handle of a file that is moved to another directory, so it is omitted for a
- * writable export that is a whole file system.
+ * writable export that is a whole file system. A root file has its own file system, and needs no check either.
  */
 function exportOptions(directory: ExportedDirectory, isWholeFileSystem: boolean): string {
   return [
@@ -82,7 +82,9 @@ function exportOptions(directory: ExportedDirectory, isWholeFileSystem: boolean)
     directory.trustRoot ? "no_root_squash" : "root_squash",
     `anonuid=${nobodyId}`,
     `anongid=${nobodyId}`,
-    directory.access === "rw" && isWholeFileSystem ? "no_subtree_check" : "subtree_check",
+    (directory.access === "rw" || directory.isRootFile) && isWholeFileSystem
+      ? "no_subtree_check"
+      : "subtree_check",
     `fsid=${identityOfPath(directory.path)}`,
   ].join(",");
 }

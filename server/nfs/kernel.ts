@@ -7,7 +7,7 @@ import { readOrEmpty } from "../os/files.ts";
 import type { Command } from "../os/processes.ts";
 import type { NfsBackend, Run } from "./backend.ts";
 import type { NfsClients } from "./clients.ts";
-import type { NfsExports } from "./exports.ts";
+import { type NfsExports, withRoots } from "./exports.ts";
 import {
   entriesWithout,
   exportCommands,
@@ -103,7 +103,7 @@ export function kernelBackend(options: {
   let retry: { delayMs: number; atMs: number } | undefined;
   const applyNow = async (): Promise<void> => {
     const current = clients();
-    const entries = exportEntries(exports, current.subnets, isOwnFileSystem);
+    const entries = exportEntries(withRoots(exports, current.roots ?? []), current.subnets, isOwnFileSystem);
     refusal = await publish(entries, listed, run, [exports.images.path, exports.shared.path]);
     await startThreads();
     await raiseLimits(current);

@@ -1,4 +1,13 @@
-import { chmodSync, existsSync, mkdirSync, realpathSync, rmSync, statSync } from "node:fs";
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readlinkSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import path from "node:path";
 import { execa } from "execa";
 import type { Config } from "../config/config.ts";
@@ -18,6 +27,7 @@ import { hasHandleKey, prepareHandleSigning, signsHandles } from "./handle-signi
 import { exportsFile, kernelBackend } from "./kernel.ts";
 import { lockRecorder } from "./lock-records.ts";
 import { isOwnFileSystem } from "./mounts.ts";
+import type { PortableRoots, PortableRootsDeps } from "./portable-roots.ts";
 import { type ProbeResult, createProbe } from "./probe.ts";
 import { nfsProgram, recordFile } from "./program.ts";
 import { findServers, withSystemDirectories } from "./servers-found.ts";
@@ -51,6 +61,8 @@ type AccountChanges = { revision: () => number; errors: () => readonly string[] 
 export type NfsServerOptions = {
   config: ExportConfig & ClientConfig & Pick<Config, "nfs">;
   nodes: NfsNodes;
+  /** The root files to export in a way that another head can take over, and the object that mounts them. */
+  roots?: { mounts: PortableRoots; wanted: PortableRootsDeps["wanted"] };
   /** Set if nodes get the head's accounts. The server then takes each user's groups from the head, not from the request. */
   accounts?: AccountChanges | undefined;
   log: Log;
@@ -64,7 +76,7 @@ export type NfsServerOptions = {
 
 /** Creates the head's NFS component. Throws if the configured directories cannot be exported. */
 export function createNfsServer(options: NfsServerOptions): NfsServer {
-  const { config, nodes, accounts, log, exportsFile: listed = exportsFile } = options;
+  const { config, nodes, roots, accounts, log, exportsFile: listed = exportsFile } = options;
   const { exports, problem: omitted } = availableExports(config);
   const searchPath = withSystemDirectories(options.searchPath);
   const direct = createProbe(exports);
@@ -75,8 +87,8 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
   const probe = { ...direct, alive };
   const run = runIn(searchPath);
   const directory = path.join(config.stateDirectory, "nfs");
-  const clients = trackClients(config, nodes);
   const isMember = config.isMember === true;
+  const clients = trackClients(config, nodes, roots && (() => roots.mounts.directories()));
   const managesGroups = accounts !== undefined;
   const kernel = kernelBackend({
     exports,
@@ -105,6 +117,9 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
       prepareDirectories(exports);
       // Ganesha would otherwise refuse to open files until the clients of this head's last term are back.
       if (isMember) rmSync(recoveryDirectory(directory), { recursive: true, force: true });
+      // The mounts come first, because a server without them would tell the nodes that their root no longer exists.
+      const mountsRoots = roots !== undefined && needsRootMounts(roots.mounts, nodes, directory);
+      if (mountsRoots) await roots.mounts.start({ wanted: roots.wanted, exports, run, log });
       const found = await findServers(searchPath, run);
       // File handles work only with the server that issued them, so running nodes keep Ganesha and its kind of handles.
       const isGaneshaInUse = existsSync(ganeshaConfigFile(directory)) && nodes.anyRunning();
@@ -119,6 +134,7 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
           clients,
           // Without the preloaded library, Ganesha would refuse the users that the head does not know.
           managesGroups: managesGroups && "LD_PRELOAD" in env,
+          mountNamespace: mountsRoots ? readlinkSync("/proc/self/ns/mnt") : undefined,
           directory,
           env,
         });
@@ -139,6 +155,7 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
       } catch (error) {
         await supervisor.stop();
         await recorder?.stop();
+        await roots?.mounts.stop(run);
         throw error;
       }
       if (backend === kernel) rmSync(ganeshaConfigFile(directory), { force: true });
@@ -148,16 +165,23 @@ export function createNfsServer(options: NfsServerOptions): NfsServer {
       await updates?.stop();
       await running?.supervisor.stop();
       await recorder?.stop();
+      await roots?.mounts.stop(run);
     },
     leave: async () => {
       await updates?.stop();
       const isInUse = !isMember && running?.supervisor.hasInherited === true;
       for (const each of [running?.supervisor, recorder]) await (isInUse ? each?.leave() : each?.stop());
+      await roots?.mounts.stop(isInUse ? undefined : run);
     },
     status: () => {
       const status = running?.supervisor.status() ?? notStarted(config.nfs.backend);
       const message =
-        status.message ?? updates?.problem() ?? kernel.problem?.() ?? omitted ?? recorderProblem(recorder);
+        status.message ??
+        updates?.problem() ??
+        kernel.problem?.() ??
+        omitted ??
+        roots?.mounts.problem() ??
+        recorderProblem(recorder);
       return {
         ...status,
         ...(running === undefined ? {} : { backend: running.backend }),
@@ -176,6 +200,16 @@ export function groupsVersion(accounts: AccountChanges | undefined): string | un
   if (accounts !== undefined && accounts.errors().length > 0) return undefined;
   // Debian's /etc/nfs.conf makes mountd look up groups even if nodes do not get the head's accounts.
   return `${accounts?.revision()} ${fileVersion("/etc/group")}`;
+}
+
+/** After the option is turned off, the mounts stay until the head starts while no node runs, because nodes may still read from them. */
+function needsRootMounts({ isEnabled }: PortableRoots, nodes: NfsNodes, directory: string): boolean {
+  const marker = path.join(directory, "roots-were-portable");
+  if (isEnabled) {
+    mkdirSync(directory, { recursive: true, mode: 0o700 });
+    writeFileSync(marker, "");
+  } else if (existsSync(marker) && !nodes.anyRunning()) rmSync(marker);
+  return existsSync(marker);
 }
 
 function recorderProblem(recorder: Supervisor | undefined): string | undefined {

@@ -1,4 +1,4 @@
-import type { ImageUses } from "../image/library.ts";
+import { type ImageUses, usersText } from "../image/library.ts";
 import { loaderImage } from "../model/arch.ts";
 import { hostArchitecture } from "../model/image-architecture.ts";
 import { cachedFind, type ImageUsers, type ImageVersion } from "../model/image.ts";
@@ -67,6 +67,17 @@ export function imageUses(deps: ImageUseDeps): ImageUses {
       };
     },
   };
+}
+
+/** Returns the versions with a root file that nodes run or may boot next, the oldest first. */
+export function neededRootFiles(deps: ImageUseDeps): ImageVersion[] {
+  let uses: ImageUses | undefined;
+  const isUsed = (image: ImageVersion): boolean =>
+    usersText((uses ??= imageUses(deps)).ofVersion(image)).length > 0;
+  return deps.catalog
+    .list()
+    .filter((image) => image.verity !== undefined && (image.tags.length > 0 || isUsed(image)))
+    .sort((left, right) => left.builtAtMs - right.builtAtMs);
 }
 
 const nobody: ImageUsers = { site: false, groups: [], nodes: [], running: [] };

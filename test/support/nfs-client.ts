@@ -103,6 +103,26 @@ export function lookUpStatus(route: Route, path: string): Promise<number> {
   return connected(route, async (socket) => (await compound(socket, [...walk(path), getSize])).status);
 }
 
+/** Returns the file handle of a path in hexadecimal, or undefined if the server does not have the path. */
+export function fileHandle(route: Route, path: string): Promise<string | undefined> {
+  return connected(route, (socket) =>
+    handleOf(socket, path).then(
+      (handle) => handle.toString("hex"),
+      () => undefined,
+    ),
+  );
+}
+
+/** Reads 8 bytes through a file handle. Returns them in hexadecimal, or the status if the request fails. */
+export function readByHandle(route: Route, handle: string, offset: number): Promise<string | number> {
+  // The state ID of zeros needs no OPEN.
+  const read = words(25, 0, 0, 0, 0, Math.floor(offset / 2 ** 32), offset % 2 ** 32, 8);
+  return connected(route, async (socket) => {
+    const { status, results } = await compound(socket, [putHandle(Buffer.from(handle, "hex")), read]);
+    return status === 0 ? results.subarray(-8).toString("hex") : status;
+  });
+}
+
 /** Returns whether the server lets a user read a file or directory. */
 export function mayRead(route: Route, path: string, caller: Caller): Promise<boolean> {
   return connected(route, async (socket) => {

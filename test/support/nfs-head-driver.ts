@@ -1,14 +1,18 @@
 import { createInterface } from "node:readline";
 import { AppError, messageOf } from "../../server/lib/errors.ts";
 import { silentLog } from "../../server/lib/log.ts";
+import { PortableRoots } from "../../server/nfs/portable-roots.ts";
+import type { RootFile } from "../../server/nfs/root-mounts.ts";
 import { type NfsServerOptions, createNfsServer } from "../../server/nfs/server.ts";
 import {
   changeClientsDuringReads,
+  fileHandle,
   forgedHandleStatus,
   heldConnections,
   lookUpStatus,
   mayRead,
   parentStatus,
+  readByHandle,
 } from "./nfs-client.ts";
 import { FakeNodes } from "./nfs-nodes.ts";
 
@@ -19,11 +23,15 @@ import { FakeNodes } from "./nfs-nodes.ts";
 const config = JSON.parse(process.argv[2] ?? "{}") as NfsServerOptions["config"] & {
   nodesRunning?: boolean;
   hasAccounts?: boolean;
+  roots?: RootFile[];
 };
 const { address } = config;
 const nodes = new FakeNodes(config.nodesRunning);
+let { roots = [] } = config;
+const mounts = new PortableRoots(config.nfs.portableRoots === true);
 const server = createNfsServer({
   config,
+  roots: { mounts, wanted: () => roots },
   nodes,
   accounts: config.hasAccounts === true ? { revision: () => 0, errors: () => [] } : undefined,
   log: silentLog,
@@ -50,6 +58,12 @@ for await (const line of createInterface({ input: process.stdin })) {
     nodes.set(args);
     answer(true);
   }
+  if (command === "roots") {
+    roots = JSON.parse(first) as RootFile[];
+    answer(roots.map((root) => mounts.pathOf(root)));
+  }
+  if (command === "handle") answer((await fileHandle({ address }, first)) ?? null);
+  if (command === "read") answer(await readByHandle({ address }, first, Number(second)));
   if (command === "lookup") answer(await lookUpStatus({ address, from: first }, second));
   if (command === "access")
     answer(await mayRead({ address }, first, { uid: Number(second), groups: args.slice(2).map(Number) }));
