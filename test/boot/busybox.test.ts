@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, rmSync } from "node:fs";
+import { appendFileSync, existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
@@ -10,8 +10,10 @@ import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-
 import { readFromHead } from "../support/head-socket.ts";
 import { startIpmiSimulator } from "../support/ipmi-simulator.ts";
 import { labBuild, writeProgram } from "../support/lab-build.ts";
+import { stopHead } from "../support/lab-root.ts";
 import { longTest } from "../support/long-test.ts";
 import { until } from "../support/until.ts";
+import { testRootFile } from "./busybox/root-file.ts";
 
 /** The image without systemd: n001 has its root by NFS, n002 in its memory. Booted once, side by side. */
 const cluster = bootLab(`busybox-${process.pid}`);
@@ -37,15 +39,18 @@ before(
       ),
       ["lab up"],
     );
-    expectSuccess(await lab("power", "n002", "off"), ["power off"]);
+    for (const node of ["n001", "n002"]) expectSuccess(await lab("power", node, "off"), ["power off"]);
+    await stopHead(cluster);
+    appendFileSync(cluster.paths.config, "nfs: { portableRoots: true }\n");
+    expectSuccess(await lab("head", "start"), ["head start"]);
     expectSuccess(
       await provision("set-node", "n002", "--setting", "root=ram", "--kernel-argument", 'note="two words"'),
       ["set-node"],
     );
     expectSuccess(await provision("backup", earlyBackup), ["backup"]);
-    expectSuccess(await lab("power", "n002", "on"), ["power on"]);
+    for (const node of ["n001", "n002"]) expectSuccess(await lab("power", node, "on"), ["power on"]);
   },
-  { timeout: 60_000 },
+  { timeout: 120_000 },
 );
 
 after(async () => void (await lab("down")));
@@ -58,7 +63,7 @@ test(
     await waitForPhase("n002", 100, "up");
     assert.match(await on("n002", "cat /proc/cmdline"), / note="two words" BOOTIF=/);
     for (const [node, root] of [
-      ["n001", /^root=nfs4:\S+\/busybox\//],
+      ["n001", /^root=nfsfile:\S+:\/run\/provision-roots\/busybox@/],
       ["n002", /^root=ram:http:\S+\/busybox\//],
     ] as const) {
       assert.match(await on(node, "tr ' ' '\\n' </proc/cmdline | grep ^root="), root);
@@ -150,6 +155,8 @@ test(
     assert.deepEqual(build.compiledOn(), new Set(["n001", "n002"]));
   },
 );
+
+testRootFile(cluster);
 
 const bootId = "cat /proc/sys/kernel/random/boot_id";
 

@@ -85,7 +85,10 @@ test(
     await waitForPhase("n002", 120, "up");
     const commandLine = await on("n001", "cat /proc/cmdline");
     assert.match(commandLine, new RegExp(` root=ram:http://\\S+/debian-13/${stable}/root\\.squashfs `));
-    assert.match(await on("n002", "cat /proc/cmdline"), new RegExp(` root=nfs4:\\S+/${canary}/rootfs:ro`));
+    assert.match(
+      await on("n002", "cat /proc/cmdline"),
+      new RegExp(` root=nfsfile:\\S+/${canary}/rootfs.squashfs:ro`),
+    );
 
     const facts = await on(
       "n001",

@@ -57,9 +57,9 @@ test("both are up, with the addresses of the other server and the root of the he
   for (const { name, ip } of nodes) {
     await waitForPhase(name, 400, "up");
     const script =
-      "findmnt -nt nfs4 -o SOURCE /run/rootfsbase; ip -br -4 address show scope global | awk '{ print $3 }'";
+      "grep -o 'root=[^ ]*' /proc/cmdline; ip -br -4 address show scope global | awk '{ print $3 }'";
     const [source = "", address] = (await on(name, script)).split("\n");
-    assert.match(source, /^10\.77\.0\.1:/);
+    assert.match(source, /^root=nfsfile:10\.77\.0\.1:/);
     assert.equal(address, `${ip}/24`);
   }
   for (const { name, firmware, secondsToUp } of (await status()).nodes) {

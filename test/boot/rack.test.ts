@@ -24,6 +24,7 @@ import { testAccounts } from "./rack/accounts.ts";
 import { testLocks } from "./rack/locks.ts";
 import { testMounts } from "./rack/mounts.ts";
 import { networkServiceTests } from "./rack/network-services.ts";
+import { testRoots } from "./rack/root.ts";
 
 /** One rack for all: two nodes are booted once, and everything is asked of them in the order of this file. */
 const rack = bootLab();
@@ -41,19 +42,13 @@ before(
     removeOldStores();
     images = await brokenImages();
     expectSuccess(
-      await lab(
-        "up",
-        "--nodes",
-        "2",
-        "--firmware",
-        "bios,uefi",
-        "--image-store",
-        images.store,
-        "--timeout",
-        "480",
-      ),
+      await lab("up", "--nodes", "2", "--firmware", "bios,uefi", "--image-store", images.store, "--no-wait"),
       ["lab up"],
     );
+    expectSuccess(await lab("power", "n002", "off"), ["power off"]);
+    expectSuccess(await provision("set-node", "n002", "--setting", "root=nfs-directory"), ["set-node"]);
+    expectSuccess(await lab("power", "n002", "on"), ["power on"]);
+    await Promise.all(nodes.map(({ name }) => waitForPhase(name, 480, "up")));
     inode = namespaceInode(paths);
   },
   { timeout: 540_000 },
@@ -117,36 +112,7 @@ test("a lab that is up is not made twice", async () => {
   assert.match(second.stderr, /already up[^]*provision lab down --name /);
 });
 
-test("root is NFS from the head, read-only, below an overlay in RAM", async () => {
-  const script = [
-    "findmnt -no FSTYPE /",
-    "findmnt -nt nfs4 -o SOURCE,OPTIONS /run/rootfsbase",
-    "df --output=fstype $(findmnt -no OPTIONS / | tr , '\\n' | sed -n s/upperdir=//p) | tail -1",
-    "findmnt -no OPTIONS / | tr , '\\n' | sed -n s/lowerdir=//p",
-    // What is written stays on the node: the image below is not written, even by a mount that would.
-    "touch /etc/written-by-test && ls /etc/written-by-test",
-    "mount -t nfs4 -o rw,vers=4.1 $(findmnt -nt nfs4 -o SOURCE /run/rootfsbase) /mnt",
-    "touch /mnt/etc/written-by-test 2>&1; ls /mnt/etc/written-by-test 2>&1; umount /mnt",
-  ];
-  for (const { name } of nodes) {
-    const [type, nfs = "", upper, lower, written, ...refused] = (await on(name, script.join("; "))).split(
-      "\n",
-    );
-    assert.equal(type, "overlay");
-    const [source = "", options = ""] = nfs.split(/ +/);
-    assert.match(source, new RegExp(`^10\\.77\\.0\\.1:${images?.store}/debian-13/[^/]+/rootfs$`));
-    for (const option of ["ro", "vers=4.1"]) assert.ok(options.split(",").includes(option), options);
-    assert.equal(upper, "tmpfs");
-    assert.equal(lower, "/run/rootfsbase");
-    assert.equal(written, "/etc/written-by-test");
-    assert.match(refused.join("\n"), /Read-only file system\n.*No such file/);
-  }
-});
-
-test("the root's mount keeps its order at shutdown when systemd has unmounted its top layer", async () => {
-  const order = "systemd-analyze dump run-rootfsbase.mount | grep 'After: local-fs-pre.target'";
-  assert.match(await on("n001", order), /origin-file/);
-});
+testRoots(rack);
 
 test("a login has a UTF-8 locale", async () => {
   assert.equal(await on("n001", "cat /etc/default/locale; locale charmap"), "LANG=C.UTF-8\nUTF-8");

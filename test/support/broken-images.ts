@@ -28,7 +28,7 @@ export async function brokenImages(): Promise<BrokenImages> {
     rename(join(store, name, version, "manifest.json"), name);
   }
   rmSync(join(store, "no-kernel/current", "vmlinuz"));
-  const root = join(store, "no-root/current", "rootfs");
+  const root = join(store, "no-root/current", "rootfs.squashfs");
   return {
     store,
     takeRootAway: () => renameSync(root, `${root}-away`),

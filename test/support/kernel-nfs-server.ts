@@ -2,7 +2,7 @@ import path from "node:path";
 import { parseIpv4, parseSubnet } from "../../server/lib/ipv4.ts";
 import { silentLog } from "../../server/lib/log.ts";
 import type { HeadExport } from "../../server/model/mounts.ts";
-import { createNfsServer, type NfsServer } from "../../server/nfs/server.ts";
+import { createNfsServer, type NfsServer, type NfsServerOptions } from "../../server/nfs/server.ts";
 import { FakeNodes } from "./nfs-nodes.ts";
 
 export type KernelNfsServer = {
@@ -21,6 +21,7 @@ export function kernelNfsServer(
   on: string,
   clients: string,
   exports: readonly HeadExport[] = [],
+  roots?: NfsServerOptions["roots"],
 ): KernelNfsServer {
   const address = parseIpv4(on);
   const subnet = parseSubnet(clients);
@@ -42,6 +43,7 @@ export function kernelNfsServer(
       ports: { dhcp: 67, bootServer: 4011, tftp: 69, http: 8080, nfs: 2049 },
     },
     nodes,
+    ...(roots && { roots }),
     accounts: { revision: () => 0, errors: () => [] },
     log: silentLog,
     searchPath: process.env["PATH"] ?? "/usr/sbin:/usr/bin:/sbin:/bin",

@@ -22,10 +22,11 @@ poweroff -f
 `;
 
 // $1: the root directory, $2: where the other files lie and the archive goes. The kernel unpacks one archive after the
-// other; the image's device drivers are of no use to a guest without devices, and most of its size.
+// other; the guest needs no drivers but the loop device and the device mapper, and the others are most of the image's size.
 const packing = `set -e -o pipefail
 cd "$1"
-find . -path ./boot -prune -o -path './usr/lib/modules/*/kernel/drivers' -prune -o -print0 |
+drivers='./usr/lib/modules/*/kernel/drivers'
+find . -path ./boot -prune -o -path "$drivers/*" ! -path "$drivers/md*" ! -path "$drivers/block*" -prune -o -print0 |
   cpio --null --create --format=newc --quiet > "$2/../initrd"
 cd "$2"
 ls | cpio --create --format=newc --quiet >> ../initrd
@@ -64,7 +65,10 @@ export async function runInGuest(
   script: string,
   timeoutMs: number,
 ): Promise<string> {
-  const store = process.env["PROVISION_IMAGE_STORE"] ?? "/var/lib/provision/images";
+  const store =
+    process.env["PROVISION_IMAGE_STORE"] ??
+    process.env["PROVISION_TEST_IMAGES"] ??
+    "/var/lib/provision/images";
   const image = createImageCatalog(store).find("debian-13");
   if (image === undefined) throw new Error(`no debian-13 in ${store}: provision build-image debian-13`);
   const directory = mkdtempSync(path.join(tmpdir(), "provision-nfs-guest-"));

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { before, describe, it } from "node:test";
 import { bundleDriver, compileNfsPairs, jsonAfter, runInGuest } from "../../support/nfs-guest.ts";
+import { smallRootFile } from "../../support/root-file.ts";
 
 /**
  * The kernel's NFS server, with a real kernel: the node image as a guest without network, which serves, mounts and asks
@@ -16,8 +18,11 @@ describe("the kernel's NFS server", () => {
         await bundleDriver("kernel-nfs-driver", path.join(directory, "driver.mjs"));
         await bundleDriver("nfs-pairs-driver", path.join(directory, "pairs.mjs"));
         await compileNfsPairs(path.join(directory, "nfs-pairs"));
+        await bundleDriver("root-file-driver", path.join(directory, "root-file.mjs"));
+        const verity = await smallRootFile(path.join(directory, "rootfs.squashfs"));
+        writeFileSync(path.join(directory, "verity.json"), JSON.stringify(verity));
       };
-      const script = "node /driver.mjs </dev/null; node /pairs.mjs /nfs-pairs 120 </dev/null";
+      const script = "exec </dev/null; node /root-file.mjs; node /driver.mjs; node /pairs.mjs /nfs-pairs 120";
       console = await runInGuest(lay, script, 460_000);
     },
     { timeout: 480_000 },
@@ -26,6 +31,23 @@ describe("the kernel's NFS server", () => {
   it("serves, refuses, squashes, recovers and ends in a guest", () => {
     const verdict = jsonAfter(console, "") as { passed: boolean };
     assert.equal(verdict.passed, true, JSON.stringify(verdict));
+  });
+
+  it("serves a root file through a restart and from another head's copy, in which a changed byte is refused", (t) => {
+    const { resumedMs, damaged, problems, ...seen } = jsonAfter(console, "root-file ") as Record<
+      string,
+      unknown
+    >;
+    assert.deepEqual(seen, {
+      atFirst: "end of a",
+      afterRestart: "end of b",
+      afterTakeover: "end of c",
+      problemsBefore: [],
+      left: [],
+    });
+    assert.match(String(damaged), /Input\/output error/);
+    assert.match(JSON.stringify(problems), /damaged: data block \d+ does not match its checksum/);
+    t.diagnostic(`the read resumed ${Number(resumedMs)} ms after the second server had started`);
   });
 
   it("has what one node made for the next node's line, which without our care would not find it", () => {

@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { StatusResponse } from "../../../server/model/responses/head.ts";
 import { type BootLab, eventually, expectSuccess } from "../../support/boot-lab.ts";
-import { readFromHead } from "../../support/head-socket.ts";
+import { stopHead } from "../../support/lab-root.ts";
 import { longTest } from "../../support/long-test.ts";
 
 /** Takes a lock, waits for the file `restarted`, and writes through the locked descriptor. Linux fails that write if the lock is lost. */
@@ -13,18 +12,13 @@ echo kept | dd conv=fsync status=none 2>&1 >&3
 if flock -n locked true; then echo free; else echo held; fi`;
 
 /** Registers the test of NFS locks. The lab must have n001 up. */
-export function testLocks({ lab, on, paths, status }: BootLab): void {
+export function testLocks(rack: BootLab): void {
+  const { lab, on, paths } = rack;
   longTest("a node keeps its NFS lock while the head restarts", { timeout: 300_000 }, async (t) => {
     const at = (name: string): string => join(paths.shared, name);
     const result = on("n001", holder);
     await eventually("n001 has the lock", 60, async () => existsSync(at("has-lock")) || undefined);
-    const { pid } = await readFromHead<StatusResponse>(paths.socket, "/api/v1/status");
-    process.kill(pid, "SIGTERM");
-    await eventually(
-      "the head has stopped",
-      90,
-      async () => (await status()).head === "stopped" || undefined,
-    );
+    await stopHead(rack);
     expectSuccess(await lab("head", "start"), ["head start"]);
     const startedMs = performance.now();
     writeFileSync(at("restarted"), "");
