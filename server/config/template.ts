@@ -349,7 +349,7 @@ function entriesOf(values: ConfigValues): Entry[] {
         "clients: who can mount the exports: `nodes` (only the nodes in the inventory) or `subnet` (every host in the\n" +
         "  configured subnets). `provision init` writes `nodes`.\n" +
         "portableRoots: if `true`, running nodes keep their root file when another machine takes over the head's address and\n" +
-        "  images. It needs loop devices and EROFS on the head, and applies to nodes that boot afterwards. The default is `false`.",
+        "  images. It needs loop devices and EROFS on the head, and applies to nodes that boot afterwards. It is always on for a pair of heads.",
     },
     {
       key: "cluster",

@@ -119,9 +119,8 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   const catalog = createImageCatalog(config.imageStore);
   const urls = bootUrls(config.address, config.ports.http);
   const urls6 = config.ipv6 === undefined ? undefined : bootUrls(config.ipv6.address, config.ports.http);
-  const portableRoots = new PortableRoots(
-    (config.nfs.portableRoots === true || config.isMember === true) && config.nfs.backend !== "none",
-  );
+  const wantsPortableRoots = config.nfs.portableRoots === true || config.isMember === true;
+  const portableRoots = new PortableRoots(wantsPortableRoots && config.nfs.backend !== "none");
   const rootArgument = rootArgumentOf(config, portableRoots);
 
   // These stores depend on nothing but their files.

@@ -124,12 +124,9 @@ export function rootMount(exports: NfsExports, rootDirectory: string): Mount {
   return mountOf(exports, rootDirectory, "ro");
 }
 
-/**
- * Returns how a node reaches a root file. `timeo` also sets the TCP keepalive, so a node that waits for a response from a dead head
- * notices the head's successor after 3 s instead of 60 s.
- */
+/** Returns how a node reaches a root file. Its mount outlasts every change of the configuration, so it is always ready for a takeover. */
 export function rootFileMount(exports: NfsExports, file: string): Mount {
-  return mountOf(exports, file, "ro,timeo=30,retrans=4");
+  return mountOf({ ...exports, isMovable: true }, file, "ro");
 }
 
 /**

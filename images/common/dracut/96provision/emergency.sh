@@ -8,7 +8,7 @@ command -v getarg >/dev/null || . /lib/dracut-lib.sh
 if [ ! -e /run/provision-failed ]; then
     : >/run/provision-failed
     # A damaged block of the root file is the cause of whatever failed after it.
-    _reason=$(provision_root_damage || cat /run/provision-error 2>/dev/null || provision_reason)
+    _reason=$({ [ -e /dev/mapper/provision-root ] && provision_root_damage; } || cat /run/provision-error 2>/dev/null || provision_reason)
     /usr/bin/provision-report failed "$_reason" </dev/null >/dev/null 2>&1
     printf 'provision: boot failed\n%s\n' "$_reason" >/dev/console
 fi
