@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, test } from "node:test";
-import { bootLab, expectSuccess } from "../../support/boot-lab.ts";
+import { bootLab, expectSuccess, imageStore } from "../../support/boot-lab.ts";
 
 const { lab, on, paths, provision } = bootLab();
 after(() => lab("down"));
@@ -28,7 +28,9 @@ const blockShutdown = () =>
   );
 
 test("a node is up", { timeout: 900_000 }, async () => {
-  expectSuccess(await lab("up", "--nodes", "1", "--firmware", "bios"), ["lab up"]);
+  expectSuccess(await lab("up", "--nodes", "1", "--firmware", "bios", "--image-store", imageStore), [
+    "lab up",
+  ]);
 });
 
 test("a service that never stops does not prevent a reboot", { timeout: 700_000 }, async () => {
