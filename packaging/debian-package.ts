@@ -86,6 +86,8 @@ function relations(
       ...of("lab"),
       ...imageArchitectures.flatMap(of),
       serverPrograms.ntp.debianPackage,
+      // provision head installs it without starting its service.
+      "etcd-server",
     ].join(", "),
   };
 }

@@ -3,7 +3,7 @@ import { pino } from "pino";
 import { escapeControlsInLines } from "../common/escape-controls.ts";
 import { createHead } from "./head/head.ts";
 import type { HeadFactory } from "./head/member.ts";
-import { readMembership } from "./heads/membership.ts";
+import { createRole } from "./head/role.ts";
 import { asProxy, type Config } from "./config/config.ts";
 import { loadConfig } from "./config/load.ts";
 import type { Log } from "./lib/log.ts";
@@ -53,20 +53,12 @@ export async function serve(
       });
       return { ...head, start: () => head.start().then(() => logServing(config, log)) };
     };
-    const config = readConfig();
-    const membership = readMembership(config.stateDirectory);
-    const running =
-      membership === undefined
-        ? await newHead(config, { signal: stopping.signal })
-        : (await import("./head/member.ts")).createMember({
-            config,
-            membership,
-            readConfig,
-            createHead: newHead,
-            restart,
-            searchPath,
-            log,
-          });
+    const running = await createRole(
+      { configFile, readConfig, createHead: newHead, restart, searchPath, log },
+      stopping.signal,
+    );
+    // The service must not be restarted, so this is no failure.
+    if (running === undefined) return 0;
     try {
       await running.start();
     } catch (error) {

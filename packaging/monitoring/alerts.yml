@@ -12,7 +12,7 @@ groups:
           description: Run provision status on the head. If it is running, check with provision list-tokens that the token has not expired.
 
       - alert: ProvisionComponentDown
-        expr: provision_component_up{component!~"schedules|image-builds"} == 0
+        expr: provision_component_up{component!~"heads|schedules|image-builds"} == 0
         for: 2m
         labels:
           severity: critical
@@ -36,6 +36,15 @@ groups:
         annotations:
           summary: "The head's {{ $labels.component }} service keeps restarting"
           description: Read the head's log with journalctl -u provision.
+
+      - alert: ProvisionFailoverNotReady
+        expr: provision_failover_ready == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The standby head would not take over
+          description: Run provision head status.
 
       - alert: ProvisionServiceDown
         expr: provision_service_state{state=~"down|stopped"}

@@ -5,6 +5,7 @@ import { clusterRoutes } from "./routes/cluster.ts";
 import { dashboardRoutes } from "./routes/dashboard.ts";
 import { groupRoutes } from "./routes/groups.ts";
 import { headRoutes } from "./routes/head.ts";
+import { pairRoutes } from "./routes/heads.ts";
 import { imageRoutes } from "./routes/images.ts";
 import { jobRoutes } from "./routes/jobs.ts";
 import { logRoutes } from "./routes/logs.ts";
@@ -20,6 +21,7 @@ import { tokenRoutes } from "./routes/tokens.ts";
  */
 export const routes = {
   ...headRoutes,
+  ...pairRoutes,
   ...nodeRoutes,
   ...groupRoutes,
   ...serviceRoutes,

@@ -16,6 +16,7 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
     serve: async () => (await import("./commands/setup/serve.ts")).addServe,
     status: async () => (await import("./commands/setup/status.ts")).addStatus,
     "cache-config": async () => (await import("./commands/setup/cache-config.ts")).addCacheConfig,
+    head: async () => (await import("./commands/head/head.ts")).addHead,
     uninstall: async () => (await import("./commands/setup/uninstall.ts")).addUninstall,
   },
   "Nodes:": {

@@ -94,3 +94,22 @@ export function wholeNumber(least: number, most: number): (value: string) => num
     throw new InvalidArgumentError(`Expected a whole number from ${least} to ${most}.`);
   };
 }
+
+const unitSeconds = new Map([
+  ["s", 1],
+  ["m", 60],
+  ["h", 3600],
+  ["d", 86_400],
+  ["w", 7 * 86_400],
+  ["y", 365 * 86_400],
+]);
+
+/** Parses an option whose value is a duration, such as `30d`. */
+export function seconds(value: string): number {
+  const [, count, unit = ""] = /^(\d{1,8})([a-z])$/.exec(value) ?? [];
+  const factor = unitSeconds.get(unit);
+  if (factor !== undefined) return Number(count) * factor;
+  throw new InvalidArgumentError(
+    "Expected a whole number and one of the units s, m, h, d, w or y, such as 30d.",
+  );
+}

@@ -7,6 +7,7 @@ import { parseConfigYaml } from "./syntax.ts";
 import type { Config } from "./config.ts";
 import { salvageConfig } from "./salvage.ts";
 import { checkConfig, configVersion } from "./schema.ts";
+import { witnessDirectoryIn, witnessError } from "./witness.ts";
 
 /** Default path of the configuration file. */
 export const defaultConfigFile = "/etc/provision/provision.yaml";
@@ -46,6 +47,11 @@ export function loadUsableConfig(file: string): { config: Config; error?: AppErr
   }
 }
 
+/** Returns the state directory if the file is the configuration of a witness. */
+export function readWitnessDirectory(file: string): string | undefined {
+  return witnessDirectoryIn(parseConfigYaml(readConfigFile(file).toString(), file).value);
+}
+
 function readConfigFile(file: string): Buffer {
   try {
     return readFileSync(file);
@@ -69,6 +75,7 @@ export function parseConfig(text: string, file: string): Config {
       { source: `${file}:1`, path: [], message: "expected settings of the form `key: value`" },
     ]);
   }
+  if (witnessDirectoryIn(value) !== undefined) throw witnessError(file);
   const { version } = value as { version?: unknown };
   if (typeof version === "number" && version > configVersion)
     throw newerFormatError(file, `version ${version}`);

@@ -1,11 +1,12 @@
-import { accessSync, closeSync, constants, existsSync, readFileSync, statfsSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { accessSync, closeSync, constants, existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import type { Config } from "../config/config.ts";
 import { readMachineNetwork } from "../config/machine.ts";
 import { AppError, messageOf } from "../lib/errors.ts";
 import type { Ipv4 } from "../lib/ipv4.ts";
 import { deviceTcpListener, deviceUdpSocket } from "../net/device-socket.ts";
 import { udpListeners } from "../net/udp-listeners.ts";
+import { freeBytes } from "../os/files.ts";
 import { readRequirements } from "../system/requirements.ts";
 import type { HeadFacts, PortFact } from "./head-checks.ts";
 import type { MachineFacts } from "./machine-checks.ts";
@@ -67,18 +68,6 @@ export async function tryPort(config: Config, { server, port, transport, address
   } catch (error) {
     const problem = error instanceof AppError ? error : new AppError("environment", messageOf(error));
     return { server, port, problem };
-  }
-}
-
-/** Of the directory, or of the nearest one above it that exists. */
-function freeBytes(directory: string): number | undefined {
-  for (let place = directory; ; place = dirname(place)) {
-    try {
-      const { bavail, bsize } = statfsSync(place);
-      return bavail * bsize;
-    } catch {
-      if (place === "/") return undefined;
-    }
   }
 }
 

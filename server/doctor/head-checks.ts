@@ -246,10 +246,12 @@ function storeChecks(config: Config, { store }: HeadFacts): readonly Check[] {
   const database = hasProcess(status)
     ? ok("database", `in use by the head, process ${status.pid}`)
     : ok("database", `opened successfully in ${config.stateDirectory}`);
-  // The rack caches have a check of their own, because nodes boot without them.
+  // The rack caches and the standby have checks of their own, because nodes boot without them.
   const idle = status.parts.filter(
     ({ name, state }) =>
-      state !== "running" && name !== "caches" && !problems.some(({ subject }) => subject === name),
+      state !== "running" &&
+      !["caches", "heads"].includes(name) &&
+      !problems.some(({ subject }) => subject === name),
   );
   return [
     ...(problems.some(({ subject }) => subject === "database") ? [] : [database]),

@@ -16,6 +16,7 @@ import { initializedMarker } from "../config/load.ts";
 import { Frontend } from "../frontend/frontend.ts";
 import type { ActiveHead } from "../heads/member.ts";
 import { readMembership } from "../heads/membership.ts";
+import type { Pair } from "../heads/pair.ts";
 import { withoutActiveHead } from "../heads/publisher.ts";
 import { createImageCatalog } from "../image/versions.ts";
 import { Inventory } from "../inventory/inventory.ts";
@@ -85,6 +86,7 @@ type CoreOptions = {
   purpose?: "init" | "serve";
   searchPath?: string;
   active?: ActiveHead | undefined;
+  pair?: Pair | undefined;
   restart?: Restart | undefined;
 };
 
@@ -112,7 +114,7 @@ export async function openCore(config: Config, options: CoreOptions): Promise<Co
 
 /** Creates the objects of the core, each after those that it uses, and loads their stored state. */
 async function compose(config: Config, database: Database, options: CoreOptions): Promise<Core> {
-  const { log, searchPath = "", active, restart } = options;
+  const { log, searchPath = "", active, pair, restart } = options;
   const retryLog = withoutRepeatedErrors(log, clock);
   const name = headName(config);
   const directory = new LiveDirectory();
@@ -254,6 +256,13 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     return liveUpdates.forBoot(node, files, image);
   };
 
+  // Validation caches its results for each site object, so the roster is read through a getter.
+  const site = {
+    ...config,
+    get memberAddresses() {
+      return pair?.membership().roster.members.map(({ address }) => address) ?? [];
+    },
+  };
   const inventory = new Inventory({
     store: nodeStore,
     directory,
@@ -263,7 +272,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     isUp: (node) => phaseOf(node) === "up",
     view: () => ({
       directory,
-      site: config,
+      site,
       hasImage: (reference) => catalog.find(reference) !== undefined,
       headName: name,
       commandLineLength: commandLineMeter({ site: config, catalog, urls, rootArgument }),
@@ -324,7 +333,8 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     crossPrograms: nodeFiles.crossPrograms,
     loaderFor: (node) => inherited("loader", node, directory, config).value,
     labDriver: labDriverOf(config),
-    member: active?.member,
+    searchPath,
+    pair,
     fence: active?.fence,
     restart,
     running: () => running,

@@ -7,6 +7,7 @@ import { builtLoaders } from "../boot/loader-directories.ts";
 import type { Config } from "../config/config.ts";
 import { checkMachine } from "../config/machine.ts";
 import type { ActiveHead } from "../heads/member.ts";
+import type { Pair } from "../heads/pair.ts";
 import { createSocketHttpServer } from "../http/server.ts";
 import { systemClock as clock } from "../lib/clock.ts";
 import { messageOf, toErrorDetail } from "../lib/errors.ts";
@@ -47,18 +48,19 @@ export type HeadOptions = {
   /** An inherited listening socket for the REST API and the dashboard. */
   apiDescriptor?: number | undefined;
   restart?: Restart;
-  /** Set for the active head of a pair. */
+  /** These two are set for the active head of a pair. */
   active?: ActiveHead;
+  pair?: Pair;
 };
 
 /** Builds the head: the core and its network servers. */
 export async function createHead(
   config: Config,
-  { log, searchPath, interfaceTimeoutMs, signal, apiDescriptor, restart, active }: HeadOptions,
+  { log, searchPath, interfaceTimeoutMs, signal, apiDescriptor, restart, active, pair }: HeadOptions,
 ): Promise<Lifecycle> {
   const link = new InterfaceMonitor(config, log);
   if (interfaceTimeoutMs === 0) checkMachine(config, link.network);
-  const core = await openCore(config, { log, purpose: "serve", searchPath, restart, active });
+  const core = await openCore(config, { log, purpose: "serve", searchPath, restart, active, pair });
   const { accounts, database, directory, frontend, leaseLog, tracker, useCases } = core;
   const nfs = createNfsServer({
     config,
@@ -83,6 +85,7 @@ export async function createHead(
     [
       { name: "api", ...createSocketHttpServer(config.socket, createApi(useCases, log, unversionedRoutes)) },
       databaseComponent({ database, leaseLog, backups: useCases.backups }, log),
+      ...(pair === undefined ? [] : [pair.component(useCases.heads.site())]),
       backupComponent(useCases, log),
       imageBuildComponent(core, log),
       ...(accounts === undefined ? [] : [componentOf("accounts", accounts)]),

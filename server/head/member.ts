@@ -1,24 +1,29 @@
 // The wiring of a head that is one of a pair.
+import { createStandbyApi } from "../api/standby-app.ts";
 import { asMember, type Config } from "../config/config.ts";
-import { readDataKey, readMemberTls } from "../heads/certificates.ts";
+import { readDataKey } from "../heads/certificates.ts";
+import type { Channel } from "../heads/channel.ts";
 import { Cipher } from "../heads/cipher.ts";
-import { EtcdClient, type Operation } from "../heads/etcd-client.ts";
-import { etcdProgram } from "../heads/etcd-program.ts";
+import type { EtcdClient, Operation } from "../heads/etcd-client.ts";
+import { acceptForwarded, forward } from "../heads/forwarding.ts";
+import { MemberMachine } from "../heads/machine.ts";
 import { HeadMember } from "../heads/member.ts";
-import { etcdEndpoints, hasVote, type Membership } from "../heads/membership.ts";
+import { hasVote, type Membership } from "../heads/membership.ts";
+import { Pair } from "../heads/pair.ts";
+import { createSocketHttpServer } from "../http/server.ts";
 import type { Log } from "../lib/log.ts";
 import type { Member, Restart } from "../model/member.ts";
-import { Supervisor } from "../os/supervisor.ts";
+import type { PairProblem } from "../model/responses/heads.ts";
 import { checkNotInUse } from "../store/database-file.ts";
 import { type Component, Components, type Lifecycle } from "../system/components.ts";
 import type { HeadOptions } from "./head.ts";
 
 export type HeadFactory = (
   config: Config,
-  options: Pick<HeadOptions, "signal" | "active">,
+  options: Pick<HeadOptions, "signal" | "active" | "pair">,
 ) => Promise<Lifecycle>;
 
-type MemberDeps = {
+export type MemberDeps = {
   config: Config;
   membership: Membership;
   /** Reads the configuration again, because the other head may have changed it. */
@@ -32,6 +37,7 @@ type MemberDeps = {
 export type MemberContext = Pick<MemberDeps, "config" | "restart" | "searchPath" | "log"> & {
   membership: () => Membership;
   member: Member;
+  channel: Channel;
   etcd: EtcdClient;
   cipher: Cipher;
   /** Commits operations exactly once, if this head holds the term. @throws AppError("unavailable") */
@@ -46,6 +52,8 @@ type Features = {
   components: Component[];
   /** Creates what runs while this head is not active. A takeover waits for these to stop. */
   standbyComponents: () => Component[];
+  /** Returns the problems for `provision head status`. */
+  findings: () => readonly PairProblem[];
   /** Returns why a takeover would be incomplete. It prevents a handover, but not a failover. */
   warning: () => string | undefined;
   /** Runs after the election and before the configuration is read. The head gives the term up if it throws. */
@@ -54,20 +62,11 @@ type Features = {
   beforeRelease: () => Promise<void>;
 };
 
-function featuresOf({ config, membership, etcd, searchPath, log }: MemberContext): Features {
-  const supervisor = new Supervisor(etcdProgram(config.stateDirectory, searchPath), log);
+function featuresOf(_context: MemberContext): Features {
   return {
-    components: [
-      {
-        name: "etcd",
-        start: async () => void supervisor.apply(membership()).catch(() => undefined),
-        stop: async () => {
-          etcd.close();
-          await supervisor.stop();
-        },
-      },
-    ],
+    components: [],
     standbyComponents: () => [],
+    findings: () => [],
     warning: () => undefined,
     beforeTakeover: async () => undefined,
     beforeRelease: async () => undefined,
@@ -79,13 +78,16 @@ export function createMember(deps: MemberDeps): Lifecycle {
   const { stateDirectory } = config;
   // A second `provision serve` must fail before it removes the first one's address.
   checkNotInUse(stateDirectory);
-  const membership = (): Membership => deps.membership;
-  const { self, roster } = membership();
-  const etcd = new EtcdClient({
-    endpoints: () => etcdEndpoints(membership()),
-    tls: readMemberTls(stateDirectory),
-    timeoutMs: roster.takeoverMs,
+  const machine = new MemberMachine({
+    stateDirectory,
+    membership: deps.membership,
+    network: config,
+    searchPath,
+    log,
+    onRemoved: restart,
   });
+  const { membership, etcd, channel } = machine;
+  const { self, roster } = membership();
   const cipher = new Cipher(readDataKey(stateDirectory));
   const member: HeadMember = new HeadMember({
     name: self.name,
@@ -96,15 +98,16 @@ export function createMember(deps: MemberDeps): Lifecycle {
     log,
     obstacle: () => (hasVote(membership()) ? undefined : "the head has no vote until a witness has joined"),
     warning: () => features.warning(),
-    createStandby: () => lifecycleOf(features.standbyComponents(), log),
+    createStandby: () => lifecycleOf([standbySocket(), ...features.standbyComponents()], log),
     beforeTakeover: () => features.beforeTakeover().then(readConfig),
-    createHead: (current, active, signal) => createHead(asMember(current), { active, signal }),
+    createHead: (current, active, signal) => createHead(asMember(current), { active, pair, signal }),
     beforeRelease: () => features.beforeRelease(),
   });
   const features = featuresOf({
     config,
     membership,
     member,
+    channel,
     etcd,
     cipher,
     commit: (operations) => member.commit(operations),
@@ -113,8 +116,31 @@ export function createMember(deps: MemberDeps): Lifecycle {
     searchPath,
     log,
   });
+  const pair: Pair = new Pair({
+    config,
+    machine,
+    member,
+    restart,
+    findings: features.findings,
+    searchPath,
+    log,
+  });
+  acceptForwarded(machine, member, config.socket);
+  const standbyApi = createStandbyApi(
+    {
+      status: () => pair.status(),
+      force: (dryRun) => pair.force(dryRun),
+      forward: (incoming, response, user) => forward(machine, member, { incoming, response, user }),
+    },
+    log,
+  );
+  const standbySocket = (): Component => ({
+    name: "api",
+    ...createSocketHttpServer(config.socket, standbyApi),
+  });
+  const members = { name: "members", start: () => machine.start(), stop: () => machine.stop() };
   const election = { name: "election", start: () => member.start(), stop: () => member.stop() };
-  return lifecycleOf([...features.components, election], log);
+  return lifecycleOf([members, ...features.components, election], log);
 }
 
 function lifecycleOf(list: readonly Component[], log: Log): Lifecycle {

@@ -1,11 +1,13 @@
 import { once } from "node:events";
+import { existsSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { get } from "node:https";
+import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { requireProgram } from "../os/processes.ts";
+import { requireProgram, run } from "../os/processes.ts";
 import type { Program } from "../os/program.ts";
 import { readMemberTls } from "./certificates.ts";
-import { memberFiles, memberPorts, type Membership, ownEntry, type RosterMember } from "./membership.ts";
+import { clientUrl, memberFiles, type Membership, ownEntry, peerUrl } from "./membership.ts";
 
 export const etcdLimits = {
   /** etcd warns above 10 MiB, because a large entry delays the heartbeats. */
@@ -15,8 +17,20 @@ export const etcdLimits = {
   databaseBytes: 2 * 1024 ** 3,
 } as const;
 
-export function peerUrl({ address }: Pick<RosterMember, "address">): string {
-  return `https://${address}:${memberPorts.etcdPeer}`;
+/** Version 3.4 runs on arm64 only with this variable. */
+const environment: Record<string, string> =
+  process.arch === "arm64" ? { ETCD_UNSUPPORTED_ARCH: "arm64" } : {};
+
+/** Returns the major and minor version of the installed etcd, such as `3.5`. @throws AppError if there is none */
+export async function etcdVersion(searchPath: string): Promise<string> {
+  const variables = Object.entries(environment).map(([name, value]) => `${name}=${value}`);
+  const output = await run([
+    "env",
+    ...variables,
+    requireProgram("etcd", "etcd-server", searchPath),
+    "--version",
+  ]);
+  return /^etcd Version: (\d+\.\d+)/m.exec(output)?.[1] ?? "unknown";
 }
 
 /** Declares a member's etcd. The member must have a seat. A change of the other members needs no restart. */
@@ -24,17 +38,17 @@ export function etcdProgram(stateDirectory: string, searchPath: string): Program
   let self: Membership["self"];
   return {
     name: "etcd",
-    digest: (membership) => `${ownEntry(membership)?.seat?.id} ${membership.roster.takeoverMs}`,
     command: (membership) => {
       self = membership.self;
+      checkData(stateDirectory, membership);
       return {
         file: requireProgram("etcd", "etcd-server", searchPath),
         args: Object.entries(etcdFlags(stateDirectory, membership)).map(
           ([flag, value]) => `--${flag}=${value}`,
         ),
-        // etcd exits if a variable such as ETCD_NAME repeats a flag, and version 3.4 runs on arm64 only with this one.
+        // etcd exits if a variable such as ETCD_NAME repeats a flag.
         extendEnv: false,
-        env: process.arch === "arm64" ? { ETCD_UNSUPPORTED_ARCH: "arm64" } : {},
+        env: environment,
       };
     },
     // The client port responds only after etcd has found a majority, and a restart does not help with that.
@@ -48,6 +62,14 @@ export function etcdProgram(stateDirectory: string, searchPath: string): Program
   };
 }
 
+/** etcd would start without its data, and could then vote against what it has promised before. */
+function checkData(stateDirectory: string, membership: Membership): void {
+  const seat = ownEntry(membership)?.seat;
+  if (seat?.votes !== true || membership.roster.revision === 0) return;
+  const directory = memberFiles(stateDirectory).etcdData(seat.id);
+  if (!existsSync(join(directory, "member/wal"))) throw new Error(`etcd's data in ${directory} is missing`);
+}
+
 function etcdFlags(
   stateDirectory: string,
   membership: Membership,
@@ -56,23 +78,19 @@ function etcdFlags(
   const seat = ownEntry(membership)?.seat;
   if (seat === undefined) throw new Error(`${self.name} is not a member of etcd`);
   const files = memberFiles(stateDirectory);
-  const clientUrl = `https://${self.address}:${memberPorts.etcdClient}`;
   const peers = roster.members.filter(({ name }) => seat.peers.includes(name));
-  // A founder that has lost its data must not create a second cluster beside the other members.
-  const isFounder =
-    seat.peers.length === 1 && roster.members.every((each) => each.id === self.id || !each.seat);
   // etcd elects after one to two of these timeouts, and that must be over before the active head gives up.
   const electionMs = Math.round(roster.takeoverMs / 4);
   const tls = { "cert-file": files.certificate, "key-file": files.key, "trusted-ca-file": files.authority };
   return {
     name: self.name,
     "data-dir": files.etcdData(seat.id),
-    "listen-client-urls": clientUrl,
-    "advertise-client-urls": clientUrl,
+    "listen-client-urls": clientUrl(self),
+    "advertise-client-urls": clientUrl(self),
     "listen-peer-urls": peerUrl(self),
     "initial-advertise-peer-urls": peerUrl(self),
     "initial-cluster": peers.map((peer) => `${peer.name}=${peerUrl(peer)}`).join(","),
-    "initial-cluster-state": isFounder || roster.revision === 0 ? "new" : "existing",
+    "initial-cluster-state": roster.revision === 0 ? "new" : "existing",
     "initial-cluster-token": `${cluster}-${roster.generation}`,
     ...tls,
     ...Object.fromEntries(Object.entries(tls).map(([flag, file]) => [`peer-${flag}`, file])),

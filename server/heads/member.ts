@@ -287,7 +287,7 @@ export class HeadMember implements Member, Lifecycle {
   }
 }
 
-function obstacleOf({ isAlive, problem, role }: HeadReport): string | undefined {
+export function obstacleOf({ isAlive, problem, role }: HeadReport): string | undefined {
   if (!isAlive) return "it does not respond";
   return problem ?? (role === "standby" ? undefined : "it is loading the cluster's state");
 }

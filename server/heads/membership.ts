@@ -44,7 +44,7 @@ const memberSchema = z.object({
 export const rosterSchema = z.object({
   /** Increases when `provision head force` replaces the etcd cluster. It takes precedence over `revision`. */
   generation: z.int(),
-  /** Increases with each change. */
+  /** Increases with each change. The members of revision 0 create the etcd cluster. */
   revision: z.int(),
   /** How long the standby waits for a silent active head. */
   takeoverMs: z.int(),
@@ -63,7 +63,7 @@ export const rosterSchema = z.object({
 
 const membershipSchema = z.object({
   format: z.literal(format),
-  /** The name that nodes use for the head, whichever machine it is. */
+  /** A random ID that all members share. */
   cluster: z.string(),
   self: memberSchema.omit({ seat: true }),
   /** The newest roster that this machine has seen. It lacks `self` if the machine has been removed. */
@@ -133,5 +133,19 @@ export function etcdEndpoints({ self, roster }: Membership): string[] {
   return roster.members
     .filter(({ seat }) => seat?.votes === true)
     .toSorted((left, right) => Number(right.id === self.id) - Number(left.id === self.id))
-    .map(({ address }) => `https://${address}:${memberPorts.etcdClient}`);
+    .map(clientUrl);
+}
+
+export function isNewer(roster: Roster, than: Roster): boolean {
+  return roster.generation === than.generation
+    ? roster.revision > than.revision
+    : roster.generation > than.generation;
+}
+
+export function clientUrl({ address }: Pick<RosterMember, "address">): string {
+  return `https://${address}:${memberPorts.etcdClient}`;
+}
+
+export function peerUrl({ address }: Pick<RosterMember, "address">): string {
+  return `https://${address}:${memberPorts.etcdPeer}`;
 }

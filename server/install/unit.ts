@@ -21,6 +21,15 @@ export async function isUnitActive(session: Session): Promise<boolean> {
   return ["active", "activating", "deactivating"].includes(stdout);
 }
 
+/** Enables the service and starts it afresh. Returns false if systemd is not running or does not know the service. */
+export async function enableAndRestartUnit(): Promise<boolean> {
+  if (!existsSync("/run/systemd/system") || ![localUnit, packagedUnit].some((file) => existsSync(file)))
+    return false;
+  await systemctl("enable", unitName);
+  await systemctl("restart", unitName);
+  return true;
+}
+
 /** Stops the head, and removes the NFS server and the mounts that a crashed head has left. */
 export async function stopUnit(session: Session): Promise<void> {
   if (await isUnitActive(session)) {

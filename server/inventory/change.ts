@@ -9,7 +9,13 @@ import type { Before, FormerNode } from "../store/history-store.ts";
 import type { NewNode } from "../store/node-store.ts";
 
 /** The part of the head's configuration that nodes must be consistent with. */
-export type Site = { networks: readonly SiteNetwork[]; address: Ipv4; dhcp: { mode: "server" | "proxy" } };
+export type Site = {
+  networks: readonly SiteNetwork[];
+  address: Ipv4;
+  /** The own addresses of two heads and their witness. */
+  memberAddresses?: readonly Ipv4[];
+  dhcp: { mode: "server" | "proxy" };
+};
 
 export type SiteNetwork = Pick<Network, "subnet" | "wire" | "pools" | "router">;
 

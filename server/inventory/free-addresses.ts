@@ -14,12 +14,16 @@ import type { Report } from "./validate/report.ts";
  */
 export function* freeIps(
   near: readonly (Ipv4 | undefined)[],
-  { networks, address }: Site,
+  { networks, address, memberAddresses = [] }: Site,
   taken: (ip: Ipv4) => boolean,
   report: Report,
 ): Steps<Ipv4[]> {
   const mayHave = (ip: Ipv4, { router, pools }: SiteNetwork): boolean =>
-    !taken(ip) && ip !== address && ip !== router && poolOf(ip, { pools }) === undefined;
+    !taken(ip) &&
+    ip !== address &&
+    !memberAddresses.includes(ip) &&
+    ip !== router &&
+    poolOf(ip, { pools }) === undefined;
   const free = new Map(
     networks.map((network) => [network, hostsOf(network.subnet).filter((ip) => mayHave(ip, network))]),
   );

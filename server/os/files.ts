@@ -10,6 +10,7 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  statfsSync,
   statSync,
   writeFileSync,
 } from "node:fs";
@@ -142,4 +143,16 @@ export function readJson(file: string): unknown {
 /** Returns the names in a directory, or none if it cannot be read for any reason. */
 export function listOrEmpty(directory: string): string[] {
   return orUndefined(() => readdirSync(directory)) ?? [];
+}
+
+/** Returns the free space where a directory is or would be, or undefined if it is unknown. */
+export function freeBytes(directory: string): number | undefined {
+  for (let place = directory; ; place = dirname(place)) {
+    try {
+      const { bavail, bsize } = statfsSync(place);
+      return bavail * bsize;
+    } catch {
+      if (place === "/") return undefined;
+    }
+  }
 }

@@ -6,6 +6,7 @@ import type { Credentials } from "../boot/credentials.ts";
 import type { RackCaches } from "../caches/rack-caches.ts";
 import type { Config } from "../config/config.ts";
 import type { Frontend } from "../frontend/frontend.ts";
+import type { Pair } from "../heads/pair.ts";
 import type { Inventory } from "../inventory/inventory.ts";
 import type { ListenerStatus, ComponentStatus } from "../model/responses/head.ts";
 import type { JournalStore } from "../logs/store.ts";
@@ -13,7 +14,7 @@ import type { LoaderKind } from "../model/arch.ts";
 import type { Directory } from "../model/directory.ts";
 import type { HeadFault } from "../model/head-fault.ts";
 import type { ImageCatalog, ImageVersion } from "../model/image.ts";
-import type { Fence, Member, Restart } from "../model/member.ts";
+import type { Fence, Restart } from "../model/member.ts";
 import type { ClusterNode, Lease } from "../model/node.ts";
 import type { PowerDriver } from "../model/power.ts";
 import type { OverlayFile } from "../nodeconfig/overlay-file.ts";
@@ -49,6 +50,8 @@ export type RunningHead = {
 /** What use cases are built on. Each use case picks what it needs. */
 export type UseCaseDeps = {
   config: Config;
+  /** The directories in which the head looks for programs. */
+  searchPath: string;
   database: Database;
   directory: Directory;
   inventory: Inventory;
@@ -83,7 +86,7 @@ export type UseCaseDeps = {
   /** Loads the power driver for the machines of a lab. Undefined unless this is the head of a lab. */
   labDriver: (() => Promise<PowerDriver>) | undefined;
   /** These two are undefined unless this is the active head of a pair. */
-  member: Member | undefined;
+  pair: Pair | undefined;
   fence: Fence | undefined;
   /** Undefined when a command has opened the store because no head is running. */
   restart: Restart | undefined;

@@ -8,6 +8,7 @@ import { DiscoveryUseCases } from "./discovery.ts";
 import { DiskWipeUseCases } from "./disk-wipes.ts";
 import { EventUseCases } from "./events.ts";
 import { GroupUseCases } from "./groups.ts";
+import { HeadUseCases } from "./heads.ts";
 import { HttpServiceUseCases } from "./http-services.ts";
 import { ImageUseCases } from "./images.ts";
 import { InventoryQueryUseCases } from "./inventory-queries.ts";
@@ -42,8 +43,10 @@ export function createUseCases(deps: UseCaseDeps) {
   const jobRules = new JobRuleUseCases(deps);
   const slurm = new SlurmUseCases(deps);
   const diskWipes = new DiskWipeUseCases(deps);
+  const actions = new ActionUseCases({ history: deps.history, jobRules, power, diskWipes, slurm, images });
   return {
-    actions: new ActionUseCases({ history: deps.history, jobRules, power, diskWipes, slurm, images }),
+    actions,
+    heads: new HeadUseCases(deps, actions),
     nodes: new NodeUseCases(deps),
     groups: new GroupUseCases(deps),
     frontend: new HttpServiceUseCases(deps),

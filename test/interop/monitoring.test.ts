@@ -65,6 +65,7 @@ test("promtool accepts the metrics and rules, every alert fires for its fault, a
       ],
       panelTests,
     ],
+    ['provision_failover_ready 0\nprovision_component_up{component="heads"} 0', ["FailoverNotReady"]],
     ["up 0", ["HeadUnreachable"]],
     ['provision_component_up{component="schedules"} 0', ["ScheduledTaskFailed"]],
     ['provision_node_phase{node="n1",phase="lost"} 1', ["NodeLost"]],

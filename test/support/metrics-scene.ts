@@ -95,6 +95,14 @@ export async function fillMetrics(core: Core): Promise<void> {
     nfs: { restarts: 2 },
     accounts: { users: 7, groups: 8, changes: 1 },
   };
+  const member = { role: "head", address: "10.9.0.2", votes: true, lag: 0, etcdBytes: 4096 } as const;
+  const members = [
+    { ...member, name: "head1", state: "active" },
+    { ...member, name: "head2", state: "standby" },
+  ];
+  Object.assign(core, {
+    pair: { status: () => ({ address: "10.9.0.1", canFailOver: true, members, problems: [] }) },
+  });
   core.setRunning({
     hasStarted: () => true,
     startedAtMs: startMs,

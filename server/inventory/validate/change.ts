@@ -82,6 +82,7 @@ export function addressError(ip: Ipv4, site: Site): string | undefined {
   if (pool !== undefined)
     return `${ip} is in the DHCP pool ${formatIpv4Range(pool)}, which is reserved for unknown machines; choose another address, or move or split the pool in the configuration`;
   if (ip === site.address) return `${ip} is the head's own address`;
+  if (site.memberAddresses?.includes(ip) === true) return `${ip} is the address of a head or of the witness`;
   return ip === network.router ? `${ip} is the router's address` : undefined;
 }
 

@@ -18,6 +18,7 @@ export type CheckedSite = ExportingSite & {
   networks: readonly Pick<Network, "subnet" | "wire" | "pools" | "router">[];
   /** The head's own. */
   address: Ipv4;
+  memberAddresses?: readonly Ipv4[];
 };
 
 const kept = new WeakMap<CheckedSite, WeakMap<EffectiveSettings, readonly ValidationError[]>>();
@@ -49,7 +50,10 @@ function findingsOf(settings: EffectiveSettings, site: CheckedSite): ValidationE
 }
 
 /** What keeps an address from being one of the networks that the head serves. */
-function siteFault(address: SaidAddress, { networks, address: head }: CheckedSite): string | undefined {
+function siteFault(
+  address: SaidAddress,
+  { networks, address: head, memberAddresses }: CheckedSite,
+): string | undefined {
   const { ip } = address;
   if (!isIpv4(ip)) return undefined;
   const network = networks.find(({ subnet }) => subnetContains(subnet, ip));
@@ -60,6 +64,7 @@ function siteFault(address: SaidAddress, { networks, address: head }: CheckedSit
   if (address.bits !== network.subnet.bits)
     return `is in the network ${formatSubnet(network.subnet)} but has a different prefix length; use ${ip}/${network.subnet.bits}`;
   if (ip === head) return "is the head's own address";
+  if (memberAddresses?.includes(ip) === true) return "is the address of a head or of the witness";
   if (ip === network.router) return "is the router's address";
   const pool = poolOf(ip, network);
   return pool === undefined

@@ -12,11 +12,12 @@ import {
   type NodeSnapshot,
   totalFamilies,
 } from "./node-metrics.ts";
+import { pairFamilies } from "./pair-metrics.ts";
 import { serviceFamilies } from "./service-metrics.ts";
 
 export type MetricsDeps = Pick<
   UseCaseDeps,
-  "config" | "directory" | "tracker" | "storage" | "jobRules" | "frontend" | "slurm" | "running"
+  "config" | "directory" | "tracker" | "storage" | "jobRules" | "frontend" | "slurm" | "running" | "pair"
 >;
 
 /** Nodes whose series are rendered between two pauses for the event loop. */
@@ -30,8 +31,10 @@ export function startCollector(deps: MetricsDeps): () => Promise<string> {
     const nodes = await mapInSlices(deps.directory.nodes(), (node) => nodeSnapshot(deps, node));
     const listed =
       nodes.length <= limits.metricNodes ? nodes : nodes.filter(needsAttention).slice(0, limits.metricNodes);
+    const heads = deps.pair?.status();
     return [
       await renderFamilies(headFamilies, deps),
+      heads === undefined ? "" : await renderFamilies(pairFamilies, heads),
       await renderFamilies(componentFamilies, deps.running()?.components() ?? []),
       await renderFamilies(serviceFamilies, await deps.frontend.list()),
       await boots.render(),

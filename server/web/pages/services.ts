@@ -1,6 +1,7 @@
 import type { BackendResponse, BackendState, ServiceResponse } from "../../model/responses/services.ts";
 import type { RackState } from "../../model/node-condition.ts";
 import type { ComponentStatus } from "../../model/responses/head.ts";
+import type { HeadsResponse, MemberResponse } from "../../model/responses/heads.ts";
 import type { Page } from "./page.ts";
 
 const tones: Readonly<Record<ComponentStatus["state"] | ServiceResponse["state"] | BackendState, RackState>> =
@@ -37,9 +38,43 @@ export const servicesPage: Page = {
       ),
     }));
     const httpServices = (await useCases.frontend.list()).map(httpServiceView);
-    return { template: "services", title: "Services", data: { status, parts, httpServices } };
+    return {
+      template: "services",
+      title: "Services",
+      data: { status, parts, httpServices, heads: headsView(useCases.heads.status()) },
+    };
   },
 };
+
+const memberTones: Partial<Record<MemberResponse["state"], RackState>> = {
+  active: "up",
+  standby: "up",
+  running: "up",
+  unreachable: "failed",
+};
+
+function headsView({ members, problems, canFailOver }: HeadsResponse): object {
+  return {
+    canFailOver,
+    members: members.map(({ name, role, address, state, version = "", lag }) => ({
+      name,
+      state,
+      tone: memberTones[state] ?? "booting",
+      detail: [
+        `${role} at ${address}`,
+        version && `Provision ${version}`,
+        lag === undefined ? "" : `lag ${lag}`,
+      ]
+        .filter((part) => part !== "")
+        .join(" · "),
+    })),
+    problems: problems.map(({ message, hint = "", blocks }) => ({
+      message,
+      hint,
+      tone: blocks ? "failed" : "degraded",
+    })),
+  };
+}
 
 function httpServiceView({ backends, ...service }: ServiceResponse): object {
   const { down = [], other = [] } = Object.groupBy(backends, ({ state }) =>

@@ -48,11 +48,17 @@ export function addBackup(program: Command, context: CliContext): void {
         ? await run.head((head) => head.call("POST /api/v1/backups"))
         : await backUpTo(run, target);
     if (json) return run.json({ file, dryRun, omitted });
-    run.terminal.out(
-      `backed up to ${file}${target === undefined ? "" : ` (${formatBytes(statSync(file).size)})`}`,
-    );
+    const detail =
+      target === undefined ? await activeHeadNote(run) : ` (${formatBytes(statSync(file).size)})`;
+    run.terminal.out(`backed up to ${file}${detail}`);
     for (const line of omissionLines(omitted)) run.terminal.out(line);
   });
+}
+
+/** Names the machine that has the file, if this one is the standby. */
+async function activeHeadNote(run: Run<Options>): Promise<string> {
+  const heads = await (await run.runningHead())?.call("GET /api/v1/heads").catch(() => undefined);
+  return heads?.active === undefined || heads.active === heads.self ? "" : ` on ${heads.active}`;
 }
 
 function targetFile(run: Run<Options>, destination: string): string {

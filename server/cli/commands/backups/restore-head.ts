@@ -4,6 +4,8 @@ import { join, resolve } from "node:path";
 import type { Config } from "../../../config/config.ts";
 import { markInitialized, parseConfig } from "../../../config/load.ts";
 import { openCore } from "../../../head/core.ts";
+import { hasVote, readMembership } from "../../../heads/membership.ts";
+import { markAsSource } from "../../../heads/source-marker.ts";
 import { decodeText } from "../../../lib/decode-text.ts";
 import { AppError, messageOf } from "../../../lib/errors.ts";
 import { silentLog } from "../../../lib/log.ts";
@@ -58,6 +60,16 @@ export async function restoreHead(run: Run, source: string | undefined): Promise
       hint: "systemctl stop provision, restore, then systemctl start provision; nodes keep running",
     });
   }
+  const membership = readMembership(config.stateDirectory);
+  if (membership !== undefined && !hasVote(membership)) {
+    throw new AppError(
+      "conflict",
+      "this head cannot become active, so it cannot publish a restored database",
+      {
+        hint: "restore on the active head",
+      },
+    );
+  }
   const absent = ancestorsOf(resolve(config.stateDirectory)).filter((each) => !existsSync(each));
   let services: readonly HttpService[] = [];
   const { files, ...restored } = await restoreBackup(file, config.stateDirectory, {
@@ -70,6 +82,7 @@ export async function restoreHead(run: Run, source: string | undefined): Promise
     nowMs: Date.now(),
     signal,
   });
+  if (membership !== undefined && !dryRun) markAsSource(config.stateDirectory);
   const plan = planFiles(files.files, config, sitePlaces(config, services));
   const copies = dryRun ? undefined : writeFiles(config, plan, absent);
   return {

@@ -12,6 +12,8 @@ const text: CommandText = {
 
 Given a directory, or nothing, the command takes the newest backup that is intact and has nodes. Disk wipes and reboots that were pending in the backup are cancelled. DHCP leases are left as they are. Running nodes report again when the head starts, even if they booted after the backup was made. Inventory changes made after the backup are lost.
 
+With two heads, stop only this one. When it starts, it becomes the active head, and its database replaces the other's.
+
 On a new head, do not run provision init. The configuration directory, the templates, the certificates and the head's other files are restored too where they do not exist. An existing file is never overwritten; if it differs, the backup's version is saved in the state directory.`,
   examples: [
     ["sudo provision restore --dry-run", "verify the newest backup and show what would happen"],

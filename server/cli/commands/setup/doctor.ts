@@ -8,8 +8,12 @@ import { type Check, fail } from "../../../doctor/check.ts";
 import { readHeadFacts, readMachineFacts } from "../../../doctor/facts.ts";
 import { type HeadFacts, headChecks } from "../../../doctor/head-checks.ts";
 import { machineChecks } from "../../../doctor/machine-checks.ts";
+import { failoverChecks, memberChecks } from "../../../doctor/pair-checks.ts";
 import { serverChecks } from "../../../doctor/server-checks.ts";
-import { AppError, formatError } from "../../../lib/errors.ts";
+import { readMembership } from "../../../heads/membership.ts";
+import { AppError, formatError, orUndefined } from "../../../lib/errors.ts";
+import type { Ipv4 } from "../../../lib/ipv4.ts";
+import type { HeadsResponse } from "../../../model/responses/heads.ts";
 import { chooseBackend } from "../../../nfs/choice.ts";
 import { kernelListensOn } from "../../../nfs/kernel.ts";
 import { findServers, withSystemDirectories } from "../../../nfs/servers-found.ts";
@@ -20,7 +24,7 @@ import type { Style, Terminal } from "../../output/terminal.ts";
 
 const text: CommandText = {
   summary: "check the head's machine and configuration, and suggest fixes",
-  description: `Checks the Node.js version, privileges, required programs, the configuration, the network interface and its address, boot loaders, the NFS server, TCP and UDP ports, the network services (DNS, NAT, NTP and node logs), the accounts that nodes do not get, rack caches, disk space, the database, the default image, the packages for nodes of another architecture, and the head itself if it is running. Ports that the head is not using are tested by binding them briefly. Nothing is changed.
+  description: `Checks the Node.js version, privileges, required programs, the configuration, the network interface and its address, boot loaders, the NFS server, TCP and UDP ports, the network services (DNS, NAT, NTP and node logs), the accounts that nodes do not get, rack caches, disk space, the database, the default image, the packages for nodes of another architecture, the standby head, and the head itself if it is running. Ports that the head is not using are tested by binding them briefly. Nothing is changed.
 
 Each line starts with "ok", "!" (a warning: the head can run, but something is missing) or "x" (a failure that you must fix).`,
   examples: [
@@ -63,6 +67,14 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
     return [fail("configuration", detail, error.hint ?? `edit ${run.configFile()}`)];
   }
   const [nfs, store] = await Promise.all([nfsOf(config, searchPath), storeOf(run)]);
+  const heads = await headsOf(run);
+  // Only root can read the membership, and only a running head reports it.
+  const own =
+    heads?.members.find(({ name }) => name === heads.self) ??
+    orUndefined(() => readMembership(config.stateDirectory)?.self);
+  // A head that is not active has only its own address.
+  const local =
+    own === undefined || own.name === heads?.active ? config : { ...config, address: own.address as Ipv4 };
   const { missingEmulationPackages } = await import("../../../image/emulation.ts");
   const { missingCrossPackages } = await import("../../../system/cross-compiler.ts");
   const isRunning = "status" in store && (store.status.running || store.status.starting === true);
@@ -70,7 +82,9 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
   const others =
     run.options.probe === true && !isRunning ? { otherServers: await dhcpServersOn(config.interface) } : {};
   return [
-    ...headChecks(config, await readHeadFacts(config, { nfs, store, ...others })),
+    ...headChecks(local, await readHeadFacts(local, { nfs, store, ...others })),
+    ...(heads === undefined ? [] : failoverChecks(heads)),
+    ...(own === undefined ? [] : memberChecks(config, own.address, searchPath)),
     ...(await architectureChecks("images" in store ? store.images : [], async (architecture) => [
       ...(await missingEmulationPackages(architecture, searchPath)),
       ...(await missingCrossPackages(architecture)),
@@ -78,7 +92,9 @@ async function configured(run: Run<Options>, searchPath: string): Promise<readon
     ...accountChecks("status" in store ? store.status.parts : []),
     ...cacheChecks("status" in store ? store.status.parts : []),
     ...apiChecks(config.api, "status" in store ? store.status.api : undefined, Date.now()),
-    ...(await serverChecks(config, "status" in store ? store.status.parts : [], searchPath)),
+    ...(local === config || isRunning
+      ? await serverChecks(config, "status" in store ? store.status.parts : [], searchPath)
+      : []),
   ];
 }
 
@@ -99,6 +115,14 @@ async function runProgram({ file, args }: { file: string; args: readonly string[
   const { execa } = await import("execa");
   const { exitCode, all } = await execa(file, args, { reject: false, all: true, stdin: "ignore" });
   return { exitCode: exitCode ?? 127, output: all };
+}
+
+/** The check of the database reports why a head does not respond. */
+function headsOf(run: Run): Promise<HeadsResponse | undefined> {
+  return run
+    .runningHead()
+    .then((head) => head?.call("GET /api/v1/heads"))
+    .catch(() => undefined);
 }
 
 async function storeOf(run: Run): Promise<HeadFacts["store"]> {

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { readWitnessDirectory } from "../../../config/load.ts";
 import { act, type CommandText, define, wholeNumber } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 
@@ -9,6 +10,8 @@ const text: CommandText = {
 If the interface or its address is missing at the start, the head waits for it (see --interface-timeout). A running head follows every later change of the interface, and provision status shows what is unavailable meanwhile.
 
 If another DHCP server assigns the addresses, use proxyDHCP mode (dhcp.mode: proxy in the configuration, or --proxy). The head then supplies only boot information, on UDP ports 67 and 4011, and never assigns an address.
+
+One of two heads serves only while it is the active one. On a witness, the command runs only etcd. See provision head.
 
 Ctrl-C or SIGTERM shuts the head down cleanly. It is also safe to kill: every acknowledged change is on disk, and nodes keep their root file system while the head is down. Logs go to standard output, one JSON object per line. Set PROVISION_LOG=debug for more detail.`,
   examples: [
@@ -38,7 +41,8 @@ export function addServe(program: Command, context: CliContext): void {
     );
   act<{ proxy?: boolean; interfaceTimeout: number }>(command, text, "other", context, async (run) => {
     const { serve } = await import("../../../main.ts");
-    return serve(run.config().file, {
+    const isWitness = readWitnessDirectory(run.configFile()) !== undefined;
+    return serve(isWitness ? run.configFile() : run.config().file, {
       proxy: run.options.proxy === true,
       interfaceTimeoutMs: run.options.interfaceTimeout * 1000,
     });

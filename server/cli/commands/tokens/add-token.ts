@@ -1,8 +1,8 @@
-import { type Command, InvalidArgumentError, Option } from "commander";
+import { type Command, Option } from "commander";
 import { formatTime } from "../../../../common/time.ts";
 import { renameFields } from "../../../lib/rename-fields.ts";
 import { type Role, roles } from "../../../model/access.ts";
-import { act, type CommandText, define } from "../../define.ts";
+import { act, type CommandText, define, seconds } from "../../define.ts";
 import type { CliContext } from "../../run.ts";
 
 const text: CommandText = {
@@ -20,15 +20,6 @@ A viewer reads state, but no secret and no file content. An operator can also dr
 };
 
 type Options = { role: Role; expires?: number };
-
-const unitSeconds = new Map([
-  ["s", 1],
-  ["m", 60],
-  ["h", 3600],
-  ["d", 86_400],
-  ["w", 7 * 86_400],
-  ["y", 365 * 86_400],
-]);
 
 /** `provision add-token` */
 export function addAddToken(program: Command, context: CliContext): void {
@@ -52,13 +43,4 @@ export function addAddToken(program: Command, context: CliContext): void {
     run.terminal.out(token.secret);
     run.terminal.err(`added ${description}; it cannot be shown again`);
   });
-}
-
-function seconds(value: string): number {
-  const [, count, unit = ""] = /^(\d{1,8})([a-z])$/.exec(value) ?? [];
-  const factor = unitSeconds.get(unit);
-  if (factor !== undefined) return Number(count) * factor;
-  throw new InvalidArgumentError(
-    "Expected a whole number and one of the units s, m, h, d, w or y, such as 30d.",
-  );
 }

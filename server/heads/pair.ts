@@ -1,0 +1,201 @@
+// The operations of `provision head` on a head that is a member.
+import { existsSync } from "node:fs";
+import express from "express";
+import type { Config } from "../config/config.ts";
+import { AppError, messageOf } from "../lib/errors.ts";
+import type { Log } from "../lib/log.ts";
+import type { Member, Restart } from "../model/member.ts";
+import type {
+  HandoverResponse,
+  HeadsResponse,
+  InvitationsResponse,
+  PairProblem,
+  RemovalResponse,
+} from "../model/responses/heads.ts";
+import { pause, unlessAborted } from "../os/timers.ts";
+import { databaseFile } from "../store/state-files.ts";
+import type { Component } from "../system/components.ts";
+import { admit, type Site } from "./admission.ts";
+import { readDataKey } from "./certificates.ts";
+import { etcdVersion } from "./etcd-program.ts";
+import { describePair } from "./findings.ts";
+import { createInvitations, vacancies } from "./invitation.ts";
+import type { MemberMachine } from "./machine.ts";
+import { obstacleOf } from "./member.ts";
+import { type Membership, otherHead } from "./membership.ts";
+import { holderOf } from "./preflight.ts";
+import { Seats } from "./seats.ts";
+import { continueAlone, dissolve } from "./transitions.ts";
+
+export type PairDeps = {
+  config: Config;
+  machine: MemberMachine;
+  member: Member;
+  restart: Restart;
+  /** Returns the problems that other parts of the head have found. */
+  findings: () => readonly PairProblem[];
+  searchPath: string;
+  log: Log;
+};
+
+const seatIntervalsMs = { settled: 2000, changing: 200 };
+
+export class Pair {
+  readonly #deps: PairDeps;
+  readonly #seats: Seats;
+  /** Set while this head is active. */
+  #site: Site | undefined;
+
+  constructor(deps: PairDeps) {
+    const { config, machine, searchPath, log } = deps;
+    this.#deps = deps;
+    this.#seats = new Seats(machine, readDataKey(config.stateDirectory), log);
+    machine.channel.certified.get("/heads", (_request, response) => void response.json(this.status()));
+    machine.channel.anyone.post("/join", express.json({ limit: "4kb" }), async (request, response) => {
+      const site = this.#site;
+      if (site === undefined)
+        throw new AppError("unavailable", `${this.membership().self.name} is not active`, {
+          hint: "run provision head status there",
+        });
+      const admission = {
+        site,
+        seats: this.#seats,
+        membership: machine.membership,
+        etcdVersion: () => etcdVersion(searchPath),
+      };
+      response.json(await admit(request.body, admission));
+    });
+  }
+
+  membership(): Membership {
+    return this.#deps.machine.membership();
+  }
+
+  status(): HeadsResponse {
+    const { config, machine, member, findings } = this.#deps;
+    return describePair({
+      address: config.address,
+      membership: machine.membership(),
+      status: member.status(),
+      observe: (id) => machine.observe(id),
+      seatFailure: this.#site && this.#seats.failure,
+      others: findings(),
+    });
+  }
+
+  /** Returns the component of the active head, which admits members and gives them their votes. */
+  component(site: Site): Component {
+    const stopping = new AbortController();
+    return {
+      name: "heads",
+      start: async () => {
+        this.#site = site;
+        void this.#keepSeats(stopping.signal);
+      },
+      stop: async () => {
+        this.#site = undefined;
+        stopping.abort();
+      },
+      status: () => {
+        const { members, problems, canFailOver } = this.status();
+        const states = members.map(
+          ({ name, role, state }) => `${name} ${state === "running" ? role : state}`,
+        );
+        const obstacle = problems.find(({ blocks }) => blocks)?.message;
+        const verdict = canFailOver ? "a failover would work" : `no failover: ${obstacle}`;
+        return { state: canFailOver ? "running" : "degraded", detail: `${verdict}; ${states.join(", ")}` };
+      },
+    };
+  }
+
+  /** Replaces the unused invitations with new ones. */
+  async invite(expiresAtMs: number, dryRun: boolean): Promise<InvitationsResponse> {
+    const { self, roster } = this.membership();
+    const roles = vacancies(roster.members);
+    if (roles.length === 0)
+      throw new AppError("conflict", "the cluster already has a standby and a witness", {
+        hint: "to replace a machine, first run provision head remove NAME",
+      });
+    const { stored, invitations } = createInvitations(self, roles, expiresAtMs);
+    if (!dryRun)
+      await this.#seats.update((current) => ({
+        invitations: [...current.invitations.filter(({ usedBy }) => usedBy !== undefined), ...stored],
+      }));
+    return { dryRun, converts: false, expiresAtMs, invitations };
+  }
+
+  /** Checks a handover, and returns the function that starts it. */
+  planHandover(): Omit<HandoverResponse, "dryRun"> & { start: () => void } {
+    const { member } = this.#deps;
+    const membership = this.membership();
+    const to = otherHead(membership)?.name;
+    if (to === undefined)
+      throw new AppError("conflict", "there is no standby", { hint: "provision head invite" });
+    // The two heads are a majority, so the witness may be down.
+    const report = member.status().heads.find(({ name }) => name === to);
+    const obstacle = report === undefined ? "it does not respond" : (obstacleOf(report) ?? report.warning);
+    if (obstacle !== undefined)
+      throw new AppError("conflict", `${to} is not ready: ${obstacle}`, { hint: "provision head status" });
+    return { from: membership.self.name, to, start: () => void member.handover() };
+  }
+
+  async remove(name: string, dryRun: boolean): Promise<RemovalResponse> {
+    const { config, member, restart } = this.#deps;
+    const { self, roster } = this.membership();
+    const target = roster.members.find((each) => each.name === name);
+    const remaining = roster.members.filter((each) => each !== target).map((each) => each.name);
+    if (target === undefined)
+      throw new AppError("not-found", `there is no member ${name}; the members are ${remaining.join(", ")}`);
+    if (target.id === self.id && remaining.length > 0)
+      throw new AppError("conflict", `${name} is the active head`, {
+        hint: `hand over first; or, to return to a single head, first remove ${remaining.join(" and ")}`,
+      });
+    if (dryRun) return { dryRun, removed: [name], remaining };
+    if (target.id === self.id) restart(() => dissolve(config));
+    else {
+      await this.#seats.remove(target.id);
+      await member.forget(name);
+    }
+    return { dryRun, removed: [name], remaining };
+  }
+
+  /** Restarts this head as the only member. @throws AppError if that could leave two active heads */
+  async force(dryRun: boolean): Promise<RemovalResponse> {
+    const { config, machine, member, restart } = this.#deps;
+    const { self, roster } = this.membership();
+    const others = roster.members.filter(({ id }) => id !== self.id);
+    const refuse = (message: string, hint = "provision head status"): never => {
+      throw new AppError("conflict", message, { hint });
+    };
+    const { role, hasMajority } = member.status();
+    if (role === "active" || role === "taking-over") refuse(`${self.name} is already active`);
+    if (hasMajority && others.length > 0)
+      refuse("the cluster has a majority, so a head takes over by itself");
+    await machine.poll();
+    for (const { id, name } of others) {
+      const health = machine.observe(id)?.etcd;
+      if (health !== undefined && health.problem === undefined) refuse(`${name} still belongs to a majority`);
+    }
+    const holder = await holderOf(config.address, config.interface);
+    if (holder !== undefined)
+      refuse(`another machine (${holder}) holds ${config.address}`, "power off the other head first");
+    if (!existsSync(databaseFile(config.stateDirectory)))
+      refuse(`${self.name} has never received the database`, "restore a backup on a single head");
+    if (!dryRun) restart(async () => continueAlone(config.stateDirectory, this.membership()));
+    return { dryRun, removed: others.map(({ name }) => name), remaining: [self.name] };
+  }
+
+  async #keepSeats(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      const step = this.#seats.step().catch((error: unknown) => {
+        if (!signal.aborted)
+          this.#deps.log.warn({ error: messageOf(error) }, "cannot check the members of etcd");
+        return true;
+      });
+      await pause(
+        (await unlessAborted(step, signal)) ? seatIntervalsMs.settled : seatIntervalsMs.changing,
+        signal,
+      );
+    }
+  }
+}
