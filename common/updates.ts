@@ -13,6 +13,9 @@ import type { AccountClash, AddedAccounts } from "./accounts.ts";
 export const updatesHeader = "Provision-Updates";
 export const updatesProtocol = "provision-updates";
 
+/** The head sends this header with the status 101 if the agent may resume the TLS session of its last download. */
+export const resumptionHeader = "Provision-Resumption";
+
 /** The file that holds a node's `InstalledFiles`, as JSON. The overlay brings the first one. */
 export const installedFile = "/etc/provision/updates.json";
 

@@ -4,6 +4,7 @@ import type { Socket } from "node:net";
 import { connect, createSecureContext, type SecureContext } from "node:tls";
 import {
   type Manifest,
+  resumptionHeader,
   type UpdateHeader,
   type UpdateRequest,
   updatesProtocol,
@@ -27,20 +28,26 @@ export type UpdateAccess = {
 
 const idleLimitMs = 20_000;
 
-/** Parses the node's keys. That costs about as much as a handshake, so the result is worth keeping. */
-export function secureContextOf({ authority, certificate, key }: UpdateAccess): SecureContext {
-  return createSecureContext({ ca: authority, cert: certificate, key, minVersion: "TLSv1.3" });
+/** What makes the next download cheaper: the node's parsed keys, and the TLS session of the last download. */
+export type TlsState = { context: SecureContext; session?: Buffer | undefined };
+
+export function newTlsState({ authority, certificate, key }: UpdateAccess): TlsState {
+  return { context: createSecureContext({ ca: authority, cert: certificate, key, minVersion: "TLSv1.3" }) };
 }
 
 /** Downloads the node's current files (common/updates.ts). @throws Error unless all of it came from the head */
 export async function downloadUpdate(
   access: UpdateAccess,
   wanted: UpdateRequest,
-  secureContext: SecureContext = secureContextOf(access),
+  tls: TlsState = newTlsState(access),
 ): Promise<Download> {
+  const { plain, resumes } = await upgrade(access);
+  const { session } = tls;
+  tls.session = undefined;
   const socket = connect({
-    socket: await upgrade(access),
-    secureContext,
+    socket: plain,
+    secureContext: tls.context,
+    ...(resumes && session !== undefined ? { session } : {}),
     // Every node has a certificate from the same authority.
     checkServerIdentity: (_host, { subjectaltname }) =>
       readIdentity(subjectaltname)?.id === 0
@@ -48,23 +55,33 @@ export async function downloadUpdate(
         : new Error("the server's certificate is not the head's"),
   });
   socket.setTimeout(idleLimitMs, () => socket.destroy(timeoutError()));
+  // A resumed session brings no new ticket.
+  let next = session;
+  socket.on("session", (ticket: Buffer) => (next = ticket));
   try {
     await once(socket, "secureConnect");
     socket.write(`${JSON.stringify(wanted)}\n`);
-    return parseResponse(Buffer.concat((await socket.toArray()) as Buffer[]));
+    const download = parseResponse(Buffer.concat((await socket.toArray()) as Buffer[]));
+    // A resumed session skips the check of the head's certificate, so only that of a complete download is kept.
+    tls.session = next;
+    return download;
   } finally {
     socket.destroy();
   }
 }
 
-function upgrade({ url, credential }: UpdateAccess): Promise<Socket> {
-  const { promise, resolve, reject } = Promise.withResolvers<Socket>();
+type Upgraded = { plain: Socket; resumes: boolean };
+
+function upgrade({ url, credential }: UpdateAccess): Promise<Upgraded> {
+  const { promise, resolve, reject } = Promise.withResolvers<Upgraded>();
   const outgoing = request(`${url.replace(/\/+$/, "")}/updates`, {
     agent: false,
     timeout: idleLimitMs,
     headers: { Authorization: `Bearer ${credential}`, Connection: "Upgrade", Upgrade: updatesProtocol },
   });
-  outgoing.on("upgrade", (_response, socket: Socket) => resolve(socket.setTimeout(0).setNoDelay()));
+  outgoing.on("upgrade", ({ headers }: IncomingMessage, socket: Socket) =>
+    resolve({ plain: socket.setTimeout(0).setNoDelay(), resumes: resumptionHeader.toLowerCase() in headers }),
+  );
   outgoing.on("response", ({ statusCode }: IncomingMessage) =>
     outgoing.destroy(new Error(`the head returned HTTP status ${statusCode}`)),
   );

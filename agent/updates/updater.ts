@@ -1,11 +1,10 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { SecureContext } from "node:tls";
 import type { NodeProblem } from "../../common/contract.ts";
 import { type InstalledFiles, installedFile, type UpdatesReport } from "../../common/updates.ts";
 import { readText } from "../lib/files.ts";
 import type { Run } from "../storage/command.ts";
-import { downloadUpdate, secureContextOf } from "./download.ts";
+import { downloadUpdate, newTlsState, type TlsState } from "./download.ts";
 import { FileTree, reasonOf } from "./file-tree.ts";
 import { Installation } from "./install.ts";
 import { UnitActions } from "./units.ts";
@@ -36,7 +35,7 @@ export class Updater {
   readonly #units: UnitActions;
   /** Undefined if the boot brought no record of its files. Nothing is updated then. */
   #installed: InstalledFiles | undefined;
-  #tls: { certificate: string; context: SecureContext } | undefined;
+  #tls: { certificate: string; state: TlsState } | undefined;
   #busy = false;
   #retry = { version: "", atMs: 0 };
   #download = { failures: 0, reason: "" };
@@ -89,9 +88,9 @@ export class Updater {
         authority: installed.authority,
       };
       if (this.#tls?.certificate !== own.certificate)
-        this.#tls = { certificate: own.certificate, context: secureContextOf(access) };
+        this.#tls = { certificate: own.certificate, state: newTlsState(access) };
       const have = installed.files.map(({ digest }) => digest);
-      const update = await downloadUpdate(access, { have }, this.#tls.context);
+      const update = await downloadUpdate(access, { have }, this.#tls.state);
       this.#download.failures = 0;
       await using tree = new FileTree(this.#deps.root, this.#deps.run);
       installation = new Installation(tree, installed, update);

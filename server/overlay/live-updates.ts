@@ -22,6 +22,7 @@ import { bootAccounts } from "../nodeconfig/boot-accounts.ts";
 import { bootFileDigests, digestOf, type Update, updateOf } from "../nodeconfig/manifest.ts";
 import { type OverlayFile, publicFile } from "../nodeconfig/overlay-file.ts";
 import type { NodeFiles } from "./node-files.ts";
+import { PendingUpdates } from "./pending-updates.ts";
 
 export type LiveUpdateDeps = {
   config: Config;
@@ -49,6 +50,7 @@ const renderWaitMs = 500;
 export class LiveUpdates {
   readonly #deps: LiveUpdateDeps;
   readonly #nodes = new Map<number, Tracked>();
+  readonly #pending = new PendingUpdates();
   readonly #pace = pacer();
   readonly #settled = new WeakMap<Promise<Wanted>, Wanted>();
   readonly #serially = pLimit(1);
@@ -106,10 +108,13 @@ export class LiveUpdates {
     return (await wanted)?.version;
   }
 
-  /** Renders a node's live files. @throws if live updates are off or the overlay cannot be rendered */
+  /** Returns a node's live files. @throws if live updates are off or the overlay cannot be rendered */
   async update(node: ClusterNode): Promise<Update> {
     const { config, directory } = this.#deps;
     if (!config.liveUpdates) throw new Error("live updates are turned off");
+    const wanted = await this.#nodes.get(node.id)?.wanted(node);
+    const pending = this.#pending.take(node.id);
+    if (pending !== undefined && pending.manifest.version === wanted?.version) return pending;
     return this.#queued(async () => {
       const { files, keep } = await this.#currentFiles(directory.byId(node.id) ?? node);
       return updateOf(files, keep);
@@ -161,7 +166,11 @@ export class LiveUpdates {
   async #render(node: ClusterNode): Promise<Wanted> {
     try {
       const { files, keep, errors } = await this.#currentFiles(node);
-      return { version: updateOf(files, keep).manifest.version, boot: bootFileDigests(files), errors };
+      const update = updateOf(files, keep);
+      const { version } = update.manifest;
+      const installed = this.#nodes.get(node.id)?.report?.version ?? version;
+      if (installed !== version && this.#deps.config.liveUpdates) this.#pending.keep(node.id, update);
+      return { version, boot: bootFileDigests(files), errors };
     } catch (error) {
       return { errors: [`cannot render the node's files: ${messageOf(error)}`] };
     }

@@ -62,6 +62,8 @@ type Known = {
 export class Registry {
   readonly #deps: RegistryDeps;
   readonly #bindings = new Map<number, MemberBinding>();
+  /** Parsing a key costs a large part of a live update, so each is parsed once. */
+  readonly #parsedKeys = new WeakMap<MemberBinding, KeyObject>();
   readonly #certifying = new Map<number, Promise<unknown>>();
   #authority: Authority | undefined;
   #kept: KeptKeys = { keys: [], members: "" };
@@ -124,7 +126,10 @@ export class Registry {
   /** Returns true if `key` is the one that was certified for this credential of the node. */
   holdsKey(nodeId: number, credential: string, key: KeyObject): boolean {
     const binding = this.#bindings.get(nodeId);
-    return binding?.credentialDigest === digest(credential) && createPublicKey(binding.publicKey).equals(key);
+    if (binding?.credentialDigest !== digest(credential)) return false;
+    const certified = this.#parsedKeys.get(binding) ?? createPublicKey(binding.publicKey);
+    this.#parsedKeys.set(binding, certified);
+    return certified.equals(key);
   }
 
   /** Returns the address that a node runs with. It differs from the inventory's until the node takes over a change. */

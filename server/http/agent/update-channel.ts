@@ -3,7 +3,12 @@ import type { Duplex } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createSecureContext, type SecureContext, TLSSocket } from "node:tls";
 import { z } from "zod";
-import { type UpdateHeader, type UpdateRequest, updatesProtocol } from "../../../common/updates.ts";
+import {
+  resumptionHeader,
+  type UpdateHeader,
+  type UpdateRequest,
+  updatesProtocol,
+} from "../../../common/updates.ts";
 import type { Credentials } from "../../boot/credentials.ts";
 import { messageOf } from "../../lib/errors.ts";
 import type { Directory } from "../../model/directory.ts";
@@ -24,6 +29,9 @@ const requestSchema: z.ZodType<UpdateRequest> = z.object({ have: z.array(z.strin
 const maxRequestLength = 1 << 20;
 const idleLimitMs = 30_000;
 
+/** An agent can resume its TLS session for this long, which is the maximum of TLS 1.3. A restart of the head ends all sessions. */
+const sessionSeconds = 7 * 24 * 3600;
+
 /** TLS copies what it encrypts, so a large file is written in pieces. */
 const pieceBytes = 64 * 1024;
 
@@ -31,7 +39,7 @@ const pieceBytes = 64 * 1024;
 export class UpdateChannel {
   readonly #deps: UpdateChannelDeps;
   readonly #sockets = new Set<Duplex>();
-  readonly #counters = { "updates.sent": 0, "updates.failed": 0 };
+  readonly #counters = { "updates.sent": 0, "updates.resumed": 0, "updates.failed": 0 };
   #context: SecureContext | undefined;
 
   constructor(deps: UpdateChannelDeps) {
@@ -69,9 +77,16 @@ export class UpdateChannel {
       return;
     }
     socket.write(
-      `HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${updatesProtocol}\r\n\r\n`,
+      `HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: ${updatesProtocol}\r\n` +
+        `${resumptionHeader}: yes\r\n\r\n`,
     );
-    this.#context ??= createSecureContext({ ...registry.headIdentity(), minVersion: "TLSv1.3" });
+    this.#context ??= createSecureContext({
+      ...registry.headIdentity(),
+      minVersion: "TLSv1.3",
+      // OpenSSL resumes sessions with client certificates only in a named context.
+      sessionIdContext: updatesProtocol,
+      sessionTimeout: sessionSeconds,
+    });
     // The client's key is compared with the certified one, which is stricter than verifying its certificate.
     const options = { isServer: true, requestCert: true, rejectUnauthorized: false };
     const secure = new TLSSocket(socket, { ...options, secureContext: this.#context });
@@ -90,7 +105,7 @@ export class UpdateChannel {
     const { registry, liveUpdates } = this.#deps;
     const line = await readLine(socket);
     const key = socket.getPeerX509Certificate()?.publicKey;
-    // The credential alone is not enough, because it travels in plain text.
+    // The credential alone is not enough, because it travels in plain text. A resumed session has the certificate of its first handshake.
     if (key === undefined || !registry.holdsKey(node.id, credential, key))
       throw new Error("the client does not have the key of the node's current boot");
     const have = new Set(requestSchema.parse(JSON.parse(line)).have);
@@ -101,6 +116,7 @@ export class UpdateChannel {
       contents: sent.map(([digest, { length }]) => ({ digest, bytes: length })),
     };
     const parts = [Buffer.from(`${JSON.stringify(header)}\n`), ...sent.map(([, content]) => content)];
+    if (socket.isSessionReused()) this.#counters["updates.resumed"] += 1;
     await pipeline(inPieces(parts), socket);
     this.#counters["updates.sent"] += 1;
   }

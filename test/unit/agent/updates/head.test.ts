@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { test } from "node:test";
-import { downloadUpdate } from "../../../../agent/updates/download.ts";
+import { downloadUpdate, newTlsState } from "../../../../agent/updates/download.ts";
 import type { ClusterNode } from "../../../../server/model/node.ts";
 import { makeAuthority } from "../../../../server/trust/authority.ts";
 import { updateScene } from "./scene.ts";
@@ -54,6 +54,38 @@ test("a node accepts updates only from the head of its own cluster", async (t) =
     downloadUpdate({ ...access, authority: makeAuthority().certificate }, nothing),
     /certificate/,
   );
+});
+
+test("an update is rendered once, and later downloads resume the TLS session", async (t) => {
+  const { boot, set, core, channel } = await updateScene(t);
+  const node = await boot();
+  const render = t.mock.method(core.nodeFiles, "current");
+  for (const text of ["one", "two", "three"]) {
+    await set(`files./etc/new.content=${text}`);
+    await node.sync();
+    assert.equal(node.read("/etc/new"), text);
+  }
+  assert.equal(render.mock.callCount(), 3);
+  assert.equal(channel.counters()["updates.resumed"], 2);
+});
+
+test("a download has the changes that were made after its announcement", async (t) => {
+  const { boot, set } = await updateScene(t);
+  const node = await boot();
+  await set("files./etc/new.content=announced");
+  await node.state();
+  await set("files./etc/new.content=later");
+  const { contents } = await downloadUpdate(node.access, nothing);
+  assert.ok([...contents.values()].some((content) => content.toString() === "later"));
+});
+
+test("the TLS session of an earlier boot does not stand for the key of the current one", async (t) => {
+  const { boot } = await updateScene(t);
+  const earlier = (await boot()).access;
+  const tls = newTlsState(earlier);
+  await downloadUpdate(earlier, nothing, tls);
+  assert.ok(tls.session !== undefined);
+  await assert.rejects(downloadUpdate((await boot()).access, nothing, tls));
 });
 
 test("a request to upgrade to another protocol is served as plain HTTP", async (t) => {

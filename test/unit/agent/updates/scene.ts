@@ -111,5 +111,5 @@ export async function updateScene(t: TestContext, config = "liveUpdates: true\n"
     head.run("set-group", "compute", ...settings.flatMap((setting) => ["--setting", setting]));
   const unset = (...paths: string[]): Promise<string> =>
     head.run("set-group", "compute", ...paths.flatMap((path) => ["--unset", path]));
-  return { ...head, base, boot, set, unset };
+  return { ...head, base, channel, boot, set, unset };
 }
