@@ -8,6 +8,7 @@ import { startCluster } from "./membership/cluster.ts";
 import { loadConfig } from "./config.ts";
 import type { JobsReport, NodeProblem, StorageReport } from "../common/contract.ts";
 import { connectHead } from "./session/head-client.ts";
+import { connectHeartbeats } from "./session/heartbeat-client.ts";
 import { Joining } from "./membership/joining.ts";
 import { Members } from "./membership/members.ts";
 import {
@@ -86,6 +87,7 @@ async function run(): Promise<void> {
       config,
       credentialFile: join(stateDirectory, "credential"),
       head,
+      heartbeats: connectHeartbeats(config.url),
       machine: new NodeMachine(config.ports ?? [], order.report, () => currentProblems(problems)),
       waitingFor: () => mountWait(missingNetworkMounts(), problems.current(), performance.now()),
       waited: (answer) => void order.heard(answer.reboot),

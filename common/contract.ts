@@ -9,13 +9,15 @@
  *     POST /report       credential                 NodeReport           204; 403 when the credential is not this boot's
  *     POST /wipe         boot token, spent or not   WipeRequest          204: spent, wipe now; 403: never
  *     GET  /updates      credential, then TLS       see updates.ts
+ *
+ * While a report would differ from the last one only in its load, the agent sends a datagram instead (heartbeat.ts).
  */
 import type { UpdatesReport } from "./updates.ts";
 
-/** The interval at which an agent reports, and so the heartbeat. */
+/** The interval at which an agent sends a report or a heartbeat. */
 export const reportIntervalMs = 2000;
 
-/** A node that has not reported for this long is lost. */
+/** A node that has sent neither for this long is lost. */
 export const lostAfterMs = 8500;
 
 /**

@@ -79,11 +79,11 @@ export class Sampler {
   }
 
   /** The head has taken the report made last. A head that was restarted in between may not know what the last one knew. */
-  accepted({ byNewConnection }: { byNewConnection: boolean }): void {
+  accepted({ byNewHead }: { byNewHead: boolean }): void {
     // The next report has it again, unless this one had it.
     const hadStorage = this.#storageSent !== this.#storageHas;
-    this.#storageHas = hadStorage || !byNewConnection ? this.#storageSent : "";
-    this.#headHas = this.#complete || !byNewConnection ? (this.#hardware?.json ?? "") : "";
+    this.#storageHas = hadStorage || !byNewHead ? this.#storageSent : "";
+    this.#headHas = this.#complete || !byNewHead ? (this.#hardware?.json ?? "") : "";
   }
 
   /** The report made last was refused, or nobody answered. */

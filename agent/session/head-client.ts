@@ -1,5 +1,6 @@
 import type { Agent as HttpAgent, ClientRequest, IncomingMessage } from "node:http";
 import { rebootHeader, type RebootWhen } from "../../common/contract.ts";
+import { heartbeatsHeader } from "../../common/heartbeat.ts";
 import { membersHeader } from "../../common/membership.ts";
 import { updatesHeader } from "../../common/updates.ts";
 
@@ -31,6 +32,8 @@ export type HeadResponse = {
   members?: string;
   /** The version of the files that the node should have. */
   updates?: string;
+  /** The head's offer to accept heartbeats (common/heartbeat.ts). */
+  heartbeats?: string;
   reboot?: RebootWhen;
 };
 
@@ -111,6 +114,7 @@ function askOnce(
     answer.on("end", () => {
       const members = answer.headers[membersHeader.toLowerCase()];
       const updates = answer.headers[updatesHeader.toLowerCase()];
+      const heartbeats = answer.headers[heartbeatsHeader.toLowerCase()];
       const reboot = answer.headers[rebootHeader.toLowerCase()];
       resolve({
         status: answer.statusCode ?? 0,
@@ -118,6 +122,7 @@ function askOnce(
         body: Buffer.concat(chunks).toString(),
         ...(typeof members === "string" ? { members } : {}),
         ...(typeof updates === "string" ? { updates } : {}),
+        ...(typeof heartbeats === "string" ? { heartbeats } : {}),
         ...(reboot === "drained" || reboot === "now" ? { reboot } : {}),
       });
     });

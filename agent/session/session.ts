@@ -1,7 +1,15 @@
-import { type AgentConfig, bondCheckMs, type PhaseReport, reportIntervalMs } from "../../common/contract.ts";
+import {
+  type AgentConfig,
+  bondCheckMs,
+  type NodeReport,
+  type PhaseReport,
+  reportIntervalMs,
+} from "../../common/contract.ts";
 import type { UpdatesReport } from "../../common/updates.ts";
 import { type Credential, credentialRequest, openCredential, saveCredential } from "./credential.ts";
 import type { HeadResponse, HeadClient } from "./head-client.ts";
+import type { HeartbeatClient } from "./heartbeat-client.ts";
+import { hasInventory, Heartbeats } from "./heartbeats.ts";
 import { type Backoff, refusedBackoff, retryDelayMs, unansweredBackoff } from "./retry.ts";
 import { type Machine, Sampler } from "../probes/sampler.ts";
 
@@ -9,9 +17,10 @@ export type SessionDeps = {
   config: AgentConfig;
   credentialFile: string;
   head: HeadClient;
+  heartbeats: HeartbeatClient;
   machine: Machine;
   clock: SessionClock;
-  /** Called after every report that the head took, with what proves this node. */
+  /** Called with the node's credential after every accepted report, and after every heartbeat that stands for one. */
   reported?: (secret: string, answer: HeadResponse) => void;
   /** Returns what the node is waiting for before it reports that it is up, or undefined if it is ready. */
   waitingFor?: () => string | undefined;
@@ -40,7 +49,7 @@ export type SessionClock = {
 /**
  * Runs an agent's session with the head, from the boot token to the last report:
  *
- *     made ──POST /credential──▶ exchanged ──POST /phase up──▶ announced ──POST /report…
+ *     made ──POST /credential──▶ exchanged ──POST /phase up──▶ announced ──POST /report, heartbeats…
  *       ▲                                                          │ 403: not this boot's credential (any more)
  *       └──────────────────────────────────────────────────────────┘
  *
@@ -51,18 +60,18 @@ export class Session {
   readonly #deps: SessionDeps;
   readonly #signal: AbortSignal;
   readonly #sampler: Sampler;
+  readonly #heartbeats: Heartbeats;
   #credential: Credential;
   /** Refusals, of whatever request, since the last report that was taken. */
   #refusals = 0;
   #wasUp = false;
   #silentSinceMs: number | undefined;
-  /** Whether the last answer was the first of its connection. */
-  #newConnection = true;
 
   constructor(deps: SessionDeps, signal: AbortSignal) {
     this.#deps = deps;
     this.#signal = signal;
     this.#sampler = new Sampler(deps.machine);
+    this.#heartbeats = new Heartbeats(deps.heartbeats, deps.say);
     this.#credential = openCredential(deps.credentialFile, deps.config.token);
     this.#save();
   }
@@ -137,19 +146,52 @@ export class Session {
     return { phase: "up", uptimeSeconds: this.#deps.clock.uptimeSeconds() };
   }
 
+  /** Runs one report interval. Returns false if the head refuses the report. */
   async #report(): Promise<boolean> {
+    const startedMs = this.#deps.clock.nowMs();
+    const goesOn = this.#heartbeats.areOffered
+      ? await this.#sendHeartbeat()
+      : await this.#insist("/report", () => this.#sample());
+    if (goesOn) await this.#sleepUntil(startedMs + reportIntervalMs);
+    return goesOn;
+  }
+
+  #sample(): NodeReport {
     const { clock } = this.#deps;
-    const startedMs = clock.nowMs();
-    const accepted = await this.#insist("/report", () => ({
-      ...this.#sampler.next(clock.nowMs(), clock.uptimeSeconds()),
-      updates: this.#deps.updates?.(),
-    }));
-    if (accepted) {
-      this.#refusals = 0;
-      this.#sampler.accepted({ byNewConnection: this.#newConnection });
-      await this.#sleepUntil(startedMs + reportIntervalMs);
+    const updates = this.#deps.updates?.();
+    return { ...this.#sampler.next(clock.nowMs(), clock.uptimeSeconds()), ...(updates && { updates }) };
+  }
+
+  /** Sends a heartbeat, and the report if it is needed. A failed report is not retried here, so that the heartbeats continue. */
+  async #sendHeartbeat(): Promise<boolean> {
+    let report = this.#sample();
+    const next = await this.#heartbeats.send(report);
+    if (next.kind === "nothing") return true;
+    if (next.kind === "current") {
+      this.#answered();
+      this.#deps.reported?.(this.#secret, next.response);
+      return true;
     }
-    return accepted;
+    if (next.kind === "complete-report") {
+      this.#sampler.notTaken();
+      // A second reading of the load would cover only a few milliseconds.
+      report = { ...this.#sample(), load: report.load };
+    }
+    const outcome = await this.#post("/report", report);
+    if (typeof outcome === "string") this.#answered();
+    else {
+      // Otherwise an outage would give every node something to report, and they would all connect when the head returns.
+      if (hasInventory(report)) this.#sampler.notTaken();
+      this.#unanswered("/report", outcome.failure);
+    }
+    return outcome !== "refused";
+  }
+
+  #reportAccepted(report: NodeReport, answer: HeadResponse): void {
+    const { credentialDigest } = credentialRequest(this.#credential);
+    this.#refusals = 0;
+    this.#sampler.accepted({ byNewHead: this.#heartbeats.accepted(report, answer, credentialDigest) });
+    this.#deps.reported?.(this.#secret, answer);
   }
 
   /** Until the next report is due, or a bond has changed. */
@@ -170,6 +212,7 @@ export class Session {
         this.#answered();
         return outcome === "accepted";
       }
+      this.#sampler.notTaken();
       this.#unanswered(path, outcome.failure);
       await this.#backOff(unansweredBackoff, attempt);
     }
@@ -179,10 +222,9 @@ export class Session {
     const { head } = this.#deps;
     try {
       const answer = await head.post(path, this.#secret, body, { signal: this.#signal });
-      const { status, newConnection } = answer;
-      this.#newConnection = newConnection;
+      const { status } = answer;
       if (status >= 200 && status < 300) {
-        if (path === "/report") this.#deps.reported?.(this.#secret, answer);
+        if (path === "/report") this.#reportAccepted(body as NodeReport, answer);
         if ("phase" in body && body.phase === "waiting") this.#deps.waited?.(answer);
         return "accepted";
       }
@@ -199,6 +241,7 @@ export class Session {
     this.#refusals += 1;
     if (this.#refusals === 1) this.#deps.say(refusalText[stage]);
     if (stage !== "made") this.#advance("made");
+    this.#heartbeats.forget();
     this.#sampler.notTaken();
     await this.#backOff(refusedBackoff, this.#refusals);
   }
@@ -220,7 +263,6 @@ export class Session {
   }
 
   #unanswered(path: string, failure: string): void {
-    this.#sampler.notTaken();
     if (this.#silentSinceMs !== undefined) return; // said so already
     this.#silentSinceMs = this.#deps.clock.nowMs();
     this.#deps.say(`request to the head failed: POST ${this.#deps.config.url}${path} (${failure}); retrying`);

@@ -17,7 +17,7 @@ const additions: Readonly<Record<string, string>> = {
   "ports.dhcp": "The UDP port of the DHCP server.",
   "ports.bootServer": "The UDP port of the PXE boot server.",
   "ports.tftp": "The UDP port for TFTP requests.",
-  "ports.http": "The TCP port for boot files and agent reports.",
+  "ports.http": "The TCP port for boot files and agent reports, and the UDP port for heartbeats.",
   "ports.logs": "The TCP port to which nodes send their journals.",
   "ports.nfs": "The TCP port of the NFS server.",
 };

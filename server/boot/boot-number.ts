@@ -1,5 +1,5 @@
 import { timingSafeEqual } from "node:crypto";
-import type { KeyedDigest } from "./keyed-digest.ts";
+import type { KeyedDigest } from "../../common/keyed-digest.ts";
 
 /**
  * The fields of a boot ID, which identifies one boot of a node in URLs. Its 40 hex digits are the start time in milliseconds since 1970

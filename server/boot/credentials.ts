@@ -3,7 +3,7 @@ import { DelayedWriter } from "../lib/delayed-writer.ts";
 import type { NodeSecret } from "../model/node-secret.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { bootNumber, bootToken, equal, isGenuine, readToken, sequenceOf } from "./boot-number.ts";
-import { KeyedDigest } from "./keyed-digest.ts";
+import { KeyedDigest } from "../../common/keyed-digest.ts";
 
 export type SecretStore = {
   load: () => Promise<NodeSecret[]>;
@@ -80,6 +80,11 @@ export class Credentials {
     const digest = createHash("sha256").update(bearer).digest("hex");
     const known = this.#secrets.get(node.id)?.credentialDigest;
     return known !== undefined && equal(digest, known) ? "credential" : "nothing";
+  }
+
+  /** Returns the digest of the node's credential, which is the key of its heartbeats. */
+  digestOf(node: ClusterNode): string | undefined {
+    return this.#secrets.get(node.id)?.credentialDigest;
   }
 
   /** Returns the marker by which a node recognizes its own disks. It has 64 hex digits and changes only with the head's key. */

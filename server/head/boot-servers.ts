@@ -8,6 +8,7 @@ import type { LeaseStore } from "../dhcp/lease-writer.ts";
 import { createProxyServer } from "../dhcp/proxy-server.ts";
 import { createDhcpServer, type DhcpServer } from "../dhcp/server.ts";
 import { createDhcp6Server, type Dhcp6ServerOptions } from "../dhcp6/server.ts";
+import { HeartbeatServer } from "../http/agent/heartbeat-server.ts";
 import { UpdateChannel } from "../http/agent/update-channel.ts";
 import { noteHttpContacts } from "../http/contacts.ts";
 import { defaultNodeFacingLimits, nodeFacing } from "../http/node-app.ts";
@@ -36,6 +37,8 @@ export function httpComponent(core: Core, log: Log): Component {
   const { credentials, access, addresses, refusals, registry } = core;
   const { interface: device, address, ipv6, ports } = config;
   const port = ports.http;
+  const { nodeReports } = core.useCases;
+  const heartbeats = new HeartbeatServer({ directory, credentials, nodeReports, refusals });
   const app = nodeFacing(
     {
       directory,
@@ -47,7 +50,8 @@ export function httpComponent(core: Core, log: Log): Component {
       addresses,
       refusals,
       registry,
-      nodeReports: core.useCases.nodeReports,
+      nodeReports,
+      heartbeats,
       clock,
       log,
       record: tracker.record,
@@ -66,14 +70,19 @@ export function httpComponent(core: Core, log: Log): Component {
   });
   return {
     name: "http",
-    start: http.start,
+    start: async () => {
+      await http.start();
+      // Agents reach the head by IPv4, even if their node has booted over IPv6.
+      await heartbeats.start(listeners.filter((listener) => listener.address === address));
+    },
     stop: () => {
+      heartbeats.stop();
       updates.close();
       return http.stop();
     },
     status: () => ({
       detail: endpoint(config, port),
-      counters: { ...app.counters(), ...updates.counters() },
+      counters: { ...app.counters(), ...updates.counters(), ...heartbeats.counters() },
     }),
   };
 }

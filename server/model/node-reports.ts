@@ -1,4 +1,5 @@
 import { architectures } from "../../common/architecture.ts";
+import type { Heartbeat } from "../../common/heartbeat.ts";
 import type { CertificateRequest } from "../../common/membership.ts";
 import { z } from "zod";
 import {
@@ -132,6 +133,15 @@ export const loadSchema = z.strictObject({
   runnable: count,
   memoryAvailableBytes: size,
   cpuBusy: z.number().min(0).max(1).describe("The share of CPU time in use since the previous report."),
+});
+
+export const heartbeatSchema: z.ZodType<Heartbeat> = z.object({
+  run: word,
+  sequence: count,
+  basedOn: size,
+  uptimeSeconds: size,
+  load: loadSchema,
+  filesVersion: word.optional(),
 });
 
 export const rebootReportSchema = z.strictObject({ jobsLeft: count, fault: word.exactOptional() });

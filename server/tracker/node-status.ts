@@ -10,8 +10,8 @@ export type NodeBootState = BootState &
     lastHeartbeatMs: number | undefined;
     /** The time of the latest heartbeat that was queued for the database. */
     savedHeartbeatMs: number;
-    /** The latest report, and the ID of the boot that it came from. */
-    latest: { report: NodeReport; bootId: number | undefined; predatesJobRules: boolean } | undefined;
+    /** The latest report, and the ID of its boot. It is outdated if it has only the load, or if the job rules have changed since. */
+    latest: { report: NodeReport; bootId: number | undefined; isOutdated: boolean } | undefined;
     wait: BootWait | undefined;
   };
 
@@ -54,7 +54,7 @@ export function nodeStatus(state: NodeBootState | undefined): NodeStatus {
     bonds: current?.bonds ?? [],
     missingPorts: current?.missingPorts ?? [],
     problems: current?.problems ?? [],
-    jobs: latest?.predatesJobRules === false ? latest.report : undefined,
+    jobs: latest?.isOutdated === false ? latest.report : undefined,
     wait: state?.wait,
   };
 }

@@ -140,33 +140,37 @@ export class Tracker {
     else this.#recordNode(event, node);
   };
 
-  /** Processes a node's periodic report. */
+  /** Processes a node's full report. */
   heartbeat(node: ClusterNode, report: NodeReport): void {
-    const nowMs = this.#deps.clock.nowMs();
-    const subject = this.subjectOf(node);
-    const bootState = this.#bootStateOf(node);
-    const warning = this.#held.discard(node.id, nowMs);
-    if (warning !== undefined) this.record(warning);
-    if (subject !== undefined && bootState.phase === "lost") {
-      this.record({ kind: "returned", ...subject, atMs: nowMs });
-    } else if (subject !== undefined && bootState.phase !== "up" && bootState.phase !== "down") {
-      this.record({ kind: "up", ...subject, atMs: nowMs, uptimeSeconds: report.uptimeSeconds });
-    }
-    if (Math.abs(nowMs - bootState.savedHeartbeatMs) >= heartbeatWriteMs) {
-      bootState.savedHeartbeatMs = nowMs;
-      this.#journal.state(node.id);
-    }
+    const bootState = this.#hear(node, report.uptimeSeconds);
     if (report.hardware !== undefined) {
       this.#journal.hardware(node.id, report.hardware);
       this.#hardwareRevision += 1;
     }
-    bootState.lastHeartbeatMs = nowMs;
     const bondsBefore = reportOfBoot(bootState)?.bonds;
-    bootState.latest = { report, bootId: bootState.boot?.id, predatesJobRules: false };
-    if (bootState.phase === "up") this.#heard.hear(node.id, nowMs);
+    bootState.latest = { report, bootId: bootState.boot?.id, isOutdated: false };
+    const subject = this.subjectOf(node);
     if (subject === undefined) return;
     for (const change of bondChanges(bondsBefore, report.bonds ?? []))
-      this.record({ kind: "bond", ...subject, atMs: nowMs, ...change });
+      this.record({ kind: "bond", ...subject, atMs: this.#deps.clock.nowMs(), ...change });
+  }
+
+  /** Processes a heartbeat that carries only the load. Returns false if the tracker needs a full report. */
+  stillAlive(
+    node: ClusterNode,
+    { uptimeSeconds, load }: Pick<NodeReport, "uptimeSeconds" | "load">,
+  ): boolean {
+    // Only a report can end a boot, because the system before it may still be sending heartbeats.
+    const phase = this.#nodes.get(node.id)?.phase;
+    if (phase !== "up" && phase !== "lost") return false;
+    const bootState = this.#hear(node, uptimeSeconds);
+    const { latest, boot } = bootState;
+    if (latest === undefined || latest.bootId !== boot?.id) {
+      bootState.latest = { report: { uptimeSeconds, load }, bootId: boot?.id, isOutdated: true };
+      return false;
+    }
+    latest.report = { ...latest.report, uptimeSeconds, load };
+    return !latest.isOutdated;
   }
 
   /** Processes a node's report of what delays its boot. The node repeats it every few seconds, so it is not stored as an event. */
@@ -225,7 +229,7 @@ export class Tracker {
   /** Marks the job data in the node's latest report as outdated. Called when the node's job rules change. */
   forgetJobs(node: ClusterNode): void {
     const { latest } = this.#bootStateOf(node);
-    if (latest !== undefined) latest.predatesJobRules = true;
+    if (latest !== undefined) latest.isOutdated = true;
   }
 
   /** Returns the last reported hardware by node ID. It is only needed for display, so it is read from the database. */
@@ -293,6 +297,25 @@ export class Tracker {
   /** Checks for silent nodes in batches, so that the head still handles packets when a failed switch cuts off a whole rack. */
   #lookOn(): void {
     if (this.lookForSilence()) setImmediate(() => this.#lookOn());
+  }
+
+  /** Records that a node's agent is running. */
+  #hear(node: ClusterNode, uptimeSeconds: number): NodeBootState {
+    const atMs = this.#deps.clock.nowMs();
+    const bootState = this.#bootStateOf(node);
+    const warning = this.#held.discard(node.id, atMs);
+    if (warning !== undefined) this.record(warning);
+    const subject = bootState.phase === "up" || bootState.phase === "down" ? undefined : this.subjectOf(node);
+    if (subject !== undefined && bootState.phase === "lost")
+      this.record({ kind: "returned", ...subject, atMs });
+    else if (subject !== undefined) this.record({ kind: "up", ...subject, atMs, uptimeSeconds });
+    if (Math.abs(atMs - bootState.savedHeartbeatMs) >= heartbeatWriteMs) {
+      bootState.savedHeartbeatMs = atMs;
+      this.#journal.state(node.id);
+    }
+    bootState.lastHeartbeatMs = atMs;
+    if (bootState.phase === "up") this.#heard.hear(node.id, atMs);
+    return bootState;
   }
 
   #wouldInterrupt(node: ClusterNode, event: BootEvent): boolean {

@@ -1,9 +1,11 @@
 import type { NodeReport, PhaseReport, RebootWhen } from "../../common/contract.ts";
+import type { Heartbeat, HeartbeatOutcome } from "../../common/heartbeat.ts";
 import type { Proof } from "../boot/credentials.ts";
 import { type Clock, systemClock } from "../lib/clock.ts";
 import type { BootEvent, Subject } from "../model/boot-event.ts";
 import type { ClusterNode } from "../model/node.ts";
 import type { WipeOrders } from "../store/wipe-orders.ts";
+import { Allowance } from "../tracker/allowance.ts";
 import type { UseCaseDeps } from "./deps.ts";
 
 type Deps = Pick<
@@ -15,17 +17,24 @@ type Deps = Pick<
   slurm: Pick<UseCaseDeps["slurm"], "jobsOn">;
 };
 
-/** The versions of the member list and the files that a node should have, and whether it should reboot. */
-type Instructions = {
-  membersVersion: string;
-  filesVersion: string | undefined;
-  reboot: RebootWhen | undefined;
-};
+/** The versions of the member list and of the files that a node should have. */
+type Versions = { membersVersion: string; filesVersion: string | undefined };
+
+/** What a node is asked to do. Only the response to a report carries it, so a node with orders sends a report in every interval. */
+type Orders = { reboot: RebootWhen | undefined };
+
+/** A node's last report, which its heartbeats continue. `hadOrders` is true unless the response is known to have had none. */
+type LastReport = Pick<NodeReport, "uptimeSeconds" | "updates"> & { address: string; hadOrders: boolean };
+
+/** After a restart, the head needs a report from every node. It asks at a rate that leaves time for heartbeats and boots. */
+const firstReportRate = { burst: 500, perSecond: 250 };
 
 /** Processes what the initrd and the agent of a node send. The caller has authenticated the node. */
 export class NodeReportUseCases {
   readonly #deps: Deps;
   readonly #clock: Clock;
+  readonly #lastReports = new Map<number, LastReport>();
+  readonly #firstReports = new Allowance(firstReportRate);
 
   constructor(deps: Deps, clock: Clock = systemClock) {
     this.#deps = deps;
@@ -54,16 +63,31 @@ export class NodeReportUseCases {
     return true;
   }
 
-  /** Records the periodic report that a node has sent from `address`. */
-  async report(node: ClusterNode, report: NodeReport, address: string): Promise<Instructions> {
-    const { access, tracker, storage, registry, liveUpdates } = this.#deps;
-    access.confirm(node, address);
+  /** Records the report that a node has sent from `address`. */
+  async report(node: ClusterNode, report: NodeReport, address: string): Promise<Versions & Orders> {
+    const { tracker, storage } = this.#deps;
     tracker.heartbeat(node, report);
     if (report.storage !== undefined) storage.heard(node, report.storage);
-    registry.heardFrom(node, address);
-    const membersVersion = await registry.version(this.#clock.nowMs());
-    const filesVersion = await liveUpdates.reported(node, report.updates);
-    return { membersVersion, filesVersion, reboot: this.#rebootOf(node) };
+    const { uptimeSeconds, updates } = report;
+    const last: LastReport = { uptimeSeconds, ...(updates && { updates }), address, hadOrders: true };
+    this.#lastReports.set(node.id, last);
+    const versions = await this.#versionsFor(node, address, updates);
+    const orders = this.#ordersOf(node);
+    last.hadOrders = hasAny(orders);
+    return { ...versions, ...orders };
+  }
+
+  /** Records a heartbeat from `address`, and decides whether the node must send a report. */
+  async heartbeat(node: ClusterNode, heartbeat: Heartbeat, address: string): Promise<HeartbeatOutcome> {
+    const isKnown = this.#deps.tracker.stillAlive(node, heartbeat);
+    const last = this.#lastReports.get(node.id);
+    if (hasAny(this.#ordersOf(node))) return { next: "report" };
+    if (last === undefined) return { next: this.#firstReports.take(this.#clock.nowMs()) ? "report" : "wait" };
+    // The source of a datagram can be forged, so a new address gets NFS access only through a report.
+    const isSame = last.uptimeSeconds === heartbeat.basedOn && last.address === address;
+    if (!isKnown || !isSame || last.hadOrders) return { next: "report" };
+    const updates = last.updates && { ...last.updates, version: heartbeat.filesVersion ?? "" };
+    return { next: "current", ...(await this.#versionsFor(node, address, updates)) };
   }
 
   /** Uses up a wipe request before the node carries it out. Returns false if it is used or belongs to another boot. */
@@ -80,6 +104,20 @@ export class NodeReportUseCases {
     return true;
   }
 
+  /** Records the address and the files that a node has, and returns the versions that it should have. */
+  async #versionsFor(node: ClusterNode, address: string, updates: NodeReport["updates"]): Promise<Versions> {
+    const { access, registry, liveUpdates } = this.#deps;
+    access.confirm(node, address);
+    registry.heardFrom(node, address);
+    const membersVersion = await registry.version(this.#clock.nowMs());
+    return { membersVersion, filesVersion: await liveUpdates.reported(node, updates) };
+  }
+
+  /** This runs for every heartbeat, so it must be cheap. A field is undefined while there is nothing to do. */
+  #ordersOf(node: ClusterNode): Orders {
+    return { reboot: this.#rebootOf(node) };
+  }
+
   /** Unless it is forced, a requested reboot waits for the node's HTTP connections and Slurm jobs. */
   #rebootOf(node: ClusterNode): RebootWhen | undefined {
     const { jobRules, frontend, slurm } = this.#deps;
@@ -90,6 +128,10 @@ export class NodeReportUseCases {
       ? "drained"
       : undefined;
   }
+}
+
+function hasAny(orders: Orders): boolean {
+  return Object.values(orders).some((order) => order !== undefined);
 }
 
 function eventOf(report: PhaseReport, subject: Subject, atMs: number): BootEvent {

@@ -21,6 +21,7 @@ import { longTest } from "../support/long-test.ts";
 import { compileNfsPairs } from "../support/nfs-guest.ts";
 import { type BrokenImages, brokenImages, removeOldStores } from "../support/broken-images.ts";
 import { testAccounts } from "./rack/accounts.ts";
+import { heartbeatTests } from "./rack/heartbeats.ts";
 import { testLocks } from "./rack/locks.ts";
 import { testMounts } from "./rack/mounts.ts";
 import { networkServiceTests } from "./rack/network-services.ts";
@@ -411,6 +412,8 @@ longTest(
     await lab("power", "m4", "off");
   },
 );
+
+heartbeatTests(rack);
 
 test("a node whose power is cut is lost, and why says what that may be", async (t) => {
   const cutAtMs = Date.now();

@@ -11,6 +11,7 @@ import { bootUrls } from "../../server/boot/boot-urls.ts";
 import { Credentials } from "../../server/boot/credentials.ts";
 import { defaultCacheTiming, RackCaches } from "../../server/caches/rack-caches.ts";
 import type { RackCache } from "../../server/model/rack-cache.ts";
+import { HeartbeatServer } from "../../server/http/agent/heartbeat-server.ts";
 import { defaultNodeFacingLimits, nodeFacing, type NodeFacingLimits } from "../../server/http/node-app.ts";
 import {
   type ConnectionLimits,
@@ -57,6 +58,10 @@ export async function openBootRack(
     /** The rack cache of n1's network. The test starts the checks with `caches.start()`. */
     cache?: RackCache;
     cacheTiming?: Partial<typeof defaultCacheTiming>;
+    /** Whether the head accepts heartbeats on UDP. */
+    heartbeats?: boolean;
+    /** The HTTP port, for a head that restarts. */
+    port?: number;
   } = {},
 ) {
   const { inventory, directory, database } = await openInventory(state, {
@@ -141,7 +146,7 @@ export async function openBootRack(
   const credentials = new Credentials(new SecretStore(database));
   await credentials.load();
   const server = createBoundedServer(() => undefined, { ...defaultConnectionLimits, ...options.connections });
-  server.listen(0, "127.0.0.1");
+  server.listen(options.port ?? 0, "127.0.0.1");
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
   const urls = bootUrls("127.0.0.1", port);
@@ -217,10 +222,14 @@ export async function openBootRack(
     },
     clock,
   );
+  const heartbeats = new HeartbeatServer({ directory, credentials, nodeReports, refusals });
+  if (options.heartbeats === true)
+    await heartbeats.start([{ device: "lo", address: "127.0.0.1" as Ipv4, port }]);
   const nodes = nodeFacing(
     {
       registry,
       nodeReports,
+      heartbeats,
       directory,
       credentials,
       access,
@@ -244,6 +253,7 @@ export async function openBootRack(
     server.closeAllConnections();
     server.close();
     await caches.stop();
+    heartbeats.stop();
     await tracker.stop();
     await credentials.stop();
     await addresses.stop();
@@ -253,6 +263,7 @@ export async function openBootRack(
   const kill = async (): Promise<void> => {
     server.closeAllConnections();
     server.close();
+    heartbeats.stop();
     await database.close();
   };
   const node = directory.byName("n1");
@@ -280,6 +291,8 @@ export async function openBootRack(
     storage,
     wipeOrders,
     jobRules,
+    nodeReports,
+    heartbeats,
     templates,
     close,
     kill,

@@ -91,6 +91,7 @@ export async function fillMetrics(core: Core): Promise<void> {
       transfers: 0,
       "cache.bytes": 1,
       "updates.sent": 3,
+      "heartbeats.accepted": 9,
     },
     nfs: { restarts: 2 },
     accounts: { users: 7, groups: 8, changes: 1 },

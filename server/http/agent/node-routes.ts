@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { json, Router, type Request } from "express";
 import { rebootHeader } from "../../../common/contract.ts";
+import { heartbeatsHeader } from "../../../common/heartbeat.ts";
 import { membersHeader } from "../../../common/membership.ts";
 import { updatesHeader } from "../../../common/updates.ts";
 import type { BootAccess } from "../../boot/access.ts";
@@ -22,6 +23,7 @@ import {
   phaseReportSchema,
   wipeRequestSchema,
 } from "../../model/node-reports.ts";
+import type { HeartbeatServer } from "./heartbeat-server.ts";
 
 export type NodeRouteDeps = {
   directory: Directory;
@@ -30,6 +32,7 @@ export type NodeRouteDeps = {
   refusals: RefusalLog;
   registry: Registry;
   nodeReports: NodeReportUseCases;
+  heartbeats: Pick<HeartbeatServer, "offerFor">;
   clock: Clock;
   log: Log;
 };
@@ -65,6 +68,8 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
       clientAddress(request),
     );
     response.set(membersHeader, membersVersion);
+    const offer = deps.heartbeats.offerFor(node.id);
+    if (offer !== undefined) response.set(heartbeatsHeader, offer);
     if (filesVersion !== undefined) response.set(updatesHeader, filesVersion);
     if (reboot !== undefined) response.set(rebootHeader, reboot);
     response.status(204).end();

@@ -125,6 +125,12 @@ export const componentFamilies: readonly Family<Statuses>[] = [
     /^up\.(?<cache>.+)/,
   ),
   family(
+    "provision_heartbeats_total",
+    "Heartbeat datagrams from running nodes by outcome.",
+    http,
+    /^heartbeats\.(?<outcome>accepted|rejected)$/,
+  ),
+  family(
     "provision_live_updates_total",
     "File updates for running nodes by outcome.",
     http,

@@ -3,6 +3,7 @@ import type { NodeReport } from "../../../common/contract.ts";
 import {
   certificateRequestSchema,
   credentialRequestSchema,
+  heartbeatSchema,
   nodeReportSchema,
   phaseReportSchema,
   wipeRequestSchema,
@@ -63,6 +64,7 @@ export const nodeReport: FuzzTarget = {
     {
       publicKey: `-----BEGIN PUBLIC KEY-----\nMCowBQYDK2VwAyEA${"A".repeat(43)}=\n-----END PUBLIC KEY-----\n`,
     },
+    { ...short, run: "0123", sequence: 7, basedOn: 3, filesVersion: "abc" },
     { id: "1", nonce: "0123456789abcdef" },
   ].map((body) => bytesOf(JSON.stringify(body))),
   words: [
@@ -90,6 +92,7 @@ export const nodeReport: FuzzTarget = {
     }
     accepted(() => checked(credentialRequestSchema, body));
     accepted(() => checked(wipeRequestSchema, body));
+    accepted(() => checked(heartbeatSchema, body));
     networkFallbackText(accepted(() => checked(phaseReportSchema, body))?.message ?? "");
     const certificate = accepted(() => checked(certificateRequestSchema, body));
     if (certificate !== undefined) isMemberKey(certificate.publicKey);

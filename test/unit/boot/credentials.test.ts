@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
 import { bootNumber, bootToken, isGenuine, readToken, sequenceOf } from "../../../server/boot/boot-number.ts";
-import { KeyedDigest } from "../../../server/boot/keyed-digest.ts";
+import { KeyedDigest } from "../../../common/keyed-digest.ts";
 import { Credentials, type SecretStore } from "../../../server/boot/credentials.ts";
 import type { NodeSecret } from "../../../server/model/node-secret.ts";
 import type { ClusterNode } from "../../../server/model/node.ts";

@@ -7,6 +7,7 @@ import { after, afterEach, beforeEach, describe, it } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import type { BondReport, Hardware, JobsReport, Load, NodeProblem } from "../../../../common/contract.ts";
 import { connectHead } from "../../../../agent/session/head-client.ts";
+import { connectHeartbeats } from "../../../../agent/session/heartbeat-client.ts";
 import { Session } from "../../../../agent/session/session.ts";
 import { FakeHead, type Received } from "../fake-head.ts";
 
@@ -45,6 +46,7 @@ class TestAgent {
         config: { url: head.url, node: "n001", token },
         credentialFile,
         head: this.#head,
+        heartbeats: connectHeartbeats(head.url),
         machine: {
           load: () => load,
           hardware: () => this.hardware,

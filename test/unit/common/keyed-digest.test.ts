@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
 import { test } from "node:test";
 import { fc } from "../../support/fast-check.ts";
-import { KeyedDigest } from "../../../server/boot/keyed-digest.ts";
+import { KeyedDigest } from "../../../common/keyed-digest.ts";
 
 test("the digest matches test case 2 of RFC 4231", () => {
   assert.equal(
@@ -16,7 +16,7 @@ test("the digest equals HMAC-SHA-256 for any key and any sequence of texts", () 
   fc.assert(
     fc.property(anything, fc.array(anything, { minLength: 1, maxLength: 5 }), (key, texts) => {
       const digest = new KeyedDigest(key);
-      for (const text of texts)
+      for (const text of texts.flatMap((each) => [each, Buffer.from(each)]))
         assert.equal(digest.of(text), createHmac("sha256", key).update(text).digest("hex"));
     }),
   );

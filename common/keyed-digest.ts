@@ -24,10 +24,10 @@ export class KeyedDigest {
   }
 
   /** Returns the HMAC as 64 hex digits. */
-  of(text: string): string {
+  of(text: string | Uint8Array): string {
     // Each UTF-16 code unit takes at most 3 bytes in UTF-8.
     const message =
-      text.length * 3 <= roomBytes
+      typeof text === "string" && text.length * 3 <= roomBytes
         ? this.#inner.subarray(0, blockBytes + this.#inner.write(text, blockBytes))
         : Buffer.concat([this.#inner.subarray(0, blockBytes), Buffer.from(text)]);
     this.#outer.write(hash("sha256", message, "latin1"), blockBytes, "latin1");
