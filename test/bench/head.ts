@@ -1,11 +1,11 @@
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
-import { renderConfigFile, type ConfigValues } from "../../server/config/template.ts";
+import type { ConfigValues } from "../../server/config/template.ts";
 import { ipv4FromNumber, ipv4ToNumber, parseIpv4 } from "../../server/lib/ipv4.ts";
 import { network, pause, type RunningServer, type Workplace } from "./workplace.ts";
 
-const command = join(import.meta.dirname, "../../scripts/provision");
+export const thisCheckout = join(import.meta.dirname, "../..");
 
 /** Of the machines in the inventory, and of those that nobody knows, which get addresses of the pool. */
 export const firstNodeMac = 0x52_54_00_00_00_00;
@@ -23,6 +23,10 @@ export type Head = {
   provisionWith: (statuses: readonly number[], ...words: string[]) => Promise<string>;
   /** A head with a copy of what was prepared, so that every start begins with the same leases. */
   start: () => Promise<StartedHead>;
+  /** Starts the head with the state that it had when it stopped. */
+  resume: () => Promise<StartedHead>;
+  /** Writes a tiny version of `debian-13`, in the format of the head's own source. */
+  writeSyntheticImage: () => Promise<void>;
 };
 
 /** `startSeconds`: until it says that it serves. */
@@ -30,14 +34,19 @@ export type StartedHead = RunningServer & { startSeconds: number };
 
 /**
  * `nodes` machines in the inventory: n000001 and up, with consecutive MAC and IPv4 addresses. `fill` receives the state
- * directory, before the first start.
+ * directory, before the first start. `checkout` is the source that the head runs from.
  */
 export async function prepareHead(
   workplace: Workplace,
   nodes: number,
   change: Partial<ConfigValues> & { boot?: { concurrent: number } } = {},
   fill: (stateDirectory: string) => Promise<void> = async () => {},
+  checkout = thisCheckout,
 ): Promise<Head> {
+  const command = join(checkout, "scripts/provision");
+  const { renderConfigFile } = (await import(
+    join(checkout, "server/config/template.ts")
+  )) as typeof import("../../server/config/template.ts");
   const directory = workplace.scratch(`head-${nodes}`);
   const place = (name: string): string => join(directory, name);
   for (const name of ["images", "loaders"]) mkdirSync(place(name));
@@ -83,6 +92,8 @@ export async function prepareHead(
   mkdirSync(place("state"), { recursive: true });
   await fill(place("state"));
   cpSync(place("state"), pristine, { recursive: true });
+  const resume = (): Promise<StartedHead> =>
+    startHead(workplace, [command, "--config", config, "serve"], place("log"));
   return {
     directory,
     config,
@@ -93,7 +104,14 @@ export async function prepareHead(
     start: async () => {
       await execa("rm", ["-rf", place("state")]);
       cpSync(pristine, place("state"), { recursive: true });
-      return await startHead(workplace, config, place("log"));
+      return await resume();
+    },
+    resume,
+    writeSyntheticImage: async () => {
+      const { writeSyntheticImage } = (await import(
+        join(checkout, "server/simulate/synthetic-image.ts")
+      )) as typeof import("../../server/simulate/synthetic-image.ts");
+      writeSyntheticImage(place("images"), "debian-13", 4096);
     },
   };
 }
@@ -108,10 +126,10 @@ export function nodeRange(first: number, count: number): string[] {
   return [`n[${number(first)}-${number(first + count - 1)}]`, "--mac", `${mac.join(":")}+`, "--ip", `${ip}+`];
 }
 
-async function startHead(workplace: Workplace, config: string, logFile: string): Promise<StartedHead> {
+async function startHead(workplace: Workplace, argv: string[], logFile: string): Promise<StartedHead> {
   writeFileSync(logFile, "");
   const startedMs = performance.now();
-  const server = workplace.serve([command, "--config", config, "serve"], { logFile });
+  const server = workplace.serve(argv, { logFile });
   const deadline = Date.now() + 120_000;
   for (;;) {
     const said = readFileSync(logFile, "utf8");

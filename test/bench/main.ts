@@ -18,6 +18,7 @@ import { nfsSuite } from "./nfs-suite.ts";
 import { placementSuite } from "./placement-suite.ts";
 import { ours, type Row, type Suite } from "./report.ts";
 import { Rivals } from "./rivals.ts";
+import { runningSuite } from "./running-suite.ts";
 import { scaleSuite } from "./scale-suite.ts";
 import { startupSuite } from "./startup-suite.ts";
 import { stormSuite } from "./storm-suite.ts";
@@ -36,6 +37,7 @@ const runners: Record<Suite, (bench: Bench) => Promise<Row[]>> = {
   import: importSuite,
   gossip: gossipSuite,
   updates: updatesSuite,
+  running: runningSuite,
   placement: placementSuite,
   mpmake: mpmakeSuite,
   mexec: mexecSuite,

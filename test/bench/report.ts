@@ -10,6 +10,7 @@ export const suites = [
   "import",
   "gossip",
   "updates",
+  "running",
   "placement",
   "mpmake",
   "mexec",

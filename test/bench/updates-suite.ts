@@ -1,11 +1,7 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
-import type { Readable } from "node:stream";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { ResultPromise } from "execa";
-import { writeSyntheticImage } from "../../server/simulate/synthetic-image.ts";
-import { imageFiles, writeTree } from "../support/node-root.ts";
+import { startUpdateAgents } from "./agent-drivers.ts";
 import { firstPoolMac, type Head, nodeRange, prepareHead } from "./head.ts";
 import { loadDhcp } from "./loads.ts";
 import { type Bench, Measurements } from "./measuring.ts";
@@ -18,10 +14,6 @@ const name = "1,000 agents";
 /** Warewulf's client polls every 60 s by default, so no rival is run. */
 export async function updatesSuite(bench: Bench): Promise<Row[]> {
   const measurements = new Measurements();
-  // A node's files are in memory.
-  const roots = mkdtempSync("/dev/shm/provision-bench-");
-  const remove = (): void => rmSync(roots, { recursive: true, force: true });
-  process.once("exit", remove);
   try {
     const head = await prepareHead(bench.workplace, agents + 1, {
       accounts: true,
@@ -30,47 +22,28 @@ export async function updatesSuite(bench: Bench): Promise<Row[]> {
     });
     const running = await head.start();
     try {
-      await measure(bench, { head, running, roots }, measurements);
+      await measure(bench, { head, running }, measurements);
     } finally {
       await running.stop();
     }
   } catch (error) {
     measurements.fail(ours, error, name);
   }
-  remove();
   return measurements.rows("updates");
 }
 
-type Scene = { head: Head; running: RunningServer; roots: string };
+type Scene = { head: Head; running: RunningServer };
 
 async function measure(bench: Bench, scene: Scene, measurements: Measurements): Promise<void> {
   const { workplace, quick } = bench;
-  const { head, running, roots } = scene;
-  writeSyntheticImage(head.imageStore, "debian-13", 4096);
-  const image = join(head.imageStore, "debian-13/20260101-00000000/rootfs");
-  writeTree(image, imageFiles);
-  await head.provision("set-node", "all", "--group", "compute");
+  const { head, running } = scene;
+  await head.writeSyntheticImage();
   workplace.say(`updates, booting ${name}`);
   const client = workplace.rack.client("load");
-  const words = [
-    join(import.meta.dirname, "update-agents-driver.ts"),
-    `http://${network.head}:8080`,
-    String(agents),
-    image,
-    roots,
-  ];
-  // It may use both cores, because it does the work of all agents.
-  const driver = workplace.rack.spawn(client, [process.execPath, ...words]);
-  const lines = createInterface({ input: driver.stdout as Readable })[Symbol.asyncIterator]();
-  const nextLine = async (): Promise<string> => {
-    const line = await Promise.race([lines.next(), sleep(180_000, undefined, { ref: false })]);
-    if (line === undefined) throw new Error("the simulated agents timed out");
-    if (line.done === true) throw new Error(`the simulated agents exited: ${String((await driver).stderr)}`);
-    return line.value;
-  };
+  await using driver = await startUpdateAgents(workplace, head, agents);
+  const { roots } = driver;
   let real: ResultPromise | undefined;
   try {
-    await nextLine();
     await routeGossip(bench);
     const files = ["usr/lib/provision/agent.mjs", "etc/provision/agent.json", "run/provision", ""];
     real = workplace.rack.spawn(client, [
@@ -85,8 +58,8 @@ async function measure(bench: Bench, scene: Scene, measurements: Measurements): 
       await head.provision(...command);
       const changedAtMs = Date.now();
       const cpuBefore = await running.cpuSeconds();
-      driver.stdin?.write(`${expected}\n`);
-      const seconds = (Number(await nextLine()) - changedAtMs) / 1000;
+      driver.send(expected);
+      const seconds = (Number(await driver.nextLine()) - changedAtMs) / 1000;
       measurements.add(
         `${name}, CPU time of the head for ${what}`,
         ours,
@@ -122,8 +95,7 @@ async function measure(bench: Bench, scene: Scene, measurements: Measurements): 
     const kibibytes = Number(/^RssAnon:\s+(\d+)/m.exec(status)?.[1]);
     measurements.add("an idle agent among 1,000, anonymous memory", ours, "MB", (kibibytes * 1024) / 1e6);
   } finally {
-    for (const child of [driver, real]) child?.kill("SIGKILL");
-    await driver;
+    real?.kill("SIGKILL");
   }
 }
 

@@ -57,7 +57,7 @@ export type RunningServer = {
  * its own, because where the kernel groups processes by session (sched_autogroup) nice(1) alone means nothing to others,
  * and even idle ones (SCHED_IDLE) of another session had a third of the core.
  */
-function onCore(core: 0 | 1): string[] {
+export function onCore(core: 0 | 1): string[] {
   const first = '[ ! -w /proc/self/autogroup ] || echo -20 >/proc/self/autogroup; exec "$@"';
   return ["setsid", "sh", "-c", first, "sh", "nice", "-n", "-5", "taskset", "-c", String(core)];
 }
