@@ -29,6 +29,9 @@ import { rootDamage } from "./problems/root-damage.ts";
 import { FailedUnits, missingUnits } from "./problems/units.ts";
 import { type Run, runProgram } from "./storage/command.ts";
 import { RebootOrder } from "./membership/reboot-order.ts";
+import { machineKexec } from "./reboot/kexec.ts";
+import { restart } from "./reboot/restart.ts";
+import { openCredential } from "./session/credential.ts";
 import { Session } from "./session/session.ts";
 import { machineStops, reboot, startStorage } from "./session/systemd.ts";
 import { currentReport, diskOutline, readStatus } from "./storage/status.ts";
@@ -44,6 +47,8 @@ const [configFile = "/etc/provision/agent.json", stateDirectory = "/run/provisio
 const farewellLimitMs = 1000;
 
 const diskCheckMs = 2000;
+
+const nativeProgram = "/usr/lib/provision/mexec";
 
 const runBriefly: Run = (argv) => runProgram(argv, { limitMs: 60_000 });
 
@@ -66,12 +71,19 @@ async function run(): Promise<void> {
   const joining = new Joining({ head, members, keyFile: join(stateDirectory, "member-key"), say });
   const cluster = startCluster({
     members,
-    program: "/usr/lib/provision/mexec",
+    program: nativeProgram,
     socket: join(stateDirectory, "agent.sock"),
     shared: [],
     say,
   });
-  const order = new RebootOrder({ members, jobs: cluster.jobs, ownJobs: cluster.ownJobs, reboot });
+  const credentialFile = join(stateDirectory, "credential");
+  const credential = (): string => openCredential(credentialFile, config.token).secret;
+  const order = new RebootOrder({
+    members,
+    jobs: cluster.jobs,
+    ownJobs: cluster.ownJobs,
+    reboot: () => restart({ head, credential, kexec: machineKexec(nativeProgram), reboot, say }),
+  });
   const updater = new Updater({
     url: config.url,
     root,
@@ -85,7 +97,7 @@ async function run(): Promise<void> {
   const session = new Session(
     {
       config,
-      credentialFile: join(stateDirectory, "credential"),
+      credentialFile,
       head,
       heartbeats: connectHeartbeats(config.url),
       machine: new NodeMachine(config.ports ?? [], order.report, () => currentProblems(problems)),

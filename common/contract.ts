@@ -8,6 +8,7 @@
  *     POST /credential   boot token                 CredentialRequest    204; 403 when the token is spent
  *     POST /report       credential                 NodeReport           204; 403 when the credential is not this boot's
  *     POST /wipe         boot token, spent or not   WipeRequest          204: spent, wipe now; 403: never
+ *     POST /next-boot    credential                 see next-boot.ts
  *     GET  /updates      credential, then TLS       see updates.ts
  *
  * While a report would differ from the last one only in its load, the agent sends a datagram instead (heartbeat.ts).

@@ -9,7 +9,8 @@ export type RebootOrderDeps = {
   jobs: () => JobsReport | undefined;
   /** Jobs of this node's users, wherever they run: all but the detached end with their home. */
   ownJobs: () => number;
-  reboot: () => Promise<void>;
+  /** Resolves with "later" if it has not started the reboot, and must be called again. */
+  reboot: () => Promise<"later" | void>;
 };
 
 /** Drains this node for as long as the head orders a reboot, and reboots it when no job is left that would end by it. */
@@ -46,7 +47,7 @@ export class RebootOrder {
     if (!wasDue || !this.#wasDue || this.#begun) return;
     this.#begun = true;
     try {
-      await this.#deps.reboot();
+      if ((await this.#deps.reboot()) === "later") this.#begun = false;
       this.#fault = undefined;
     } catch (error) {
       this.#fault = shortText(messageOf(error));

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "client/client.h"
+#include "kexec/kexec.h"
 #include "mexec-init/job-init.h"
 #include "owner-access/owner-access.h"
 #include "mpsh/recipe.h"
@@ -11,6 +12,7 @@ int main(int argc, char **argv) {
       {"mexec", mexec_main}, {"mps", mps_main}, {"mkill", mkill_main}, {"mexecd", daemon_main}, {"mpmake", mpmake_main}, {"sh", mpsh_main},
       {"mexec-init", init_main}};
   if (argc > 1 && strcmp(argv[1], "--owner-access") == 0) return owner_access_main(argc, argv);
+  if (argc > 1 && strcmp(argv[1], "--kexec") == 0) return kexec_main(argc, argv);
   const char *slash = argc > 0 ? strrchr(argv[0], '/') : NULL;
   const char *name = argc < 1 ? "mexec" : slash == NULL ? argv[0] : slash + 1;
   for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)

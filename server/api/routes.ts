@@ -11,6 +11,7 @@ import { jobRoutes } from "./routes/jobs.ts";
 import { logRoutes } from "./routes/logs.ts";
 import { nodeRoutes } from "./routes/nodes.ts";
 import { powerRoutes } from "./routes/power.ts";
+import { rolloutRoutes } from "./routes/rollouts.ts";
 import { serviceRoutes } from "./routes/services.ts";
 import { slurmRoutes } from "./routes/slurm.ts";
 import { tokenRoutes } from "./routes/tokens.ts";
@@ -28,6 +29,7 @@ export const routes = {
   ...clusterRoutes,
   ...imageRoutes,
   ...jobRoutes,
+  ...rolloutRoutes,
   ...powerRoutes,
   ...slurmRoutes,
   ...bootRoutes,

@@ -38,6 +38,8 @@ const requests: Readonly<Record<Step, string>> = {
 /** Decides which clients may boot as a node. A denial is recorded and changes nothing else. */
 export class BootAccess {
   readonly #deps: BootAccessDeps;
+  /** The time of the last report from a system that is loading its successor with kexec, by node ID. */
+  readonly #previousSystemMs = new Map<number, number>();
 
   constructor(deps: BootAccessDeps) {
     this.#deps = deps;
@@ -48,7 +50,7 @@ export class BootAccess {
    * applies just after a restart of the head, until the node has had time to send a report.
    */
   denyBoot(node: ClusterNode, caller: Caller): DenialReason | undefined {
-    const isUp = this.#deps.stateOf(node).phase === "up";
+    const isUp = this.#deps.stateOf(node).phase === "up" || this.#previousSystemRuns(node);
     const reason = this.#denyAddress(node, caller) ?? (isUp ? "running" : undefined);
     if (reason !== undefined) this.#record(node, caller, "script", reason);
     return reason;
@@ -67,8 +69,15 @@ export class BootAccess {
    */
   requireSilence(node: ClusterNode, caller: Caller, step: Step): void {
     const { phase, lastHeartbeatMs = -Infinity } = this.#deps.stateOf(node);
-    if (phase === "up" && this.#deps.clock.nowMs() - lastHeartbeatMs < lostAfterMs)
+    const isReporting = phase === "up" && this.#deps.clock.nowMs() - lastHeartbeatMs < lostAfterMs;
+    // The kernel that kexec starts may send its token at once. That is safe, because the token came with the overlay.
+    if (isReporting || (step === "overlay" && this.#previousSystemRuns(node)))
       throw this.#error(node, caller, step, "running");
+  }
+
+  /** Records that a system still runs on the node, although its next boot has started. The node is protected as if it were up. */
+  notePreviousSystem(node: ClusterNode): void {
+    this.#previousSystemMs.set(node.id, this.#deps.clock.nowMs());
   }
 
   /** Returns true if the caller has an address of the node. Records nothing. */
@@ -80,6 +89,10 @@ export class BootAccess {
   confirm(node: ClusterNode, address: string): void {
     if (!this.#isNat(address) && !this.#deps.isHeadAddress(address))
       this.#deps.addresses.confirm(node, address);
+  }
+
+  #previousSystemRuns({ id }: ClusterNode): boolean {
+    return this.#deps.clock.nowMs() - (this.#previousSystemMs.get(id) ?? -Infinity) < lostAfterMs;
   }
 
   #denyAddress(node: ClusterNode, { address, mac }: Caller): DenialReason | undefined {

@@ -111,6 +111,12 @@ export class Admission {
     return this.#line.get(machine)?.before;
   }
 
+  /** Returns true if the machine has a download slot or waits for one. */
+  holds(machine: number, nowMs: number): boolean {
+    this.#look(nowMs);
+    return this.#loading.has(machine) || this.#line.has(machine);
+  }
+
   counts(nowMs: number): { loading: number; waiting: number } {
     this.#look(nowMs);
     return { loading: this.#loading.size, waiting: this.#line.size };

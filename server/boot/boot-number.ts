@@ -35,9 +35,14 @@ export function bootToken(key: KeyedDigest, nodeId: number, number: string): str
   return number + key.of(`${nodeId} ${number}`);
 }
 
+/** Returns the boot ID in a token, without validating the token. */
+export function bootOfToken(token: string): string {
+  return token.slice(0, numberDigits);
+}
+
 /** Returns the boot ID in a token, or undefined if the token is invalid. */
 export function readToken(key: KeyedDigest, nodeId: number, token: string): string | undefined {
-  const number = token.slice(0, numberDigits);
+  const number = bootOfToken(token);
   return equal(token, bootToken(key, nodeId, number)) ? number : undefined;
 }
 

@@ -70,21 +70,23 @@ export function imageOf(catalog: Pick<ImageCatalog, "find">, reference: string):
 }
 
 /**
- * Returns the node's overlay (the archive of its configuration files) for this boot.
+ * Returns the node's overlay (the archive of its configuration files) for this boot. A running node gets it only with its credential
+ * (`bearer`), which its agent sends when it loads the next kernel.
  * @throws AppError "forbidden" if the boot token has been used, or the node is still up and sending reports
  */
 export async function overlayOf(
   deps: BootOfDeps & { overlay: (node: ClusterNode, token: string) => Promise<Rope> },
   node: ClusterNode,
-  { nonce, address }: { nonce: string; address: string },
+  { nonce, address, bearer }: { nonce: string; address: string; bearer?: string | undefined },
 ): Promise<Rope> {
-  deps.access.requireSilence(node, { address }, "overlay");
+  const isAgent = bearer !== undefined && deps.credentials.prove(node, bearer) === "credential";
+  if (!isAgent) deps.access.requireSilence(node, { address }, "overlay");
   if (deps.credentials.stateOfBoot(node, nonce) === "spent") {
     throw new AppError(
       "forbidden",
       "the node's overlay cannot be downloaded again because the one-time boot token has already been used; reboot the node",
     );
   }
-  deps.addresses.beginBoot(node);
+  if (!isAgent) deps.addresses.beginBoot(node);
   return await deps.overlay(node, deps.credentials.tokenOf(node, nonce));
 }

@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
+import type { BootFileUrls } from "../../common/next-boot.ts";
 import type { Clock } from "../lib/clock.ts";
 import type { Mac } from "../lib/mac.ts";
 import type { Record as RecordEvent } from "../model/boot-event.ts";
@@ -25,6 +26,7 @@ import {
   type Dialect,
   type IpFamily,
 } from "./boot-urls.ts";
+import { scriptArguments } from "./command-line.ts";
 import type { Credentials } from "./credentials.ts";
 import { rootArguments, type RootForm } from "./root-arguments.ts";
 import { ScriptCache } from "./script-cache.ts";
@@ -68,6 +70,12 @@ export type BootScriptsDeps = {
 
 /** An image version and the location of the node's root file system. */
 type RootedImage = { image: ImageVersion; root: RootPlace };
+
+/** The result of a running node's request to boot with kexec. */
+export type KexecBoot =
+  | { kind: "begun"; nonce: string; sources: readonly BootFileUrls[]; commandLine: string }
+  | { kind: "queued" }
+  | { kind: "refused"; reason: string };
 
 /** Marks where the boot ID goes in a cached script. It is as long as a boot ID, and random so that it matches no other text. */
 const placeholder = randomBytes(20).toString("hex");
@@ -192,7 +200,7 @@ export class BootScripts {
    * or a script that waits and retries.
    */
   beginBoot(asked: BootIdentity, address: string, asker: Asker = ipxeAsker): string {
-    const { access, credentials, record, clock, admission, elapsedMs } = this.#deps;
+    const { access, record, clock, admission, elapsedMs } = this.#deps;
     const node = this.#nodeOf(asked);
     if (node === undefined) return this.#tell({ kind: "wait", machine: asked }, asker);
     const machine = identityOf(asked.mac, node);
@@ -231,12 +239,42 @@ export class BootScripts {
       if (turn.joined) record({ kind: "waiting", ...subject, atMs: clock.nowMs(), before: turn.before });
       return this.#busy(machine, node, turn.before, asker);
     }
-    const nonce = credentials.beginBoot(node, clock.nowMs());
-    this.#scripted.set(node.id, image);
-    this.#deps.onBoot?.(image);
+    const nonce = this.#newBoot(node, image);
     const { text, bytes } = this.#bootScript({ machine, node, image, root, nonce }, asker);
     record({ kind: "script", ...subject, atMs: clock.nowMs(), bytes, known: true });
     return text;
+  }
+
+  /** Starts a boot for which the node's agent is the loader. It gets the files and arguments that iPXE would get on the NIC `mac`. */
+  beginKexec(node: ClusterNode, mac: Mac, architecture: ImageArchitecture): KexecBoot {
+    const { directory, admission, elapsedMs, urls } = this.#deps;
+    if (bootsLocally(node, directory)) return { kind: "refused", reason: "it boots from its local disk" };
+    const plan = this.planOf(node, architecture);
+    const { image, root } = plan;
+    if (image === undefined) return { kind: "refused", reason: lacking(plan) };
+    if (image.architecture !== architecture) {
+      const reason = `image ${image.name} is built for ${image.architecture}, but the node runs ${architecture}`;
+      return { kind: "refused", reason };
+    }
+    if (admission.ask(node.id, elapsedMs()).kind === "wait") return { kind: "queued" };
+    const machine = identityOf(mac, node);
+    const nonce = this.#newBoot(node, image);
+    const url = (file: BootFile): string => urls.ipv4.file(machine, { nonce, image }, file);
+    const list = this.argumentsOf(machine, node, { image, root });
+    return {
+      kind: "begun",
+      nonce,
+      sources: [{ kernel: url("kernel"), initrd: url("initrd"), overlay: url("overlay") }],
+      commandLine: scriptArguments(list, { dialect: "ipxe", mac, url }),
+    };
+  }
+
+  /** Returns the ID of a new boot of this image version. */
+  #newBoot(node: ClusterNode, image: ImageVersion): string {
+    const nonce = this.#deps.credentials.beginBoot(node, this.#deps.clock.nowMs());
+    this.#scripted.set(node.id, image);
+    this.#deps.onBoot?.(image);
+    return nonce;
   }
 
   /** Returns a script that waits and retries, for use when the connection limit is reached. Does not start a boot. */
@@ -307,6 +345,11 @@ export class BootScripts {
   /** Returns the number of machines ahead of this node in the boot queue, or undefined if it is not queued. */
   placeOf(node: ClusterNode): number | undefined {
     return this.#deps.admission.placeOf(node.id, this.#deps.elapsedMs());
+  }
+
+  /** Returns true while the node is in the boot queue, or makes progress with its downloads. */
+  isLoading(node: ClusterNode): boolean {
+    return this.#deps.admission.holds(node.id, this.#deps.elapsedMs());
   }
 
   counters(): { loading: number; waiting: number } {

@@ -26,6 +26,7 @@ const commandTable: Readonly<Record<string, Readonly<Record<string, () => Promis
     "list-nodes": async () => (await import("./commands/nodes/list-nodes.ts")).addListNodes,
     "show-node": async () => (await import("./commands/nodes/show-node.ts")).addShowNode,
     reboot: async () => (await import("./commands/nodes/reboot.ts")).addReboot,
+    "show-rollout": async () => (await import("./commands/nodes/show-rollout.ts")).addShowRollout,
     power: async () => (await import("./commands/power/power.ts")).addPower,
     console: async () => (await import("./commands/power/console.ts")).addConsole,
     "wipe-disks": async () => (await import("./commands/nodes/wipe-disks.ts")).addWipeDisks,

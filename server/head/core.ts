@@ -49,6 +49,7 @@ import { JobRulesTable } from "../store/job-rules-table.ts";
 import { LeaseLog } from "../store/leases/lease-log.ts";
 import { NodeStore } from "../store/node-store.ts";
 import { NodeValuesStore } from "../store/node-values-store.ts";
+import { RolloutStore } from "../store/rollout-store.ts";
 import { SecretStore } from "../store/secret-store.ts";
 import { SlurmStore } from "../store/slurm-store.ts";
 import { StorageStore } from "../store/storage-store.ts";
@@ -133,6 +134,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
   const storageStore = new StorageStore(database);
   const wipeOrders = new WipeOrders(storageStore);
   const jobRules = new JobRulesTable(new NodeValuesStore(database, "job_rules"));
+  const rolloutStore = new RolloutStore(database);
   const leaseLog = new LeaseLog(config.stateDirectory, log);
   const journalBytes = config.networkServices.logMebibytes * 2 ** 20;
   const journals = new JournalStore(join(config.stateDirectory, "logs"), journalBytes, directory.nodes);
@@ -293,6 +295,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     storage,
     wipeOrders,
     jobRules,
+    rolloutStore,
     slurm,
     registry,
   ]);
@@ -312,6 +315,7 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     bootStore,
     wipeOrders,
     jobRules,
+    rolloutStore,
     leaseLog,
     journals,
     tracker,

@@ -19,6 +19,7 @@ import type { Restart } from "../model/member.ts";
 import { createNfsServer } from "../nfs/server.ts";
 import { backupComponent, databaseComponent } from "../schedules/database.ts";
 import { buildByCommand, createImageSchedules } from "../schedules/image-builds.ts";
+import { rebootComponent } from "../schedules/reboots.ts";
 import { type Lifecycle, type Component, Components } from "../system/components.ts";
 import { boundToInterface, interfaceFaults, reachedByInterface } from "../system/interface-binding.ts";
 import { InterfaceMonitor } from "../system/interface-monitor.ts";
@@ -106,6 +107,7 @@ export async function createHead(
       slurm.component,
       { name: "loaders", start: () => makeGrubImages(builtLoaders(config), log), stop: async () => {} },
       { name: "tracker", start: async () => tracker.start(), stop: () => tracker.stop() },
+      rebootComponent(core, log),
       natComponent(config, searchPath, log),
       ...[
         ...serverComponents(core, dhcp, searchPath, log),

@@ -20,18 +20,24 @@ export function changedRules(
   { atMs, by }: { atMs: number; by: string },
 ): JobRules {
   switch (change.kind) {
-    case "drain":
-    case "reboot": {
-      const rule = change.kind === "drain" ? "drained" : "rebooting";
-      const before = rules[rule];
+    case "drain": {
+      const before = rules.drained;
       if (before !== undefined && (before.evicts || !change.now)) return rules;
       // If the node was already drained, keep the time and author of the first request and update only `evicts`.
-      return { ...rules, [rule]: { atMs, by, ...before, evicts: change.now } };
+      return { ...rules, drained: { atMs, by, ...before, evicts: change.now } };
+    }
+    case "reboot": {
+      // A further request can only add options, so that `now` can hurry a fast reboot.
+      const before = rules.rebooting;
+      const evicts = change.now || before?.evicts === true;
+      const addsFast = change.fast === true && before?.fast === undefined;
+      if (before?.evicts === evicts && !addsFast) return rules;
+      return { ...rules, rebooting: { atMs, by, ...before, evicts, ...(addsFast && { fast: true }) } };
     }
     case "undrain":
       return without(rules, "drained");
     case "cancel-reboot":
-      return without(rules, "rebooting");
+      return rules.rebooting?.kexec === undefined ? without(rules, "rebooting") : rules;
     case "block":
       return rules.blocked ? rules : { ...rules, blocked: true };
     case "unblock":
@@ -56,10 +62,12 @@ export function changeText(change: JobRulesChange): string {
       return change.now
         ? "drained: accepts no new remote jobs; running remote jobs are stopped"
         : "drained: accepts no new remote jobs; running remote jobs are left to finish";
-    case "reboot":
+    case "reboot": {
+      const verb = change.fast === true ? "will reboot with kexec" : "will reboot";
       return change.now
-        ? "will reboot now; its running jobs are stopped"
-        : "will reboot when its jobs have finished; accepts no new remote jobs";
+        ? `${verb} now; its running jobs are stopped`
+        : `${verb} when its jobs have finished; accepts no new remote jobs`;
+    }
     case "cancel-reboot":
       return "reboot cancelled, unless it has already started";
     case "undrain":
@@ -98,6 +106,13 @@ export function nodeJobs(rules: JobRules, phase: Phase, heard: HeardJobs | undef
 
 /** How long a reboot may take. It includes the timeout of a hanging shutdown (nodeconfig/shutdown.ts) and a large server's self-test. */
 const rebootPatienceMs = 20 * 60_000;
+
+/** How long a node may be silent between two kernels. By then, the watchdog would have ended a hanging shutdown (nodeconfig/shutdown.ts). */
+export const kexecPatienceMs = 11 * 60_000;
+
+export function fallbackText(reason: string): string {
+  return `normal reboot instead of kexec: ${reason}`;
+}
 
 /** Returns true if a node has stopped for a requested reboot, and should have sent a boot request by now. */
 export function isRebootOverdue(

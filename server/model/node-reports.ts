@@ -1,6 +1,7 @@
 import { architectures } from "../../common/architecture.ts";
 import type { Heartbeat } from "../../common/heartbeat.ts";
 import type { CertificateRequest } from "../../common/membership.ts";
+import type { NextBootRequest } from "../../common/next-boot.ts";
 import { z } from "zod";
 import {
   type CredentialRequest,
@@ -30,6 +31,11 @@ export const phaseReportSchema: z.ZodType<PhaseReport> = z.strictObject({
 export const certificateRequestSchema: z.ZodType<CertificateRequest> = z.strictObject({
   publicKey: z.string().max(1000),
   architecture: z.enum(architectures).exactOptional(),
+});
+
+export const nextBootRequestSchema: z.ZodType<NextBootRequest> = z.strictObject({
+  architecture: z.enum(architectures),
+  obstacle: word.exactOptional(),
 });
 
 export const credentialRequestSchema: z.ZodType<CredentialRequest> = z.strictObject({

@@ -55,6 +55,7 @@ export function nextPhase(phase: Phase, kind: BootEventKind): Phase {
     case "failed": {
       return "failed";
     }
+    case "kexec-fallback":
     case "storage":
     case "image":
     case "refused":

@@ -24,10 +24,14 @@ export const wipeRequestSchema = z.strictObject({
 });
 export type WipeDisksRequest = z.output<typeof wipeRequestSchema>;
 
+const now = z.boolean().describe("Stop running jobs.");
+const fast = flag.describe("Load the next kernel with kexec and skip the firmware, where that is possible.");
+
 export const jobRulesRequestSchema = z.strictObject({
   range: text,
   change: z.discriminatedUnion("kind", [
-    z.strictObject({ kind: z.literal(["drain", "reboot"]), now: z.boolean().describe("Stop running jobs.") }),
+    z.strictObject({ kind: z.literal("drain"), now }),
+    z.strictObject({ kind: z.literal("reboot"), now, fast }),
     z.strictObject({ kind: z.literal(["undrain", "cancel-reboot"]) }),
     z.strictObject({ kind: z.literal("block") }),
     z.strictObject({ kind: z.literal("unblock") }),
@@ -40,6 +44,15 @@ export const jobRulesRequestSchema = z.strictObject({
 });
 export type JobRulesRequest = z.output<typeof jobRulesRequestSchema>;
 export type JobRulesChange = JobRulesRequest["change"];
+
+export const rolloutRequestSchema = z.strictObject({
+  range: text.describe("The nodes, as a range. They reboot in its order."),
+  batch: z.union([z.number(), text]).describe("The size of a wave: a number, or a percentage such as `10%`."),
+  now: now.exactOptional(),
+  fast,
+  dryRun,
+});
+export type RolloutRequest = z.output<typeof rolloutRequestSchema>;
 
 export const powerRequestSchema = z.strictObject({
   range: z.string().min(1).describe("The nodes, as a range such as `n[001-004],@gpu`."),

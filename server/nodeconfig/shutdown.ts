@@ -42,7 +42,9 @@ ExecStart=/bin/sh -c 'cd /sys/class/watchdog && name=$$(grep -lx "Software Watch
 export const shutdownFiles: readonly OverlayFile[] = [
   textFile(`${units}/run-rootfsbase.mount.d/provision.conf`, rootOrder),
   textFile(`${units}/reboot.target.d/provision.conf`, timeLimit),
+  textFile(`${units}/kexec.target.d/provision.conf`, timeLimit),
   textFile(`${units}/poweroff.target.d/provision.conf`, timeLimit),
   textFile(`${units}/${watchdogUnit}`, watchdog),
   symbolicLink(`${units}/reboot.target.wants/${watchdogUnit}`, `${units}/${watchdogUnit}`),
+  symbolicLink(`${units}/kexec.target.wants/${watchdogUnit}`, `${units}/${watchdogUnit}`),
 ];

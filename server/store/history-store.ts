@@ -199,6 +199,27 @@ export class HistoryStore {
     return { nodes, groups, services };
   }
 
+  /** Returns the number of the first change after `sinceMs` to this node or one of these groups, or undefined if there is none. */
+  async firstChangeOf(
+    machineId: string,
+    groups: readonly string[],
+    sinceMs: number,
+  ): Promise<number | undefined> {
+    // The undo data has a pair of key and former value for each changed object. Searching its text avoids parsing all changes.
+    const marks = [machineId, ...groups].flatMap((key) =>
+      ["{", "null"].map((value) => `[${JSON.stringify(key)},${value}`),
+    );
+    const row = await this.#database.db
+      .selectFrom("history")
+      .select((each) => each.fn.min("number").as("number"))
+      .where("at_ms", ">", sinceMs)
+      .where((each) =>
+        each.or(marks.map((mark) => each(each.fn("instr", ["before", each.val(mark)]), ">", 0))),
+      )
+      .executeTakeFirst();
+    return row?.number ?? undefined;
+  }
+
   /** Returns the SSH host key of a removed node. */
   async removedKey(machineId: string): Promise<SshHostKey | undefined> {
     const row = await this.#database.db

@@ -15,6 +15,8 @@ const listed = (rules: JobRules): JobRules => without(rules, "rebooting");
 export class JobRulesTable {
   readonly #store: JobRulesStore;
   #rules = new Map<number, JobRules>();
+  /** Why the last reboot of a node did not use kexec. The timeline has the lasting record. */
+  readonly #fallbacks = new Map<number, string | undefined>();
   #revision = 0;
   readonly #serially = pLimit(1);
 
@@ -35,7 +37,14 @@ export class JobRulesTable {
 
   /** Clears the node's reboot request after it has booted again. Resolves when the change is on disk. */
   async booted(nodeId: number): Promise<void> {
+    this.#fallbacks.set(nodeId, this.of(nodeId).rebooting?.fallback);
     await this.change([nodeId], (rules) => without(rules, "rebooting"));
+  }
+
+  /** Returns why the node's pending reboot, or else its last one, went through the firmware although it was to be fast. */
+  fallbackOf(nodeId: number): string | undefined {
+    const { rebooting } = this.of(nodeId);
+    return rebooting === undefined ? this.#fallbacks.get(nodeId) : rebooting.fallback;
   }
 
   /**

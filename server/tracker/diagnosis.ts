@@ -3,7 +3,7 @@ import type { WhyResponse } from "../model/responses/boots.ts";
 import type { BootEvent } from "../model/boot-event.ts";
 import type { Contact } from "../model/contact.ts";
 import type { HeadFault } from "../model/head-fault.ts";
-import { isRebootOverdue, type JobRules } from "../model/job-rules.ts";
+import { isRebootOverdue, type JobRules, kexecPatienceMs } from "../model/job-rules.ts";
 import type { ClusterNode, DiscoveredMachine } from "../model/node.ts";
 import { type Phase, stepIndex } from "../model/phase.ts";
 import { lastEventOf, stepsOf } from "./boot-steps.ts";
@@ -267,11 +267,15 @@ function isDown(given: Case): Verdict {
 
 function isRebooting(given: Case, rules: JobRules): Verdict {
   const { subject, phaseSinceMs, nowMs } = given;
-  const stuck = isRebootOverdue(rules, given, nowMs);
+  const usesKexec = rules.rebooting?.kexec !== undefined && rules.rebooting.fallback === undefined;
+  const stuck = usesKexec ? nowMs - phaseSinceMs > kexecPatienceMs : isRebootOverdue(rules, given, nowMs);
+  const finding = usesKexec
+    ? "the kernel that it loaded with kexec has not reported: the node is still shutting down, or that kernel hangs or cannot use the NIC"
+    : "it has sent no boot request since, so it is still shutting down, or is in its firmware";
   const check = [`provision console ${subject}`, `provision power cycle ${subject} --network-boot`];
   return {
     summary: `${subject} began to shut down for a reboot ${ago(phaseSinceMs, given)}, and has not come back${stuck ? "" : " yet"}`,
-    findings: ["it has sent no boot request since, so it is still shutting down, or is in its firmware"],
+    findings: [finding],
     tryNext: [
       `provision logs ${subject}`,
       ...(stuck ? check : ["wait: a shutdown that hangs ends in a reset"]),

@@ -1,6 +1,7 @@
 import { formatBytes } from "../../common/sizes.ts";
 import { assertNever } from "../lib/assert.ts";
 import type { BootEvent, Transfer } from "../model/boot-event.ts";
+import { fallbackText } from "../model/job-rules.ts";
 
 /** Describes an event in one line, without its time or its node. */
 export function textOf(event: BootEvent): string {
@@ -24,9 +25,13 @@ export function textOf(event: BootEvent): string {
       return `fetched the loader ${event.file} ${transferText(event)}`;
     }
     case "script": {
+      if (event.kexec) return "began to load the next kernel with kexec";
       return event.known
         ? `fetched its boot script, ${event.bytes} bytes`
         : "is not in the inventory; received a script that waits until it is added";
+    }
+    case "kexec-fallback": {
+      return fallbackText(event.message);
     }
     case "local": {
       return "was sent to its local disk";

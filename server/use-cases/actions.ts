@@ -7,6 +7,7 @@ import type { ActionResponse, ChangeResponse } from "../model/responses/changes.
 import type { ImageChangeResponse } from "../model/responses/images.ts";
 import type { WipeDisksResponse } from "../model/responses/jobs.ts";
 import type { PowerResponse } from "../model/responses/power.ts";
+import type { RolloutStartResponse } from "../model/responses/rollouts.ts";
 import type { SlurmChangeResponse } from "../model/responses/slurm.ts";
 import type { DisableSlurmRequest, EnableSlurmRequest } from "../model/slurm.ts";
 import type { Author, HistoryStore } from "../store/history-store.ts";
@@ -14,11 +15,13 @@ import type { DiskWipeUseCases } from "./disk-wipes.ts";
 import type { ImageUseCases } from "./images.ts";
 import type { JobRuleUseCases } from "./job-rules.ts";
 import type { PowerUseCases } from "./power.ts";
+import type { RolloutUseCases } from "./rollouts/rollouts.ts";
 import type { SlurmUseCases } from "./slurm.ts";
 
 type Deps = {
   history: HistoryStore;
   jobRules: JobRuleUseCases;
+  rollouts: RolloutUseCases;
   power: PowerUseCases;
   diskWipes: DiskWipeUseCases;
   slurm: SlurmUseCases;
@@ -64,12 +67,28 @@ export class ActionUseCases {
 
   changeJobRules(request: requests.JobRulesRequest, author: Author): Promise<ChangeResponse> {
     const verb = jobRuleVerb(request.change);
-    const work = () => this.#deps.jobRules.change(request, author.user);
+    const { jobRules, rollouts } = this.#deps;
+    const work = () =>
+      request.change.kind === "cancel-reboot"
+        ? rollouts.cancelReboots(request, author.user)
+        : jobRules.change(request, author.user);
     return this.#run(`${verb} ${request.range}`, request, author, work, ({ changed, failed }) =>
       nodesReport(verb, [
         ...changed.map((name) => ({ name })),
         ...failed.map(({ name, message }) => ({ name, error: message })),
       ]),
+    );
+  }
+
+  startRollout(request: requests.RolloutRequest, author: Author): Promise<RolloutStartResponse> {
+    const what = `reboot ${request.range} in waves of ${request.batch}`;
+    const work = () => this.#deps.rollouts.begin(request, author);
+    return this.#run(
+      what,
+      request,
+      author,
+      work,
+      ({ rollout }) => rollout && { summary: `start rollout ${rollout.number}: ${what}` },
     );
   }
 
@@ -174,7 +193,8 @@ function keepResult(): void {}
 function jobRuleVerb(change: requests.JobRulesChange): string {
   if (change.kind === "limit") return `limit remote jobs to ${change.limit ?? "any number"} on`;
   if (change.kind === "cancel-reboot") return "cancel the reboot of";
-  return "now" in change && change.now ? `immediately ${change.kind}` : change.kind;
+  const verb = "fast" in change && change.fast ? "fast-reboot" : change.kind;
+  return "now" in change && change.now ? `immediately ${verb}` : verb;
 }
 
 /** Describes an action on nodes, with the first of their errors. Returns undefined if there are no nodes. */

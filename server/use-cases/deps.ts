@@ -25,6 +25,7 @@ import type { Database } from "../store/database.ts";
 import type { HistoryStore } from "../store/history-store.ts";
 import type { JobRulesTable } from "../store/job-rules-table.ts";
 import type { LeaseLog } from "../store/leases/lease-log.ts";
+import type { RolloutStore } from "../store/rollout-store.ts";
 import type { TokenStore } from "../store/token-store.ts";
 import type { WipeOrders } from "../store/wipe-orders.ts";
 import type { StorageWatch } from "../tracker/storage-watch.ts";
@@ -68,6 +69,7 @@ export type UseCaseDeps = {
   storage: StorageWatch;
   wipeOrders: WipeOrders;
   jobRules: JobRulesTable;
+  rolloutStore: RolloutStore;
   slurm: SlurmCluster;
   liveUpdates: LiveUpdates;
   credentials: Credentials;

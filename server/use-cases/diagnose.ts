@@ -12,6 +12,7 @@ import { loaderKindFor } from "../model/arch.ts";
 import type { BootEvent } from "../model/boot-event.ts";
 import type { Contact } from "../model/contact.ts";
 import type { HeadFault } from "../model/head-fault.ts";
+import { fallbackText } from "../model/job-rules.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { bootsLocally } from "../model/settings/local-boot.ts";
 import { storageFindings } from "../model/storage-word.ts";
@@ -99,6 +100,8 @@ export class DiagnoseUseCases {
     if (node === undefined) return answer;
     const storage = deps.storage.stateOf(node.id);
     const findings = [...answer.findings, ...(storage === undefined ? [] : storageFindings(storage))];
+    const fallback = deps.jobRules.fallbackOf(node.id);
+    if (fallback !== undefined) findings.push(fallbackText(fallback));
     const plan = deps.bootScripts.planOf(node);
     findings.push(...(await this.#mexecFindings(plan.image?.architecture)));
     const updates = await deps.liveUpdates.stateOf(node, plan);

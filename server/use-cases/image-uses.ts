@@ -10,6 +10,7 @@ export type ImageUseDeps = Pick<
   UseCaseDeps,
   "config" | "directory" | "tracker" | "catalog" | "bootScripts"
 > & {
+  jobRules: Pick<UseCaseDeps["jobRules"], "of">;
   slurm: Pick<UseCaseDeps["slurm"], "isMember">;
 };
 
@@ -36,10 +37,17 @@ export function imageUses(deps: ImageUseDeps): ImageUses {
     ({ image }) => image,
   );
   for (const [image, some] of bySetting) note(image, () => ({ nodes: some.map(({ name }) => name) }));
-  const running = Map.groupBy(
-    nodes.filter((node) => !ended.has(tracker.stateOf(node).phase)),
-    (node) => tracker.bootFactsOf(node).image,
-  );
+  const readers = nodes
+    .filter((node) => !ended.has(tracker.stateOf(node).phase))
+    .flatMap((node) => {
+      // A node that is loading its next kernel with kexec still runs the previous version.
+      const images = [
+        tracker.bootFactsOf(node).image,
+        deps.jobRules.of(node.id).rebooting?.kexec?.previousImage,
+      ];
+      return [...new Set(images)].map((image) => ({ name: node.name, image }));
+    });
+  const running = Map.groupBy(readers, ({ image }) => image);
   const find = cachedFind(catalog);
   return {
     ofReference: (reference, architecture) => {

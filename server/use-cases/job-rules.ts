@@ -73,10 +73,12 @@ export class JobRuleUseCases {
       running: deps.running() !== undefined,
       nodes: nodes.map((node) => {
         const { phase, bootId } = deps.tracker.stateOf(node);
+        const fallback = deps.jobRules.fallbackOf(node.id);
         return {
           name: node.name,
           phase,
           ...(bootId === undefined ? {} : { bootId }),
+          ...(fallback === undefined ? {} : { fallback }),
           ...jobsOfNode(deps, node),
         };
       }),

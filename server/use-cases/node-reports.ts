@@ -1,5 +1,7 @@
 import type { NodeReport, PhaseReport, RebootWhen } from "../../common/contract.ts";
 import type { Heartbeat, HeartbeatOutcome } from "../../common/heartbeat.ts";
+import type { NextBoot, NextBootRequest } from "../../common/next-boot.ts";
+import { bootOfToken } from "../boot/boot-number.ts";
 import type { Proof } from "../boot/credentials.ts";
 import { type Clock, systemClock } from "../lib/clock.ts";
 import type { BootEvent, Subject } from "../model/boot-event.ts";
@@ -7,11 +9,13 @@ import type { ClusterNode } from "../model/node.ts";
 import type { WipeOrders } from "../store/wipe-orders.ts";
 import { Allowance } from "../tracker/allowance.ts";
 import type { UseCaseDeps } from "./deps.ts";
+import type { FastRebootUseCases } from "./fast-reboots.ts";
 
 type Deps = Pick<
   UseCaseDeps,
   "tracker" | "storage" | "jobRules" | "wipeOrders" | "credentials" | "access" | "addresses" | "registry"
 > & {
+  fastReboots: FastRebootUseCases;
   liveUpdates: Pick<UseCaseDeps["liveUpdates"], "reported">;
   frontend: Pick<UseCaseDeps["frontend"], "connectionsOf">;
   slurm: Pick<UseCaseDeps["slurm"], "jobsOn">;
@@ -54,10 +58,16 @@ export class NodeReportUseCases {
   }
 
   /** Exchanges a boot token for a credential. Returns false if the token is invalid or already used. */
-  async exchangeToken(node: ClusterNode, token: string, proof: Proof, digest: string): Promise<boolean> {
-    const { jobRules, credentials, addresses } = this.#deps;
+  async exchangeToken(
+    node: ClusterNode,
+    token: string,
+    proof: Proof,
+    digest: string,
+    address: string,
+  ): Promise<boolean> {
+    const { fastReboots, credentials, addresses } = this.#deps;
     // The reboot request is cleared first, because the node would receive it again as soon as it has a credential.
-    if (proof === "boot-token") await jobRules.booted(node.id);
+    if (proof === "boot-token") await fastReboots.booted(node, bootOfToken(token), address);
     if (!(await credentials.exchange(node, token, digest))) return false;
     if (proof === "boot-token") addresses.finishBoot(node, this.#clock.nowMs());
     return true;
@@ -65,7 +75,13 @@ export class NodeReportUseCases {
 
   /** Records the report that a node has sent from `address`. */
   async report(node: ClusterNode, report: NodeReport, address: string): Promise<Versions & Orders> {
-    const { tracker, storage } = this.#deps;
+    const { tracker, storage, fastReboots, access, registry } = this.#deps;
+    if (fastReboots.absorbReport(node)) {
+      access.confirm(node, address);
+      const membersVersion = await registry.version(this.#clock.nowMs());
+      // The node stays drained, and keeps sending reports instead of heartbeats, for as long as it has this order.
+      return { membersVersion, filesVersion: undefined, reboot: this.#rebootOf(node) ?? "drained" };
+    }
     tracker.heartbeat(node, report);
     if (report.storage !== undefined) storage.heard(node, report.storage);
     const { uptimeSeconds, updates } = report;
@@ -88,6 +104,11 @@ export class NodeReportUseCases {
     if (!isKnown || !isSame || last.hadOrders) return { next: "report" };
     const updates = last.updates && { ...last.updates, version: heartbeat.filesVersion ?? "" };
     return { next: "current", ...(await this.#versionsFor(node, address, updates)) };
+  }
+
+  /** Returns how a node that is ready to reboot starts its next kernel. */
+  nextBoot(node: ClusterNode, request: NextBootRequest): Promise<NextBoot> {
+    return this.#deps.fastReboots.nextBoot(node, request);
   }
 
   /** Uses up a wipe request before the node carries it out. Returns false if it is used or belongs to another boot. */

@@ -1,3 +1,4 @@
+import { systemClock } from "../lib/clock.ts";
 import { ActionUseCases } from "./actions.ts";
 import { BackupUseCases } from "./backups.ts";
 import { ClusterUseCases } from "./cluster.ts";
@@ -7,6 +8,7 @@ import { DiagnoseUseCases } from "./diagnose.ts";
 import { DiscoveryUseCases } from "./discovery.ts";
 import { DiskWipeUseCases } from "./disk-wipes.ts";
 import { EventUseCases } from "./events.ts";
+import { FastRebootUseCases } from "./fast-reboots.ts";
 import { GroupUseCases } from "./groups.ts";
 import { HeadUseCases } from "./heads.ts";
 import { HttpServiceUseCases } from "./http-services.ts";
@@ -23,6 +25,7 @@ import { PowerTargets } from "./power-targets.ts";
 import { PowerUseCases } from "./power.ts";
 import { RackUseCases } from "./rack.ts";
 import { RenderUseCases } from "./render.ts";
+import { RolloutUseCases } from "./rollouts/rollouts.ts";
 import { RunningJobUseCases } from "./running-jobs.ts";
 import { SlurmUseCases } from "./slurm.ts";
 import { SnapshotUseCases } from "./snapshots.ts";
@@ -43,7 +46,11 @@ export function createUseCases(deps: UseCaseDeps) {
   const jobRules = new JobRuleUseCases(deps);
   const slurm = new SlurmUseCases(deps);
   const diskWipes = new DiskWipeUseCases(deps);
-  const actions = new ActionUseCases({ history: deps.history, jobRules, power, diskWipes, slurm, images });
+  const diagnose = new DiagnoseUseCases(deps, power);
+  const fastReboots = new FastRebootUseCases(deps, power, systemClock);
+  const rollouts = new RolloutUseCases(deps, { jobRules, diagnose }, systemClock);
+  const { history } = deps;
+  const actions = new ActionUseCases({ history, jobRules, rollouts, power, diskWipes, slurm, images });
   return {
     actions,
     heads: new HeadUseCases(deps, actions),
@@ -52,7 +59,7 @@ export function createUseCases(deps: UseCaseDeps) {
     frontend: new HttpServiceUseCases(deps),
     cluster: new ClusterUseCases(deps),
     queries: new InventoryQueryUseCases(deps),
-    diagnose: new DiagnoseUseCases(deps, power),
+    diagnose,
     status,
     rack: new RackUseCases(deps),
     runningJobs: new RunningJobUseCases(deps),
@@ -60,6 +67,8 @@ export function createUseCases(deps: UseCaseDeps) {
     render: new RenderUseCases(deps),
     images,
     jobRules,
+    fastReboots,
+    rollouts,
     power,
     consoles: new ConsoleUseCases(deps, powerTargets),
     slurm,
@@ -68,7 +77,7 @@ export function createUseCases(deps: UseCaseDeps) {
     discovery: new DiscoveryUseCases(deps),
     events: new EventUseCases(deps),
     nodeLogs: new NodeLogUseCases(deps),
-    nodeReports: new NodeReportUseCases(deps),
+    nodeReports: new NodeReportUseCases({ ...deps, fastReboots }),
     snapshots: new SnapshotUseCases(deps),
     backups: new BackupUseCases(deps),
     storedData: new StoredDataUseCases(deps),

@@ -35,6 +35,7 @@ import { RefusalLog } from "../../server/tracker/refusal-log.ts";
 import { StorageWatch } from "../../server/tracker/storage-watch.ts";
 import { Tracker } from "../../server/tracker/tracker.ts";
 import { Registry } from "../../server/trust/registry.ts";
+import { FastRebootUseCases } from "../../server/use-cases/fast-reboots.ts";
 import { NodeReportUseCases } from "../../server/use-cases/node-reports.ts";
 import { openInventory } from "./inventory.ts";
 import { temporaryDirectory } from "./temporary.ts";
@@ -62,6 +63,8 @@ export async function openBootRack(
     heartbeats?: boolean;
     /** The HTTP port, for a head that restarts. */
     port?: number;
+    /** The BMCs. By default, nodes have none. */
+    power?: ConstructorParameters<typeof FastRebootUseCases>[1];
   } = {},
 ) {
   const { inventory, directory, database } = await openInventory(state, {
@@ -206,8 +209,15 @@ export async function openBootRack(
     rootJobs: false,
   });
   await registry.load();
+  const fastReboots = new FastRebootUseCases(
+    { directory, tracker, jobRules, wipeOrders, bootScripts, access, addresses },
+    options.power ?? ({ driverOf: () => undefined } as never),
+    clock,
+  );
+  fastReboots.resume();
   const nodeReports = new NodeReportUseCases(
     {
+      fastReboots,
       tracker,
       storage,
       jobRules,
@@ -293,6 +303,7 @@ export async function openBootRack(
     jobRules,
     nodeReports,
     heartbeats,
+    fastReboots,
     templates,
     close,
     kill,

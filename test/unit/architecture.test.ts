@@ -199,6 +199,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "agent/mon": agent("local"),
   "agent/session": agent("probes"),
   "agent/storage": agent("config.ts", "probes", "session"),
+  "agent/reboot": agent("probes", "session", "storage/command.ts"),
   "agent/problems": agent("probes", "storage/command.ts"),
   "agent/updates": agent("probes", "peers/verify.ts", "storage/command.ts"),
   "agent/membership": agent(...agentModules, "session"),

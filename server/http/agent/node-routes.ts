@@ -19,6 +19,7 @@ import { clientAddress } from "../client-address.ts";
 import {
   certificateRequestSchema,
   credentialRequestSchema,
+  nextBootRequestSchema,
   nodeReportSchema,
   phaseReportSchema,
   wipeRequestSchema,
@@ -54,7 +55,9 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
   router.post("/node/:id/credential", body, async (request, response) => {
     const { node, bearer, proof } = senderOf(deps, request);
     const { credentialDigest } = checked(credentialRequestSchema, request.body);
-    if (!(await deps.nodeReports.exchangeToken(node, bearer, proof, credentialDigest)))
+    if (
+      !(await deps.nodeReports.exchangeToken(node, bearer, proof, credentialDigest, clientAddress(request)))
+    )
       throw refusal(deps, request, node, "a boot token that is invalid or already used");
     response.status(204).end();
   });
@@ -73,6 +76,12 @@ export function nodeRoutes(deps: NodeRouteDeps): Router {
     if (filesVersion !== undefined) response.set(updatesHeader, filesVersion);
     if (reboot !== undefined) response.set(rebootHeader, reboot);
     response.status(204).end();
+  });
+
+  router.post("/node/:id/next-boot", body, async (request, response) => {
+    const { node } = memberOf(deps, request);
+    deps.access.requireAddress(node, { address: clientAddress(request) }, "script");
+    response.json(await deps.nodeReports.nextBoot(node, checked(nextBootRequestSchema, request.body)));
   });
 
   router.post("/node/:id/certificate", body, async (request, response) => {

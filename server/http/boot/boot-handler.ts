@@ -267,7 +267,8 @@ async function sendOverlay(
   if (target.cached !== undefined && request.method === "GET")
     recordCached(deps, subject, node, target.cached);
   const sending = sendingOf(deps, subject, "overlay", "overlay");
-  const archive = await overlayOf(deps, node, { nonce, address });
+  const bearer = request.headers.authorization?.replace(/^Bearer /, "");
+  const archive = await overlayOf(deps, node, { nonce, address, bearer });
   const onProgress = (): void => bootScripts.progress(node);
   const onSent = (bytes: number): void => {
     sending.onSent(bytes);

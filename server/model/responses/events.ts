@@ -58,6 +58,13 @@ const variants = [
   event(["script"], "The loader fetched its boot script.", {
     bytes: number.describe("The size of the script."),
     known: flag.describe("True if the machine is in the inventory."),
+    kexec: z
+      .literal(true)
+      .exactOptional()
+      .describe("Set if the node's agent is the loader, in a fast reboot."),
+  }),
+  event(["kexec-fallback"], "A fast reboot goes through the firmware.", {
+    message: text.describe("Why kexec was not used."),
   }),
   event(["waiting"], "The machine joined the boot queue, because all download slots are in use.", {
     before: number.describe("The number of machines ahead of it."),

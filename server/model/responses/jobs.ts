@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { diskContentSchema, rebootReportSchema } from "../node-reports.ts";
 import { phase } from "./boots.ts";
-import { dryRun, flag, list, number, optionalFlag, optionalNumber, text } from "./fields.ts";
+import { dryRun, flag, list, number, optionalFlag, optionalNumber, optionalText, text } from "./fields.ts";
 
 const drain = z.strictObject({
   atMs: number,
@@ -9,9 +9,18 @@ const drain = z.strictObject({
   evicts: flag.describe("True if running jobs are stopped instead of left to finish."),
 });
 
+const rebootOrder = drain.extend({
+  fast: z.literal(true).exactOptional().describe("Set if the node is to skip its firmware with kexec."),
+  kexec: z
+    .strictObject({ atMs: number, previousImage: text.describe("The version that the node ran before.") })
+    .exactOptional()
+    .describe("Set once the node has begun to load the next kernel. The reboot can no longer be cancelled."),
+  fallback: optionalText.describe("Why the fast reboot goes through the firmware."),
+});
+
 export const nodeJobs = z.strictObject({
   drained: drain.exactOptional().describe("Set if the node is being taken out of service."),
-  rebooting: drain.exactOptional().describe("Set if the node reboots once all its jobs have finished."),
+  rebooting: rebootOrder.exactOptional().describe("Set if the node reboots once all its jobs have finished."),
   blocked: z.literal(true).exactOptional().describe("Set if the node runs only its local users' jobs."),
   limit: optionalNumber.describe("The maximum number of remote jobs."),
   guests: optionalNumber.describe("The number of remote jobs in the node's latest report."),
@@ -30,6 +39,7 @@ export const nodeJobRulesSchema = nodeJobs.extend({
   name: text.describe("The node's name."),
   phase,
   bootId: optionalNumber.describe("Identifies the node's last recorded boot."),
+  fallback: optionalText.describe("Why the pending or last reboot did not use kexec, if it was a fast one."),
 });
 
 const jobRulesSchema = z.strictObject({

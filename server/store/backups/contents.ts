@@ -76,6 +76,8 @@ export function cancelRequests(copy: DatabaseSync): CancelledRequests {
     copy.exec(statement);
     return names;
   };
+  // A restored rollout would go on to reboot nodes.
+  copy.exec("DELETE FROM settings WHERE key LIKE 'rollout/%'");
   return {
     wipes: cancel("wipe_orders", "value ->> 'nonce' IS NULL", "DELETE FROM wipe_orders"),
     reboots: cancel(

@@ -1,16 +1,21 @@
 import type { JobRulesChange } from "../../model/requests.ts";
 import type { PowerChange } from "../../model/power.ts";
 import type { PowerResult } from "../../model/responses/power.ts";
+import type { Values } from "../text.ts";
 import type { Action } from "./action.ts";
 
-function jobRule(verb: string, change: (now: boolean) => JobRulesChange, more: Partial<Action> = {}): Action {
+function jobRule(
+  verb: string,
+  change: (now: boolean, values: Values) => JobRulesChange,
+  more: Partial<Action> = {},
+): Action {
   return {
     route: "POST /api/v1/job-rules",
     verb,
     subject: "range",
     run: (values, { useCases, author, dryRun }) =>
       useCases.actions.changeJobRules(
-        { range: values("range"), change: change(values("now") !== ""), dryRun },
+        { range: values("range"), change: change(values("now") !== "", values), dryRun },
         author,
       ),
     ...more,
@@ -56,13 +61,42 @@ function power(verb: string, action: PowerChange): Action {
 
 const options = [{ name: "now", label: "Stop running jobs instead of waiting for them" }];
 
+const rebootOptions = [...options, { name: "fast", label: "Skip the firmware with kexec" }];
+
+const rollout: Action = {
+  route: "POST /api/v1/rollouts",
+  verb: "Start rollout",
+  subject: "range",
+  title: (values) => `Reboot ${values("range")} in waves`,
+  isDestructive: true,
+  fields: [{ name: "batch", label: "Nodes in each wave", help: "A number or a percentage.", example: "10%" }],
+  options: rebootOptions,
+  run: async (values, { useCases, author, dryRun }) => {
+    const [now, fast] = [values("now") !== "", values("fast") !== ""];
+    const request = { range: values("range"), batch: values("batch").trim(), now, fast, dryRun };
+    const { lines, failed, rollout: started } = await useCases.actions.startRollout(request, author);
+    return {
+      lines:
+        started === undefined
+          ? lines
+          : [`Rollout ${started.number} has started. The overview shows its progress.`],
+      failed,
+      notes: ["The rollout stops at the first node that does not come up healthy."],
+    };
+  },
+};
+
 /** Actions on running nodes. */
 export const operationActions: Readonly<Record<string, Action>> = {
   drain: jobRule("Drain", (now) => ({ kind: "drain", now }), { options }),
   undrain: jobRule("Undrain", () => ({ kind: "undrain" })),
   block: jobRule("Block", () => ({ kind: "block" })),
   unblock: jobRule("Unblock", () => ({ kind: "unblock" })),
-  reboot: jobRule("Reboot", (now) => ({ kind: "reboot", now }), { options, isDestructive: true }),
+  reboot: jobRule("Reboot", (now, values) => ({ kind: "reboot", now, fast: values("fast") !== "" }), {
+    options: rebootOptions,
+    isDestructive: true,
+  }),
+  rollout,
   "power-on": power("Power on", "on"),
   "power-off": power("Power off", "off"),
   "power-cycle": power("Power-cycle", "cycle"),

@@ -9,6 +9,7 @@ import { eventRows } from "./event-rows.ts";
 import { loadBars } from "./load-bars.ts";
 import type { Page } from "./page.ts";
 import { rackGrid } from "./rack-grid.ts";
+import { rolloutCards } from "./rollouts.ts";
 import { usedMemoryBytes } from "./usage.ts";
 
 export const overviewPage: Page = {
@@ -28,6 +29,7 @@ export const overviewPage: Page = {
       totals,
       cpuChart: lineChart([...samples, ...current], { top: 1, intervalMs, nowMs }),
       grid: await rackGrid(nodes),
+      rollouts: rolloutCards(request, nowMs),
       attention: attention(snapshot),
       load: await loadBars(nodes, values("metric")),
       discovered: await discovered(request, snapshot),

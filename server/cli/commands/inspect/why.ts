@@ -33,11 +33,12 @@ export function addWhy(program: Command, context: CliContext): void {
   act(command, text, "reads", context, async (run, subject = "") => {
     const answer = await run.head((head) => head.call("GET /api/v1/why/:subject", { subject }));
     if (run.options.json === true) run.json(answer);
-    else run.terminal.out(describe(answer, run.terminal));
+    else run.terminal.out(whyText(answer, run.terminal));
   });
 }
 
-function describe(answer: WhyResponse, terminal: Terminal): string {
+/** Formats a diagnosis for the terminal. */
+export function whyText(answer: WhyResponse, terminal: Terminal): string {
   const { paint } = terminal;
   const bullets = (title: string, lines: readonly string[]): string[] =>
     lines.length === 0 ? [] : ["", paint("bold", title), ...lines.map(listItem)];

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { foldNames } from "../../../../common/fold-names.ts";
+import { AppError } from "../../../lib/errors.ts";
 import { slurmJobsText } from "../../../model/job-rules.ts";
 import type { JobStatusResponse } from "../../../model/responses/jobs.ts";
 import { pause } from "../../../os/timers.ts";
@@ -49,6 +50,14 @@ export function slurmLeftText(left: readonly JobStatus[]): string | undefined {
 export async function isHeadRunning(head: HeadClient): Promise<boolean> {
   const { running, starting = false } = await head.call("GET /api/v1/status");
   return running || starting;
+}
+
+/** @throws AppError("unavailable") if no head is running */
+export async function requireRunningHead(head: HeadClient): Promise<void> {
+  if (await isHeadRunning(head)) return;
+  throw new AppError("unavailable", "no head is running, and nodes cannot boot without it", {
+    hint: "provision serve",
+  });
 }
 
 /** Polls and prints progress until no node is left, `--timeout` expires or no head is running. @returns the last status */

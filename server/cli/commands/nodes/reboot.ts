@@ -1,8 +1,6 @@
-import { type Command, Option } from "commander";
-import { foldNames } from "../../../../common/fold-names.ts";
-import { AppError } from "../../../lib/errors.ts";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import type { ChangeResponse } from "../../../model/responses/changes.ts";
-import { connectionsText, rebootText, slurmJobsText } from "../../../model/job-rules.ts";
+import { batchSyntax, parseBatch } from "../../../model/rollout.ts";
 import { reportChange } from "../../output/changes.ts";
 import type { HeadClient } from "../../client.ts";
 import { act, type CommandText, define } from "../../define.ts";
@@ -10,17 +8,34 @@ import {
   addDrainOptions,
   type DrainOptions,
   followJobStatus,
-  isHeadRunning,
   type JobStatus,
+  requireRunningHead,
 } from "../jobs/drain-wait.ts";
 import { withPowerCycles } from "../power/reboot-fallback.ts";
 import type { Run, CliContext } from "../../run.ts";
+import {
+  continuationText,
+  exitStatusOfRollout,
+  followRollout,
+  leftText,
+  namesOf,
+  reportFallbacks,
+  reportRollout,
+} from "./rollout-report.ts";
+
+type Options = DrainOptions & { cancel?: boolean; powerCycle?: boolean; fast?: boolean; batch?: string };
+
+const verb = { done: "rebooting", wouldBe: "would reboot" };
 
 const text: CommandText = {
   summary: "drain nodes, reboot them, and wait until they are up",
   description: `Stops placing remote jobs on the given nodes. Each node reboots as soon as all jobs that run on it or were submitted from it have finished; jobs started with mexec --migratable are moved to other nodes instead. It boots with its current image and settings and then accepts jobs again, unless it was drained before. Only jobs started with mexec or by Slurm and open connections of HTTP services delay the reboot; all other processes are stopped by it.
 
-Without --timeout, the wait ends for a node that sends no boot request within 20 minutes of its shutdown. Ctrl-C and --timeout only stop the wait; the reboot stays pending. --cancel cancels it on nodes that have not started to reboot. A node that is not up cannot receive the request; --power-cycle restarts such nodes through their BMCs.`,
+Without --timeout, the wait ends for a node that sends no boot request within 20 minutes of its shutdown. Ctrl-C and --timeout only stop the wait; the reboot stays pending. --cancel cancels it on nodes that have not started to reboot. A node that is not up cannot receive the request; --power-cycle restarts such nodes through their BMCs.
+
+With --fast, a node loads its next kernel with kexec and skips the firmware. A node that cannot do so reboots normally, and the command prints why.
+
+With --batch, the head reboots the nodes in waves. A wave starts when all nodes of the previous one are up and report no new problem. The rollout stops at the first node that does not come up healthy, and the command prints its diagnosis and how to roll back. The rollout continues after Ctrl-C and after a restart of the head. provision show-rollout shows it, and --cancel on any of its remaining nodes stops it.`,
   examples: [
     ["provision reboot n003", "reboot n003 when its jobs have finished, and wait until it is up"],
     [
@@ -30,11 +45,16 @@ Without --timeout, the wait ends for a node that sends no boot request within 20
     ["provision reboot n003 --now", "terminate its jobs and reboot; their submitters see the reason"],
     ["provision reboot all --no-wait", "return immediately; check progress with provision list-nodes"],
     ["provision reboot @rack1 --power-cycle", "also restart the nodes that are off or do not respond"],
+    ["provision reboot n003 --fast", "skip the firmware"],
+    [
+      "provision reboot @compute --fast --batch 10%",
+      "roll out a new image version, a tenth of the nodes at a time",
+    ],
     ["provision reboot all --cancel", "cancel all pending reboots"],
   ],
   exitStatus: [
     "0  all nodes have rebooted and are up",
-    "1  a node was not up or did not come back, --timeout expired, a reboot was cancelled, or no head is running",
+    "1  a node was not up or did not come back, a rollout stopped, --timeout expired, a reboot was cancelled, or no head is running",
     "2  usage error or invalid value; nothing was changed",
   ],
 };
@@ -48,38 +68,60 @@ export function addReboot(program: Command, context: CliContext): void {
   addDrainOptions(command);
   command.addOption(new Option("--cancel", "cancel a pending reboot").conflicts(["now", "timeout"]));
   command.addOption(new Option("--power-cycle", "power-cycle the nodes that are not up").conflicts("cancel"));
-  act<DrainOptions & { cancel?: boolean; powerCycle?: boolean }>(
-    command,
-    text,
-    "changes",
-    context,
-    async (run, range = "") => {
-      const { now = false, dryRun = false, wait } = run.options;
-      return await run.head(async (head) => {
-        if (run.options.cancel === true) {
-          const answer = await head.call("POST /api/v1/job-rules", {
-            range,
-            change: { kind: "cancel-reboot" },
-            dryRun,
-          });
-          return reportChange(run, { done: "cancelled", wouldBe: "would cancel" }, answer);
-        }
-        const before = await head.list("GET /api/v1/job-rules", { range: range || undefined });
-        if (!(await isHeadRunning(head))) {
-          throw new AppError("unavailable", "no head is running, and nodes cannot boot without it", {
-            hint: "provision serve",
-          });
-        }
-        const change = { kind: "reboot", now } as const;
-        const ordered = await head.call("POST /api/v1/job-rules", { range, change, dryRun });
-        const answer = run.options.powerCycle === true ? await withPowerCycles(run, head, ordered) : ordered;
-        const verb = { done: "rebooting", wouldBe: "would reboot" };
-        if (dryRun || !wait) return reportChange(run, verb, answer);
-        if (run.options.json !== true) reportChange(run, verb, answer);
-        return await waitUntilUp(run, head, { range, answer, before });
-      });
-    },
+  command.addOption(
+    new Option("--fast", "load the next kernel with kexec and skip the firmware").conflicts("cancel"),
   );
+  command.addOption(
+    new Option("--batch <size>", "reboot in waves of this many nodes, or of a percentage such as 10%")
+      .argParser(batchSize)
+      .conflicts(["cancel", "powerCycle"]),
+  );
+  act<Options>(command, text, "changes", context, async (run, range = "") => {
+    const { now = false, dryRun = false, wait, fast, batch } = run.options;
+    return await run.head(async (head) => {
+      if (run.options.cancel === true) {
+        const answer = await head.call("POST /api/v1/job-rules", {
+          range,
+          change: { kind: "cancel-reboot" },
+          dryRun,
+        });
+        return reportChange(run, { done: "cancelled", wouldBe: "would cancel" }, answer);
+      }
+      const before = await head.list("GET /api/v1/job-rules", { range: range || undefined });
+      await requireRunningHead(head);
+      if (batch !== undefined) return await rollOut(run, head, range, batch);
+      // A head of an earlier release rejects the field `fast`, even if it is false.
+      const change = { kind: "reboot", now, ...(fast && { fast }) } as const;
+      const ordered = await head.call("POST /api/v1/job-rules", { range, change, dryRun });
+      const answer = run.options.powerCycle === true ? await withPowerCycles(run, head, ordered) : ordered;
+      if (dryRun || !wait) return reportChange(run, verb, answer);
+      if (run.options.json !== true) reportChange(run, verb, answer);
+      return await waitUntilUp(run, head, { range, answer, before });
+    });
+  });
+}
+
+function batchSize(value: string): string {
+  if (parseBatch(value) === undefined) throw new InvalidArgumentError(`Expected ${batchSyntax}.`);
+  return value;
+}
+
+async function rollOut(run: Run<Options>, head: HeadClient, range: string, batch: string): Promise<number> {
+  const { now, fast, dryRun, wait, json = false } = run.options;
+  const answer = await head.call("POST /api/v1/rollouts", { range, batch, now, fast, dryRun });
+  if (answer.rollout === undefined) return reportChange(run, verb, answer);
+  if (!wait) {
+    const status = reportChange(run, verb, answer);
+    run.terminal.err(continuationText(answer.rollout));
+    return status;
+  }
+  if (!json) reportChange(run, verb, answer);
+  const rollout = await followRollout(run, head, answer.rollout);
+  if (json) {
+    const nodes = await head.list("GET /api/v1/job-rules", { range });
+    run.json({ ...answer, running: true, nodes, rebooted: rollout.healthy, rollout });
+  } else reportRollout(run.terminal, rollout);
+  return answer.failed.length > 0 ? 1 : exitStatusOfRollout(rollout);
 }
 
 async function waitUntilUp(
@@ -111,24 +153,15 @@ async function waitUntilUp(
   if (run.options.json === true)
     run.json({ ...answer, ...statuses, rebooted: rebooted.map(({ name }) => name) });
   else if (rebooted.length > 0) terminal.out(`rebooted: ${namesOf(rebooted)}`);
+  reportFallbacks(
+    terminal,
+    [...rebooted, ...(left ?? [])].flatMap(({ name, fallback }) =>
+      fallback === undefined ? [] : { name, reason: fallback },
+    ),
+  );
   if (spared !== undefined) terminal.err(`not rebooted because the reboot was cancelled: ${namesOf(spared)}`);
   if (left !== undefined) terminal.err(`reboot not finished: ${leftText(left)}\ntry: ${advice(left)}`);
   return answer.failed.length === 0 && rebooted.length === ordered.size ? 0 : 1;
-}
-
-const namesOf = (nodes: readonly JobStatus[]): string => foldNames(nodes.map(({ name }) => name));
-
-/** Describes what the nodes wait for, such as `n001 (3 jobs left), n[002-003] (phase kernel)`. */
-function leftText(left: readonly JobStatus[]): string {
-  const steps = Map.groupBy(left, ({ phase, overdue, reboot, connections = 0, slurmJobs }) => {
-    if (overdue) return "has not come back";
-    if (phase === "down") return "no boot request yet";
-    if (phase !== "up") return `phase ${phase}`;
-    if (connections > 0) return `${connectionsText(connections)} left`;
-    if (slurmJobs !== undefined) return slurmJobsText(slurmJobs);
-    return reboot === undefined ? "no report yet" : rebootText(reboot);
-  });
-  return [...steps].map(([step, nodes]) => `${namesOf(nodes)} (${step})`).join(", ");
 }
 
 function advice(left: readonly JobStatus[]): string {

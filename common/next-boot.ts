@@ -1,0 +1,21 @@
+import type { ProcessorArchitecture } from "./architecture.ts";
+
+/**
+ * How a node that is about to reboot learns whether to use kexec. The agent sends this request with its credential:
+ *
+ *     POST /next-boot    NextBootRequest    200: NextBoot; 404 from a head of an earlier release
+ */
+export type NextBootRequest = {
+  architecture: ProcessorArchitecture;
+  /** Why this node cannot use kexec, or why its attempt has failed. */
+  obstacle?: string;
+};
+
+/** The URLs of a boot's files. Only the request for the overlay carries the node's credential. */
+export type BootFileUrls = { kernel: string; initrd: string; overlay: string };
+
+/** `later`: the node is in the boot queue, or its reboot was cancelled. `sources` are alternatives, the preferred one first. */
+export type NextBoot =
+  | { kind: "firmware" }
+  | { kind: "later" }
+  | { kind: "kexec"; sources: readonly BootFileUrls[]; commandLine: string };

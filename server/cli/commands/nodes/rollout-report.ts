@@ -1,0 +1,137 @@
+import { escapeControls } from "../../../../common/escape-controls.ts";
+import { foldNames } from "../../../../common/fold-names.ts";
+import { AppError } from "../../../lib/errors.ts";
+import { connectionsText, fallbackText, rebootText, slurmJobsText } from "../../../model/job-rules.ts";
+import type { RolloutFailure, RolloutResponse } from "../../../model/responses/rollouts.ts";
+import { pause } from "../../../os/timers.ts";
+import type { HeadClient } from "../../client.ts";
+import type { Terminal } from "../../output/terminal.ts";
+import type { Run } from "../../run.ts";
+import { whyText } from "../inspect/why.ts";
+import type { JobStatus } from "../jobs/drain-wait.ts";
+
+const pollMs = 1000;
+
+/** The wait survives a restart of the head, or a broken connection, that lasts this long. */
+const reconnectMs = 120_000;
+
+export const namesOf = (nodes: readonly { name: string }[]): string =>
+  foldNames(nodes.map(({ name }) => name));
+
+/** Describes what rebooting nodes wait for, such as `n001 (3 jobs left), n[002-003] (phase kernel)`. */
+export function leftText(left: readonly JobStatus[]): string {
+  const steps = Map.groupBy(left, ({ phase, overdue, rebooting, reboot, connections = 0, slurmJobs }) => {
+    const usesKexec = rebooting?.kexec !== undefined && rebooting.fallback === undefined;
+    if (overdue) return "has not come back";
+    if (phase === "down") return usesKexec ? "starting the next kernel" : "no boot request yet";
+    if (phase !== "up") return `phase ${phase}`;
+    if (rebooting === undefined) return "health check";
+    if (connections > 0) return `${connectionsText(connections)} left`;
+    if (slurmJobs !== undefined) return slurmJobsText(slurmJobs);
+    return reboot === undefined ? "no report yet" : rebootText(reboot);
+  });
+  return [...steps].map(([step, nodes]) => `${namesOf(nodes)} (${step})`).join(", ");
+}
+
+/** Prints which nodes went through their firmware in a fast reboot, and why. */
+export function reportFallbacks(terminal: Terminal, fallbacks: RolloutResponse["fallbacks"]): void {
+  for (const [reason, nodes] of Map.groupBy(fallbacks, (each) => each.reason))
+    terminal.err(escapeControls(`${namesOf(nodes)}: ${fallbackText(reason)}`));
+}
+
+/** Prints progress until the rollout ends or `--timeout` expires. The rollout itself runs on the head. @returns its last state */
+export async function followRollout(
+  run: Run<{ timeout?: number }>,
+  head: HeadClient,
+  first: RolloutResponse,
+): Promise<RolloutResponse> {
+  const { terminal } = run;
+  const signal = run.context.interrupt();
+  const endMs = Date.now() + (run.options.timeout ?? Infinity) * 1000;
+  let [rollout, shown, reachedMs] = [first, "", Date.now()];
+  try {
+    while (rollout.state === "running" && Date.now() < endMs) {
+      await pause(Math.min(pollMs, endMs - Date.now()), signal);
+      let line = "waiting for the head to respond";
+      try {
+        rollout = await head.call("GET /api/v1/rollouts/:number", { number: String(first.number) });
+        line = await progressText(head, rollout);
+        reachedMs = Date.now();
+      } catch (error) {
+        const isGone = error instanceof AppError && error.code === "unavailable";
+        if (!isGone || Date.now() - reachedMs > reconnectMs) throw error;
+      }
+      if (line === shown || line === "") continue;
+      if (terminal.progress === undefined) terminal.err(line);
+      else terminal.progress.show(line.slice(0, terminal.progress.width));
+      shown = line;
+    }
+    return rollout;
+  } finally {
+    terminal.progress?.show("");
+    if (rollout.state === "running") terminal.err(continuationText(rollout));
+  }
+}
+
+async function progressText(head: HeadClient, rollout: RolloutResponse): Promise<string> {
+  const { state, healthy, current, untouched } = rollout;
+  if (state !== "running" || current.length === 0) return "";
+  const left = await head.list("GET /api/v1/job-rules", { range: foldNames(current) });
+  return `${healthy.length} of ${healthy.length + current.length + untouched.length} done; ${leftText(left)}`;
+}
+
+export function continuationText({ number, current, untouched }: RolloutResponse): string {
+  return [
+    `rollout ${number} continues on the head`,
+    `to follow it: provision show-rollout ${number} --wait`,
+    `to cancel it: provision reboot '${foldNames([...current, ...untouched])}' --cancel`,
+  ].join("\n");
+}
+
+/** Prints the state of a rollout as text. */
+export function reportRollout(terminal: Terminal, rollout: RolloutResponse): void {
+  const { number, state, failure, cancelledBy } = rollout;
+  const list = (title: string, names: readonly string[]): void => {
+    if (names.length > 0) terminal.out(`${title}: ${foldNames(names)}`);
+  };
+  if (failure !== undefined) {
+    terminal.out(escapeControls(`rollout ${number} stopped at ${failure.node}: ${failure.reason}`));
+    terminal.out(`\n${whyText(failure.why, terminal)}\n`);
+  } else if (state === "cancelled") {
+    terminal.out(
+      escapeControls(
+        `rollout ${number} was cancelled${cancelledBy === undefined ? "" : ` by ${cancelledBy}`}`,
+      ),
+    );
+  }
+  list("rebooted", rollout.healthy);
+  list(
+    state === "running" ? "rebooting" : "not checked; their reboots were cancelled unless they had started",
+    rollout.current,
+  );
+  list("skipped because they were not up", rollout.skipped);
+  list(state === "running" ? "waiting" : "not touched", rollout.untouched);
+  reportFallbacks(terminal, rollout.fallbacks);
+  if (failure !== undefined) terminal.out(`\n${rollbackText(failure, rollout)}`);
+}
+
+function rollbackText(
+  { node, why, rollback }: RolloutFailure,
+  { healthy, current }: RolloutResponse,
+): string {
+  if (rollback.length === 0)
+    return `There is nothing to roll back: the image and the inventory of ${node} are those of its previous boot.`;
+  const isUp = why.phase === "up";
+  const running = [...healthy, ...current, ...(isUp ? [node] : [])];
+  return [
+    "To roll back:",
+    ...rollback.map(({ command, effect }) => `  ${command}    # ${effect}`),
+    ...(isUp ? [] : [`  provision power cycle ${node}    # or reset it by hand`]),
+    ...(running.length === 0 ? [] : [`  provision reboot '${foldNames(running)}'`]),
+  ].join("\n");
+}
+
+/** Returns 0 if a rollout has rebooted all its nodes. */
+export function exitStatusOfRollout({ state, skipped }: RolloutResponse): number {
+  return state === "done" && skipped.length === 0 ? 0 : 1;
+}
