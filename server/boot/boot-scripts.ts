@@ -261,10 +261,12 @@ export class BootScripts {
     const nonce = this.#newBoot(node, image);
     const url = (file: BootFile): string => urls.ipv4.file(machine, { nonce, image }, file);
     const list = this.argumentsOf(machine, node, { image, root });
+    const cached = this.cachedBoot(machine, node, { nonce, image });
+    const fromHead = { kernel: url("kernel"), initrd: url("initrd"), overlay: url("overlay") };
     return {
       kind: "begun",
       nonce,
-      sources: [{ kernel: url("kernel"), initrd: url("initrd"), overlay: url("overlay") }],
+      sources: cached === undefined ? [fromHead] : [cached, fromHead],
       commandLine: scriptArguments(list, { dialect: "ipxe", mac, url }),
     };
   }

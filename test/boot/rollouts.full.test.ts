@@ -107,7 +107,9 @@ test("a node whose kernel forbids kexec reboots normally, and the command says w
 
 test("systemd starts the next kernel without kexec-tools, over a bond", long, async () => {
   await succeed("power", "off", "n002");
-  await succeed("set-node", "n001", "--image", "debian-13", ...bond);
+  const ports = [1, 2].map((port) => `interfaces.lan${port}={"card":"onboard","port":${port}}`);
+  const settings = [...ports, "bonds.bond0.ports=lan1,lan2"].flatMap((setting) => ["--setting", setting]);
+  await succeed("set-node", "n001", "--image", "debian-13", ...settings);
   await succeed("reboot", "n001", "--fast");
   assert.equal(await on("n001", "command -v kexec; systemctl show -P JobTimeoutUSec kexec.target"), "4min");
   await succeed("reboot", "n001", "--fast");
