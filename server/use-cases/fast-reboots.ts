@@ -141,7 +141,7 @@ export class FastRebootUseCases {
 
   #obstacleOf(node: ClusterNode, order: Order): string | undefined {
     const { tracker, wipeOrders } = this.#deps;
-    if (order.kexec === undefined && tracker.stateOf(node).phase !== "up")
+    if (order.kexec === undefined && !["up", "lost"].includes(tracker.stateOf(node).phase))
       return "it has not finished its current boot";
     // A wipe request belongs to the first overlay that carries it, so it would be lost if kexec failed after that download.
     return wipeOrders.pending(node.id) === undefined

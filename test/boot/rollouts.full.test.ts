@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { execa } from "execa";
 import type { RolloutResponse } from "../../server/model/responses/rollouts.ts";
-import { bootLab, expectSuccess, imageStore } from "../support/boot-lab.ts";
+import { bootLab, eventually, expectSuccess, imageStore } from "../support/boot-lab.ts";
 import { type PrivateStore, privateStore } from "../support/private-store.ts";
 
-const { lab, on, json, provision, eventsOf, nodeOf, waitForPhase } = bootLab();
+const { lab, on, json, provision, eventsOf, nodeOf } = bootLab();
 const long = { timeout: 900_000 };
 const [good, broken] = ["20990101-00000001", "20990101-00000002"];
 let images: PrivateStore;
@@ -45,6 +45,14 @@ async function currentBoot(node: string) {
   return events.filter((event) => event.boot === boot);
 }
 
+/** An emulated node can miss reports while its agent joins the cluster, and a rollout leaves out nodes that are lost. */
+async function waitUntilIdle(node: string): Promise<void> {
+  await eventually(`${node} has joined the cluster`, 300, async () => {
+    const { phase, jobs } = await nodeOf(node);
+    return (phase === "up" && jobs?.guests === 0) || undefined;
+  });
+}
+
 async function assertKexecBoot(node: string, image: RegExp): Promise<void> {
   const events = await currentBoot(node);
   const kinds = events.map(({ kind }) => kind);
@@ -57,6 +65,7 @@ async function assertKexecBoot(node: string, image: RegExp): Promise<void> {
 test("two nodes are up, one with BIOS and one with UEFI", long, async () => {
   const options = ["--image", "busybox", "--image-store", images.store, "--onboard", "virtio,e1000"];
   expectSuccess(await lab("up", ...options), ["lab up"]);
+  for (const node of ["n001", "n002"]) await waitUntilIdle(node);
 });
 
 test("a new version is rolled out with kexec, one node at a time", long, async () => {
@@ -95,7 +104,7 @@ test("a broken version costs only one node, and the printed commands bring it ba
     ["power", "cycle", "n001"],
   ]);
   for (const each of words) await succeed(...each);
-  await waitForPhase("n001", 400, "up");
+  await waitUntilIdle("n001");
 });
 
 test("a node whose kernel forbids kexec reboots normally, and the command says why", long, async () => {
@@ -111,6 +120,7 @@ test("systemd starts the next kernel without kexec-tools, over a bond", long, as
   const settings = [...ports, "bonds.bond0.ports=lan1,lan2"].flatMap((setting) => ["--setting", setting]);
   await succeed("set-node", "n001", "--image", "debian-13", ...settings);
   await succeed("reboot", "n001", "--fast");
+  await waitUntilIdle("n001");
   assert.equal(await on("n001", "command -v kexec; systemctl show -P JobTimeoutUSec kexec.target"), "4min");
   await succeed("reboot", "n001", "--fast");
   await assertKexecBoot("n001", /debian-13/);

@@ -2,7 +2,7 @@ import { problemText } from "../../../common/contract.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { RecordedEvent } from "../../model/boot-record.ts";
 import type { ClusterNode } from "../../model/node.ts";
-import { type Verdict, verdictOn, type WaveNode } from "../../model/rollout.ts";
+import { rolloutLimits, type Verdict, verdictOn, type WaveNode } from "../../model/rollout.ts";
 import { storageFindings } from "../../model/storage-word.ts";
 import { linkTroubles } from "../../tracker/bond-changes.ts";
 import type { UseCaseDeps } from "../deps.ts";
@@ -21,8 +21,16 @@ export class NodeHealth {
     this.#clock = clock;
   }
 
-  /** Returns true for a node that counts as up, but has not reported since the head started. */
-  isUnknown(node: ClusterNode): boolean {
+  /** Returns true if a node's wave should wait for its next report. A node that was lost just now may only be overloaded. */
+  awaitsReport(node: ClusterNode): boolean {
+    const { phase, phaseSinceMs } = this.#deps.tracker.stateOf(node);
+    return phase === "lost"
+      ? this.#clock.nowMs() - phaseSinceMs < rolloutLimits.problemMs
+      : this.#isUnknown(node);
+  }
+
+  /** Returns true for a node that counts as up, but has not reported since the head started. Its problems are not known. */
+  #isUnknown(node: ClusterNode): boolean {
     const { tracker } = this.#deps;
     return tracker.stateOf(node).phase === "up" && tracker.statusOf(node).load === undefined;
   }
@@ -48,7 +56,7 @@ export class NodeHealth {
     const nowMs = this.#clock.nowMs();
     const watched = this.#watched.get(node.id) ?? { boots: new Set<number>(), loadingMs: 0 };
     this.#watched.set(node.id, watched);
-    if (this.isUnknown(node)) return { kind: "pending" };
+    if (this.#isUnknown(node)) return { kind: "pending" };
     const state = tracker.stateOf(node);
     if (state.phase !== "up" && bootScripts.isLoading(node)) watched.loadingMs = nowMs;
     return verdictOn(before, {

@@ -162,8 +162,7 @@ export class RolloutUseCases {
     const { nodeIds, next, waveSize } = rollout;
     if (next >= nodeIds.length) return await this.#end({ ...rollout, state: "done" });
     const nodes = this.#nodesOf(nodeIds.slice(next, next + waveSize));
-    // After a restart of the head, a node's problems are not known until it has reported.
-    if (nodes.some((node) => this.#health.isUnknown(node))) return;
+    if (nodes.some((node) => this.#health.awaitsReport(node))) return;
     const wave = nodes.map((node) => this.#health.baselineOf(node));
     const begun = { ...rollout, next: next + waveSize, wave, isOrdered: false };
     await this.#deps.rolloutStore.save(begun);

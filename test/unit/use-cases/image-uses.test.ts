@@ -7,13 +7,13 @@ import { openBootRack } from "../../support/boot-rack.ts";
 test("an image is used by whom it is set for, and by nodes from their kernel to their end", async (t) => {
   const rack = await openBootRack(t);
   t.after(rack.close);
-  const { base, image, images, node, tracker, inventory, directory, catalog } = rack;
+  const { base, image, images, node, tracker, inventory } = rack;
   const canary = { ...image, version: "20260202-00000000", current: false, tags: ["canary"] };
   images.set("debian-13:current", image);
   images.set("debian-13:canary", canary);
   const config = { image: "debian-13" };
   const users = async (of = image) => {
-    const uses = imageUses({ config, tracker, directory, catalog } as never);
+    const uses = imageUses({ ...rack, config } as never);
     return uses.ofVersion(of);
   };
   assert.deepEqual(await users(), { site: true, groups: [], nodes: [], running: [] });
@@ -33,7 +33,7 @@ test("an image is used by whom it is set for, and by nodes from their kernel to 
   await inventory.setNodes({ range: "n1", groups: ["few"] });
   assert.deepEqual((await users()).running, ["n1"], "it runs what it has booted");
   assert.deepEqual(await users(canary), { site: false, groups: ["few"], nodes: [], running: [] });
-  const uses = imageUses({ config, tracker, directory, catalog } as never);
+  const uses = imageUses({ ...rack, config } as never);
   assert.deepEqual(uses.ofReference("debian-13:canary").groups, ["few"]);
   assert.equal(uses.ofReference("debian-13").site, true);
 
@@ -59,6 +59,7 @@ test("one architecture of a tag is also used for its loaders and for Slurm's con
       directory,
       catalog,
       bootScripts,
+      jobRules: rack.jobRules,
       slurm: { isMember: () => inSlurm },
     };
     return imageUses(deps as never).ofReference(reference, wanted).nodes;

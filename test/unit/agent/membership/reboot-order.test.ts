@@ -73,3 +73,17 @@ test("the head hears of an init that refuses, which is asked again", async () =>
   node.refuses = false;
   assert.equal(await rebootsAfter(1, "drained"), 1);
 });
+
+test("a reboot that the head has put off is tried again after each report", async () => {
+  const answers = ["later", "later", undefined] as const;
+  let calls = 0;
+  const reboot = async () => answers[calls++];
+  const order = new RebootOrder({
+    members: scene().members,
+    jobs: () => undefined,
+    ownJobs: () => 0,
+    reboot,
+  });
+  for (let report = 0; report < 10; report += 1) await order.heard("now");
+  assert.equal(calls, 3);
+});

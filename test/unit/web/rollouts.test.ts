@@ -1,0 +1,39 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { writeSyntheticImage } from "../../../server/simulate/synthetic-image.ts";
+import { hiddenFields, serveDashboard } from "./dashboard-fixture.ts";
+
+test("an operator starts a rollout, and the overview shows its progress and why it stopped", async (t) => {
+  const { logIn, core } = await serveDashboard(t);
+  const { tracker, directory, useCases } = core;
+  writeSyntheticImage(core.config.imageStore, "debian-13", 1000);
+  const load = {
+    average: [0, 0, 0] as [number, number, number],
+    runnable: 0,
+    memoryAvailableBytes: 1,
+    cpuBusy: 0,
+  };
+  for (const node of directory.nodes()) tracker.heartbeat(node, { uptimeSeconds: 1, load });
+  const [operator, viewer] = [await logIn("operator"), await logIn("viewer")];
+
+  const invalid = await operator.post("/actions/rollout/plan", { range: "all", batch: "none" });
+  assert.match(invalid.text, /percentage from 1% to 100%/);
+  const plan = await operator.post("/actions/rollout/plan", { range: "all", batch: "2", fast: "on" });
+  assert.match(plan.text, /wave 1 reboots n\[1-2\] with kexec[^]*wave 2 reboots n3/);
+  const started = await operator.post("/actions/rollout/apply", { ...hiddenFields(plan), fast: "on" });
+  assert.match(started.text, /Rollout 1 has started/);
+  await useCases.rollouts.advance();
+  assert.match((await operator.get("/")).text, /Rollout 1[^]*Cancel rollout[^]*Rebooting:<\/span> n\[1-2\]/);
+  assert.doesNotMatch((await viewer.get("/")).text, /Cancel rollout/);
+
+  const [first] = directory.nodes();
+  const subject = { ...(first && tracker.subjectOf(first)), atMs: Date.now() };
+  for (const event of [
+    { kind: "stopping" },
+    { kind: "script", bytes: 1, known: true },
+    { kind: "failed", message: "no root" },
+  ])
+    tracker.record({ ...subject, ...event } as never);
+  await useCases.rollouts.advance();
+  assert.match((await viewer.get("/")).text, /its boot failed\. n1 failed [^]*Not touched:<\/span> n3/);
+});
