@@ -77,7 +77,7 @@ export function cancelRequests(copy: DatabaseSync): CancelledRequests {
     return names;
   };
   // A restored rollout would go on to reboot nodes.
-  copy.exec("DELETE FROM settings WHERE key LIKE 'rollout/%'");
+  if (hasTable(copy, "settings")) copy.exec("DELETE FROM settings WHERE key LIKE 'rollout/%'");
   return {
     wipes: cancel("wipe_orders", "value ->> 'nonce' IS NULL", "DELETE FROM wipe_orders"),
     reboots: cancel(

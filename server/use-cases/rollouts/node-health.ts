@@ -38,7 +38,7 @@ export class NodeHealth {
   /** Returns the state of a node that is about to receive its reboot order. */
   baselineOf(node: ClusterNode): WaveNode {
     const { tracker } = this.#deps;
-    this.#watched.delete(node.id);
+    this.#watched.set(node.id, { boots: new Set(), loadingMs: 0 });
     return {
       id: node.id,
       bootId: tracker.stateOf(node).bootId,

@@ -180,6 +180,9 @@ test("the real responses of the routes for the inventory, images, jobs and boots
   await call("DELETE /api/v1/groups/:name", { name: "spare" });
 
   await call("POST /api/v1/job-rules", { range: "n1", change: { kind: "block" } });
+  await call("POST /api/v1/rollouts", { range: "n1", batch: 1, fast: true });
+  await core.useCases.rollouts.advance();
+  assert.deepEqual((await call("GET /api/v1/rollouts/:number", { number: "1" })).current, ["n1"]);
   await call("POST /api/v1/nodes/:name/wipe-disks", { name: "n1", cancel: true });
   await call("POST /api/v1/images/promote", { reference: `debian-13@${versions[1]}` });
   await call("POST /api/v1/images/rollback", { name: "debian-13" });

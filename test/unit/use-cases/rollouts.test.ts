@@ -172,7 +172,7 @@ const changes: readonly [string, (head: Head) => Promise<unknown>, string[]][] =
   [
     "another node, and then the node",
     (head) => setArgument(head, "n4", "a").then(() => setArgument(head, "n1", "a")),
-    ["provision rollback 3"],
+    ["provision rollback 2"],
   ],
   [
     "the image of its group",
@@ -180,12 +180,12 @@ const changes: readonly [string, (head: Head) => Promise<unknown>, string[]][] =
       promote(head, "canary"),
       await head.inventory.setGroup({ name: "compute", image: "debian-13:canary" }),
     ],
-    ["provision rollback 2"],
+    ["provision rollback 1"],
   ],
   [
     "both the tag and the node",
     async (head) => [promote(head), await setArgument(head, "n1", "a")],
-    ["provision rollback 2", `provision promote-image debian-13@${first}`],
+    ["provision rollback 1", `provision promote-image debian-13@${first}`],
   ],
 ];
 

@@ -1,12 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { writeSyntheticImage } from "../../../server/simulate/synthetic-image.ts";
 import { hiddenFields, serveDashboard } from "./dashboard-fixture.ts";
 
 test("an operator starts a rollout, and the overview shows its progress and why it stopped", async (t) => {
   const { logIn, core } = await serveDashboard(t);
   const { tracker, directory, useCases } = core;
-  writeSyntheticImage(core.config.imageStore, "debian-13", 1000);
   const load = {
     average: [0, 0, 0] as [number, number, number],
     runnable: 0,
