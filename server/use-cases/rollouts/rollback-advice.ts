@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
-import { currentTag, parseReference } from "../../model/image-reference.ts";
 import { inherited } from "../../model/inherited.ts";
 import { lineagesOf } from "../../model/lineage.ts";
 import type { ClusterNode } from "../../model/node.ts";
 import type { RolloutFailure } from "../../model/responses/rollouts.ts";
 import type { WaveNode } from "../../model/rollout.ts";
+import { imageRollback } from "../../tracker/image-rollback.ts";
 import type { UseCaseDeps } from "../deps.ts";
 
 export type RollbackDeps = Pick<
@@ -21,7 +21,7 @@ export async function rollbackAdvice(
   before: WaveNode,
 ): Promise<Advice> {
   const { advice, reference } = await formerInventory(deps, node, before);
-  return [...advice, ...imageAdvice(deps, node, reference, before.image)];
+  return [...advice, ...imageRollback(deps.catalog, node, reference, before.image)];
 }
 
 /** Returns the rollback of the inventory, if the node or its groups have changed, and the image that the node has after it. */
@@ -63,20 +63,4 @@ async function formerInventory(
 /** Returns a value without its undefined fields, as the history stores it. */
 function stored(value: unknown): unknown {
   return JSON.parse(JSON.stringify(value));
-}
-
-/** Returns the command that makes `reference` lead to the version `previous` again. */
-function imageAdvice({ catalog }: RollbackDeps, node: ClusterNode, reference: string, previous = ""): Advice {
-  const image = catalog.find(previous);
-  if (image === undefined) return [];
-  const found = catalog.find(reference, image.architecture);
-  if (found?.name === image.name && found.version === image.version) return [];
-  const { name, version, tag = currentTag } = parseReference(reference) ?? {};
-  if (name === image.name && version === undefined) {
-    const command = `provision promote-image ${previous}${tag === currentTag ? "" : ` --tag ${tag}`}`;
-    return [{ command, effect: `moves ${name}:${tag} back from ${found?.version ?? "no version"}` }];
-  }
-  // The inventory is as it was, so the default image in the configuration has changed.
-  const effect = `overrides ${reference} for this node; to restore all nodes, set image in the configuration`;
-  return [{ command: `provision set-node ${node.name} --image ${previous}`, effect }];
 }

@@ -109,19 +109,19 @@ function batchSize(value: string): string {
 async function rollOut(run: Run<Options>, head: HeadClient, range: string, batch: string): Promise<number> {
   const { now, fast, dryRun, wait, json = false } = run.options;
   const answer = await head.call("POST /api/v1/rollouts", { range, batch, now, fast, dryRun });
-  if (answer.rollout === undefined) return reportChange(run, verb, answer);
-  if (!wait) {
+  if (answer.dryRun || !wait) {
     const status = reportChange(run, verb, answer);
-    run.terminal.err(continuationText(answer.rollout));
+    if (answer.rollout !== undefined) run.terminal.err(continuationText(answer.rollout));
     return status;
   }
   if (!json) reportChange(run, verb, answer);
-  const rollout = await followRollout(run, head, answer.rollout);
+  const rollout = answer.rollout && (await followRollout(run, head, answer.rollout));
   if (json) {
     const nodes = await head.list("GET /api/v1/job-rules", { range });
-    run.json({ ...answer, running: true, nodes, rebooted: rollout.healthy, rollout });
-  } else reportRollout(run.terminal, rollout);
-  return answer.failed.length > 0 ? 1 : exitStatusOfRollout(rollout);
+    run.json({ ...answer, running: true, nodes, rebooted: rollout?.healthy ?? [], rollout });
+  } else if (rollout !== undefined) reportRollout(run.terminal, rollout);
+  if (answer.failed.length > 0) return 1;
+  return rollout === undefined ? 0 : exitStatusOfRollout(rollout);
 }
 
 async function waitUntilUp(
