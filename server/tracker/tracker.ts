@@ -169,7 +169,9 @@ export class Tracker {
       bootState.latest = { report: { uptimeSeconds, load }, bootId: boot?.id, isOutdated: true };
       return false;
     }
-    latest.report = { ...latest.report, uptimeSeconds, load };
+    // A copy would outlive the next garbage collections, which makes them slower.
+    latest.report.uptimeSeconds = uptimeSeconds;
+    latest.report.load = load;
     return !latest.isOutdated;
   }
 

@@ -102,8 +102,10 @@ export class NodeReportUseCases {
     // The source of a datagram can be forged, so a new address gets NFS access only through a report.
     const isSame = last.uptimeSeconds === heartbeat.basedOn && last.address === address;
     if (!isKnown || !isSame || last.hadOrders) return { next: "report" };
-    const updates = last.updates && { ...last.updates, version: heartbeat.filesVersion ?? "" };
-    return { next: "current", ...(await this.#versionsFor(node, address, updates)) };
+    const { filesVersion = "" } = heartbeat;
+    if (last.updates !== undefined && last.updates.version !== filesVersion)
+      last.updates = { ...last.updates, version: filesVersion };
+    return { next: "current", ...(await this.#versionsFor(node, address, last.updates)) };
   }
 
   /** Returns how a node that is ready to reboot starts its next kernel. */

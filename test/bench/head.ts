@@ -1,8 +1,9 @@
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
-import type { ConfigValues } from "../../server/config/template.ts";
+import type * as template from "../../server/config/template.ts";
 import { ipv4FromNumber, ipv4ToNumber, parseIpv4 } from "../../server/lib/ipv4.ts";
+import type * as syntheticImage from "../../server/simulate/synthetic-image.ts";
 import { network, pause, type RunningServer, type Workplace } from "./workplace.ts";
 
 export const thisCheckout = join(import.meta.dirname, "../..");
@@ -39,14 +40,12 @@ export type StartedHead = RunningServer & { startSeconds: number };
 export async function prepareHead(
   workplace: Workplace,
   nodes: number,
-  change: Partial<ConfigValues> & { boot?: { concurrent: number } } = {},
+  change: Partial<template.ConfigValues> & { boot?: { concurrent: number } } = {},
   fill: (stateDirectory: string) => Promise<void> = async () => {},
   checkout = thisCheckout,
 ): Promise<Head> {
   const command = join(checkout, "scripts/provision");
-  const { renderConfigFile } = (await import(
-    join(checkout, "server/config/template.ts")
-  )) as typeof import("../../server/config/template.ts");
+  const { renderConfigFile } = (await import(join(checkout, "server/config/template.ts"))) as typeof template;
   const directory = workplace.scratch(`head-${nodes}`);
   const place = (name: string): string => join(directory, name);
   for (const name of ["images", "loaders"]) mkdirSync(place(name));
@@ -110,7 +109,7 @@ export async function prepareHead(
     writeSyntheticImage: async () => {
       const { writeSyntheticImage } = (await import(
         join(checkout, "server/simulate/synthetic-image.ts")
-      )) as typeof import("../../server/simulate/synthetic-image.ts");
+      )) as typeof syntheticImage;
       writeSyntheticImage(place("images"), "debian-13", 4096);
     },
   };

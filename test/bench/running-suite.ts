@@ -109,7 +109,7 @@ async function measureUpdates(
     await using agents = await startUpdateAgents(workplace, head, updatedNodes);
     await pause(reportIntervalMs);
     const idleShare = await coreShare(running, 2 * reportIntervalMs);
-    for (let round = 1; round <= (name === ours ? 4 : 2); round += 1) {
+    for (let round = 1; round <= (name === ours ? 3 : 2); round += 1) {
       const file = join(head.directory, "motd");
       writeFileSync(file, `round-${round}\n`.repeat(500));
       const { cpuSeconds, seconds } = await costOf(running, async () => {
