@@ -78,11 +78,13 @@ async function run(): Promise<void> {
   });
   const credentialFile = join(stateDirectory, "credential");
   const credential = (): string => openCredential(credentialFile, config.token).secret;
+  const isStopping = (): Promise<boolean> => machineStops(say, join(stateDirectory, "stopping"));
+  const kexec = machineKexec(nativeProgram, isStopping);
   const order = new RebootOrder({
     members,
     jobs: cluster.jobs,
     ownJobs: cluster.ownJobs,
-    reboot: () => restart({ head, credential, kexec: machineKexec(nativeProgram), reboot, say }),
+    reboot: () => restart({ head, credential, kexec, reboot, say }),
   });
   const updater = new Updater({
     url: config.url,
@@ -124,7 +126,7 @@ async function run(): Promise<void> {
     if (!stop.signal.aborted) throw error;
   }
 
-  const stops = await machineStops(say, join(stateDirectory, "stopping"));
+  const stops = await isStopping();
   await Promise.all([
     cluster.stop({ leaving: stops }),
     stops ? session.sayStopping(farewellLimitMs) : undefined,

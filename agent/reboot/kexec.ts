@@ -16,10 +16,10 @@ export type Kexec = {
 };
 
 const inittab = "/etc/inittab";
-const limitMs = 15_000;
+const limitMs = 60_000;
 
-/** Returns kexec for the machine that runs this agent. `program` is the native program. */
-export function machineKexec(program: string): Kexec {
+/** Returns kexec for the machine that runs this agent. `program` is the native program, and `isStopping` detects a shutdown. */
+export function machineKexec(program: string, isStopping: () => Promise<boolean>): Kexec {
   const hasSystemd = (): boolean => existsSync("/run/systemd/system");
   return {
     obstacle: () => {
@@ -33,9 +33,12 @@ export function machineKexec(program: string): Kexec {
       loadKernel({ program, urls, commandLine, credential, availableBytes: freemem() }),
     unload: async () => void (await runProgram([program, "--kexec", "unload"], { limitMs })),
     start: async () => {
+      if (!hasSystemd()) return restartBusyBoxInit(`${program} --kexec start`);
       // systemd makes the system call itself if kexec-tools is not installed (src/shutdown/shutdown.c).
-      if (hasSystemd()) await must(["systemctl", "kexec"], { limitMs });
-      else restartBusyBoxInit(`${program} --kexec start`);
+      await must(["systemctl", "kexec"], { limitMs }).catch(async (error: unknown) => {
+        // The shutdown can kill systemctl before it has exited.
+        if (!(await isStopping())) throw error;
+      });
     },
   };
 }

@@ -138,9 +138,11 @@ describe("files of a node", () => {
       "root 644 /usr/lib/tmpfiles.d/provision-locale.conf",
       "root 644 /usr/lib/systemd/system/run-rootfsbase.mount.d/provision.conf",
       "root 644 /usr/lib/systemd/system/reboot.target.d/provision.conf",
+      "root 644 /usr/lib/systemd/system/kexec.target.d/provision.conf",
       "root 644 /usr/lib/systemd/system/poweroff.target.d/provision.conf",
       "root 644 /usr/lib/systemd/system/provision-reboot-watchdog.service",
       "root 644 /usr/lib/systemd/system/reboot.target.wants/provision-reboot-watchdog.service",
+      "root 644 /usr/lib/systemd/system/kexec.target.wants/provision-reboot-watchdog.service",
     ]);
   });
 
