@@ -63,7 +63,14 @@ async function openHead(t: TestContext, state: string) {
     await advance();
   };
   return {
-    ...{ core, close, state, record, report, beginBoot, advance, boot },
+    core,
+    close,
+    state,
+    record,
+    report,
+    beginBoot,
+    advance,
+    boot,
     inventory: inventoryCommands(useCases),
     start: async (batch: number | string, range = "all") => {
       const response = await useCases.actions.startRollout({ range, batch }, author);
