@@ -113,8 +113,6 @@ test("a lab that is up is not made twice", async () => {
   assert.match(second.stderr, /already up[^]*provision lab down --name /);
 });
 
-testRoots(rack);
-
 test("a login has a UTF-8 locale", async () => {
   assert.equal(await on("n001", "cat /etc/default/locale; locale charmap"), "LANG=C.UTF-8\nUTF-8");
 });
@@ -272,6 +270,7 @@ longTest(
 testAccounts(rack);
 testMounts(rack);
 testLocks(rack);
+testRoots(rack);
 
 test("list-nodes shows processor, memory, ports and the last heartbeat", async () => {
   const askedAtMs = Date.now();

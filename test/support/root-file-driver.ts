@@ -34,8 +34,11 @@ async function headOn(machine: string) {
 
 const lastLineOf = (name: string): Promise<string> => shell(`tail -n 1 /sysroot/${name} 2>&1 || true`);
 
+// The guest has no udev, which would create /dev/loop-control.
+await shell("modprobe loop");
 const [first, second] = [await headOn("first"), await headOn("second")];
 await first.server.start();
+if (mountedRoots().length === 0) throw new Error(first.server.status().message);
 const { source, options } = rootFileMount(first.server.exports, first.file);
 await shell(`mkdir /sysroot; ln -s ${scripts}/provision-root.sh /usr/lib/
   getarg() { [ "$1" = provision.verity= ] && echo ${verity.rootHash}:${verity.dataBytes}; }

@@ -22,7 +22,7 @@ describe("the kernel's NFS server", () => {
         const verity = await smallRootFile(path.join(directory, "rootfs.squashfs"));
         writeFileSync(path.join(directory, "verity.json"), JSON.stringify(verity));
       };
-      const script = "exec </dev/null; node /root-file.mjs; node /driver.mjs; node /pairs.mjs /nfs-pairs 120";
+      const script = "exec </dev/null; node /driver.mjs; node /pairs.mjs /nfs-pairs 120; node /root-file.mjs";
       console = await runInGuest(lay, script, 460_000);
     },
     { timeout: 480_000 },
