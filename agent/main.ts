@@ -32,6 +32,8 @@ import { RebootOrder } from "./membership/reboot-order.ts";
 import { machineKexec } from "./reboot/kexec.ts";
 import { restart } from "./reboot/restart.ts";
 import { openCredential } from "./session/credential.ts";
+import type { RootKeeper } from "./root-disk/keeper.ts";
+import { machineRootKeeper } from "./root-disk/machine.ts";
 import { Session } from "./session/session.ts";
 import { machineStops, reboot, startStorage } from "./session/systemd.ts";
 import { currentReport, diskOutline, readStatus } from "./storage/status.ts";
@@ -96,13 +98,14 @@ async function run(): Promise<void> {
     say,
   });
   const problems = problemMonitor(updater);
+  const rootKeeper = machineRootKeeper(stateDirectory, say);
   const session = new Session(
     {
       config,
       credentialFile,
       head,
       heartbeats: connectHeartbeats(config.url),
-      machine: new NodeMachine(config.ports ?? [], order.report, () => currentProblems(problems)),
+      machine: new NodeMachine(config.ports ?? [], order.report, () => currentProblems(problems), rootKeeper),
       waitingFor: () => mountWait(missingNetworkMounts(), problems.current(), performance.now()),
       waited: (answer) => void order.heard(answer.reboot),
       clock: {
@@ -121,7 +124,12 @@ async function run(): Promise<void> {
     stop.signal,
   );
   try {
-    await Promise.all([session.run(), watchProblems(problems, stop.signal), watchDisks(stop.signal)]);
+    await Promise.all([
+      session.run(),
+      watchProblems(problems, stop.signal),
+      watchDisks(stop.signal),
+      watchRootCopies(rootKeeper, stop.signal),
+    ]);
   } catch (error) {
     if (!stop.signal.aborted) throw error;
   }
@@ -129,6 +137,7 @@ async function run(): Promise<void> {
   const stops = await isStopping();
   await Promise.all([
     cluster.stop({ leaving: stops }),
+    rootKeeper.stop({ shutsDown: stops }),
     stops ? session.sayStopping(farewellLimitMs) : undefined,
   ]);
   head.close();
@@ -137,6 +146,7 @@ async function run(): Promise<void> {
 /** The machine with its disks, as far as somebody minds them, beside its description. */
 class NodeMachine extends System {
   readonly #ports: readonly string[];
+  readonly #rootKeeper: RootKeeper;
   readonly jobs: () => JobsReport | undefined;
   readonly problems: () => readonly NodeProblem[];
 
@@ -144,8 +154,10 @@ class NodeMachine extends System {
     ports: readonly string[],
     jobs: () => JobsReport | undefined,
     problems: () => readonly NodeProblem[],
+    rootKeeper: RootKeeper,
   ) {
     super();
+    this.#rootKeeper = rootKeeper;
     this.problems = problems;
     this.jobs = jobs;
     this.#ports = ports;
@@ -156,6 +168,12 @@ class NodeMachine extends System {
   }
 
   storage(): StorageReport | undefined {
+    const disks = this.#disks();
+    const root = this.#rootKeeper.report();
+    return disks && root ? { ...disks, root } : disks;
+  }
+
+  #disks(): StorageReport | undefined {
     const status = readStatus();
     if (status === undefined) return existsSync(storageConfigFile) ? unfinishedReport : undefined;
     const gone = new Set(this.problems().flatMap(({ kind, subject }) => (kind === "mount" ? [subject] : [])));
@@ -186,6 +204,13 @@ async function watchDisks(signal: AbortSignal): Promise<void> {
     asked = wanted;
     say(`starting storage setup: the disks changed or the last run did not finish (${wanted})`);
     await startStorage(say);
+  }
+}
+
+async function watchRootCopies(keeper: RootKeeper, signal: AbortSignal): Promise<void> {
+  for (;;) {
+    await keeper.check();
+    await sleep(problemCheckMs, undefined, { signal });
   }
 }
 

@@ -13,6 +13,7 @@
  *
  * While a report would differ from the last one only in its load, the agent sends a datagram instead (heartbeat.ts).
  */
+import type { RootDiskReport } from "./root-disk.ts";
 import type { UpdatesReport } from "./updates.ts";
 
 /** The interval at which an agent sends a report or a heartbeat. */
@@ -240,6 +241,8 @@ export type StorageReport = {
   disks: readonly DiskContent[];
   /** What was done in this boot, in order. */
   done: readonly string[];
+  /** Present if the node has `root=disk`. */
+  root?: RootDiskReport;
 };
 
 export type StorageRefusal = { subject: string; reason: string };

@@ -1,5 +1,5 @@
 import { constants, openSync, readSync } from "node:fs";
-import type { ProblemSource } from "./monitor.ts";
+import type { NodeProblem } from "../../common/contract.ts";
 
 /** The kernel's longest log record, with its metadata (CONSOLE_EXT_LOG_MAX). */
 const recordBytes = 8192;
@@ -14,7 +14,7 @@ const opening = "provision: opening the root file";
  * Reports the first block of the root file that dm-verity has rejected. The problem lasts until the node reboots. `newRecords` returns
  * the kernel's log records since its last call.
  */
-export function rootDamage(newRecords: () => Iterable<string> = kernelLog()): ProblemSource {
+export function rootDamage(newRecords: () => Iterable<string> = kernelLog()): () => NodeProblem[] {
   let block: string | undefined;
   return () => {
     for (const record of newRecords())

@@ -1,4 +1,5 @@
 import type { FileSystemWanted } from "../../common/contract.ts";
+import { rootDiskMount } from "../../common/root-disk.ts";
 import { arrayUuid, contentUuid, isPartitionOf, partitionPrefix } from "./marks.ts";
 import { isUsable } from "./members.ts";
 import type { ObservedDisk, Signature } from "./observed.ts";
@@ -74,7 +75,9 @@ export function decideFiles(target: string, made: Made, scene: Scene): Plan {
     scene.observed.swaps.includes(device.name) ||
     scene.observed.mounts.some((mount) => mount.device === device.name && mount.target === target);
   if (used) return resized(target, content);
-  const elsewhere = scene.observed.mounts.find((mount) => mount.device === device.name);
+  const mounts = scene.observed.mounts.filter((mount) => mount.device === device.name);
+  const holdsRoot = mounts.some((mount) => mount.target === rootDiskMount);
+  const elsewhere = mounts.find((mount) => mount.target !== rootDiskMount);
   if (elsewhere !== undefined) return refuse(target, `its device is already mounted on ${elsewhere.target}`);
   if (device.probeError !== undefined)
     return refuse(
@@ -91,7 +94,10 @@ export function decideFiles(target: string, made: Made, scene: Scene): Plan {
           type,
           options,
           ...(mode === undefined ? {} : { mode }),
+          ...(holdsRoot && { holdsRoot }),
         };
+  // The node runs from a file on this file system, so it must not be recreated even if it is scratch space.
+  if (holdsRoot) return { ...emptyPlan(), steps: [use] };
   const spoilt = wanted.scratch && scene.failed.has(stepKey(use)) && !scene.failed.has(stepKey(make));
   if (signature?.type === type && !spoilt) return { ...emptyPlan(), steps: [use] };
   if (wanted.scratch || (signature === undefined && device.blank)) return { ...emptyPlan(), steps: [make] };

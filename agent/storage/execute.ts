@@ -247,7 +247,8 @@ async function mount(step: Extract<Step, { kind: "mount" }>): Promise<void> {
   )
     throw new Error("the mount point is invalid or a protected system directory");
   // e2fsck's exit status is a bit mask: 1 means repaired, 2 that a root file system needs a reboot, 4 or more that the check failed.
-  if (type === "ext4") await must(["e2fsck", "-p", `/dev/${device}`], { accepted: 3 });
+  if (type === "ext4" && step.holdsRoot !== true)
+    await must(["e2fsck", "-p", `/dev/${device}`], { accepted: 3 });
   if (!existsSync(target)) mkdirSync(target, { recursive: true });
   await must(mountArgv(step));
   if (mode !== undefined) chmodSync(target, Number.parseInt(mode, 8));

@@ -40,7 +40,16 @@ export type Step =
   | { kind: "mkfs"; target: string; device: string; type: string; uuid: string; label?: string }
   /** Sets the ownership marker to `made` (setup complete), which protects the disks from being set up again. */
   | { kind: "commit"; disks: readonly DiskRef[]; generation: string; count: number }
-  | { kind: "mount"; target: string; device: string; type: string; options: readonly string[]; mode?: string }
+  | {
+      kind: "mount";
+      target: string;
+      device: string;
+      type: string;
+      options: readonly string[];
+      mode?: string;
+      /** The initrd has checked and mounted the file system, because it holds the root file. */
+      holdsRoot?: true;
+    }
   | { kind: "swapon"; target: string; device: string; options: readonly string[] }
   | { kind: "resize"; target: string; device: string; type: string };
 

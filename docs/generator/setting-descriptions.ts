@@ -11,7 +11,9 @@ function addressing(section: string): Record<string, string> {
 /** The Markdown description of each per-node setting, by path. The code that applies a setting chooses its default. */
 export const settingDescriptions: Readonly<Record<string, string>> = {
   boot: "What the node starts: its image from the head (`network`) or the system on its own disk (`local`). Default: `network`.",
-  root: "Where the root file system is: the image's root file on the head (`nfs`), its directory on the head (`nfs-directory`), or the root file in the node's memory (`ram`). Default: `nfs`.",
+  root: "Where the root file system is: the image's root file on the head (`nfs`), its directory on the head (`nfs-directory`), the root file in the node's memory (`ram`), or a copy of it on the node's disk (`disk`). Default: `nfs`.",
+  rootDisk:
+    "For `root=disk`: the mount point of the file system that holds the copies. Default: the only ext4 file system on a single disk.",
   "network.renderer":
     "The program in the image that configures the network. Default: the one that the image uses.",
 

@@ -19,7 +19,7 @@ export type BootPlan = {
   architecture?: ImageArchitecture;
 };
 
-export type RootPlace = "nfs" | "nfs-directory" | "ram";
+export type RootPlace = "nfs" | "nfs-directory" | "ram" | "disk";
 
 /**
  * Returns which image a node boots and where its root file system is. If the image was not built for `architecture`, the result contains a

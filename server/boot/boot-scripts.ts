@@ -61,6 +61,7 @@ export type BootScriptsDeps = {
   admission: Admission;
   /** Returns a node's rack cache if it may be used: `working` for a root file, `verified` for a kernel and an initrd. */
   caches: {
+    configured: (node: ClusterNode) => RackCache | undefined;
     working: (node: ClusterNode) => RackCache | undefined;
     verified: (node: ClusterNode, image: ImageVersion) => RackCache | undefined;
   };
@@ -173,9 +174,10 @@ export class BootScripts {
     ];
   }
 
-  /** Returns the URLs from which the node can download a root file: its rack cache if that works, and then the head. */
+  /** Returns the URLs from which the node can download a root file: its rack cache, and then the head. */
   rootUrls(machine: BootIdentity, node: ClusterNode, image: ImageVersion): string[] {
-    const cache = this.#rootCache(node, image);
+    // The URLs go into a live file, which must not depend on the state of the cache. The agent skips a cache that fails.
+    const cache = this.#deps.caches.configured(node);
     const fromHead = this.#deps.urls.ipv4.rootImage(machine, image);
     return cache === undefined ? [fromHead] : [cacheUrl(cache, image, "root"), fromHead];
   }

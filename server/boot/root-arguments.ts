@@ -14,7 +14,7 @@ type Verified = Pick<ImageVersion, "verity">;
 
 /** Returns whether a node reads the image's root file or its directory. Versions without `verity` cannot open the file from NFS. */
 export function rootFormOf({ verity }: Verified, root: RootPlace): RootForm {
-  return root === "nfs-directory" || (root === "nfs" && verity === undefined) ? "directory" : "file";
+  return root === "nfs-directory" || (root !== "ram" && verity === undefined) ? "directory" : "file";
 }
 
 /** Returns the kernel arguments that tell the initrd where the root is and how to verify it. */

@@ -9,6 +9,7 @@ import { BootScripts } from "../boot/boot-scripts.ts";
 import { type BootUrls, bootUrls } from "../boot/boot-urls.ts";
 import { commandLineMeter } from "../boot/command-line-meter.ts";
 import { Credentials } from "../boot/credentials.ts";
+import { newRootErrors } from "../boot/root-fit.ts";
 import { RackCaches } from "../caches/rack-caches.ts";
 import type { Config } from "../config/config.ts";
 import { headName } from "../config/head-name.ts";
@@ -26,6 +27,7 @@ import { systemClock as clock } from "../lib/clock.ts";
 import { AppError, messageOf } from "../lib/errors.ts";
 import { type Log, withoutRepeatedErrors } from "../lib/log.ts";
 import { JournalStore } from "../logs/store.ts";
+import { identityOf } from "../model/boot-identity.ts";
 import { hostArchitecture } from "../model/image-architecture.ts";
 import type { ImageVersion } from "../model/image.ts";
 import { inherited } from "../model/inherited.ts";
@@ -39,6 +41,7 @@ import { generateSshHostKey } from "../nodeconfig/ssh-host-key.ts";
 import { accountSource } from "../overlay/account-source.ts";
 import { LiveUpdates } from "../overlay/live-updates.ts";
 import { NodeFiles } from "../overlay/node-files.ts";
+import { rootDiskSource } from "../overlay/root-disk-source.ts";
 import { templateDirectory } from "../paths.ts";
 import { SlurmCluster } from "../slurm/cluster.ts";
 import { checkSlurmInventory } from "../slurm/inventory-check.ts";
@@ -232,6 +235,17 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     kernelArguments: config.kernelArguments,
     rootArgument,
   });
+  nodeFiles.addSource(
+    rootDiskSource({
+      catalog,
+      planOf: (node) => bootScripts.planOf(node),
+      urlsOf: (node, image) => {
+        const mac = node.macs[0] ?? tracker.subjectOf(node)?.mac;
+        return mac === undefined ? [] : bootScripts.rootUrls(identityOf(mac, node), node, image);
+      },
+      elapsedMs: () => performance.now(),
+    }),
+  );
   const liveUpdates = new LiveUpdates({
     config,
     directory,
@@ -270,6 +284,8 @@ async function compose(config: Config, database: Database, options: CoreOptions)
     directory,
     history,
     renderFaults: (nodes, proposed) => nodeFiles.faults(nodes, proposed),
+    rootErrors: (nodes, proposed) =>
+      newRootErrors({ directory, catalog, defaultImage: config.image, tracker }, nodes, proposed),
     checkServers: (proposed) => checkSlurmInventory({ cluster: slurm, directory, catalog }, proposed),
     isUp: (node) => phaseOf(node) === "up",
     view: () => ({

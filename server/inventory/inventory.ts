@@ -1,9 +1,10 @@
 import pLimit from "p-limit";
-import { AppError, type ValidationError } from "../lib/errors.ts";
+import { AppError, limitErrors, type ValidationError } from "../lib/errors.ts";
 import { filterInSteps, inSlices, mapInSteps } from "../lib/steps.ts";
 import type { Description } from "../model/description.ts";
 import type { Directory } from "../model/directory.ts";
-import { rejection } from "../model/inventory-errors.ts";
+import { rejection, similarityKey } from "../model/inventory-errors.ts";
+import { lineagesOf } from "../model/lineage.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { effectiveSettings } from "../model/settings/effective.ts";
 import type { Settings } from "../model/settings/settings.ts";
@@ -33,6 +34,8 @@ export type InventoryDeps = {
   history: HistoryStore;
   /** Renders what some nodes of a proposed inventory would get. */
   renderFaults: (nodes: readonly ClusterNode[], directory: Directory) => Promise<readonly ValidationError[]>;
+  /** Returns the new errors of nodes whose root file would not fit in their memory or on their disk. */
+  rootErrors?: (nodes: readonly ClusterNode[], proposed: Directory) => Promise<readonly ValidationError[]>;
   /** Rejects if a server of the head could not run with a proposed inventory, which `proposed` builds on demand. */
   checkServers?: (proposed: () => Promise<Directory>) => Promise<void>;
 };
@@ -167,6 +170,40 @@ export class Inventory {
     const faults = await this.newTemplateErrors(affected, proposed);
     if (faults.length > 0)
       throw new AppError("invalid", rejection.templates, { faults, reason: { code: "template-errors" } });
+  }
+
+  /** Returns the errors of nodes whose root file could no longer go where their `root` setting puts it. */
+  async rootErrors({
+    added = [],
+    updated = [],
+    savedGroups = [],
+  }: Partial<Change>): Promise<readonly ValidationError[]> {
+    const directory: Directory = this.#deps.directory;
+    const saved = new Map(savedGroups.map(({ after }) => [after.name, after]));
+    const lineage = lineagesOf((name) => saved.get(name) ?? directory.group(name));
+    const proposed = saved.size === 0 ? directory : { ...directory, lineage };
+    const replaced = new Set(updated.map(({ before }) => before));
+    const inheritsChange = (node: ClusterNode): boolean =>
+      !replaced.has(node) && lineage(node.groups).some(({ group }) => saved.has(group.name));
+    const affected = [
+      ...(await inSlices(mapInSteps(added, asNode))),
+      ...updated.map(({ after }) => after),
+      ...(saved.size === 0 ? [] : await inSlices(filterInSteps(directory.nodes(), inheritsChange))),
+    ];
+    const hasOwnRoot = (node: ClusterNode): boolean =>
+      ["ram", "disk"].includes(effectiveSettings(node, proposed).root ?? "");
+    const nodes = await inSlices(filterInSteps(affected, hasOwnRoot));
+    return nodes.length === 0 ? [] : ((await this.#deps.rootErrors?.(nodes, proposed)) ?? []);
+  }
+
+  /** @throws AppError("invalid") with the result of `rootErrors` */
+  async checkRoots(change: Partial<Change>): Promise<void> {
+    const faults = await this.rootErrors(change);
+    if (faults.length > 0)
+      throw new AppError("invalid", rejection.roots, {
+        faults: limitErrors(faults, similarityKey),
+        reason: { code: "invalid-values" },
+      });
   }
 
   /** @throws AppError("conflict") if a server of the head could not run after the change */

@@ -26,6 +26,7 @@ export const rejection = {
   addNodes: (range: string): string => `cannot add ${range}`,
   updateNodes: (range: string): string => `cannot set ${range}`,
   group: (name: string): string => `cannot set the group ${name}`,
+  roots: "the image does not suit the root setting of the affected nodes",
   templates: "cannot render the file templates of the affected nodes",
 };
 

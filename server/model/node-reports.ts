@@ -97,6 +97,19 @@ export const diskContentSchema = z.strictObject({
   path: word.exactOptional(),
 });
 
+const rootDiskSchema = z.strictObject({
+  source: z.enum(["disk", "nfs"]).exactOptional().describe("Where this boot reads its root file."),
+  notes: z.array(reason).max(16).describe("Why this boot does not use the disk, and any damage found."),
+  next: z
+    .strictObject({
+      image: word,
+      state: z.enum(["stored", "waiting", "fetching", "failed"]),
+      percent: z.number().min(0).max(100).exactOptional(),
+      error: reason.exactOptional(),
+    })
+    .describe("The disk's copy of the image version that the node would boot next."),
+});
+
 export const storageReportSchema: z.ZodType<StorageReport> = z.strictObject({
   arrays: z
     .array(
@@ -127,6 +140,7 @@ export const storageReportSchema: z.ZodType<StorageReport> = z.strictObject({
   refusals: z.array(z.strictObject({ subject: reason, reason })).max(256),
   disks: z.array(diskContentSchema).max(1024),
   done: z.array(reason).max(100).describe("What was done to the disks in this boot, in order."),
+  root: rootDiskSchema.exactOptional().describe("Present if the node has `root=disk`."),
 });
 
 export const wipeRequestSchema: z.ZodType<WipeRequest> = z.strictObject({

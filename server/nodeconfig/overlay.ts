@@ -6,6 +6,7 @@ import { headServerFiles } from "./head-servers.ts";
 import { networkFiles } from "./network/files.ts";
 import { enablingLink, type OverlayFile, publicFile, symbolicLink, textFile } from "./overlay-file.ts";
 import { ownersList, ownFiles } from "./custom-files.ts";
+import { rootDiskFiles } from "./root-disk.ts";
 import { shutdownFiles } from "./shutdown.ts";
 import { type NodeView, nodeView, type OverlayInput } from "./view.ts";
 
@@ -129,6 +130,7 @@ export function overlayFiles(
     // PAM logs an error at every login if the image has no locale. This creates the file only if it is missing.
     textFile("/usr/lib/tmpfiles.d/provision-locale.conf", "f /etc/locale.conf - - - - LANG=C.UTF-8\\n\n"),
     ...shutdownFiles,
+    ...rootDiskFiles(templates, input),
     ...headServerFiles(templates, input.headServers ?? {}, input.image?.system),
     ...(input.storage === undefined
       ? []

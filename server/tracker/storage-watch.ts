@@ -24,7 +24,8 @@ export type StorageState = {
   arrays: readonly ArrayReport[];
   refusals: readonly StorageRefusal[];
   unmounted: readonly string[];
-  /** Hash of the report without its arrays. */
+  root: StorageReport["root"];
+  /** Hash of the report without its arrays and its root file. */
   digest: string;
 };
 
@@ -54,7 +55,7 @@ export class StorageWatch {
       for (const change of storageChanges(before, after))
         record({ kind: "storage", ...subject, atMs, ...change });
     }
-    // Skip the database write if only the progress percentage of a RAID array has changed.
+    // Skip the database write if only the progress percentage of a RAID array or a download has changed.
     if (before !== undefined && JSON.stringify(settled(before)) === JSON.stringify(settled(after))) return;
     store.saveReport(node.id, report).catch((error: unknown) => {
       log.error({ node: node.name, error: messageOf(error) }, "cannot save the node's storage report");
@@ -71,19 +72,24 @@ export class StorageWatch {
     const state = this.#states.get(nodeId);
     if (state === undefined) return undefined;
     const report = await this.#deps.store.reportOf(nodeId);
-    return report === undefined ? undefined : { ...report, arrays: state.arrays };
+    return report && { ...report, arrays: state.arrays, ...(state.root && { root: state.root }) };
   }
 }
 
-function summarize({ arrays, ...rest }: StorageReport): StorageState {
+function summarize({ arrays, root, ...rest }: StorageReport): StorageState {
   return {
     arrays,
+    root,
     refusals: rest.refusals,
     unmounted: rest.filesystems.flatMap(({ target, mounted }) => (mounted ? [] : [target])),
     digest: createHash("sha256").update(JSON.stringify(rest)).digest("base64"),
   };
 }
 
-function settled({ arrays, ...rest }: StorageState): object {
-  return { ...rest, arrays: arrays.map((array) => ({ ...array, percent: 0 })) };
+function settled({ arrays, root, ...rest }: StorageState): object {
+  return {
+    ...rest,
+    arrays: arrays.map((array) => ({ ...array, percent: 0 })),
+    root: root && { ...root, next: { ...root.next, percent: 0 } },
+  };
 }

@@ -15,7 +15,7 @@ import type { HeadFault } from "../model/head-fault.ts";
 import { fallbackText } from "../model/job-rules.ts";
 import type { ClusterNode } from "../model/node.ts";
 import { bootsLocally } from "../model/settings/local-boot.ts";
-import { storageFindings } from "../model/storage-word.ts";
+import { rootNotes, storageFindings } from "../model/storage-word.ts";
 import { isAccessRefusal, withAccessFindings } from "../tracker/access-findings.ts";
 import { linkTroubles } from "../tracker/bond-changes.ts";
 import { withCacheFindings } from "../tracker/cache-findings.ts";
@@ -99,7 +99,10 @@ export class DiagnoseUseCases {
     const answer = withAccessFindings(diagnosis, timeline, systemClock.nowMs());
     if (node === undefined) return answer;
     const storage = deps.storage.stateOf(node.id);
-    const findings = [...answer.findings, ...(storage === undefined ? [] : storageFindings(storage))];
+    const findings = [
+      ...answer.findings,
+      ...(storage === undefined ? [] : [...storageFindings(storage), ...rootNotes(storage)]),
+    ];
     const fallback = deps.jobRules.fallbackOf(node.id);
     if (fallback !== undefined) findings.push(fallbackText(fallback));
     const plan = deps.bootScripts.planOf(node);

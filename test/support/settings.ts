@@ -34,7 +34,8 @@ const addressing = {
 /** Settings that the schema takes, of few names, so that layers meet. */
 export const anySettings: fc.Arbitrary<Settings> = fields({
   boot: fc.constantFrom("network", "local"),
-  root: fc.constantFrom("nfs", "nfs-directory", "ram"),
+  root: fc.constantFrom("nfs", "nfs-directory", "ram", "disk"),
+  rootDisk: fc.constantFrom("/scratch", "/data"),
   network: fields({ renderer: fc.constantFrom("networkd", "ifupdown") }),
   interfaces: named(
     links,

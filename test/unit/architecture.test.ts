@@ -200,6 +200,7 @@ const allowedImports: Readonly<Record<string, readonly string[]>> = {
   "agent/session": agent("probes"),
   "agent/storage": agent("config.ts", "probes", "session"),
   "agent/reboot": agent("probes", "session", "storage/command.ts"),
+  "agent/root-disk": agent("probes", "problems/root-damage.ts"),
   "agent/problems": agent("probes", "storage/command.ts"),
   "agent/updates": agent("probes", "peers/verify.ts", "storage/command.ts"),
   "agent/membership": agent(...agentModules, "session"),

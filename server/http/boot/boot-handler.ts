@@ -211,12 +211,17 @@ async function sendImageFile(
   const step = target.file;
   const image = storedImage(deps, subject, target);
   const file = step === "image" ? (image.squashfs ?? image.root) : image[step];
+  const { bootScripts } = deps;
+  const isPrefetch = step === "image" && bootScripts.hasStarted(node);
+  if (isPrefetch && !deps.transfers.admitPrefetch(response)) {
+    sendText(response, 503, "other nodes are downloading root files\n", ["retry-after", "5"]);
+    return;
+  }
   const sending = sendingOf(deps, subject, step, target.image);
   const opened = await deps.files.open(file).catch((error: unknown) => {
     throw missing(deps, subject, step, `${file} ${faultOf(error)}`);
   });
-  const { bootScripts } = deps;
-  if (step === "image" && bootScripts.hasStarted(node)) {
+  if (isPrefetch) {
     // This download is no step of a boot, so it records no event and takes no download slot.
     sendFile(request, response, opened, { ...sending, onSent: () => undefined });
     return;

@@ -1,5 +1,6 @@
 import type { ServerResponse } from "node:http";
 import type { Socket } from "node:net";
+import { finished } from "node:stream";
 import { KernelSender } from "../../net/kernel-sender.ts";
 import type { SentFile } from "./open-file.ts";
 import { Transfer } from "./transfer.ts";
@@ -14,6 +15,9 @@ export type TransferCounters = {
   /** Bytes that the kernel has sent without Node. */
   kernelBytes: number;
 };
+
+/** A new image version makes all nodes with `root=disk` download it. This limit leaves bandwidth for boots and for NFS. */
+const prefetchLimit = 8;
 
 /** Files asked for on one connection before the first of them is sent; no loader asks for a second. */
 const queueLimit = 32;
@@ -39,10 +43,20 @@ export class Transfers {
   readonly #sender = new KernelSender();
   /** Those that the kernel may send for now, in their order. */
   #ready: Transfer[] = [];
+  #prefetches = 0;
   #timer: NodeJS.Timeout | undefined;
 
   constructor({ patienceMs }: { patienceMs: number }) {
     this.#patienceMs = patienceMs;
+  }
+
+  /** Returns false if too many running nodes are downloading root files. Otherwise the response counts as one of them until it ends. */
+  admitPrefetch(response: ServerResponse): boolean {
+    if (this.#prefetches >= prefetchLimit) return false;
+    this.#prefetches += 1;
+    // Unlike a listener for `close`, this also runs if the response has ended already.
+    finished(response, () => (this.#prefetches -= 1));
+    return true;
   }
 
   counters(): TransferCounters {

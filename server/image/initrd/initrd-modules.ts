@@ -24,6 +24,10 @@ const supportModules = [
   ),
 ];
 
+/** The file system and the common disk controllers for `root=disk`. The drivers of all controllers would add 7 MB to every boot. */
+const diskModules = `ext4 sd_mod nvme vmd ahci ata_piix megaraid_sas mpt3sas mpi3mr smartpqi hpsa aacraid
+  virtio_blk virtio_scsi vmw_pvscsi mptspi sym53c8xx hv_storvsc xen_blkfront`.split(/\s+/);
+
 const networkDirectories = ["drivers/net/ethernet", "drivers/net/phy", "drivers/net/mdio", "drivers/net/pcs"];
 const directories: Readonly<Record<ImageArchitecture, readonly string[]>> = {
   amd64: [...networkDirectories, "drivers/net/usb", "fs/nfs", "net/sunrpc"],
@@ -48,7 +52,7 @@ export function standardModules(
 ): string[] {
   const isWanted = ({ file }: Module): boolean =>
     !switchDrivers.test(file) && directories[architecture].some((each) => file.includes(`/${each}/`));
-  return [...supportModules, ...[...index.values()].filter(isWanted).map(({ name }) => name)];
+  return [...supportModules, ...diskModules, ...[...index.values()].filter(isWanted).map(({ name }) => name)];
 }
 
 /** Returns the NIC drivers that DKMS or a vendor's package has installed. Their directory does not show what they are, but their symbols do. */

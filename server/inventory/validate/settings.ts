@@ -12,6 +12,7 @@ import { checkInfiniband } from "./infiniband.ts";
 import { entriesOf, type Report } from "./report.ts";
 import { checkLinks, portsOf } from "./links.ts";
 import { checkMounts, type ExportingSite } from "./mounts.ts";
+import { checkRootDisk } from "./root-disk.ts";
 
 /** What settings must fit besides themselves. */
 export type CheckedSite = ExportingSite & {
@@ -44,6 +45,7 @@ function findingsOf(settings: EffectiveSettings, site: CheckedSite): ValidationE
   }
   checkDisks(settings, report);
   checkFileSystems(settings, report);
+  checkRootDisk(settings, report);
   checkMounts(settings, site, report);
   checkFiles(settings, [...mountsOf(settings, site.exports ?? []).keys()], report);
   return findings;

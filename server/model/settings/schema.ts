@@ -394,9 +394,11 @@ export const settingsSchema = z.strictObject(
     boot: choice(["network", "local"]).exactOptional(),
     /**
      * Where the root file system is: `nfs` reads the image's root file from the head, `nfs-directory` mounts the image's directory
-     * instead, and `ram` downloads the root file into memory. Default: `nfs`.
+     * instead, `ram` downloads the root file into memory, and `disk` keeps a copy of it on the node's disk. Default: `nfs`.
      */
-    root: choice(["nfs", "nfs-directory", "ram"]).exactOptional(),
+    root: choice(["nfs", "nfs-directory", "ram", "disk"]).exactOptional(),
+    /** For `root=disk`: the mount point of the file system that holds the copies. Default: the only ext4 file system on a single disk. */
+    rootDisk: cleanPath.exactOptional(),
     /** Settings for the node's network configuration as a whole. */
     network: thing({
       /** The program in the image that configures the network. Default: the one that the image uses. */

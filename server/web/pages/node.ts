@@ -6,6 +6,7 @@ import { jobsWord } from "../../model/job-rules.ts";
 import type { PowerResult } from "../../model/responses/power.ts";
 import type { WhyResponse } from "../../model/responses/boots.ts";
 import type { NodeResponse, OriginResponse } from "../../model/responses/nodes.ts";
+import { rootLines } from "../../model/storage-word.ts";
 import type { RunningJobs } from "../../use-cases/running-jobs.ts";
 import type { UseCases } from "../../use-cases/use-cases.ts";
 import { shareOf } from "../charts.ts";
@@ -71,6 +72,7 @@ async function nodeView(why: WhyResponse, request: PageRequest): Promise<PageVie
       tone: arrayTones.get(array.state) ?? "degraded",
       share: shareOf(array.percent ?? 0, 100),
     })),
+    rootLines: node.storage?.root === undefined ? [] : rootLines(node.storage.root),
     jobs: await jobsView(node, useCases, nowMs),
     events: eventRows(events, 1000),
     log: await nodeLog(name, request),

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { diskFaults } from "../../../server/boot/head-faults.ts";
 import { openBootRack } from "../../support/boot-rack.ts";
+import { until } from "../../support/until.ts";
 
 const squashfs = Buffer.from("hsqs".repeat(5000));
 
@@ -91,4 +92,17 @@ test("an image without a squashfs cannot boot with a root in RAM, and the reason
   assert.match(fault?.message ?? "", /without the squashfs file/);
   const other = await (await fetch(`${rack.base}/boot/52-54-00-00-00-02/script.ipxe`)).text();
   assert.match(rootOf(other) ?? "", /^nfs4:/, "by NFS it boots");
+});
+
+test("at most eight running nodes download a root file at once", async (t) => {
+  const rack = await openRack(t);
+  // The file is too large for the socket buffers, so a download lasts until its client reads or closes it.
+  truncateSync(join(rack.files, "rootfs.squashfs"), 256 * 1024 * 1024);
+  t.mock.method(rack.bootScripts, "hasStarted", () => true);
+  const url = `${rack.base}/boot/52-54-00-00-00-01/debian-13/20260101-00000000/root.squashfs`;
+  const downloads = await Promise.all(Array.from({ length: 8 }, () => fetch(url)));
+  assert.deepEqual(new Set(downloads.map(({ status }) => status)), new Set([200]));
+  assert.equal((await fetch(url)).status, 503);
+  for (const { body } of downloads) await body?.cancel();
+  await until("a download is admitted", async () => (await fetch(url, { method: "HEAD" })).ok);
 });

@@ -13,6 +13,7 @@ depends() {
 install() {
     inst_multiple awk dmesg dmsetup losetup umount
     inst_multiple bash cat chmod chown chroot cp cut date find grep head ip journalctl kill ln mkdir modprobe mount mv readlink rm sed sleep stat tail timeout touch tr uniq
+    inst_multiple blkid dd e2fsck sha256sum sync # disk-root.sh
     inst_multiple -o systemd-sysusers
     # kmod loads these only when it meets a compressed module, so dracut does not see that they are needed.
     inst_libdir_file 'liblzma.so.*' 'libzstd.so.*'
@@ -21,6 +22,7 @@ install() {
     inst_script "$moddir/watch-boot.sh" /usr/bin/provision-watch-boot
     inst_script "$moddir/ram-root.sh" /sbin/ramroot
     inst_script "$moddir/nfs-file-root.sh" /sbin/nfsfileroot
+    inst_script "$moddir/disk-root.sh" /usr/bin/provision-disk-root
     inst_script "$moddir/describe-network.sh" /usr/bin/provision-describe-network
     inst_simple "$moddir/provision-lib.sh" /usr/lib/provision-lib.sh
     inst_simple "$moddir/provision-root.sh" /usr/lib/provision-root.sh

@@ -9,6 +9,10 @@ _options=${_source##*:}
 _source=${_source%:*}
 
 [ -d "$3/proc" ] && exit 0
+if [ -e /provision/root-disk.env ] && provision-disk-root "$3"; then
+    [ -e /dev/root ] || ln -s null /dev/root
+    exit 0
+fi
 mkdir -p "$_place"
 mount -t nfs4 -o "$_options" "${_source%/*}" "$_place" || exit 1
 provision_open_root "$_place/${_source##*/}" "$3"

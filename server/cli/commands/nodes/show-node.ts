@@ -10,7 +10,7 @@ import type {
 import { jobsWord } from "../../../model/job-rules.ts";
 import type { NodeJobsResponse } from "../../../model/responses/jobs.ts";
 import { updatesText } from "../../../model/node-updates.ts";
-import { arrayText } from "../../../model/storage-word.ts";
+import { arrayText, rootLines } from "../../../model/storage-word.ts";
 import {
   type DiskReport,
   type Hardware,
@@ -127,6 +127,7 @@ function storageFields({
   filesystems,
   refusals,
   disks,
+  root,
 }: StorageReport): (readonly [string, string])[] {
   const files = filesystems.map(
     ({ target, on, type, mounted }) => `${target}: ${type} on ${on}${mounted ? "" : ", NOT IN USE"}`,
@@ -134,6 +135,7 @@ function storageFields({
   return [
     ["arrays", arrays.map(arrayText).join("\n") || "none"],
     ["file systems", files.join("\n") || "none"],
+    ...(root === undefined ? [] : [["root file", rootLines(root).join("\n")] as const]),
     ...(refusals.length === 0
       ? []
       : [

@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { fc } from "../../../support/fast-check.ts";
 import type { StorageConfig } from "../../../../common/contract.ts";
+import { decide } from "../../../../agent/storage/decide.ts";
+import { rootDiskMount } from "../../../../common/root-disk.ts";
 import { mark, PowerCut, run, simDisk, type SimDisk, World } from "./world.ts";
 
 /** A RAID 0 and a RAID 5 array that share three disks. */
@@ -561,4 +563,38 @@ test("a disk replacement is completed without data loss after a power cut at any
     assert.deepEqual([writes, safe?.members.length, targets(world)], [writes, 3, ["/safe"]], done.join(", "));
     assert.deepEqual(world.violations, []);
   }
+});
+
+describe("a file system that holds the running root file", () => {
+  const config: StorageConfig = {
+    mark,
+    disks: { one: { bus: "scsi" } },
+    arrays: {},
+    filesystems: { "/scratch": { on: { disk: "one" }, type: "ext4", options: [], scratch: true } },
+  };
+  const booted = (): World => {
+    const world = new World([simDisk(0)]);
+    run(world, config);
+    world.reboot();
+    world.mounts.push({ device: "sda1", target: rootDiskMount });
+    return world;
+  };
+  const stepsAfter = (failed: string[]) =>
+    decide({
+      config,
+      observed: booted().observe(),
+      generation: "0".repeat(16),
+      patient: false,
+      failed: new Set(failed),
+    }).steps;
+
+  test("is mounted a second time, without a check", () => {
+    assert.deepEqual(stepsAfter([]), [
+      { kind: "mount", target: "/scratch", device: "sda1", type: "ext4", options: [], holdsRoot: true },
+    ]);
+  });
+
+  test("is not recreated if that mount fails, although it is scratch space", () => {
+    assert.deepEqual(stepsAfter(["mount /scratch"]), []);
+  });
 });
